@@ -41,9 +41,9 @@ func (r *Replicator) Commit(term cluster.Term, op cluster.Op, quiet bool, settle
 	r.mu.Lock()
 	g := r.leadingLocked(term)
 	if g != nil {
-		r.settler.hold()
+		r.settler.expectHelp(true)
 		r.writeLocked(g, op, quiet, settle)
-		r.settler.unhold()
+		r.settler.expectHelp(false)
 		if !more {
 			for _, k := range g.links {
 				k.pumpLocked(false, callerLimit)
@@ -127,7 +127,7 @@ func (r *Replicator) settleWritten() {
 func (r *Replicator) leadingLocked(term cluster.Term) *reign {
 	g := r.reign
 	for g != nil && g.stage == leading && g.term == term && (g.owed > r.config.Backlog || r.journal.bytes > r.config.Backlog) {
-		// Who has filled it may be the only one that writes.
+		// The caller that has filled the backlog may be the only writer, so it starts the writes itself.
 		r.journal.goLocked()
 		for _, k := range g.links {
 			k.wakeUp()
@@ -184,7 +184,7 @@ func (g *reign) advanceLocked(r *Replicator) {
 	for _, k := range g.links {
 		counts := g.countsLocked(k)
 		switch {
-		case counts && !k.progress.behind && !k.pulse.gone:
+		case counts && !k.progress.behind && !k.pulse.processEnded:
 			needed = min(needed, k.progress.floor)
 			// A standby that is away takes nothing, and when it comes back it may have messages to hand over first. But in async mode it
 			// is all that bounds the log.

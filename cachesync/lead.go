@@ -99,7 +99,7 @@ func (g *reign) members() int {
 
 // countedOnLocked: it is in the set, and nothing says that it will be left out, or would be if there were enough others.
 func (k *link) countedOnLocked(now time.Time) bool {
-	return k.set.member && !k.progress.behind && !k.pulse.gone && k.silenceLocked(now) < max(k.limitLocked(), k.r.config.aloneAfter())
+	return k.set.member && !k.progress.behind && !k.pulse.processEnded && k.silenceLocked(now) < max(k.limitLocked(), k.r.config.aloneAfter())
 }
 
 // positionAt turns an index of this reign into a position.

@@ -60,10 +60,10 @@ type link struct {
 	snapshot *ledger.Snapshot // still to be sent
 }
 
-// setKnowledge is what a standby knows of the in-sync sets, and whether commits wait for it: they do if any of joining, member and believes holds.
+// setKnowledge is what a standby knows of the in-sync sets, and whether commits wait for that standby: they do if any of joining, member and believes holds.
 type setKnowledge struct {
-	// joining: it is about to be in a set. member: it is in the effective one. believes: it may have heard of a set that it is in, and not yet
-	// of one that it is not in.
+	// joining: the standby is about to enter a set. member: the effective set has it. believes: it may have heard of a set that has it, and not yet
+	// of a later set without it.
 	joining, member, believes bool
 	// unaware: it does not know yet, on this stream, that it is a member.
 	unaware bool
@@ -77,7 +77,7 @@ type setKnowledge struct {
 
 // logProgress is how far a standby is, and how much of the log is kept for it.
 type logProgress struct {
-	// position is the one that it has acknowledged last, has the index up to which it has this reign's log.
+	// position is the last position that the standby has acknowledged. has is the index up to which it has this reign's log.
 	position cluster.Position
 	has      uint64
 	// floor is the index after which the log is kept for it, next the one to be sent next.
@@ -95,8 +95,8 @@ type logProgress struct {
 
 // pulse is how regularly a standby answers.
 type pulse struct {
-	// gone: its process has ended.
-	gone bool
+	// processEnded: there is evidence that its process has ended.
+	processEnded bool
 	// slowFrom is since when it answers and does not keep up, quietFrom since when the master waits for a sign of life; zero if not.
 	slowFrom, quietFrom time.Time
 	// steadyFrom is since when it has certainly heard the master all the time; zero if it may not have. acks counts towards that.
@@ -115,7 +115,7 @@ type underway struct {
 	sentAt   time.Time // when the last one was sent
 }
 
-// message is one that is sent and not answered yet.
+// message is a message of the stream that is sent and not answered yet.
 type message struct {
 	bytes  int
 	record uint64 // version of the in-sync set in it, or 0
@@ -210,7 +210,7 @@ func (k *link) report(err error) bool {
 	k.r.mu.Lock()
 	defer k.r.mu.Unlock()
 	if errors.Is(err, ErrGone) {
-		k.pulse.gone, k.set.joining = true, false
+		k.pulse.processEnded, k.set.joining = true, false
 		k.r.reviewLocked(k.reign)
 	}
 	if k.reign.countsLocked(k) {
@@ -273,7 +273,7 @@ func (k *link) beginStreamLocked(position cluster.Position) {
 	k.set.unaware, k.set.sent, k.progress.position = true, 0, position
 	k.underway.messages, k.underway.bytes = fifo[message]{}, 0
 	k.pulse.steadyFrom, k.pulse.acks = time.Time{}, 0
-	k.pulse.quietFrom, k.pulse.gone, k.snapshot, k.progress.foreign = time.Time{}, false, nil, false
+	k.pulse.quietFrom, k.pulse.processEnded, k.snapshot, k.progress.foreign = time.Time{}, false, nil, false
 	k.progress.keep = max(k.progress.keep, k.r.config.Backlog)
 	onOurLog := position == g.positionAt(position.Index) && position.Index <= g.log.last()
 	if onOurLog && position.Index >= g.log.before && position.Index >= k.progress.has {

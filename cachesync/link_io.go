@@ -254,9 +254,9 @@ func (k *link) receive(stream Stream) error {
 func (k *link) acknowledge(position cluster.Position) error {
 	r := k.r
 	r.mu.Lock()
-	r.settler.hold()
+	r.settler.expectHelp(true)
 	err := k.acknowledgeLocked(position)
-	r.settler.unhold()
+	r.settler.expectHelp(false)
 	if err == nil && r.gathers() {
 		r.gatherLocked(k.reign)
 		r.mu.Unlock()

@@ -23,7 +23,7 @@ func (k *link) believesLocked() bool { return k.set.member || k.set.believes }
 // whyLostLocked returns why the in-sync set should continue without a standby; nil if it should not.
 func (k *link) whyLostLocked(now time.Time) error {
 	switch {
-	case k.pulse.gone:
+	case k.pulse.processEnded:
 		return ErrGone
 	case k.progress.behind:
 		return errBehind
@@ -107,7 +107,7 @@ func (k *link) limitLocked() time.Duration {
 
 // knowsToBeOutLocked reports whether a standby cannot take itself for a member any more, now that a record leaves it out.
 func (k *link) knowsToBeOutLocked(record Record, now time.Time) bool {
-	if k.pulse.gone || k.set.acknowledged >= record.Version {
+	if k.pulse.processEnded || k.set.acknowledged >= record.Version {
 		return true
 	}
 	silence := k.silenceLocked(now)

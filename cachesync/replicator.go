@@ -55,7 +55,7 @@ type Replicator struct {
 // Parts are what a Replicator works with.
 type Parts struct {
 	Peers Peers
-	// Store keeps the table on disk; nil keeps it in memory only. Whoever opened it closes it, after Run.
+	// Store keeps the table on disk; nil keeps it in memory only. The caller closes it, after Run.
 	Store Store
 	// Recorder is nil without a quorum.
 	Recorder Recorder
@@ -180,8 +180,8 @@ func (r *Replicator) writtenLocked() {
 		return
 	}
 	if r.journal.writer == background { // which helps afterwards
-		r.settler.hold()
-		defer r.settler.unhold()
+		r.settler.expectHelp(true)
+		defer r.settler.expectHelp(false)
 	}
 	if g.sets.effective.Version != g.sets.proposed.Version {
 		r.reviewLocked(g)

@@ -23,7 +23,7 @@ type settler struct {
 	due      []settlement
 	spare    []settlement // the memory of the last batch
 	giving   bool         // callbacks are being called
-	held     bool         // the caller that adds answers is going to help
+	helped   bool         // the caller that adds answers is going to help
 	stopping bool
 	ended    bool
 	wake     *sync.Cond // on mu
@@ -35,15 +35,12 @@ func newSettler() *settler {
 	return s
 }
 
-// hold says that the caller, which adds answers until unhold, calls help afterwards. Both are called with the Replicator's lock
-// held.
-func (s *settler) hold()   { s.setHeld(true) }
-func (s *settler) unhold() { s.setHeld(false) }
-
-func (s *settler) setHeld(held bool) {
+// expectHelp with true says that the caller is about to add answers and will call help afterwards, so that the settler's goroutine need not
+// be woken; false ends that. It is called with the Replicator's lock held.
+func (s *settler) expectHelp(expected bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.held = held
+	s.helped = expected
 }
 
 // add takes over an answer; it returns false if the settler has ended.
@@ -57,7 +54,7 @@ func (s *settler) add(a settlement) bool {
 		return false
 	}
 	s.due = append(s.due, a)
-	if !s.held {
+	if !s.helped {
 		s.wake.Signal()
 	}
 	return true

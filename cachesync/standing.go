@@ -46,8 +46,8 @@ func (r *Replicator) inSyncLocked(now time.Time) bool {
 }
 
 // nobodyWentOnLocked reports whether the other members of a record cannot have made a smaller one without this node,
-// although their master has not been heard for a while. It takes a member that was not heard from, or one that may
-// still have the master's ear, for one that has.
+// although their master has not been heard for a while. It returns false if a member was not heard from, or may still
+// be in contact with the master.
 func (r *Replicator) nobodyWentOnLocked(record Record, now time.Time) bool {
 	words := make(map[string]Word)
 	for _, peer := range r.peers.Known() {

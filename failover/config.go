@@ -68,7 +68,7 @@ const (
 	TCP       = "tcp"
 )
 
-// PositionPriority is the priority that a position stands for: 1 leads first. Who has none (0) has the default, which is lower than
+// PositionPriority is the priority that a position stands for: 1 leads first. A node without a position (0) has the default, which is lower than
 // any: it is enough to give the preferred node a position.
 func PositionPriority(position int) int {
 	if position == 0 {

@@ -8,7 +8,7 @@ import (
 // Mirrors that have to be told of each other tell their addresses through the election, which knows every node anyway and
 // authenticates it: the host gives this node the one, and takes the others from State.
 
-// noteMirror looks for the addresses of all mirrors when a node tells one that is not known. Who has been silent for long is
+// noteMirror looks for the addresses of all mirrors when a node tells one that is not known. A node that has been silent for long is
 // left out then.
 func (n *Node) noteMirror(address string) {
 	if address == "" || slices.Contains(strings.Fields(n.mirrors), address) {

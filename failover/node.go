@@ -277,7 +277,7 @@ func (n *Node) lookAfterHost(ctx context.Context) {
 	}
 }
 
-// admit sees that a datagram is no recording. Who has no keys cannot tell.
+// admit refuses a replayed datagram. Without keys a replay cannot be recognised.
 func (n *Node) admit(datagram *failoverv1.Datagram) error {
 	if n.replay == nil {
 		return nil
@@ -421,7 +421,7 @@ func (n *Node) HostLost(ctx context.Context) error {
 }
 
 // Resign gives up a term, and tells the others before it returns. The host's gate must be shut and its work at
-// rest. To resign a term that is not held is no error. successor is who shall lead next, if not empty.
+// rest. To resign a term that is not held is no error. successor is the node that shall lead next, if not empty.
 func (n *Node) Resign(ctx context.Context, term cluster.Term, successor string) error {
 	return n.front.Do(ctx, func() { n.step(election.Resign{At: n.clock(), Term: term, Successor: successor}) })
 }

@@ -36,8 +36,8 @@ func newPluginsCommand(dataDir func() (string, error)) *cobra.Command {
 	return cmd
 }
 
-// restartTimeout is for a node that is not well: one that is says by itself how it went, within two plugin.start.timeout and some
-// seconds.
+// restartTimeout bounds the wait for a node that hangs. A healthy node reports the result of a restart within twice plugin.start.timeout
+// and some seconds.
 const restartTimeout = 5 * time.Minute
 
 func newPluginsRestartCommand(dataDir func() (string, error)) *cobra.Command {

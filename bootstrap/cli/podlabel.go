@@ -110,7 +110,7 @@ func (p pod) replaceOthers(ctx context.Context) error {
 // askTime is how long one request may take.
 const askTime = 5 * time.Second
 
-// ask sends a request to the API server. One that is away is asked again: without the label the master's requests go elsewhere.
+// ask sends a request to the API server. A request without an answer is repeated: without the label the master's requests go elsewhere.
 func (p pod) ask(ctx context.Context, method, path string, body, answer any) error {
 	_, err := backoff.Retry(ctx, func() (struct{}, error) {
 		asking, cancel := context.WithTimeout(ctx, askTime)

@@ -28,7 +28,7 @@ func aliasNote(alias string) string {
 	return ""
 }
 
-// deadKeys are keys that Interlok's documentation has, and that mean nothing here: whoever sets one should hear it.
+// deadKeys are keys that Interlok's documentation has, and that mean nothing here: a user who sets one gets a warning.
 // A name that ends in a dot stands for all that begin with it.
 func deadKeys() map[string]string {
 	return map[string]string{
@@ -95,7 +95,7 @@ func (i Interlok) lease() time.Duration {
 // steady: a lease lasts well beyond the next ping.
 func (i Interlok) steady() bool { return i.lease() >= i.Interval+i.Interval/4 }
 
-// FailoverPatience is how long a master may be silent before somebody else leads at the latest. With failover.wire=interlok
+// FailoverPatience is how long a master may be silent before another node leads at the latest. With failover.wire=interlok
 // it follows from Interlok's times, else it is failover.delay x failover.retries.
 func (c *Config) FailoverPatience() time.Duration {
 	if c.Interlok != nil {
@@ -184,7 +184,7 @@ func (l *loader) checkInterlokTimes(times Interlok) {
 	}
 }
 
-// faultTime blames the first of two keys that somebody has set. One has been: the defaults have no fault.
+// faultTime blames the first of two keys that the user has set. One has been: the defaults have no fault.
 func (l *loader) faultTime(key, other, format string, args ...any) {
 	if _, given := l.given(key); !given {
 		key = other
@@ -216,7 +216,7 @@ func (l *loader) checkInterlokNames() {
 	}
 }
 
-// checkPromises: what somebody relies on, and an Interlok cluster cannot keep, is a fault.
+// checkPromises refuses settings whose promise an Interlok cluster cannot keep.
 func (l *loader) checkPromises() {
 	if l.config.FailoverMembers > 0 {
 		l.faultIn(l.config.settings[wireKey], wireKey, "an Interlok cluster knows no votes; leave failover.members out")
@@ -287,7 +287,7 @@ func (l *loader) checkPosition() {
 	delete(l.config.settings, priorityKey)
 }
 
-// given returns the setting of a key that somebody has set.
+// given returns the setting of a key that the user has set.
 func (l *loader) given(key string) (setting, bool) {
 	s, ok := l.config.settings[key]
 	return s, ok && !s.from.isDefault() && s.value != ""

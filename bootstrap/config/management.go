@@ -12,7 +12,7 @@ const (
 	managementKeyKey  = "management.tls.key"
 )
 
-// Management is who may reach this node over HTTP, and how. The zero value is for nobody.
+// Management holds the settings of the HTTP endpoint. The zero value means that there is no endpoint.
 type Management struct {
 	// Listen is host:port of the endpoint; empty for none.
 	Listen string

@@ -8,7 +8,7 @@ import (
 
 const natsMirrorKey = "nats.mirror"
 
-// resolveMirror settles which mirror the node has, if somebody wants the one of the NATS servers.
+// resolveMirror settles which mirror the node has, if the configuration asks for the mirror on NATS servers.
 func (l *loader) resolveMirror() {
 	if !l.config.NATSMirror {
 		return

@@ -126,7 +126,7 @@ type promotion struct{}
 
 func promoted(ctx context.Context) context.Context { return context.WithValue(ctx, promotion{}, true) }
 
-// passBy notes that an agent has not answered. One that hangs is left alone for a while, unless the caller has given up.
+// passBy notes that an agent has not answered. An agent that hangs is left alone for a while, unless the caller has given up.
 func (a *AgentLink) passBy(ctx context.Context, when string, at profiler.Joinpoint, err error) {
 	log := a.log.With("plugin", a.name, when, at.Transition.String(), "component", at.Path, "error", err)
 	if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {

@@ -21,7 +21,7 @@ func (n *Node) awaitCopy(ctx context.Context, m *mastership) {
 	defer cancel()
 	look := time.NewTicker(copyLook)
 	defer look.Stop()
-	for told := false; n.election.mirrorAnswers(); told = true {
+	for logged := false; n.election.mirrorAnswers(); logged = true {
 		mirror, err := m.plugin.Status(ctx)
 		if ctx.Err() != nil {
 			n.log.Warn("no standby has received all messages in flight in time: those that only this node has are lost with it, unless its mirror is on a disk")
@@ -30,7 +30,7 @@ func (n *Node) awaitCopy(ctx context.Context, m *mastership) {
 		if err != nil || mirror.Entries == 0 || !copying(mirror.Peers) {
 			return
 		}
-		if !told {
+		if !logged {
 			n.log.Info("this node waits until a standby has all messages in flight", "count", mirror.Entries, "at_most", (m.end - n.opt.Clock()).String())
 		}
 		select {

@@ -27,7 +27,7 @@ type departure struct {
 	cooldown time.Duration
 	// rechecked: the check that has cost it the role goes on, so a good one can end the cooldown.
 	rechecked bool
-	// done is told how it went; capacity 1, nil if no caller waits.
+	// done receives the result; capacity 1, nil if no caller waits.
 	done chan<- departed
 }
 
@@ -36,8 +36,8 @@ type departed struct {
 	err    error
 }
 
-// tell answers the caller that waits for the end of the departure.
-func (d departure) tell(result HandoverResult, err error) {
+// reply answers the caller that waits for the end of the departure.
+func (d departure) reply(result HandoverResult, err error) {
 	if d.done != nil {
 		d.done <- departed{result, err}
 	}
@@ -278,5 +278,5 @@ func (n *Node) follow(ctx context.Context, term contract.Term, resigned time.Dur
 		n.log.Warn("the handover did not come to its end", "to", d.to, "error", err)
 	}
 	n.report(c)
-	d.tell(result, err)
+	d.reply(result, err)
 }

@@ -219,7 +219,7 @@ func (n *Node) startHooks(ctx context.Context) (end func()) {
 	running.Go(func() { n.hooks.run(ctx) })
 	return func() {
 		n.hooks.end("this node is stopping")
-		// One that runs already may take all of its time, and so may the last.
+		// The hook that is running may use its whole timeout, and so may the last hook.
 		patience := time.AfterFunc(2*n.opt.Hook.Timeout, cancel)
 		running.Wait()
 		patience.Stop()

@@ -50,7 +50,7 @@ func (m *mirrorAddresses) get() ([]string, <-chan struct{}) {
 	return m.known, m.changed
 }
 
-// learn takes the addresses that the election knows. One that has just been started anew knows none yet; those of before stay.
+// learn takes the addresses that the election knows. An election plugin that was just restarted knows none yet, so the earlier addresses stay.
 func (m *mirrorAddresses) learn(addresses []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

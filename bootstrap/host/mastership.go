@@ -204,7 +204,7 @@ func (n *Node) standDown(ctx context.Context, m *mastership, d departure) error 
 	if err != nil {
 		n.gate.shutTerm(m.term, d.reason)
 		m.showing.Wait()
-		d.tell(HandoverResult{}, err)
+		d.reply(HandoverResult{}, err)
 		if n.opt.Part != Alone {
 			c := n.change(Demotion, m.term, d.reason)
 			c.Ended = &EndReport{Fate: "the work could not be stopped, so the process ends without giving the role up: " + err.Error()}

@@ -31,8 +31,8 @@ func (n *Node) MirrorDown(err error) {
 	n.gate.Shut(fault)
 }
 
-// ofMirror takes what is known of the mirror's process that was there until replaced is closed, and reports whether it is there still. The last
-// word of one that has died may be heard after its end, and says nothing of the next.
+// ofMirror applies news from one process of the mirror plugin, identified by its channel replaced, and reports whether that process is still the
+// current one. The last report of a dead process may arrive after its end, and says nothing about its successor.
 func (n *Node) ofMirror(replaced <-chan struct{}, change func(*health)) (there bool) {
 	n.election.set(func(h *health) {
 		if _, _, now := n.mirror.get(); now == replaced {
@@ -92,10 +92,10 @@ func (n *Node) watchMirror(ctx context.Context) {
 	}
 }
 
-// pingMirror asks the plugin for a sign of life. One that hangs is worse than one that has died: the work would
+// pingMirror asks the plugin for a sign of life. A plugin that hangs is worse than a dead plugin: the work would
 // stand still while the heartbeats go on.
 //
-// What it has said last is kept: one that goes on tells only what has changed since.
+// What it has said last is kept: a plugin that recovers reports only what has changed since.
 func (n *Node) pingMirror(ctx context.Context, plugin contract.CacheSync, replaced <-chan struct{}) {
 	ticker := time.NewTicker(max(n.opt.Election.Delay, minPingEvery))
 	defer ticker.Stop()
@@ -136,7 +136,7 @@ func (n *Node) pingMirror(ctx context.Context, plugin contract.CacheSync, replac
 	}
 }
 
-// A failover plugin is looked at each electionLook. One that has said nothing for two delays, and not less than minMute, is said to
+// A failover plugin is looked at each electionLook. A plugin that has said nothing for two delays, and not less than minMute, is said to
 // hang; after the patience of the cluster, and not less than minHang, it is killed. The next one has killPause: a supervisor gives
 // up a plugin that dies five times within a minute, and the node with it.
 const (

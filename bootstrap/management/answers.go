@@ -97,7 +97,7 @@ func writeJSON(w http.ResponseWriter, code int, text []byte) {
 }
 
 const (
-	// sharedFor is how long an answer of the cluster is given to all who ask.
+	// sharedFor is how long an answer of the cluster is shared between requests.
 	sharedFor = time.Second
 	// sharedPatience is how long the cluster may take for one.
 	sharedPatience = 10 * time.Second
@@ -124,7 +124,7 @@ func (s *shared) get(ctx context.Context, ask func(context.Context) ([]byte, err
 	return s.text, s.err
 }
 
-// forget has the next one who asks get a new answer.
+// forget drops the shared answer, so that the next request gets a new one.
 func (s *shared) forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -51,10 +51,10 @@ func serveChanges(c changes, source HTTPSource) {
 	})
 }
 
-// post serves a change. complete sets what the path says, and who asks.
+// post serves a change. complete sets what the path says, and the operator.
 func post[Q, A proto.Message](c changes, path string, do func(context.Context, Q) (A, error), complete func(request Q, who string)) {
 	c.mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
-		who, refused := c.login.who(r, true)
+		who, refused := c.login.identify(r, true)
 		var text []byte
 		if refused == nil {
 			text, refused = body(w, r)
@@ -85,7 +85,7 @@ func post[Q, A proto.Message](c changes, path string, do func(context.Context, Q
 // show serves a message with its content; the query has its id.
 func show(c changes, path string, ask func(ctx context.Context, id string) (proto.Message, error)) {
 	c.mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
-		if _, refused := c.login.who(r, true); refused != nil {
+		if _, refused := c.login.identify(r, true); refused != nil {
 			refused.write(w)
 			return
 		}

@@ -16,7 +16,7 @@ const (
 	maxGuessers = 1000
 )
 
-// guesses slows down who tries tokens. The zero value is ready.
+// guesses slows down clients that try wrong tokens. The zero value is ready.
 type guesses struct {
 	mu       sync.Mutex // held while a token is looked up, so that guesses at the same time count one by one
 	budgets  map[netip.Prefix]*rate.Limiter

@@ -22,7 +22,7 @@ const (
 	maxHeaderBytes   = 16 << 10
 )
 
-// Probe is how a node is, for who only needs to know that.
+// Probe is the short form of a node's state, for load balancers and health checks.
 type Probe struct {
 	Node    string `json:"node"`
 	Cluster string `json:"cluster"`

@@ -21,7 +21,7 @@ const maxBody = 64 << 10
 // login checks who may change something over HTTP: users with a token of the token file, in an Authorization header, or given to the
 // page, which has a session then.
 type login struct {
-	// file is the token file. It is read whenever somebody is looked up, so that a change of it counts at once.
+	// file is the token file. It is read for each request, so that a change of it counts at once.
 	file string
 	// cookie is the name of the session's cookie; several nodes of one machine share the cookies of a browser. secure: it travels by TLS only.
 	cookie   string
@@ -60,8 +60,8 @@ func (r *refusal) write(w http.ResponseWriter) {
 	http.Error(w, r.text, r.code)
 }
 
-// who returns who asks. active is as in sessions.find.
-func (l *login) who(r *http.Request, active bool) (operator, *refusal) {
+// identify returns the operator that sent a request. active is as in sessions.find.
+func (l *login) identify(r *http.Request, active bool) (operator, *refusal) {
 	if token, given := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "); given {
 		return l.byToken(r, strings.TrimSpace(token))
 	}
@@ -84,7 +84,7 @@ func (l *login) byToken(r *http.Request, token string) (who operator, refused *r
 		operators, err := readOperators(l.file)
 		if err != nil {
 			refused = l.unreadable(err)
-			return true // nobody's fault who asks
+			return true // an unreadable file is no wrong guess of the client
 		}
 		who, right = byToken(operators, sha256.Sum256([]byte(token)))
 		return right
@@ -124,7 +124,7 @@ func serveLogin(mux *http.ServeMux, l *login) {
 	mux.HandleFunc("GET /login", func(w http.ResponseWriter, r *http.Request) {
 		s := state{Possible: l != nil}
 		if _, err := r.Cookie(cookieOf(l)); err == nil {
-			who, _ := l.who(r, false)
+			who, _ := l.identify(r, false)
 			s.Operator = who.name
 		}
 		tell(w, s)

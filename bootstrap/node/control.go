@@ -210,23 +210,23 @@ func (r *runner) ownStatus(ctx context.Context) *controlv1.StatusResponse {
 	return out
 }
 
-// askPlugins asks all at once: one that hangs takes nothing of the others' time.
+// askPlugins asks all at once: a plugin that hangs does not delay the others.
 func (r *runner) askPlugins(ctx context.Context, node *host.Node, out *controlv1.StatusResponse) {
 	ctx, cancel := context.WithTimeout(ctx, pluginStatusTimeout)
 	defer cancel()
 	failover, hasElection := node.Failover()
 	mirror, hasMirror := node.MirrorPlugin()
 	var (
-		asking              sync.WaitGroup
-		held                contract.MirrorStatus
-		elected             contract.ElectionStatus
-		heldErr, electedErr error
+		asking                  sync.WaitGroup
+		mirrored                contract.MirrorStatus
+		elected                 contract.ElectionStatus
+		mirroredErr, electedErr error
 	)
 	for i, status := range out.Plugins {
 		asking.Go(func() { r.plugins.list[i].checkResponse(ctx, node, status) })
 	}
 	if hasMirror {
-		asking.Go(func() { held, heldErr = mirror.Status(ctx) })
+		asking.Go(func() { mirrored, mirroredErr = mirror.Status(ctx) })
 	}
 	if hasElection {
 		elected, electedErr = failover.Status(ctx)
@@ -242,10 +242,10 @@ func (r *runner) askPlugins(ctx context.Context, node *host.Node, out *controlv1
 	}
 	switch {
 	case !hasMirror:
-	case heldErr == nil:
-		out.Mirror = held.Proto()
+	case mirroredErr == nil:
+		out.Mirror = mirrored.Proto()
 	default:
-		out.Warnings = append(out.Warnings, "the "+r.plugins.mirrorName()+" plugin did not answer: "+text(heldErr.Error()))
+		out.Warnings = append(out.Warnings, "the "+r.plugins.mirrorName()+" plugin did not answer: "+text(mirroredErr.Error()))
 	}
 	completeMirror(out)
 }

@@ -47,7 +47,7 @@ func entriesBehind(master, node *clusterv1.Position) (behind uint64, known bool)
 	if node.Index < master.Index {
 		return master.Index - node.Index, true
 	}
-	// One that has more of the same term has been heard later.
+	// A node that is further in the same term was only asked later.
 	return 0, proto.Equal(master.GetTerm(), node.GetTerm())
 }
 

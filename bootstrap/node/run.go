@@ -276,7 +276,7 @@ func (r *runner) newNode(reports Takeovers) *host.Node {
 	}
 	if r.hasLiveness() {
 		opt.Election.Liveness = &host.LivenessConfig{
-			Listen: cfg.FailoverLiveness, Own: func() (listen, told netip.Addr, err error) { return ownPlace(r.premain().Properties) },
+			Listen: cfg.FailoverLiveness, Own: func() (listen, advertised netip.Addr, err error) { return ownPlace(r.premain().Properties) },
 		}
 	}
 	return host.New(opt)
@@ -310,11 +310,11 @@ func (r *runner) hasLiveness() bool {
 }
 
 // ownPlace returns where the other nodes reach this one: the address to listen at, which is invalid if that is every address of this machine,
-// and the address that the others are told. Both are those of the election.
-func ownPlace(properties map[string]string) (listen, told netip.Addr, err error) {
+// and the address that is advertised to the others. Both are those of the election.
+func ownPlace(properties map[string]string) (listen, advertised netip.Addr, err error) {
 	cfg, err := failover.ConfigFromProperties(properties)
 	if err != nil {
-		return listen, told, err
+		return listen, advertised, err
 	}
 	if cfg.SocketMode == failover.TCP {
 		place, err := tcp.OptionsFrom(cfg).Locate()

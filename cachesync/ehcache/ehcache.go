@@ -34,7 +34,7 @@ const (
 // maxEntries is as much as cachesync.dedupe.count may be.
 const maxEntries = 100_000_000
 
-// Settings are what a file may say. Whoever reads one gives the defaults.
+// Settings are what a file may say. The caller gives the defaults.
 type Settings struct {
 	// Group, Port and TTL are those of the multicast by which the nodes find each other, Listen is host:port for the peers.
 	Group     netip.Addr
@@ -210,7 +210,7 @@ func written(start xml.StartElement, name string) string {
 // reference is how Ehcache writes a system property.
 var reference = regexp.MustCompile(`\$\{([^}]*)\}`)
 
-// expand replaces references to properties. One that is not set is a fault, and the text no value.
+// expand replaces references to properties. A property that is not set is a fault, and ok is false.
 func (e *reader) expand(text string) (expanded string, ok bool) {
 	ok = true
 	expanded = reference.ReplaceAllStringFunc(text, func(found string) string {

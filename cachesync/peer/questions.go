@@ -35,7 +35,7 @@ func (h *Hub) Ask(ctx context.Context, peer string, question []byte) ([]byte, er
 	return response.GetAnswer(), nil
 }
 
-// Questions has the questions of others answered until ctx ends. Who calls it last answers.
+// Questions has the questions of others answered until ctx ends. A later call replaces an earlier one.
 func (h *Hub) Questions(ctx context.Context, answer Answer) {
 	h.answer.Store(&answer)
 	<-ctx.Done()

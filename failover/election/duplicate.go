@@ -49,7 +49,7 @@ type outdatedLife struct {
 	id    string
 	boot  uint64
 	at    time.Duration
-	until time.Duration // it is told so long
+	until time.Duration // until then this node announces that it knows a later life
 }
 
 // unheardMost bounds how many are told at a time; the next ones have their turn when these are heard.
@@ -79,7 +79,7 @@ func (m *Machine) outdatedToTell() (all []Unheard) {
 	return all
 }
 
-// hearOfSelf is how a node learns of a later life of its id that it cannot hear: another process on a network without multicast, or
+// noteLaterLives is how a node learns of a later life of its id that it cannot hear: another process on a network without multicast, or
 // itself before its disk was lost and its clock set back.
 func (m *Machine) noteLaterLives(at time.Duration, unheard []Unheard) {
 	for _, u := range unheard {

@@ -161,6 +161,6 @@ func (m *Machine) adoptVoters(v quorum.Voters) {
 	m.saveVote()
 	m.report(Progress, "", "the voters are %v", v.IDs)
 	if m.role == Candidate {
-		m.becomeStandby("claim withdrawn: the voters have changed") // Who has granted it may know the list before only.
+		m.becomeStandby("claim withdrawn: the voters have changed") // The nodes that granted it may know only the previous list.
 	}
 }

@@ -8,8 +8,8 @@ const formsMemory = time.Hour
 // peerForms is what another node has told of the forms that it understands.
 type peerForms struct {
 	newest uint32
-	// told: its host has reported since this node knows it. Before that a node says nothing of its forms, and cannot lead.
-	told bool
+	// known: its host has reported since this node first heard it. Before that a node says nothing of its forms, and cannot lead.
+	known bool
 	// behind: it was reported to understand less than this node.
 	behind bool
 }
@@ -19,7 +19,7 @@ func (m *Machine) noteForms(p *peer) {
 	if a := &p.about; !a.CanLead && !a.GateOpen && !a.AtRest {
 		return // its host has not reported yet
 	}
-	p.forms.newest, p.forms.told = p.about.Forms, true
+	p.forms.newest, p.forms.known = p.about.Forms, true
 	behind := p.about.Forms < m.host.Forms
 	if behind && !p.forms.behind {
 		m.do(Report{
@@ -34,7 +34,7 @@ func (m *Machine) noteForms(p *peer) {
 func (m *Machine) forms() uint32 {
 	newest := m.host.Forms
 	for _, p := range m.peers {
-		if p.forms.told && m.now-p.at < formsMemory {
+		if p.forms.known && m.now-p.at < formsMemory {
 			newest = min(newest, p.forms.newest)
 		}
 	}

@@ -88,7 +88,7 @@ func (m *Machine) countSet() {
 	}
 }
 
-// keptSet reports whether a majority of a list has the set on disk.
+// setOnDisk reports whether a majority of a list has the set on disk.
 func (m *Machine) setOnDisk(v quorum.Voters) bool {
 	return len(v.IDs) > 0 && v.Agree(func(id string) bool {
 		a := m.master.support.Of(id)

@@ -20,7 +20,7 @@ type acknowledgement struct {
 // later term, or granted one in which another node may lead, does not acknowledge an earlier one.
 func (m *Machine) acknowledge(beat Heartbeat) {
 	if m.quorum() && !m.vote.Voted && m.role != Master && beat.Set.Term == beat.Term {
-		m.takeSet(beat.Set) // Who has no vote may hold what the voters wait for, and has to know by which set it can lead.
+		m.takeSet(beat.Set) // A node without a vote may have the messages that the voters wait for, and needs the set to know whether it can lead.
 	}
 	if !m.quorum() || m.cfg.Observer || !m.vote.Voted || m.role == Master || beat.Term.Compare(m.acked.term) < 0 || beat.Term == m.ended.term ||
 		!m.mayAcknowledge(beat.Term) {

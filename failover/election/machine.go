@@ -103,11 +103,11 @@ type Machine struct {
 	host   Host
 	hostAt time.Duration // when the host reported last; never before that
 
-	settings Settings // as the others are told
+	settings Settings // as they are sent to the others
 	peers    []*peer  // in the order of their ids
 	known    []string // ids on disk
 
-	// leader is the master that this node believes in, ended the last one that has said that it is over.
+	// leader is the master that this node believes in, ended the last master that has announced the end of its term.
 	leader     leader
 	ended      ending
 	masterHost masterHost
@@ -120,8 +120,8 @@ type Machine struct {
 
 	vote     Vote // what this voter keeps to, and voteFile what is on disk of it
 	voteFile voteFile
-	acked    acknowledgement // the last one that this voter has given
-	// quorate is a node that has a quorum, while this one is told of none by its settings.
+	acked    acknowledgement // the last acknowledgement that this voter has sent
+	// quorumKnownBy names another node that works with a quorum although the settings of this node have none.
 	quorumKnownBy string
 	// proposed: the last event has proposed a list of voters, and whether it is on disk is not known yet. refusal is why the last ChangeMembers
 	// has not come about.
@@ -146,7 +146,7 @@ func New(cfg Config) *Machine {
 		presence: presence{next: cfg.Start}, turn: turn{from: never, notBefore: cfg.Start + cfg.Delay, yieldUntil: never}, masterHost: masterHost{askedAt: never},
 		vote: cfg.Vote, voteFile: voteFile{written: cfg.Vote, onDisk: cfg.Vote}, setAt: cfg.Start, pause: cfg.Pause,
 	}
-	drift := math.Round(cfg.Drift*1e6) / 1e6 // As it is told: the same on both sides.
+	drift := math.Round(cfg.Drift*1e6) / 1e6 // Rounded as on the wire, so that both sides compare the same value.
 	m.settings = Settings{
 		Delay: cfg.Delay, Retries: cfg.Retries, Members: cfg.Members, Preempt: cfg.Preempt, PreemptDelay: cfg.PreemptDelay,
 		Safety: Safety{Told: true, Evidence: cfg.Evidence, Unclean: cfg.Unclean, Drift: drift},
@@ -358,7 +358,7 @@ func (m *Machine) save(number uint64) {
 func (m *Machine) saveFailed(reason string) {
 	m.saved = 0 // Unknown: the next one is written again.
 	if m.proposed && !m.vote.Voters.Equal(m.voteFile.onDisk.Voters) {
-		// Nobody has heard of the list. One that is on disk stays: others may have it already.
+		// Nobody has heard of the list. A list that is on disk stays: others may have it already.
 		m.vote.Voters = m.voteFile.onDisk.Voters
 		m.refusal = "the list of voters could not be saved here: " + reason
 		if m.role == Master {

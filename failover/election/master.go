@@ -60,7 +60,7 @@ func (m *Machine) silence() string {
 	return fmt.Sprintf("the host has been silent for %v", m.now-m.hostAt)
 }
 
-// beat multicasts a heartbeat and plans the next.
+// sendHeartbeat multicasts a heartbeat and plans the next.
 func (m *Machine) sendHeartbeat() {
 	m.master.support.Beat(m.now)
 	m.master.nextBeat = m.now + m.cfg.Delay

@@ -96,10 +96,10 @@ type Unheard struct {
 	Age  time.Duration
 }
 
-// Claims tells what has become of a node's claims since its start. Whoever has granted one in vain is free to follow another master.
+// Claims tells what has become of a node's claims since its start. A voter that has granted a failed claim is free to follow another master.
 type Claims struct {
 	// Won is the number of the last term in which it was elected, Withdrawn that of the last claim which came to nothing: so did all
-	// between the two. Whoever was elected binds its voters, also if its host has never worked: else an earlier master could go on
+	// between the two. A node that was elected binds its voters, also if its host has never worked: else an earlier master could go on
 	// with those that have not heard of it.
 	Won, Withdrawn uint64
 }

@@ -73,7 +73,7 @@ func (m *Machine) noteSender(at time.Duration, msg *Message) (p *peer, latest bo
 	}
 	p = m.peer(msg.From)
 	if p == nil {
-		if len(m.peers) >= MaxPeers && !m.forgetSomebody() {
+		if len(m.peers) >= MaxPeers && !m.evictSilentPeer() {
 			m.report(Crowded, msg.From, "ignored: %d other nodes are known already; are they all of this cluster?", MaxPeers)
 			return nil, false
 		}
@@ -114,8 +114,8 @@ func (m *Machine) noteSender(at time.Duration, msg *Message) (p *peer, latest bo
 	return p, true
 }
 
-// forgetSomebody makes room for another peer by dropping the one that has been silent longest, if that counts as gone.
-func (m *Machine) forgetSomebody() bool {
+// evictSilentPeer makes room for another peer by dropping the one that has been silent longest, if that counts as gone.
+func (m *Machine) evictSilentPeer() bool {
 	var oldest *peer
 	for _, p := range m.peers {
 		if oldest == nil || p.at < oldest.at || p.at == oldest.at && p.id < oldest.id {

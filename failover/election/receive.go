@@ -171,7 +171,7 @@ func (m *Machine) receiveClaim(p *peer, c Claim) {
 		return
 	}
 	if verdict != Object && m.turn.passed.claim.Term != c.Term {
-		// Whoever has let a claim pass waits for its outcome before claiming.
+		// A node that has let a claim pass waits for its outcome before claiming.
 		m.turn.passed = passedClaim{claim: c, boot: p.boot, until: m.now + m.cfg.Window() + m.cfg.Stagger()}
 	}
 	m.answer(c, verdict)

@@ -20,7 +20,7 @@ type Vote struct {
 	// Open are the grants by which a node may still lead, as far as this voter knows: it acknowledges no master of a lower term.
 	Open   []GrantedTerm
 	Voters quorum.Voters
-	// Voted: the disk was on a list of voters once. Who has left it acknowledges on: a majority of the list before may be needed.
+	// Voted: the disk was on a list of voters once. A node that has left the list keeps acknowledging: a majority of the previous list may be needed.
 	Voted bool
 	// Set is the last in-sync set that a master has had recorded.
 	Set cluster.InSyncSet

@@ -9,7 +9,7 @@ import (
 // LeasedElections are the plugins whose role is a key on servers of others, and a lease. They share what CheckLeased refuses.
 var LeasedElections = []string{NATS, Etcd, Kubernetes}
 
-// CheckLeased names what somebody relies on and such an election does not do. plugin is its name. Each fault begins with its key.
+// CheckLeased names the settings whose promise an election by a lease cannot keep. plugin is its name. Each fault begins with its key.
 func CheckLeased(plugin string, properties map[string]string) error {
 	var faults []error
 	for _, other := range []struct{ key, value, why string }{

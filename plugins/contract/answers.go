@@ -46,7 +46,7 @@ func serveCommits(
 }
 
 // answers is the queue of answers on their way to the host. Settling never blocks, so that a host that stands
-// still cannot hold up whoever settles; the queue is never longer than what the host has in flight.
+// still cannot hold up the mirror; the queue is never longer than what the host has in flight.
 type answers struct {
 	mu    sync.Mutex // guards queue
 	queue []*cachesyncv1.CommitResponse

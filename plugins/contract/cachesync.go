@@ -253,13 +253,13 @@ func (c *CacheSyncClient) Adopted(ctx context.Context, taken func([]Entry)) erro
 }
 
 // eachOf gives all that a stream brings to told, and returns how it ended.
-func eachOf[T any](stream interface{ Recv() (*T, error) }, told func(*T)) error {
+func eachOf[T any](stream interface{ Recv() (*T, error) }, handle func(*T)) error {
 	for {
 		r, err := stream.Recv()
 		if err != nil {
 			return err
 		}
-		told(r)
+		handle(r)
 	}
 }
 

@@ -34,7 +34,7 @@ type commits struct {
 	plugin string
 	rpc    cachesyncv1.CacheSyncServiceClient
 
-	// turn is full while somebody sends or waits for that: it is the order on the stream, and guards what follows.
+	// turn is a lock that a context can interrupt. It keeps the order of sends on the stream, and guards the two fields below.
 	turn     chan struct{}
 	current  *commitStream
 	sequence uint64
@@ -61,8 +61,8 @@ type commitStream struct {
 	open map[uint64]unanswered
 }
 
-// unanswered is a change whose fate is not known yet. Who takes it out of the map calls settle, so that it is
-// called once.
+// unanswered is a change whose fate is not known yet. The goroutine that takes it out of the map calls settle, so that
+// settle is called once.
 type unanswered struct {
 	settle func(CommitResult, error)
 	cost   int64
@@ -138,18 +138,18 @@ func (c *commits) send(ctx context.Context, request *cachesyncv1.CommitRequest, 
 		if ctx.Err() != nil {
 			return c.late(ctx)
 		}
-		return c.gone()
+		return c.goneError()
 	}
 	c.sequence++
 	request.Sequence = c.sequence
 	if settle != nil && !stream.expect(request.Sequence, change) {
-		return c.gone()
+		return c.goneError()
 	}
 	if settle != nil && stream.bytes.Load() <= sendBuffer { // what nobody waits for is not counted
 		stream.send(request)
 		return nil
 	}
-	// The plugin may take nothing for a while. The change keeps its turn, and who has made it can go.
+	// The plugin may take nothing for a while. The change keeps its turn, and the caller can return.
 	given = true
 	sent := make(chan struct{})
 	c.running.Go(func() {
@@ -171,14 +171,14 @@ func (c *commits) late(ctx context.Context) error {
 	return fmt.Errorf("plugin %s: commit: too much is unanswered: %w", c.plugin, context.Cause(ctx))
 }
 
-func (c *commits) gone() error {
+func (c *commits) goneError() error {
 	return fmt.Errorf("plugin %s: commit: %w", c.plugin, ErrGone)
 }
 
-// stream gives the open stream, or opens one. It is called by who has the turn.
+// stream gives the open stream, or opens one. The caller must have the turn.
 func (c *commits) stream() (*commitStream, error) {
 	if c.life.Err() != nil {
-		return nil, c.gone()
+		return nil, c.goneError()
 	}
 	if c.current != nil && c.current.broken.Err() == nil {
 		return c.current, nil
@@ -201,7 +201,7 @@ func (c *commits) stream() (*commitStream, error) {
 // close ends the stream and waits until everything on it is settled.
 func (c *commits) close() {
 	c.end()
-	// Whoever has the turn now may still start a receiver; after that nobody can.
+	// The goroutine that has the turn now may still start a receiver; no later one can.
 	c.turn <- struct{}{}
 	<-c.turn
 	c.running.Wait()
@@ -226,7 +226,7 @@ func (c *commits) receive(s *commitStream) {
 func (c *commits) ended(err error) error {
 	switch {
 	case c.life.Err() != nil:
-		return c.gone()
+		return c.goneError()
 	case errors.Is(err, io.EOF):
 		return fmt.Errorf("plugin %s: commit: the plugin ended the stream", c.plugin)
 	}

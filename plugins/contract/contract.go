@@ -90,7 +90,7 @@ type Agent interface {
 	Before(ctx context.Context, at profiler.Joinpoint) error
 	After(ctx context.Context, at profiler.Joinpoint, failure error) error
 	// Steps takes a batch of finished steps; dropped counts those that the host has dropped since its start.
-	// The slice belongs to the callee. Strings of one batch share memory: who keeps one for long, clones it.
+	// The slice belongs to the callee. Strings of one batch share memory: clone a string to keep it for long.
 	Steps(ctx context.Context, events []profiler.StepEvent, dropped uint64) error
 	// Shutdown is the last call.
 	Shutdown(ctx context.Context) error
@@ -195,7 +195,7 @@ type Failover interface {
 	// called unasked, from one goroutine at a time, whenever the role changes. Only one session is open at a
 	// time; a new one replaces the old.
 	Session(ctx context.Context, reports <-chan HostReport, send func(RoleReport) error) error
-	// Resign gives up a term; the host's gate is shut and its work at rest. successor is who shall lead next; empty
+	// Resign gives up a term; the host's gate is shut and its work at rest. successor is the node that shall lead next; empty
 	// if that is left to the order, which also counts when the named one does not claim at once.
 	Resign(ctx context.Context, term Term, successor string) error
 	Status(ctx context.Context) (ElectionStatus, error)
@@ -232,7 +232,7 @@ type ElectionStatus struct {
 	Quorum *Quorum
 	// Takeover tells how this mastership came about; nil when not master.
 	Takeover *Takeover
-	// Order is who would lead next, best first, as this node sees it.
+	// Order lists the nodes that would lead next, best first, as this node sees it.
 	Order []string
 	// Sealed: datagrams are authenticated.
 	Sealed bool
@@ -251,7 +251,7 @@ type ElectionStatus struct {
 
 // ElectionLink is this node's connection to another one.
 type ElectionLink struct {
-	// Name is as somebody has configured it, or the address of a node that was Learned of.
+	// Name is as it is configured, or the address of a node that was Learned of.
 	Name    string
 	Learned bool
 	// Connected: for how long it has been so, or not, is For; Fault is why not.
@@ -447,7 +447,7 @@ type SetRecorder interface {
 // Adopter is a CacheSync that takes over what only a returning node holds.
 type Adopter interface {
 	// Adopted calls taken with messages that were taken from returning nodes since Lead has returned, each once, until ctx
-	// ends. They are committed and in flight; who runs the messages has to take them up. Those that nobody was told of
-	// are in the next Lead. One that was in flight before comes if such a node was producing it: it is a possible duplicate.
+	// ends. They are committed and in flight; the host has to take them up. Those that were never reported
+	// are in the next Lead. A message that was in flight before is reported if such a node was producing it: it is a possible duplicate.
 	Adopted(ctx context.Context, taken func([]Entry)) error
 }

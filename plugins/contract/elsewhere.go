@@ -13,18 +13,18 @@ import (
 
 // Reconciler is a CacheSync that learns from returning nodes what they had finished.
 type Reconciler interface {
-	// FinishedElsewhere calls told with what returning nodes had finished on a log that was given up, while this node leads,
+	// FinishedElsewhere calls report with what returning nodes had finished on a log that was given up, while this node leads,
 	// each once, until ctx ends. What nobody was told of when the mastership ends is forgotten.
-	FinishedElsewhere(ctx context.Context, told func(FinishedElsewhere)) error
+	FinishedElsewhere(ctx context.Context, report func(FinishedElsewhere)) error
 }
 
 // FinishedElsewhere is what one returning node had finished, or a part of it.
 type FinishedElsewhere struct {
 	// NodeID is that of the node.
 	NodeID string
-	// InFlight are in flight here: whoever runs the messages must not begin with them, or go on.
+	// InFlight are in flight here: the host must not begin with them, or go on.
 	InFlight []FinishedMessage
-	// Twice were finished here, too: whoever took them has perhaps got them twice. TwiceCount is the number of them all; not
+	// Twice were finished here, too: their receivers have perhaps got them twice. TwiceCount is the number of them all; not
 	// all are named.
 	Twice      []FinishedMessage
 	TwiceCount uint64
@@ -63,14 +63,14 @@ func (s *cacheSyncServer) FinishedElsewhere(
 }
 
 // FinishedElsewhere implements Reconciler. The error wraps ErrNotServed if the plugin does not ask.
-func (c *CacheSyncClient) FinishedElsewhere(ctx context.Context, told func(FinishedElsewhere)) error {
+func (c *CacheSyncClient) FinishedElsewhere(ctx context.Context, report func(FinishedElsewhere)) error {
 	const operation = "watch what returning nodes have finished"
 	stream, err := c.rpc.FinishedElsewhere(ctx, &cachesyncv1.FinishedElsewhereRequest{})
 	if err != nil {
 		return fromStatus(ctx, c.plugin, operation, err)
 	}
 	return fromStatus(ctx, c.plugin, operation, eachOf(stream, func(r *cachesyncv1.FinishedElsewhereResponse) {
-		told(FinishedElsewhere{
+		report(FinishedElsewhere{
 			NodeID: r.GetNodeId(), InFlight: fromFinished(r.GetInFlight()), Twice: fromFinished(r.GetTwice()),
 			TwiceCount: r.GetTwiceCount(), Unknown: r.GetUnknown(),
 		})

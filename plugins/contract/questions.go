@@ -38,7 +38,7 @@ func (s *cacheSyncServer) Ask(ctx context.Context, r *cachesyncv1.AskRequest) (*
 	return &cachesyncv1.AskResponse{Answer: answer}, nil
 }
 
-// Questions gives the host the questions, and whoever has asked its answers.
+// Questions passes the questions of other nodes to the host, and its answers back to them.
 func (s *cacheSyncServer) Questions(stream cachesyncv1.CacheSyncService_QuestionsServer) error {
 	courier, ok := s.impl.(Courier)
 	if !ok {
@@ -126,7 +126,7 @@ func (c *CacheSyncClient) Questions(ctx context.Context, answer Answer) error {
 			said := answer(asking, r.GetNodeId(), r.GetQuestion())
 			mu.Lock()
 			defer mu.Unlock()
-			// Who cannot be told any more has given up.
+			// A send fails only when the asking side has given up.
 			_ = stream.Send(&cachesyncv1.QuestionsRequest{Number: r.GetNumber(), Answer: said})
 		})
 	}))

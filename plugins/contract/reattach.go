@@ -66,7 +66,7 @@ func serveDebug(p Plugin, config *plugin.ServeConfig) {
 	plugin.Serve(config)
 }
 
-// exportLine is what somebody copies into the shell that starts the host.
+// exportLine is what a developer copies into the shell that starts the host.
 func exportLine(name string, at *plugin.ReattachConfig) string {
 	text, err := json.Marshal(map[string]Reattachment{name: {
 		PID: at.Pid, Protocol: at.ProtocolVersion, Network: at.Addr.Network(), Address: at.Addr.String(),

@@ -99,7 +99,7 @@ func (a adaptedAgent) Check(ctx context.Context, premain Premain) (warnings []st
 	return nil, nil
 }
 
-// askedAgent is one that has a MessageHook, too.
+// askedAgent is an agent that has a MessageHook, too.
 type askedAgent struct {
 	adaptedAgent
 	MessageHook

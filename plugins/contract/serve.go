@@ -61,7 +61,7 @@ func Serve(what Servable) {
 // longer than that before it promotes anybody.
 const warmAfter = 500 * time.Millisecond
 
-// byHand is what somebody reads who starts a plugin from a shell.
+// byHand is printed when a plugin is started from a shell.
 func byHand(p Plugin) string {
 	return fmt.Sprintf(`%[1]s %[2]s is a plugin of Understudy (protocol version %[3]d). It cannot be started by hand.
 

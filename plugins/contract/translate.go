@@ -74,7 +74,6 @@ func fromJoinpoint(j *profilerv1.Joinpoint) profiler.Joinpoint {
 	}
 }
 
-// toStep fills out, which is used again and again: every field is set.
 func toSteps(events []profiler.StepEvent) []*profilerv1.StepEvent {
 	out := make([]*profilerv1.StepEvent, len(events))
 	for i := range events {

@@ -66,7 +66,7 @@ func DefaultConfig() Config {
 	return fromValues(values)
 }
 
-// ConfigFromProperties reads the properties that somebody has set, ehcache.xml, if there is one, for the others, and the
+// ConfigFromProperties reads the properties that the user has set, ehcache.xml, if there is one, for the others, and the
 // defaults for the rest. It reports every value that cannot be read, by its key; whether values fit together is for Validate.
 func ConfigFromProperties(from contract.MirrorConfig) (Config, error) {
 	values, err := property.Read(property.For(property.CacheSync), from.Properties)
@@ -199,11 +199,11 @@ func (c Config) peerConfig(boot string) (peer.Config, error) {
 			return p, nil // a name or address that others can use
 		}
 	}
-	listen, told, err := c.place()
+	listen, advertised, err := c.place()
 	if err != nil {
 		return peer.Config{}, fmt.Errorf("find this node's address: %w; one in cachesync.listen counts, too", err)
 	}
-	p.Advertise = told.String()
+	p.Advertise = advertised.String()
 	switch {
 	case c.Listen != "":
 	case listen.IsValid():
@@ -214,8 +214,8 @@ func (c Config) peerConfig(boot string) (peer.Config, error) {
 	return p, nil
 }
 
-// place is where the peers reach this node: the address to listen at, invalid for all of this machine's, and the one to tell.
-func (c Config) place() (listen, told netip.Addr, err error) {
+// place is where the peers reach this node: the address to listen at, invalid for all of this machine's, and the address to advertise.
+func (c Config) place() (listen, advertised netip.Addr, err error) {
 	if c.Unicast != nil {
 		place, err := c.Unicast.Locate()
 		return place.Listen, place.Told, err
@@ -226,7 +226,7 @@ func (c Config) place() (listen, told netip.Addr, err error) {
 	}
 	nic, err := failover.ChooseNIC(c.Interface, true)
 	if err != nil {
-		return listen, told, fmt.Errorf("cachesync.interface: %w", err)
+		return listen, advertised, fmt.Errorf("cachesync.interface: %w", err)
 	}
 	return nic.Address, nic.Address, nil
 }

@@ -12,13 +12,13 @@ import (
 var _ contract.Reconciler = (*mirror)(nil)
 
 // FinishedElsewhere implements contract.Reconciler.
-func (m *mirror) FinishedElsewhere(ctx context.Context, told func(contract.FinishedElsewhere)) error {
+func (m *mirror) FinishedElsewhere(ctx context.Context, report func(contract.FinishedElsewhere)) error {
 	r, err := m.current()
 	if err != nil {
 		return err
 	}
 	return r.replicator.FinishedElsewhere(ctx, func(found cachesync.Elsewhere) {
-		told(contract.FinishedElsewhere{
+		report(contract.FinishedElsewhere{
 			NodeID: found.Peer, InFlight: finishedTo(found.InFlight), Twice: finishedTo(found.Twice),
 			TwiceCount: uint64(found.TwiceCount), Unknown: uint64(found.Unknown), //nolint:gosec // counts are not negative
 		})

@@ -39,8 +39,8 @@ type running struct {
 	nodeID string
 	// group is the multicast address and port by which the peers are found, or the election; ehcache the file that was read.
 	group, ehcache string
-	// told is where the others reach this node, if they have to be told.
-	told string
+	// advertised is where the others reach this node, if the election has to pass that on.
+	advertised string
 
 	hub        *peer.Hub
 	replicator *cachesync.Replicator
@@ -164,7 +164,7 @@ func start(config Config, log *slog.Logger) (_ *running, err error) {
 		return nil, err
 	}
 	if config.Unicast != nil {
-		r.group, r.told = "the election", r.hub.Address()
+		r.group, r.advertised = "the election", r.hub.Address()
 	}
 	parts.Peers = r.hub
 	if r.replicator, err = cachesync.New(config.Mirror, parts); err != nil {
@@ -181,7 +181,7 @@ func (r *running) run(log *slog.Logger) {
 	replicating, r.endReplicator = context.WithCancel(context.Background())
 	serving, r.endHub = context.WithCancel(context.Background())
 	var bounding sync.WaitGroup
-	if os.Getenv("GOGC") == "" { // whoever sets it knows better
+	if os.Getenv("GOGC") == "" { // an explicit setting wins
 		bounding.Go(func() { r.replicator.BoundGarbage(replicating) })
 	}
 	go func() {
@@ -243,7 +243,7 @@ func (m *mirror) Watch(ctx context.Context, changed func(contract.MirrorState)) 
 }
 
 func (r *running) state(s cluster.MirrorState) contract.MirrorState {
-	s.Address = r.told
+	s.Address = r.advertised
 	return s
 }
 

@@ -28,7 +28,7 @@ type Agent struct {
 	seen, slow atomic.Uint64
 }
 
-// Only Premain is needed. Whoever leaves out a group of methods loses just what stands beside it.
+// Only Premain is needed. An agent that leaves out a group of methods loses just what stands beside it.
 var (
 	_ contract.Lifecycle     = (*Agent)(nil) // Before and After: around changes in the life of components
 	_ contract.Steps         = (*Agent)(nil) // Steps: what has been done with messages, afterwards

@@ -22,7 +22,7 @@ func (p *plugin) Session(ctx context.Context, reports <-chan contract.HostReport
 
 	var clock time.Duration
 	reported := false
-	var told contract.Term // the last one that this host was told to lead in
+	var promoted contract.Term // the last term whose promotion was sent to this host
 	_, changed := node.State()
 	for {
 		var state failover.State
@@ -34,8 +34,8 @@ func (p *plugin) Session(ctx context.Context, reports <-chan contract.HostReport
 				return nil
 			}
 			host := toHost(report)
-			if !told.IsZero() && report.Heard != nil && *report.Heard != told {
-				host.AtRest = false // It has not heard yet, or had not: the work may begin, or have begun.
+			if !promoted.IsZero() && report.Heard != nil && *report.Heard != promoted {
+				host.AtRest = false // The report is older than the promotion: the work may begin, or have begun.
 			}
 			if state, err = node.Report(ctx, host); err != nil {
 				return err
@@ -49,7 +49,7 @@ func (p *plugin) Session(ctx context.Context, reports <-chan contract.HostReport
 			answer.Valid = 0 // It counts from a report of this session's host, and there was none.
 		}
 		if answer.Role == contract.RoleMaster {
-			told = answer.Term
+			promoted = answer.Term
 		}
 		if err := send(answer); err != nil {
 			return err
