@@ -53,7 +53,7 @@ CONCURRENT := $$(go list ./... | grep -v -e /bootstrap/e2e $(CORES:.%=-e '%$$'))
 # whole cluster, failed messages, and the configuration's faults.
 STORIES := TestStory$$|TestExample$$|TestHandover$$|TestDiskSurvivesTheCluster|TestFailedMessagesOutliveTheirNode|TestWrongConfiguration
 
-# $(call go-test,FLAGS,PACKAGES) is go test. With REPEAT=1, which CI sets, a test that has failed runs once more, alone: if it passes then, it is
+# $(call go-test,FLAGS,PACKAGES) is go test; -vet=off, because make lint has go vet. With REPEAT=1, which CI sets, a test that has failed runs once more, alone: if it passes then, it is
 # listed as unreliable, which is a fault of the test to mend, but keeps nobody's work back.
 go-test = $(if $(REPEAT),$(GOTESTSUM) --format=pkgname --rerun-fails=1 --rerun-fails-max-failures=4 --packages="$(2)" -- $(1),go test $(1) $(2))
 
@@ -108,7 +108,7 @@ test: $(if $(REPEAT),$(GOTESTSUM)) ## unit and scenario tests, and the main stor
 
 .PHONY: stories
 stories: $(if $(REPEAT),$(GOTESTSUM)) ## every story with real nodes on loopback, which takes some ten minutes; TESTED=1 leaves out those of make test
-	$(call go-test,-count=1 -parallel=4 -timeout=30m$(if $(TESTED), -skip='$(STORIES)'),$(E2E))
+	$(call go-test,-count=1 -vet=off -parallel=4 -timeout=30m$(if $(TESTED), -skip='$(STORIES)'),$(E2E))
 
 .PHONY: servers
 servers: $(ETCD) $(KUBE_APISERVER) ## install etcd, kube-apiserver and kubectl for tests into .tools/, by micromamba; without them those tests are skipped
@@ -119,19 +119,21 @@ engines: servers $(if $(REPEAT),$(GOTESTSUM)) ## the elections on NATS, etcd and
 
 .PHONY: compat
 compat: $(if $(REPEAT),$(GOTESTSUM)) ## what the released version (b8ea75b) reads, writes and says, held against this tree with the binaries of both
-	$(call go-test,-count=1 -timeout=20m,./bootstrap/e2e/compat/...)
+	$(call go-test,-count=1 -vet=off -timeout=20m,./bootstrap/e2e/compat/...)
 
 # Reports what has changed in the protocols since the tree in the folder AGAINST, and a node or plugin of that one would not understand.
 .PHONY: breaking
 breaking: $(BUF)
 	$(BUF) breaking --against $(AGAINST)
 
+# A program with the race detector sleeps for a second before it ends, and tests start hundreds of them.
 .PHONY: race
+race: export GORACE := atexit_sleep_ms=0
 race: $(if $(REPEAT),$(GOTESTSUM)) ## all unit tests, and the story with real nodes, under the race detector
-	CGO_ENABLED=1 $(call go-test,-race -shuffle=on,$(CONCURRENT))
-	CGO_ENABLED=1 $(call go-test,-race -short -shuffle=on,$(CORES))
-	$(call go-test,-shuffle=on,$(CORES))
-	CGO_ENABLED=1 UNDERSTUDY_E2E_RACE=1 $(call go-test,-count=1 -timeout=20m -run='TestStory$$|TestCleanStop|TestPluginKilled|TestStrangers',./bootstrap/e2e)
+	CGO_ENABLED=1 $(call go-test,-race -vet=off -shuffle=on -p=4,$(CONCURRENT))
+	CGO_ENABLED=1 $(call go-test,-race -vet=off -short -shuffle=on,$(CORES))
+	$(call go-test,-vet=off -shuffle=on,$(CORES))
+	CGO_ENABLED=1 UNDERSTUDY_E2E_RACE=1 $(call go-test,-count=1 -vet=off -timeout=20m -run='TestStory$$|TestCleanStop|TestPluginKilled|TestStrangers',./bootstrap/e2e)
 
 .PHONY: e2e
 e2e: ## whole-system tests alone; as root with iproute2 also in network namespaces
@@ -139,7 +141,7 @@ e2e: ## whole-system tests alone; as root with iproute2 also in network namespac
 
 .PHONY: netns
 netns: $(if $(REPEAT),$(GOTESTSUM)) ## as root, with iproute2 and nftables: clusters in network namespaces, with lost, late and cut-off traffic
-	UNDERSTUDY_NETNS=1 $(call go-test,-count=1 -timeout=30m,./bootstrap/e2e/netns)
+	UNDERSTUDY_NETNS=1 $(call go-test,-count=1 -vet=off -timeout=30m,./bootstrap/e2e/netns)
 
 .PHONY: bench
 bench: ## benchmarks, in the format that benchstat reads
