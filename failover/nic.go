@@ -120,7 +120,7 @@ func matcher(spec string) (matches func(NIC) bool, reason string, err error) {
 	if strings.Contains(spec, "/") {
 		return nil, "", fmt.Errorf("%q is no network such as 192.168.1.0/24", spec)
 	}
-	return func(n NIC) bool { return n.Name == spec }, "it is named", nil
+	return func(n NIC) bool { return n.Name == spec }, "the configuration names it", nil
 }
 
 // rank orders the addresses of an interface: the lower is the better one to be reached at.

@@ -30,15 +30,15 @@ func TestChooseNIC(t *testing.T) {
 		only4          bool
 		name, ip, want string // want is in the reason, or without a name in the error
 	}{
-		{"eth0", false, "eth0", "192.168.1.7", "it is named"},
-		{" eth0 ", true, "eth0", "192.168.1.7", "it is named"},
+		{"eth0", false, "eth0", "192.168.1.7", "the configuration names it"},
+		{" eth0 ", true, "eth0", "192.168.1.7", "the configuration names it"},
 		{"192.168.1.8", true, "eth0", "192.168.1.8", "it has the address 192.168.1.8"},
 		{"192.168.1.0/24", true, "eth0", "192.168.1.7", "it has an address in 192.168.1.0/24"},
 		{"192.168.1.99/24", true, "eth0", "192.168.1.7", "it has an address in 192.168.1.0/24"},
 		{"172.16.0.0/12", true, "docker0", "172.17.0.1", "172.16.0.0/12"},
 		{"0.0.0.0/0", true, "lo", "127.0.0.1", "0.0.0.0/0"},
 		{"2001:db8::/32", false, "eth0", "2001:db8::1", "2001:db8::/32"},
-		{"tun0", false, "tun0", "fd00::5", "it is named"},
+		{"tun0", false, "tun0", "fd00::5", "the configuration names it"},
 		{"tun0", true, "", "", "has no IPv4 address; this machine has: lo (127.0.0.1, ::1), docker0 (172.17.0.1, fe80::42), eth0 ("},
 		{"2001:db8::/32", true, "", "", "has no IPv4 address"},
 		{"10.0.0.0/8", true, "", "", "tun0 (fd00::5)"},

@@ -137,7 +137,11 @@ func printElection(t *rows, s *controlv1.StatusResponse) {
 		if e.Paused {
 			when = "and the pause was over"
 		}
-		t.row("next", "%s: in this order, if this node went %s", strings.Join(e.Order, ", "), when)
+		order := strings.Join(e.Order, ", ")
+		if len(e.Order) > 1 {
+			order += ": in this order"
+		}
+		t.row("next", "%s, if this node went %s", order, when)
 	}
 	if o := e.Takeover; o != nil {
 		line := fmt.Sprintf("%s; detection %s, wait %s, claim %s", o.Cause, fine(o.DetectionNanos), fine(o.WaitNanos), fine(o.ClaimNanos))

@@ -109,8 +109,10 @@ func TestDefaults(t *testing.T) {
 		"etcd.endpoints": "http://127.0.0.1:2379", "etcd.prefix": "/understudy/",
 	}
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
-		if value, listed := want[key]; !listed || value != properties[key] {
-			t.Errorf("the default of %s is %q, and this test has %q (%v)", key, properties[key], value, listed)
+		if value, listed := want[key]; !listed {
+			t.Errorf("%s is new: add it, with its default %q, to want in this test", key, properties[key])
+		} else if value != properties[key] {
+			t.Errorf("the default of %s is %q, want %q", key, properties[key], value)
 		}
 		delete(want, key)
 	}

@@ -96,7 +96,7 @@ func (m *Machine) holdLease() bool {
 	switch {
 	case m.now < end:
 	case m.now >= m.keptUntil():
-		m.becomeStandby("no majority of the voters has acknowledged it for " + (m.now - end + m.cfg.Lease()).String())
+		m.becomeStandby("no majority of the voters has acknowledged it for " + (m.now - end + m.cfg.Lease()).Round(time.Millisecond).String())
 		return false
 	case m.master.promoted && !m.master.lapsed:
 		m.master.lapsed = true

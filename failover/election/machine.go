@@ -292,7 +292,7 @@ func (m *Machine) advance(at time.Duration) {
 	if gap <= m.cfg.Delay*3/2 {
 		return
 	}
-	m.report(Stalled, "", "this process did not run for %v: it listens for %v before it decides anything", gap, m.cfg.Delay)
+	m.report(Stalled, "", "this process did not run for %v: it listens for %v before it decides anything", gap.Round(time.Millisecond), m.cfg.Delay)
 	m.turn.notBefore = max(m.turn.notBefore, at+m.cfg.Delay)
 	m.turn.from = never
 	switch {
@@ -413,7 +413,7 @@ func (m *Machine) unready() string {
 		}
 		return m.host.Reason
 	case m.host.GateOpen || !m.host.AtRest:
-		return "the host is not at rest"
+		return "its work has not stopped yet"
 	}
 	return ""
 }

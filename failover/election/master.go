@@ -57,7 +57,7 @@ func (m *Machine) silence() string {
 	if m.hostAt == never {
 		return "the host has gone, or has broken with this process"
 	}
-	return fmt.Sprintf("the host has been silent for %v", m.now-m.hostAt)
+	return fmt.Sprintf("the host has been silent for %v", (m.now - m.hostAt).Round(time.Millisecond))
 }
 
 // sendHeartbeat multicasts a heartbeat and plans the next.

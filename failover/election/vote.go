@@ -98,7 +98,7 @@ func (m *Machine) freeAt() time.Duration {
 func (m *Machine) withheld() string {
 	switch {
 	case len(m.vote.Voters.IDs) == 0:
-		return "the cluster has not been born yet: the voters have to hear each other first"
+		return fmt.Sprintf("the cluster has not been born yet: for the first election all %d voters have to run, and hear each other", m.cfg.Members)
 	case !m.vote.Voters.Settled:
 		return fmt.Sprintf("the cluster has not been born yet: %v must still agree to the voters %v; if one of them, or its disk, is lost for good, or it "+
 			"keeps to other voters, stop all, and delete failover/vote in each data.dir", m.undecided(), m.vote.Voters.IDs)

@@ -139,7 +139,7 @@ func TestPortTaken(t *testing.T) {
 func TestInterfaceByAddress(t *testing.T) {
 	cfg := loopback(t)
 	for spec, reason := range map[string]string{
-		cfg.Interface: "it is named", "127.0.0.1": "it has the address 127.0.0.1", "127.0.0.0/8": "it has an address in 127.0.0.0/8",
+		cfg.Interface: "the configuration names it", "127.0.0.1": "it has the address 127.0.0.1", "127.0.0.0/8": "it has an address in 127.0.0.0/8",
 	} {
 		cfg.Interface = spec
 		a := open(t, cfg)

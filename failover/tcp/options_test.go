@@ -77,7 +77,7 @@ func TestPlace(t *testing.T) {
 		{"its own name is loopback", tcp.Options{Peers: []string{"self.example:2710", "b.example:2710"}}, "198.18.1.1", "198.18.1.1", "the system's route to 198.18.1.9"},
 		{"a name that is loopback", tcp.Options{Host: "self.example", Peers: []string{"b.example:2710"}}, "198.18.1.1", "198.18.1.1", "self.example has only a loopback address here"},
 		{"the other one has no address yet", tcp.Options{Peers: []string{"self.example:2710", "late.example:2710"}}, "198.18.0.1", "198.18.0.1", "first"},
-		{"an interface", tcp.Options{Interface: "eth0"}, "198.18.0.1", "198.18.0.1", "interface eth0, because it is named"},
+		{"an interface", tcp.Options{Interface: "eth0"}, "198.18.0.1", "198.18.0.1", "interface eth0, because the configuration names it"},
 		{"an interface's IPv6 in the list", tcp.Options{Interface: "lo", Peers: []string{"[::1]:2710", "[::1]:2711"}}, "::1", "::1", "::1 is among failover.tcp.peers"},
 		{"an interface's IPv6 in a mixed list", tcp.Options{Interface: "eth0", Peers: []string{"198.18.0.9:2710", "[2001:db8::1]:2710"}}, "2001:db8::1", "2001:db8::1", "is among failover.tcp.peers"},
 		{"an interface, the others have IPv6", tcp.Options{Interface: "eth0", Peers: []string{"self.example:2710", "[2001:db8::9]:2710"}}, "2001:db8::1", "2001:db8::1", "interface eth0"},

@@ -230,7 +230,7 @@ func (m *Machine) obstacle() string {
 		}
 		return m.host.Reason
 	case m.host.GateOpen || !m.host.AtRest:
-		return "the host is not at rest"
+		return "its work has not stopped yet"
 	case m.now < m.standby.brokenTill:
 		return "the term could not be saved"
 	case m.now < m.standby.heldUntil:
