@@ -75,17 +75,17 @@ func (p *parts) change(m *message, n int, merges bool) {
 // account may be called at any time. The counts that leave are read first, so that nothing seems to leave that has not come.
 func (p *parts) account() Account {
 	var left [fates]uint64
-	var gone uint64
+	var leftTotal uint64
 	for i := range left {
 		left[i] = p.left[i].Load()
-		gone += left[i]
+		leftTotal += left[i]
 	}
 	a := Account{
 		Produced: left[partProduced], Filtered: left[partFiltered], Merged: left[partMerged], Repeated: left[partRepeated],
 		OnError: left[partOnError], Stored: left[partStored], Dropped: left[partDropped], Returned: left[partReturned],
 		Added: p.added.Load(), Received: p.received.Load(),
 	}
-	a.InFlight = a.Received + a.Added - gone
+	a.InFlight = a.Received + a.Added - leftTotal
 	return a
 }
 
@@ -100,12 +100,12 @@ func (r *run) countParts(u *unit, e *Entry) {
 }
 
 // countAgain notes the parts of a delivery of which the adapter has the message, or another workflow.
-func (l *loop) countAgain(batch Batch, stands standing) {
+func (l *loop) countAgain(batch Batch, status idleStatus) {
 	if batch == nil {
 		return
 	}
 	how := partRepeated
-	if stands == others {
+	if status == idleElsewhere {
 		how = partReturned
 	}
 	n := uint64(batch.Parts())
@@ -114,8 +114,8 @@ func (l *loop) countAgain(batch Batch, stands standing) {
 }
 
 // partsLeft notes what has become of a message that waited. Those in the store have left before.
-func (r *run) partsLeft(rem remnant, how fate) {
-	if u := r.adapter.unit(rem.Workflow); u != nil && rem.stands != stored {
-		u.counters.parts.left[how].Add(uint64(rem.parts))
+func (r *run) partsLeft(idle idleMessage, how fate) {
+	if u := r.adapter.unit(idle.Workflow); u != nil && idle.status != idleStored {
+		u.counters.parts.left[how].Add(uint64(idle.parts))
 	}
 }

@@ -147,7 +147,7 @@ func (a *Adapter) Start(ctx context.Context, with Run) error {
 	}
 	err := a.takeOver(ctx, r, inFlight)
 	if err == nil {
-		err = a.root.start(r.remembering(ctx))
+		err = a.root.start(r.consumerContext(ctx))
 	}
 	if shut := with.Gate.Check(); shut != nil {
 		// Opening may have taken long. Nothing has been received yet.
@@ -166,7 +166,7 @@ func (a *Adapter) Start(ctx context.Context, with Run) error {
 		}
 	}
 	if r.started = true; len(r.afterwards) > 0 {
-		r.restarting.Go(r.catchUp)
+		r.background.Go(r.catchUp)
 	}
 	return nil
 }
@@ -219,12 +219,12 @@ func (a *Adapter) stopLocked(ctx context.Context) error {
 	}
 	a.root.disposeAll(ctx, profiler.KindConsumer)
 	a.root.disposeAll(ctx, profiler.KindProducer)
-	a.unclosed(a.root.stop(ctx))
+	a.logUnclosed(a.root.stop(ctx))
 	return nil
 }
 
-// unclosed logs what did not close properly. Nothing is under way in it any more.
-func (a *Adapter) unclosed(err error) {
+// logUnclosed logs what did not close properly. Nothing is under way in it any more.
+func (a *Adapter) logUnclosed(err error) {
 	if err != nil {
 		a.log.Warn("a component did not close properly; its work is at rest, and the stop goes on", "error", err)
 	}
@@ -240,7 +240,7 @@ func (a *Adapter) Close(ctx context.Context) error {
 	if err := a.stopLocked(ctx); err != nil {
 		return err
 	}
-	a.unclosed(a.root.close(ctx))
+	a.logUnclosed(a.root.close(ctx))
 	return nil
 }
 

@@ -23,8 +23,8 @@ type Readable interface {
 	RemoveMeta(key string)
 }
 
-// ahead returns the hook ahead of the steps of a component; nil, which costs a comparison a step, if nobody asked.
-func (b *builder) ahead(kind profiler.Kind, path, typ string) profiler.MessageHook {
+// messageHook returns the hook ahead of the steps of a component; nil, which costs a comparison a step, if nobody asked.
+func (b *builder) messageHook(kind profiler.Kind, path, typ string) profiler.MessageHook {
 	if weaver, ok := b.weaver.(MessageWeaver); ok {
 		return weaver.Messages(kind, path, typ)
 	}

@@ -121,7 +121,7 @@ func (l *loop) markWhole(part string) {
 	}
 	for m := partForm.FindStringSubmatch(part); m != nil; m = partForm.FindStringSubmatch(m[1]) {
 		whole := m[1]
-		if s := l.run.takeover.stands(whole); !l.run.apart.has(whole) || s == held || s == stored {
+		if s := l.run.idle.statusOf(whole); !l.run.apart.has(whole) || s == idleHeld || s == idleStored {
 			continue // it has come to its end, or waits for an operator, and must not go on
 		}
 		_ = l.write(l.ctx, whole, "producing", func(ctx context.Context) error { // without it a repeat lacks its mark

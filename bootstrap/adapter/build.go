@@ -71,8 +71,8 @@ func (b *builder) unit(c *channel, cfg *WorkflowConfig, counts *counters) *unit 
 	return u
 }
 
-// fresh is a builder that has gathered nothing.
-func (b *builder) fresh(factory Factory) *builder {
+// withFactory is a builder that has gathered nothing.
+func (b *builder) withFactory(factory Factory) *builder {
 	return &builder{factory: factory, weaver: b.weaver, log: b.log, options: b.options}
 }
 
@@ -96,7 +96,7 @@ func (b *builder) joinpoint(n *node, typ string) joinpoint {
 	if b.weaver != nil {
 		j.sink = b.weaver.Steps(n.at.Kind, n.at.Path, typ)
 	}
-	j.ahead = b.ahead(n.at.Kind, n.at.Path, typ)
+	j.ahead = b.messageHook(n.at.Kind, n.at.Path, typ)
 	j.event = profiler.StepEvent{StepName: typ, StepInstanceID: n.at.ID, StepType: n.at.Kind}
 	return j
 }
@@ -163,7 +163,7 @@ func (b *builder) consumer(parent *node, spec Spec) Consumer {
 		b.errs = append(b.errs, err)
 		return nil
 	}
-	n.open, n.release = caught(spec, "open", c.Open), caught(spec, "close", c.Close)
+	n.open, n.release = guarded(spec, "open", c.Open), guarded(spec, "close", c.Close)
 	return c
 }
 
@@ -175,7 +175,7 @@ func (b *builder) service(parent *node, cfg *ServiceConfig) serviceStep {
 		b.errs = append(b.errs, err)
 		return serviceStep{}
 	}
-	n.release = caught(spec, "close", s.Close)
+	n.release = guarded(spec, "close", s.Close)
 	pure, ok := s.(PureService)
 	merging, merges := s.(MergingService)
 	return serviceStep{
@@ -191,7 +191,7 @@ func (b *builder) producer(parent *node, spec Spec) *producerStep {
 		b.errs = append(b.errs, err)
 		return nil
 	}
-	n.open, n.release = caught(spec, "open", p.Open), caught(spec, "close", p.Close)
+	n.open, n.release = guarded(spec, "open", p.Open), guarded(spec, "close", p.Close)
 	return &producerStep{
 		Producer: p, id: spec.ID,
 		joinpoint: b.joinpoint(n, spec.Type),
@@ -251,8 +251,8 @@ func build[T any](spec Spec, make func(Spec) (T, error)) (component T, err error
 	return component, err
 }
 
-// caught is call, with a panic made an error.
-func caught(spec Spec, what string, call func(context.Context) error) func(context.Context) error {
+// guarded is call, with a panic made an error.
+func guarded(spec Spec, what string, call func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) (err error) {
 		defer recovered(what+" of "+spec.Path, &err)
 		return call(ctx)

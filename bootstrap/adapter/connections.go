@@ -46,8 +46,8 @@ type connection struct {
 	Connector
 	at string
 	// since is when it was found missing, zero if it is there.
-	since time.Time
-	said  bool
+	since  time.Time
+	logged bool
 }
 
 // connections are those of a workflow's own components.
@@ -84,7 +84,7 @@ func (l *loop) watchConnections(ctx context.Context) {
 		}
 		var missing *Unconnected
 		for _, part := range connections {
-			if u := l.lookAt(part); u != nil && missing == nil {
+			if u := l.checkConnection(part); u != nil && missing == nil {
 				missing = u
 			}
 		}
@@ -92,19 +92,19 @@ func (l *loop) watchConnections(ctx context.Context) {
 	}
 }
 
-func (l *loop) lookAt(c *connection) *Unconnected {
+func (l *loop) checkConnection(c *connection) *Unconnected {
 	err := c.Unconnected()
 	switch {
-	case err == nil && c.said:
+	case err == nil && c.logged:
 		l.workflow.log.Info("connected again", "step", c.at, "after", time.Since(c.since).Round(time.Second))
 		fallthrough
 	case err == nil:
-		c.since, c.said = time.Time{}, false
+		c.since, c.logged = time.Time{}, false
 		return nil
 	case c.since.IsZero():
 		c.since = time.Now()
-	case !c.said:
-		c.said = true
+	case !c.logged:
+		c.logged = true
 		l.workflow.log.Warn("there is no connection; the workflow waits for it", "step", c.at, "since", c.since.Format(time.RFC3339), "error", err)
 	}
 	return &Unconnected{Step: c.at, Since: c.since, Error: err.Error()}

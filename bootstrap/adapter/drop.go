@@ -59,7 +59,7 @@ func (a *Adapter) Drop(ctx context.Context, id string, with DropOrder) (Dropped,
 		if ended == nil {
 			return a.dropIdle(r, id, with) //nolint:contextcheck // what has begun goes on when the caller has gone
 		}
-		counts, busy, at := r.flights.drop(id, order)
+		effective, busy, at := r.flights.drop(id, order)
 		if busy {
 			if at != "" {
 				at = ", at step " + at
@@ -71,8 +71,8 @@ func (a *Adapter) Drop(ctx context.Context, id string, with DropOrder) (Dropped,
 		case <-ctx.Done():
 			return Dropped{Pending: true}, nil
 		}
-		if counts.dropped {
-			return counts.result, nil
+		if effective.dropped {
+			return effective.result, nil
 		}
 		if err := r.halted(); err != nil {
 			return Dropped{}, fmt.Errorf("message %s was not dropped: %w", id, err)
@@ -85,7 +85,7 @@ func (a *Adapter) Drop(ctx context.Context, id string, with DropOrder) (Dropped,
 // node leads: a change that is under way to the mirror cannot be taken back.
 func (a *Adapter) dropIdle(r *run, id string, with DropOrder) (Dropped, error) {
 	defer r.flights.leave(id)
-	rem, putBack, found := r.pick(id)
+	idle, putBack, found := r.takeUncarried(id)
 	if !found && !with.Mirrored {
 		return Dropped{}, fmt.Errorf("%w: %q", ErrNoSuchInFlight, id)
 	}
@@ -106,19 +106,19 @@ func (a *Adapter) dropIdle(r *run, id string, with DropOrder) (Dropped, error) {
 	case absent && !found:
 		return Dropped{}, fmt.Errorf("%w: %q; it has just come to its end, or gone back to its source", ErrNoSuchInFlight, id)
 	}
-	r.partsLeft(rem, partDropped)
-	out := Dropped{Workflow: rem.Workflow, PossibleDuplicate: rem.PossibleDuplicate || rem.State == cluster.EntryProducing}
+	r.partsLeft(idle, partDropped)
+	out := Dropped{Workflow: idle.Workflow, PossibleDuplicate: idle.PossibleDuplicate || idle.State == cluster.EntryProducing}
 	if with.FinishedBy != "" {
 		// What that node did is no repeat; what a message in the store has gone through here is not known.
-		out.PossibleDuplicate = rem.tried || rem.stands == stored && rem.PossibleDuplicate
+		out.PossibleDuplicate = idle.tried || idle.status == idleStored && idle.PossibleDuplicate
 	}
-	with.say(a.log, id, out.PossibleDuplicate, "workflow", rem.Workflow, "step", rem.Step, "reason", rem.Reason)
+	with.logDrop(a.log, id, out.PossibleDuplicate, "workflow", idle.Workflow, "step", idle.Step, "reason", idle.Reason)
 	ctx, cancel := extended(r.ctx, r.options.Grace)
 	defer cancel()
 	if settle := r.unpark(id); settle != nil {
 		err = settle(ctx, nil)
 	}
-	if rem.stands == stored && r.failed != nil {
+	if idle.status == idleStored && r.failed != nil {
 		err = errors.Join(err, r.failed.Remove(ctx, id))
 	}
 	if err != nil {
@@ -135,25 +135,25 @@ func (l *loop) dropCarried(m *message) error {
 	if err != nil {
 		return err
 	}
-	may := m.tried || order.FinishedBy == "" && (m.state == stateProducing || m.repeats)
+	possibleDuplicate := m.tried || order.FinishedBy == "" && (m.state == stateProducing || m.repeats)
 	m.become(stateDropped)
 	l.workflow.counters.parts.leave(m, partDropped, m.parts)
-	order.dropped, order.result = true, Dropped{Workflow: l.workflow.cfg.ID, PossibleDuplicate: may}
-	order.say(l.workflow.log, m.id, may, "step", textAt(m.step.Load()))
+	order.dropped, order.result = true, Dropped{Workflow: l.workflow.cfg.ID, PossibleDuplicate: possibleDuplicate}
+	order.logDrop(l.workflow.log, m.id, possibleDuplicate, "step", textAt(m.step.Load()))
 	m.outcome = Outcome{State: RetryDropped}
 	l.forget(m)
 	l.acknowledge(m)
 	return nil
 }
 
-// pick takes away a message that nobody carries; who does has its flight. putBack undoes it.
-func (r *run) pick(id string) (rem remnant, putBack func(), found bool) {
-	if rem, found = r.takeover.takeAny(id); found {
-		if rem.stands == awaited {
-			return rem, func() { r.takeover.put(rem) }, true
+// takeUncarried takes away a message that nobody carries; who does has its flight. putBack undoes it.
+func (r *run) takeUncarried(id string) (idle idleMessage, putBack func(), found bool) {
+	if idle, found = r.idle.takeAny(id); found {
+		if idle.status == idleAwaited {
+			return idle, func() { r.idle.put(idle) }, true
 		}
-		r.gauge(rem).Add(-1)
-		return rem, func() { r.putBack(rem) }, true
+		r.gauge(idle).Add(-1)
+		return idle, func() { r.putBack(idle) }, true
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -163,14 +163,14 @@ func (r *run) pick(id string) (rem remnant, putBack func(), found bool) {
 			if i < 0 {
 				continue
 			}
-			rem = remnant{Entry: entries[i]}
+			idle = idleMessage{Entry: entries[i]}
 			left[workflow] = slices.Delete(entries, i, i+1)
-			return rem, func() {
+			return idle, func() {
 				r.mu.Lock()
 				defer r.mu.Unlock()
-				left[workflow] = append(left[workflow], rem.Entry)
+				left[workflow] = append(left[workflow], idle.Entry)
 			}, true
 		}
 	}
-	return remnant{}, nil, false
+	return idleMessage{}, nil, false
 }

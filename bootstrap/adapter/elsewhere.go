@@ -96,8 +96,8 @@ func finishedBy(node string) DropOrder {
 	return DropOrder{Force: true, Mirrored: true, FinishedBy: node}
 }
 
-// say writes a drop to the log.
-func (o *DropOrder) say(log *slog.Logger, id string, possibleDuplicate bool, attrs ...any) {
+// logDrop writes a drop to the log.
+func (o *DropOrder) logDrop(log *slog.Logger, id string, possibleDuplicate bool, attrs ...any) {
 	attrs = append([]any{"message-id", id, "possible-duplicate", possibleDuplicate}, attrs...)
 	if o.FinishedBy != "" {
 		log.Warn("a message in flight is done: another node had finished it by itself", append(attrs, "finished-by", o.FinishedBy)...)

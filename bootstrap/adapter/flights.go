@@ -91,8 +91,8 @@ func (f *flights) await(id string, interrupt func()) {
 	}
 }
 
-// repeated notes that a receiver may have the message of a flight, if that is open.
-func (f *flights) repeated(id string) bool {
+// markDuplicate notes that a receiver may have the message of a flight, if that is open.
+func (f *flights) markDuplicate(id string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	fl, open := f.open[id]
@@ -119,7 +119,7 @@ func (f *flights) leave(id string) {
 
 // drop gives whoever has the message the order to drop it, and returns the one that counts, which may be an earlier one.
 // A message that a worker has is not dropped without force: then busy is true, and the step that works on it is named.
-func (f *flights) drop(id string, order *dropOrder) (counts *dropOrder, busy bool, at string) {
+func (f *flights) drop(id string, order *dropOrder) (effective *dropOrder, busy bool, at string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	fl, open := f.open[id]

@@ -74,8 +74,8 @@ func (a *Adapter) Flights() map[string]Flight {
 	}
 	loops := maps.Clone(r.loops)
 	r.mu.Unlock()
-	for _, rem := range r.takeover.all() {
-		found[rem.MessageID] = rem.flight()
+	for _, idle := range r.idle.all() {
+		found[idle.MessageID] = idle.flight()
 	}
 	r.flights.list(func(id string, m *message) {
 		if m != nil {
@@ -104,16 +104,16 @@ func (e *Entry) flight(activity Activity) Flight {
 	}
 }
 
-func (r *remnant) flight() Flight {
+func (r *idleMessage) flight() Flight {
 	activity := ActivityHeld
-	switch r.stands {
-	case awaited:
+	switch r.status {
+	case idleAwaited:
 		activity = ActivityAwaited
-	case stored:
+	case idleStored:
 		activity = ActivityFailed
 	}
 	f := r.Entry.flight(activity)
-	f.Unmirrored = r.unmirrored
+	f.Unmirrored = r.storeOnly
 	return f
 }
 
@@ -138,35 +138,35 @@ func (a *Adapter) Release(ctx context.Context, id string, wait time.Duration, wh
 	if r == nil {
 		return Outcome{}, ErrNotRunning
 	}
-	rem, err := r.seize(ctx, id)
+	idle, err := r.reserve(ctx, id)
 	switch {
 	case errors.Is(err, ErrNoSuchFailed):
 		return Outcome{}, a.notHeld(id)
 	case err != nil:
 		return Outcome{}, err
 	}
-	if rem.stands == stored {
-		r.putBack(rem)
+	if idle.status == idleStored {
+		r.putBack(idle)
 		r.flights.leave(id)
 		return Outcome{}, fmt.Errorf("message %s has failed, and is not on hold: bootstrap failed retry %s sends it again from the start", id, id)
 	}
-	l := r.loop(rem.Workflow)
-	j, err := r.retryJob(ctx, l, rem)
+	l := r.loop(idle.Workflow)
+	j, err := r.retryJob(ctx, l, idle)
 	if err != nil {
-		r.putBack(rem)
+		r.putBack(idle)
 		r.flights.leave(id)
 		return Outcome{}, err
 	}
 	j.retry.released, j.retry.who = true, who
-	turnedAway := l.offer(j) //nolint:contextcheck // it waits for a worker also when the caller has gone
-	patience := time.NewTimer(wait)
-	defer patience.Stop()
+	refused := l.offer(j) //nolint:contextcheck // it waits for a worker also when the caller has gone
+	timeout := time.NewTimer(wait)
+	defer timeout.Stop()
 	select {
 	case o := <-j.retry.result:
 		return o, nil
-	case err := <-turnedAway:
+	case err := <-refused:
 		return Outcome{}, err
-	case <-patience.C:
+	case <-timeout.C:
 	case <-ctx.Done():
 	}
 	return Outcome{State: RetryUnderWay}, nil
@@ -175,16 +175,16 @@ func (a *Adapter) Release(ctx context.Context, id string, wait time.Duration, wh
 // offer gives a released message to the next free worker, after those that were released before it. If the workflow stops first, or
 // somebody wants to drop the message, it is held again, and the channel has the reason.
 func (l *loop) offer(j job) <-chan error {
-	turnedAway, gone := make(chan error, 1), make(chan struct{})
+	refused, offered := make(chan error, 1), make(chan struct{})
 	l.releasing.Lock()
 	before := l.lastReleased
-	l.lastReleased = gone
+	l.lastReleased = offered
 	l.releasing.Unlock()
 	id := j.entry.MessageID
 	ctx, cancel := context.WithCancel(context.WithoutCancel(l.ctx))
 	l.run.flights.await(id, cancel)
 	go func() {
-		defer close(gone)
+		defer close(offered)
 		defer cancel()
 		if before != nil {
 			defer func() { <-before }() // those that come later wait for them, too
@@ -199,12 +199,12 @@ func (l *loop) offer(j job) <-chan error {
 		}
 		if err != nil {
 			l.workflow.log.Info("a message that was released is on hold again", "message-id", id, "reason", err)
-			l.run.putBack(j.retry.remnant)
+			l.run.putBack(j.retry.idle)
 			l.run.flights.leave(id)
-			turnedAway <- err
+			refused <- err
 		}
 	}()
-	return turnedAway
+	return refused
 }
 
 // notHeld says why a message cannot be released.

@@ -43,7 +43,7 @@ func (l *loop) keep(m *message, failure *stepError) error {
 	}
 	l.workflow.log.Warn("a message failed and is in the failed-message store", "message-id", m.id, "step", failure.step,
 		"error", failure.err, "attempts", failed.Attempts)
-	l.run.takeover.put(remnant{Entry: entry, stands: stored, unmirrored: !mirrored})
+	l.run.idle.put(idleMessage{Entry: entry, status: idleStored, storeOnly: !mirrored})
 	l.workflow.counters.stored.Add(1)
 	l.workflow.counters.parts.leave(m, partStored, m.parts)
 	m.outcome = Outcome{State: RetryFailedAgain, Error: failure.Error()}
@@ -105,14 +105,14 @@ func failedReason(step, text string, attempts int) string {
 	return strings.ToValidUTF8(reason, "?")
 }
 
-// failedBefore is what the reason of a mirrored entry says of a failed message.
-type failedBefore struct {
+// mirroredFailure is what the reason of a mirrored entry says of a failed message.
+type mirroredFailure struct {
 	step, text string
 	attempts   int
 }
 
 // parseReason is the opposite of failedReason; ok is false for an entry that is held for another reason.
-func parseReason(reason string) (f failedBefore, ok bool) {
+func parseReason(reason string) (f mirroredFailure, ok bool) {
 	rest, failed := strings.CutPrefix(reason, failedPrefix)
 	f.step, f.text, ok = strings.Cut(rest, ": ")
 	f.attempts = 1
@@ -126,10 +126,10 @@ func parseReason(reason string) (f failedBefore, ok bool) {
 
 // adopt takes over a failed message that only the mirror has: it failed on another node.
 func (r *run) adopt(u *unit, e Entry) {
-	r.takeover.add(e, stored)
+	r.idle.add(e, idleStored)
 	u.counters.stored.Add(1)
 	channel := u.channel.id
-	r.later(func() { r.settleStored(e.MessageID, func(ctx context.Context) { r.storeAdopted(ctx, channel, e) }) })
+	r.afterStart(func() { r.withStored(e.MessageID, func(ctx context.Context) { r.storeAdopted(ctx, channel, e) }) })
 }
 
 // storeAdopted gives this node's store what the mirror has: a message that failed on another node, or the last failure of one that this node
@@ -138,9 +138,9 @@ func (r *run) storeAdopted(ctx context.Context, channel string, e Entry) {
 	if r.failed == nil {
 		return
 	}
-	adopted := remnant{Entry: e, stands: stored}.message().Failed
+	adopted := idleMessage{Entry: e, status: idleStored}.failedMessage().Failed
 	if known, err := r.failed.Get(ctx, e.MessageID); err == nil && known.Attempts >= adopted.Attempts {
-		r.takeover.strip(e.MessageID)
+		r.idle.dropPayload(e.MessageID)
 		return
 	}
 	adopted.Channel = channel
@@ -150,26 +150,26 @@ func (r *run) storeAdopted(ctx context.Context, channel string, e Entry) {
 			"workflow", e.Workflow, "message-id", e.MessageID, "error", err)
 		return
 	}
-	r.takeover.strip(e.MessageID)
+	r.idle.dropPayload(e.MessageID)
 }
 
-// later has something done when the workflows work: a takeover must not wait for a disk.
-func (r *run) later(do func()) {
+// afterStart has something done when the workflows work: a takeover must not wait for a disk.
+func (r *run) afterStart(do func()) {
 	if r.started {
-		r.restarting.Go(do)
+		r.background.Go(do)
 		return
 	}
 	r.afterwards = append(r.afterwards, do)
 }
 
-// settleStored does something about a stored message while nobody else does anything with it.
-func (r *run) settleStored(id string, do func(context.Context)) {
+// withStored does something about a stored message while nobody else does anything with it.
+func (r *run) withStored(id string, do func(context.Context)) {
 	// Whoever takes the message up has its flight for a moment longer; so has an operator who has sent it again.
 	if !r.flights.enter(r.receiving, id) {
 		return
 	}
 	defer r.flights.leave(id)
-	if r.takeover.stands(id) == stored {
+	if r.idle.statusOf(id) == idleStored {
 		do(r.receiving)
 	}
 }
@@ -202,7 +202,7 @@ func (a *Adapter) takeOverStored(r *run, entries map[string]Entry) (settle func(
 		}
 		// It was tried again on another node, or its source has delivered it again before this node knew it.
 		if mirrored && e.State != cluster.EntryHeld || r.flights.tryEnter(f.MessageID) != nil {
-			rest = append(rest, func() { r.restarting.Go(func() { a.forgetUnlessStored(r, f.MessageID) }) })
+			rest = append(rest, func() { r.background.Go(func() { a.forgetUnlessStored(r, f.MessageID) }) })
 			continue
 		}
 		switch {
@@ -210,9 +210,9 @@ func (a *Adapter) takeOverStored(r *run, entries map[string]Entry) (settle func(
 		case l == nil && !mirrored:
 			a.strays.Add(1)
 		case !mirrored:
-			rest = append(rest, func() { r.settleStored(f.MessageID, func(context.Context) { a.remirror(l, f) }) })
+			rest = append(rest, func() { r.withStored(f.MessageID, func(context.Context) { a.remirror(l, f) }) })
 		}
-		r.putStored(remnant{Entry: f.entry(), stands: stored, unmirrored: !mirrored})
+		r.putStored(idleMessage{Entry: f.entry(), status: idleStored, storeOnly: !mirrored})
 		r.flights.leave(f.MessageID)
 	}
 	close(r.listed)
@@ -235,8 +235,8 @@ func (r *run) noteUnproven(id string) {
 	r.unproven[id] = true
 }
 
-// doubt warns of those of the waiting messages that another node may have finished; nil if there are none.
-func (r *run) doubt(waiting map[string]remnant) error {
+// unprovenWarning warns of those of the waiting messages that another node may have finished; nil if there are none.
+func (r *run) unprovenWarning(waiting map[string]idleMessage) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	count, first := 0, ""
@@ -277,20 +277,20 @@ func (a *Adapter) forgetUnlessStored(r *run, id string) {
 		return
 	}
 	defer r.flights.leave(id)
-	if r.takeover.stands(id) != stored {
+	if r.idle.statusOf(id) != idleStored {
 		a.forgetStored(r.ctx, r, id)
 	}
 }
 
 // putStored lets a message of the store stand as one, whatever it was taken for before.
-func (r *run) putStored(rem remnant) {
-	before, was := r.takeover.take(rem.MessageID)
-	r.takeover.put(rem)
+func (r *run) putStored(idle idleMessage) {
+	before, was := r.idle.takeWaiting(idle.MessageID)
+	r.idle.put(idle)
 	if was {
 		r.gauge(before).Add(-1)
 		r.partsLeft(before, partStored)
 	}
-	r.gauge(rem).Add(1)
+	r.gauge(idle).Add(1)
 }
 
 func (a *Adapter) forgetStored(ctx context.Context, r *run, id string) {
@@ -324,14 +324,14 @@ func (a *Adapter) remirror(l *loop, f Failed) {
 		return // this node stops to lead; the next time
 	case done:
 		a.log.Info("a failed message was finished by another node", "message-id", f.MessageID)
-		if rem, found := r.takeover.take(f.MessageID); found {
-			r.gauge(rem).Add(-1)
+		if idle, found := r.idle.takeWaiting(f.MessageID); found {
+			r.gauge(idle).Add(-1)
 		}
 		a.forgetStored(r.ctx, r, f.MessageID)
 		return
 	}
 	if mirrored, err := l.mirrorFailed(f.MessageID, entry.Reason); err == nil && mirrored {
-		r.takeover.put(remnant{Entry: f.entry(), stands: stored})
+		r.idle.put(idleMessage{Entry: f.entry(), status: idleStored})
 	}
 }
 

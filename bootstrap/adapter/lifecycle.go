@@ -86,9 +86,9 @@ type node struct {
 
 	// disposed: what it was made of is closed for good, and cannot be started.
 	disposed bool
-	// unclosed is the error of a disposal ahead of the stop, which returns it.
-	unclosed error
-	state    atomic.Uint32
+	// disposeErr is the error of a disposal ahead of the stop, which returns it.
+	disposeErr error
+	state      atomic.Uint32
 }
 
 // State may be called at any time.
@@ -163,8 +163,8 @@ func (n *node) close(ctx context.Context) error {
 
 func (n *node) dispose(ctx context.Context) error {
 	if n.disposed {
-		err := n.unclosed
-		n.unclosed = nil
+		err := n.disposeErr
+		n.disposeErr = nil
 		return err
 	}
 	n.disposed = true
@@ -195,7 +195,7 @@ func (n *node) disposeAll(ctx context.Context, kind profiler.Kind) {
 		}
 	})
 	for _, part := range open {
-		closing.Go(func() { part.unclosed = part.dispose(ctx) })
+		closing.Go(func() { part.disposeErr = part.dispose(ctx) })
 	}
 	closing.Wait()
 }

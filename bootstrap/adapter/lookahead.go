@@ -67,7 +67,7 @@ func (w *worker) begin(j *job, mirror Introducer) {
 	if l.run.flights.tryEnter(m.id) != nil {
 		return
 	}
-	if l.run.takeover.stands(m.id) != unknown {
+	if l.run.idle.statusOf(m.id) != notIdle {
 		l.run.flights.leave(m.id)
 		return
 	}

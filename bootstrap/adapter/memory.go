@@ -46,8 +46,8 @@ func VacancyIn(ctx context.Context) Vacancy {
 	return v
 }
 
-// remembering is ctx for what opens consumers. Without a mirror nobody would remember anything.
-func (r *run) remembering(ctx context.Context) context.Context {
+// consumerContext is ctx for what opens consumers. Without a mirror nobody would remember anything.
+func (r *run) consumerContext(ctx context.Context) context.Context {
 	ctx = WithForms(ctx, r.understood)
 	ctx = WithVacancy(ctx, Vacancy{Since: r.vacantSince, Mirrored: !r.unmirrored})
 	if r.unmirrored {

@@ -48,7 +48,7 @@ func (l *loop) giveBack(m *message, why error) {
 		// This node works still, so the source may be quick to deliver it again.
 		l.workflow.counters.failure(why)
 		if m.kept && m.state.isMirrored() {
-			l.keepForOperator(m, held, why.Error()) // or nobody would go on with it before the next takeover
+			l.keepForOperator(m, idleHeld, why.Error()) // or nobody would go on with it before the next takeover
 			if m.settle != nil {
 				l.run.park(m)
 			}
@@ -76,7 +76,7 @@ func (l *loop) handBack(m *message, why error) {
 	case m.kept, out && !l.workflow.awaitsSource:
 		l.run.leave(l.mirrored(m, state))
 	case out:
-		l.run.takeover.add(l.mirrored(m, state), awaited)
+		l.run.idle.add(l.mirrored(m, state), idleAwaited)
 	default:
 		err := l.run.write(l.run.ctx, l.workflow.log, m.id, "released", func(ctx context.Context) error {
 			return l.run.mirror.Release(ctx, m.id)
@@ -93,14 +93,14 @@ func (l *loop) handBack(m *message, why error) {
 // returnRetry lets a message wait for an operator as it did before it was tried again.
 func (l *loop) returnRetry(m *message, why error) {
 	m.outcome = Outcome{State: RetryLeft, Error: why.Error()}
-	rem := m.retry.remnant
-	rem.PossibleDuplicate = rem.PossibleDuplicate || m.repeats || m.state == stateProducing && m.tried
-	if rem.stands == stored {
+	idle := m.retry.idle
+	idle.PossibleDuplicate = idle.PossibleDuplicate || m.repeats || m.state == stateProducing && m.tried
+	if idle.status == idleStored {
 		l.workflow.counters.parts.leave(m, partStored, m.parts) // they count again when it is tried again
 	} else if m.parts > 0 {
-		rem.parts = m.parts
+		idle.parts = m.parts
 	}
-	l.run.putBack(rem)
+	l.run.putBack(idle)
 	switch {
 	case m.settle == nil:
 	case l.run.halted() == nil:
@@ -157,7 +157,7 @@ func (l *loop) release(m *message, failure error) {
 			l.giveBack(m, err)
 			return
 		}
-		l.run.takeover.add(l.mirrored(m, cluster.EntryProducing), awaited)
+		l.run.idle.add(l.mirrored(m, cluster.EntryProducing), idleAwaited)
 		l.settleFailed(m, failure)
 		return
 	}
@@ -285,12 +285,12 @@ func (l *loop) hold(m *message, reason string) error {
 	if err != nil {
 		return err
 	}
-	stands := held
+	status := idleHeld
 	if m.retry != nil && m.retry.stored {
-		stands = stored
+		status = idleStored
 		l.workflow.counters.parts.leave(m, partStored, m.parts)
 	}
-	l.keepForOperator(m, stands, reason)
+	l.keepForOperator(m, status, reason)
 	m.become(stateHeld)
 	m.outcome = Outcome{State: RetryFailedAgain, Error: reason}
 	if m.settle != nil {
@@ -300,19 +300,19 @@ func (l *loop) hold(m *message, reason string) error {
 }
 
 // keepForOperator lets a message that the mirror has wait until somebody says what to do.
-func (l *loop) keepForOperator(m *message, stands standing, reason string) {
+func (l *loop) keepForOperator(m *message, status idleStatus, reason string) {
 	entry := l.mirrored(m, cluster.EntryHeld)
 	entry.Reason = reason
-	l.run.putBack(remnant{Entry: entry, stands: stands})
+	l.run.putBack(idleMessage{Entry: entry, status: status})
 }
 
 // gauge is the count that a message which waits for an operator is in.
-func (r *run) gauge(rem remnant) *atomic.Int64 {
-	u := r.adapter.unit(rem.Workflow)
+func (r *run) gauge(idle idleMessage) *atomic.Int64 {
+	u := r.adapter.unit(idle.Workflow)
 	switch {
 	case u == nil:
 		return new(atomic.Int64) // its workflow is gone; strays are counted once
-	case rem.stands == stored:
+	case idle.status == idleStored:
 		return &u.counters.stored
 	}
 	return &u.counters.held

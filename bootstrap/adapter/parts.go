@@ -41,7 +41,7 @@ func batchID(message string, number int, forms Forms) string {
 
 // sourceID keeps the ids that sources choose apart from those of parts, unless the message has begun under the source's own id.
 func (l *loop) sourceID(id string) string {
-	if strings.Contains(id, "!") && partLike.MatchString(id) && l.run.understood() >= PartForms && l.run.takeover.stands(id) == unknown {
+	if strings.Contains(id, "!") && partLike.MatchString(id) && l.run.understood() >= PartForms && l.run.idle.statusOf(id) == notIdle {
 		return id + "!"
 	}
 	return id
@@ -113,7 +113,7 @@ func (l *loop) splitOff(m *message, part Batch, number int, failure *stepError) 
 
 // child is the message that a part becomes. The mirror has it, so that it is not lost if this node ends.
 func (l *loop) child(m *message, id string, part Batch) (*message, error) {
-	if l.run.takeover.stands(id) != unknown {
+	if l.run.idle.statusOf(id) != notIdle {
 		return nil, errTwice
 	}
 	part.SetMeta(MetaMessageID, id)

@@ -15,8 +15,8 @@ import (
 // A workflow can have a file of Benthos in place of its components. Input, processors and output become consumer, services and producer,
 // as if they stood in the adapter file.
 
-// elsewhere are the sections of such a file that have no meaning in a workflow, with what there is instead.
-var elsewhere = map[string]string{
+// ignoredSections are the sections of such a file that have no meaning in a workflow, with what there is instead.
+var ignoredSections = map[string]string{
 	"logger": "log.level and log.format in bootstrap.properties", "metrics": "the agent metrics", "tracer": "the agent trace",
 	"buffer": "the mirror, which has each message", "shutdown_timeout": "stop.timeout in bootstrap.properties", "shutdown_delay": "nothing",
 	"redpanda": "nothing", "error_handling": "on-error of the workflow",
@@ -24,21 +24,21 @@ var elsewhere = map[string]string{
 
 // pipeline reads the file that a workflow names with benthos, and puts what it has into the workflow's values. back is called when its
 // components have been read.
-func (r *reader) pipeline(v values, at *yaml.Node, path string) (back func()) {
-	back = func() {}
+func (r *reader) pipeline(v values, at *yaml.Node, path string) (restoreFile func()) {
+	restoreFile = func() {}
 	name, ok := v["benthos"]
 	if !ok {
-		return back
+		return restoreFile
 	}
 	for _, key := range []string{"consumer", "services", "producer"} {
 		if v[key] != nil {
 			r.fault(v[key], path+"."+key, "stands beside benthos, whose file has it; remove one of them")
-			return back
+			return restoreFile
 		}
 	}
 	if name.Kind != yaml.ScalarNode || name.Value == "" {
 		r.fault(name, path+".benthos", "%s is not allowed; want the name of a file of Benthos", show(name))
-		return back
+		return restoreFile
 	}
 	file := name.Value
 	if !filepath.IsAbs(file) {
@@ -47,7 +47,7 @@ func (r *reader) pipeline(v values, at *yaml.Node, path string) (back func()) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		r.fault(name, path+".benthos", "%v; want a file of Benthos, beside the adapter file or with its whole path", err)
-		return back
+		return restoreFile
 	}
 	sum := sha256.Sum256(text)
 	r.included = append(r.included, hex.EncodeToString(sum[:]))
@@ -59,7 +59,7 @@ func (r *reader) pipeline(v values, at *yaml.Node, path string) (back func()) {
 	root, err := document(file, []byte(replaced))
 	if err != nil {
 		r.fault(name, path+".benthos", "%v", err)
-		return back
+		return restoreFile
 	}
 	keepVariables(root)
 	adapterFile := r.file
@@ -107,8 +107,8 @@ func (r *reader) sections(v values, root, at *yaml.Node) {
 		case key.Value == "http":
 			r.http = value
 		case key.Value == "tests": // for bootstrap test
-		case elsewhere[key.Value] != "":
-			r.warnings = append(r.warnings, fmt.Errorf("%s:%d: %s has no meaning in a workflow; here it is %s", r.file, key.Line, key.Value, elsewhere[key.Value]))
+		case ignoredSections[key.Value] != "":
+			r.warnings = append(r.warnings, fmt.Errorf("%s:%d: %s has no meaning in a workflow; here it is %s", r.file, key.Line, key.Value, ignoredSections[key.Value]))
 		default:
 			r.fault(key, clip(key.Value), "unknown section; want input, pipeline, output and resources")
 		}

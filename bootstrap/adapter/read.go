@@ -79,7 +79,7 @@ func (r *reader) channel(n *yaml.Node, adapter string, i int, ids *names) Channe
 func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) WorkflowConfig {
 	v := r.mapping(n, path, "id", "pool", "on-takeover", "max-takeovers", "acknowledge", "message-id", "retries", "retry", "restart", "throttle", "metrics", "benthos", "consumer", "services", "producer", "on-error")
 	ids.count++
-	back := r.pipeline(v, n, path)
+	restoreFile := r.pipeline(v, n, path)
 	w := WorkflowConfig{
 		ID:           r.id(v, path, fmt.Sprintf("workflow-%d", ids.count)),
 		Pool:         r.number(v, path, "pool", 1, 1, maxPool),
@@ -108,7 +108,7 @@ func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) Workflow
 		w.Services = append(w.Services, r.service(s, fmt.Sprintf("%s.services[%d]", path, i), i, place, steps))
 	}
 	w.Producer = r.required(n, v, path, "producer", profiler.KindProducer, place, steps)
-	back()
+	restoreFile()
 	if w.OnError = r.onError(v, path, place); w.OnError.hasProducer() {
 		r.unique(steps, w.OnError.Spec.ID, nil, v["on-error"], path+".on-error", "step")
 	}

@@ -22,7 +22,7 @@ func (c Change) None() bool { return len(c.Changed)+len(c.Added)+len(c.Removed) 
 func (a *Adapter) Compare(cfg *Config, factory Factory) Change {
 	a.lock()
 	defer a.unlock()
-	change, _ := a.compare(cfg, a.builder.fresh(factory))
+	change, _ := a.compare(cfg, a.builder.withFactory(factory))
 	return change
 }
 
@@ -129,7 +129,7 @@ func (a *Adapter) Reload(ctx context.Context, cfg *Config, factory Factory) (cha
 	case a.stuck != nil:
 		return change, nil, a.stuck
 	case a.root.State() == StateStopped || a.root.disposed || a.stopping():
-		change, _ := a.compare(cfg, a.builder.fresh(factory))
+		change, _ := a.compare(cfg, a.builder.withFactory(factory))
 		return change, nil, ErrStopping
 	}
 	oldCfg, oldFactory := a.cfg, a.builder.factory
@@ -143,13 +143,13 @@ func (a *Adapter) Reload(ctx context.Context, cfg *Config, factory Factory) (cha
 		return n.change, nil, nil
 	}
 	if failed := n.unstarted(); failed != nil {
-		err := a.goBack(ctx, oldCfg, oldFactory, n)
+		err := a.rollBack(ctx, oldCfg, oldFactory, n)
 		if err == nil {
 			return change, nil, fmt.Errorf("the adapter works by the file of before again, because the new one does not start: %w", failed)
 		}
 		failures = append(failures, fmt.Errorf("the adapter cannot go back to the file of before: %w", err))
 	}
-	for _, fault := range append(failures, a.settle(ctx, n)...) {
+	for _, fault := range append(failures, a.finishReload(ctx, n)...) {
 		if fault != nil {
 			faults = append(faults, fault)
 		}
@@ -160,33 +160,33 @@ func (a *Adapter) Reload(ctx context.Context, cfg *Config, factory Factory) (cha
 // stopping says whether all workflows are being stopped.
 func (a *Adapter) stopping() bool { return a.run != nil && a.run.receiving.Err() != nil }
 
-// goBack undoes a change that has been applied. The old workflows are tried again if they do not start any more, either.
-func (a *Adapter) goBack(ctx context.Context, cfg *Config, factory Factory, failed *next) error {
+// rollBack undoes a change that has been applied. The old workflows are tried again if they do not start any more, either.
+func (a *Adapter) rollBack(ctx context.Context, cfg *Config, factory Factory, failed *reloadPlan) error {
 	ctx, cancel := extended(ctx, a.options.Grace)
 	defer cancel()
-	n, err := a.plan(ctx, cfg, factory, failed.gone)
+	n, err := a.plan(ctx, cfg, factory, failed.retired)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(append(a.apply(ctx, n), a.settle(ctx, n)...)...); err != nil {
+	if err := errors.Join(append(a.apply(ctx, n), a.finishReload(ctx, n)...)...); err != nil {
 		a.log.Warn("not all went well on the way back to the adapter file of before", "error", err)
 	}
 	return nil
 }
 
-// next is the adapter as it will be.
-type next struct {
+// reloadPlan is the adapter as it will be.
+type reloadPlan struct {
 	change Change
-	// all: the adapter's own on-error differs, which every workflow has.
-	all        bool
+	// rebuildAll: the adapter's own on-error differs, which every workflow has.
+	rebuildAll bool
 	cfg        *Config
 	builder    *builder
 	onError    []*errorHandler
 	errorNodes []*node
 	channels   []*channel
 	// built are the units that are new; gone the old ones that are not needed any more, and goneNodes the on-errors.
-	built, gone []*unit
-	goneNodes   []*node
+	built, retired []*unit
+	retiredNodes   []*node
 	// newNodes are on-errors and channels that are new.
 	newNodes []*node
 	// failures are why units of built do not start in a running adapter, nodeFailures why newNodes do not.
@@ -195,7 +195,7 @@ type next struct {
 }
 
 // unstarted is why not all that is new has started, nil if it has.
-func (n *next) unstarted() error {
+func (n *reloadPlan) unstarted() error {
 	faults := slices.Clone(n.nodeFailures)
 	for _, u := range n.built {
 		if err := n.failures[u]; err != nil {
@@ -206,17 +206,17 @@ func (n *next) unstarted() error {
 }
 
 // plan builds what is new. Workflows go on with the counts that they have in the adapter, or had in earlier.
-func (a *Adapter) plan(ctx context.Context, cfg *Config, factory Factory, earlier []*unit) (*next, error) {
-	b := a.builder.fresh(factory)
+func (a *Adapter) plan(ctx context.Context, cfg *Config, factory Factory, earlier []*unit) (*reloadPlan, error) {
+	b := a.builder.withFactory(factory)
 	change, stay := a.compare(cfg, b)
-	n := &next{change: change, cfg: cfg, builder: b, onError: a.onError, errorNodes: a.errorNodes, failures: map[*unit]error{}}
-	n.all = !a.sameHandler(a.cfg.OnError, cfg.OnError, b)
-	if n.all {
+	n := &reloadPlan{change: change, cfg: cfg, builder: b, onError: a.onError, errorNodes: a.errorNodes, failures: map[*unit]error{}}
+	n.rebuildAll = !a.sameHandler(a.cfg.OnError, cfg.OnError, b)
+	if n.rebuildAll {
 		holder := &node{at: a.root.at}
 		n.onError = b.onError(holder, cfg.OnError)
 		n.errorNodes = append([]*node{}, holder.children...)
 		n.newNodes = append(n.newNodes, holder.children...)
-		n.goneNodes = append(n.goneNodes, a.errorNodes...)
+		n.retiredNodes = append(n.retiredNodes, a.errorNodes...)
 	}
 	old := map[string]*channel{}
 	counts := map[string]*counters{}
@@ -228,7 +228,7 @@ func (a *Adapter) plan(ctx context.Context, cfg *Config, factory Factory, earlie
 		for _, u := range c.units {
 			counts[u.cfg.ID] = u.counters
 			if stay[u.cfg.ID] == nil {
-				n.gone = append(n.gone, u)
+				n.retired = append(n.retired, u)
 			}
 		}
 	}
@@ -239,7 +239,7 @@ func (a *Adapter) plan(ctx context.Context, cfg *Config, factory Factory, earlie
 	}
 	for _, c := range a.channels {
 		if old[c.id] != nil {
-			n.goneNodes = append(n.goneNodes, c.errorNodes...)
+			n.retiredNodes = append(n.retiredNodes, c.errorNodes...)
 		}
 	}
 	if len(b.errs) == 0 {
@@ -258,16 +258,16 @@ func (a *Adapter) plan(ctx context.Context, cfg *Config, factory Factory, earlie
 }
 
 // channel makes a channel anew, with what can stay of the old one.
-func (n *next) channel(a *Adapter, cfg *ChannelConfig, old *channel, stay map[string]*unit, counts map[string]*counters) {
+func (n *reloadPlan) channel(a *Adapter, cfg *ChannelConfig, old *channel, stay map[string]*unit, counts map[string]*counters) {
 	var c *channel
-	if old != nil && !n.all && a.sameHandler(old.cfg.OnError, cfg.OnError, n.builder) {
+	if old != nil && !n.rebuildAll && a.sameHandler(old.cfg.OnError, cfg.OnError, n.builder) {
 		// The node stays, and with it what is open.
 		c = &channel{id: old.id, cfg: cfg, node: old.node, errorNodes: old.errorNodes, onError: old.onError}
 	} else {
 		c = n.builder.channel(a.root, cfg, n.onError)
 		n.newNodes = append(n.newNodes, c.node)
 		if old != nil {
-			n.goneNodes = append(n.goneNodes, old.errorNodes...)
+			n.retiredNodes = append(n.retiredNodes, old.errorNodes...)
 		}
 	}
 	for k := range cfg.Workflows {
@@ -287,10 +287,10 @@ func (n *next) channel(a *Adapter, cfg *ChannelConfig, old *channel, stay map[st
 }
 
 // apply changes over. What it returns, but for nils, has not gone as it should.
-func (a *Adapter) apply(ctx context.Context, n *next) (faults []error) {
+func (a *Adapter) apply(ctx context.Context, n *reloadPlan) (faults []error) {
 	stopped := map[string]bool{}
 	stuck := map[string]*unit{}
-	for _, u := range slices.Backward(n.gone) {
+	for _, u := range slices.Backward(n.retired) {
 		stopped[u.cfg.ID] = State(u.state.Load()) == StateStopped
 		if err := a.retire(ctx, u); err != nil {
 			faults = append(faults, fmt.Errorf("workflow %s: %w", u.cfg.ID, err))
@@ -300,12 +300,12 @@ func (a *Adapter) apply(ctx context.Context, n *next) (faults []error) {
 		}
 	}
 	a.swap(n, stuck)
-	faults = append(append(faults, a.dispose(ctx, n.goneNodes)...), n.builder.factory.ChangeOver(ctx))
+	faults = append(append(faults, a.dispose(ctx, n.retiredNodes)...), n.builder.factory.ChangeOver(ctx))
 	if a.root.State() == StateClosed {
 		return faults
 	}
 	for _, node := range n.newNodes {
-		if err := a.bringUp(ctx, node); err != nil && a.run != nil {
+		if err := a.startNode(ctx, node); err != nil && a.run != nil {
 			n.nodeFailures = append(n.nodeFailures, err)
 		} else {
 			faults = append(faults, err)
@@ -329,8 +329,8 @@ func (a *Adapter) apply(ctx context.Context, n *next) (faults []error) {
 	return faults
 }
 
-// settle is the end of a change that is not undone. A workflow that does not start is tried again.
-func (a *Adapter) settle(ctx context.Context, n *next) (faults []error) {
+// finishReload is the end of a change that is not undone. A workflow that does not start is tried again.
+func (a *Adapter) finishReload(ctx context.Context, n *reloadPlan) (faults []error) {
 	r := a.run
 	if r == nil {
 		return nil
@@ -342,7 +342,7 @@ func (a *Adapter) settle(ctx context.Context, n *next) (faults []error) {
 		}
 		u.counters.failure(err)
 		u.state.Store(uint32(StateRestarting))
-		r.restarting.Go(func() { a.bringBack(r, u, err) })
+		r.background.Go(func() { a.restartUntilStarted(r, u, err) })
 		faults = append(faults, fmt.Errorf("workflow %s does not start, and is tried again: %w", u.cfg.ID, err))
 	}
 	a.holdLeftovers(ctx, n.change.Removed)
@@ -362,7 +362,7 @@ func (a *Adapter) retire(ctx context.Context, u *unit) error {
 }
 
 // swap puts the new channels and workflows in the places of the old ones. Those that cannot be stopped keep theirs.
-func (a *Adapter) swap(n *next, stuck map[string]*unit) {
+func (a *Adapter) swap(n *reloadPlan, stuck map[string]*unit) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, c := range n.channels {
@@ -382,8 +382,8 @@ func (a *Adapter) swap(n *next, stuck map[string]*unit) {
 	a.attach()
 }
 
-// bringUp brings a new on-error, or a new channel without its workflows, to where the adapter is.
-func (a *Adapter) bringUp(ctx context.Context, n *node) error {
+// startNode brings a new on-error, or a new channel without its workflows, to where the adapter is.
+func (a *Adapter) startNode(ctx context.Context, n *node) error {
 	children := n.children
 	if n.open == nil { // a channel
 		for _, c := range a.channels {
@@ -414,8 +414,8 @@ func (a *Adapter) holdLeftovers(ctx context.Context, removed []string) {
 		delete(r.leftovers, id)
 		delete(r.undecided, id)
 		r.mu.Unlock()
-		for _, waiting := range r.takeover.awaited(id) { // nobody reads its source any more
-			if e, found := r.takeover.claim(waiting, id); found == awaited {
+		for _, waiting := range r.idle.awaited(id) { // nobody reads its source any more
+			if e, found := r.idle.claim(waiting, id); found == idleAwaited {
 				left = append(left, e)
 			}
 		}
@@ -425,7 +425,7 @@ func (a *Adapter) holdLeftovers(ctx context.Context, removed []string) {
 		for _, e := range left {
 			e.Reason = fmt.Sprintf("the workflow %q was removed", id)
 			a.strays.Add(1)
-			r.takeover.add(e, held)
+			r.idle.add(e, idleHeld)
 			err := r.write(ctx, a.log, e.MessageID, "held", func(ctx context.Context) error {
 				return r.mirror.Hold(ctx, e.MessageID, e.Reason)
 			})

@@ -41,7 +41,7 @@ func (l *loop) takeRest(jobs chan<- job) {
 func (l *loop) accepted(jobs chan<- job, delivery *Delivery) bool {
 	l.workflow.counters.received.Add(1)
 	l.workflow.counters.hour.add(time.Now())
-	l.run.takeover.arrive(delivery.MessageID)
+	l.run.idle.arrive(delivery.MessageID)
 	behind := l.untaken && l.workflow.cfg.Pool == 1 // this one may not pass the one before
 	if !behind && l.hand(jobs, job{delivery: delivery}) {
 		return true

@@ -76,11 +76,11 @@ func (a *Adapter) restart(r *run, u *unit, broken *loop, cause error) {
 	}
 	u.state.Store(uint32(StateRestarting))
 	a.unlock()
-	a.bringBack(r, u, cause)
+	a.restartUntilStarted(r, u, cause)
 }
 
-// bringBack starts a workflow that is to be restarted, again and again.
-func (a *Adapter) bringBack(r *run, u *unit, cause error) {
+// restartUntilStarted starts a workflow that is to be restarted, again and again.
+func (a *Adapter) restartUntilStarted(r *run, u *unit, cause error) {
 	for {
 		if !a.pauseRestart(r, u, cause) {
 			return
@@ -137,7 +137,7 @@ func (a *Adapter) pauseRestart(r *run, u *unit, cause error) bool {
 // fail reports that the adapter cannot do its work.
 func (a *Adapter) fail(u *unit, cause error) {
 	select {
-	case a.failed <- &failure{workflow: u.cfg.ID, cause: cause, coolDown: u.cfg.Restart.Window}:
+	case a.failed <- &workflowFailure{workflow: u.cfg.ID, cause: cause, coolDown: u.cfg.Restart.Window}:
 	default: // one is enough
 	}
 }
@@ -146,13 +146,13 @@ func (a *Adapter) fail(u *unit, cause error) {
 // do better. It says how long this one should not try again (CoolDown).
 func (a *Adapter) Failed() <-chan error { return a.failed }
 
-// failure is why the adapter cannot do its work.
-type failure struct {
+// workflowFailure is why the adapter cannot do its work.
+type workflowFailure struct {
 	workflow string
 	cause    error
 	coolDown time.Duration
 }
 
-func (f *failure) Error() string           { return "workflow " + f.workflow + ": " + f.cause.Error() }
-func (f *failure) Unwrap() error           { return f.cause }
-func (f *failure) CoolDown() time.Duration { return f.coolDown }
+func (f *workflowFailure) Error() string           { return "workflow " + f.workflow + ": " + f.cause.Error() }
+func (f *workflowFailure) Unwrap() error           { return f.cause }
+func (f *workflowFailure) CoolDown() time.Duration { return f.coolDown }

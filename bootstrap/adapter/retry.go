@@ -46,7 +46,7 @@ type Outcome struct {
 
 // retry is the order to try a message again.
 type retry struct {
-	remnant remnant
+	idle idleMessage
 	// stored: the store has the message; attempts is how often it has come there.
 	stored   bool
 	attempts int
@@ -75,18 +75,18 @@ func (a *Adapter) FailedMessages(ctx context.Context) ([]FailedMessage, error) {
 		list, err = a.options.Failed.List(ctx)
 	}
 	out := make([]FailedMessage, 0, len(list))
-	waiting := map[string]remnant{}
+	waiting := map[string]idleMessage{}
 	if r := a.current.Load(); r != nil {
-		waiting = r.takeover.waiting()
-		err = errors.Join(err, r.doubt(waiting))
+		waiting = r.idle.waiting()
+		err = errors.Join(err, r.unprovenWarning(waiting))
 	}
 	for _, f := range list {
-		rem, found := waiting[f.MessageID]
-		out = append(out, FailedMessage{Failed: f, Mirrored: found && !rem.unmirrored})
+		idle, found := waiting[f.MessageID]
+		out = append(out, FailedMessage{Failed: f, Mirrored: found && !idle.storeOnly})
 		delete(waiting, f.MessageID)
 	}
-	for _, rem := range waiting {
-		m := rem.message()
+	for _, idle := range waiting {
+		m := idle.failedMessage()
 		m.Payload = nil
 		out = append(out, m)
 	}
@@ -96,9 +96,9 @@ func (a *Adapter) FailedMessages(ctx context.Context) ([]FailedMessage, error) {
 	return out, err
 }
 
-// message is the remnant as an operator sees it.
-func (r remnant) message() FailedMessage {
-	m := FailedMessage{Held: r.stands != stored, Mirrored: true}
+// failedMessage is the remnant as an operator sees it.
+func (r idleMessage) failedMessage() FailedMessage {
+	m := FailedMessage{Held: r.status != idleStored, Mirrored: true}
 	m.Failed = Failed{
 		MessageID: r.MessageID, Workflow: r.Workflow, Step: r.Step, Error: r.Reason, Received: r.Received, Failed: r.Changed,
 		PossibleDuplicate: r.PossibleDuplicate, Payload: r.Payload, Bytes: int64(len(r.Payload)),
@@ -114,19 +114,19 @@ func (r remnant) message() FailedMessage {
 
 // FailedMessage returns one of them with its payload.
 func (a *Adapter) FailedMessage(ctx context.Context, id string) (FailedMessage, error) {
-	var rem remnant
+	var idle idleMessage
 	var found bool
 	if r := a.current.Load(); r != nil {
-		rem, found = r.takeover.find(id)
+		idle, found = r.idle.find(id)
 	}
 	if a.options.Failed != nil {
 		f, err := a.options.Failed.Get(ctx, id)
 		if !errors.Is(err, ErrNoSuchFailed) {
-			return FailedMessage{Failed: f, Mirrored: found && !rem.unmirrored}, err
+			return FailedMessage{Failed: f, Mirrored: found && !idle.storeOnly}, err
 		}
 	}
 	if found {
-		return rem.message(), nil
+		return idle.failedMessage(), nil
 	}
 	return FailedMessage{}, fmt.Errorf("%w: %q", ErrNoSuchFailed, id)
 }
@@ -138,13 +138,13 @@ func (a *Adapter) RetryFailed(ctx context.Context, id string) (Outcome, error) {
 	if r == nil {
 		return Outcome{}, ErrNotRunning
 	}
-	rem, err := r.seize(ctx, id)
+	idle, err := r.reserve(ctx, id)
 	if err != nil {
 		return Outcome{}, a.notFailed(id, err)
 	}
-	j, err := r.inject(ctx, rem)
+	j, err := r.inject(ctx, idle)
 	if err != nil {
-		r.putBack(rem)
+		r.putBack(idle)
 		r.flights.leave(id)
 		return Outcome{}, err
 	}
@@ -164,53 +164,53 @@ func (a *Adapter) notFailed(id string, err error) error {
 	return err
 }
 
-// seize takes a message away from those that wait for an operator, and has its flight.
-func (r *run) seize(ctx context.Context, id string) (remnant, error) {
+// reserve takes a message away from those that wait for an operator, and has its flight.
+func (r *run) reserve(ctx context.Context, id string) (idleMessage, error) {
 	select {
 	case <-r.listed:
 	case <-r.receiving.Done():
 	case <-ctx.Done():
-		return remnant{}, fmt.Errorf("the failed-message store is still being read: %w", ctx.Err())
+		return idleMessage{}, fmt.Errorf("the failed-message store is still being read: %w", ctx.Err())
 	}
-	if err := r.waits(id); err != nil {
-		return remnant{}, err
+	if err := r.checkWaiting(id); err != nil {
+		return idleMessage{}, err
 	}
 	// The flight first: whoever has it may be about to claim the message, or to put it back.
 	if !r.flights.enter(ctx, id) {
-		return remnant{}, fmt.Errorf("message %s is under way", id)
+		return idleMessage{}, fmt.Errorf("message %s is under way", id)
 	}
-	rem, found := r.takeover.take(id)
+	idle, found := r.idle.takeWaiting(id)
 	if !found {
 		r.flights.leave(id)
-		if err := r.waits(id); err != nil {
-			return remnant{}, err
+		if err := r.checkWaiting(id); err != nil {
+			return idleMessage{}, err
 		}
-		return remnant{}, fmt.Errorf("%w: %q", ErrNoSuchFailed, id)
+		return idleMessage{}, fmt.Errorf("%w: %q", ErrNoSuchFailed, id)
 	}
-	r.gauge(rem).Add(-1)
-	return rem, nil
+	r.gauge(idle).Add(-1)
+	return idle, nil
 }
 
-// waits returns nil if a message waits for an operator.
-func (r *run) waits(id string) error {
-	switch r.takeover.stands(id) {
-	case awaited:
+// checkWaiting returns nil if a message waits for an operator.
+func (r *run) checkWaiting(id string) error {
+	switch r.idle.statusOf(id) {
+	case idleAwaited:
 		return fmt.Errorf("message %s waits for its source to deliver it again", id)
-	case unknown:
+	case notIdle:
 		return fmt.Errorf("%w: %q", ErrNoSuchFailed, id)
 	}
 	return nil
 }
 
-func (r *run) putBack(rem remnant) {
-	r.takeover.put(rem)
-	r.gauge(rem).Add(1)
+func (r *run) putBack(idle idleMessage) {
+	r.idle.put(idle)
+	r.gauge(idle).Add(1)
 }
 
 // inject gives a message to a worker of its workflow, and the flight with it.
-func (r *run) inject(ctx context.Context, rem remnant) (job, error) {
-	l := r.loop(rem.Workflow)
-	j, err := r.retryJob(ctx, l, rem)
+func (r *run) inject(ctx context.Context, idle idleMessage) (job, error) {
+	l := r.loop(idle.Workflow)
+	j, err := r.retryJob(ctx, l, idle)
 	if err != nil {
 		return job{}, err
 	}
@@ -230,23 +230,23 @@ func (r *run) send(ctx context.Context, l *loop, j job) (job, error) {
 }
 
 // retryJob is what a worker gets; l may be nil.
-func (r *run) retryJob(ctx context.Context, l *loop, rem remnant) (job, error) {
+func (r *run) retryJob(ctx context.Context, l *loop, idle idleMessage) (job, error) {
 	if l == nil {
-		if r.adapter.unit(rem.Workflow) != nil {
-			return job{}, fmt.Errorf("workflow %s does not run: start it, then try again", rem.Workflow)
+		if r.adapter.unit(idle.Workflow) != nil {
+			return job{}, fmt.Errorf("workflow %s does not run: start it, then try again", idle.Workflow)
 		}
-		return job{}, fmt.Errorf("this adapter has no workflow %q: add it and try again, or drop the message", rem.Workflow)
+		return job{}, fmt.Errorf("this adapter has no workflow %q: add it and try again, or drop the message", idle.Workflow)
 	}
-	j := job{entry: rem.Entry, retry: &retry{remnant: rem, result: make(chan Outcome, 1)}}
-	if rem.stands == stored && l.run.failed != nil {
-		f, err := l.run.failed.Get(ctx, rem.MessageID)
+	j := job{entry: idle.Entry, retry: &retry{idle: idle, result: make(chan Outcome, 1)}}
+	if idle.status == idleStored && l.run.failed != nil {
+		f, err := l.run.failed.Get(ctx, idle.MessageID)
 		switch {
 		case err == nil:
 			j.entry = f.entry()
 			j.entry.Payload = f.Payload
-			j.entry.PossibleDuplicate = f.PossibleDuplicate || rem.PossibleDuplicate
+			j.entry.PossibleDuplicate = f.PossibleDuplicate || idle.PossibleDuplicate
 			j.retry.stored, j.retry.attempts = true, f.Attempts
-		case rem.Payload == nil:
+		case idle.Payload == nil:
 			return job{}, err
 		}
 	}
@@ -336,7 +336,7 @@ func (a *Adapter) DropFailed(ctx context.Context, id string) error {
 	if r == nil {
 		return ErrNotRunning
 	}
-	rem, err := r.seize(ctx, id)
+	idle, err := r.reserve(ctx, id)
 	if err != nil {
 		return a.notFailed(id, err)
 	}
@@ -345,15 +345,15 @@ func (a *Adapter) DropFailed(ctx context.Context, id string) error {
 	//nolint:contextcheck // see above
 	err = r.write(r.ctx, a.log, id, "done", func(ctx context.Context) error { return r.done(ctx, id) })
 	if err != nil {
-		r.putBack(rem)
+		r.putBack(idle)
 		return fmt.Errorf("message %s was not dropped: %w", id, err)
 	}
-	r.partsLeft(rem, partDropped)
-	a.log.Warn("a message was dropped, as somebody has asked for", "message-id", id, "workflow", rem.Workflow, "reason", rem.Reason)
+	r.partsLeft(idle, partDropped)
+	a.log.Warn("a message was dropped, as somebody has asked for", "message-id", id, "workflow", idle.Workflow, "reason", idle.Reason)
 	if settle := r.unpark(id); settle != nil {
 		err = settle(ctx, nil)
 	}
-	if rem.stands == stored && r.failed != nil {
+	if idle.status == idleStored && r.failed != nil {
 		err = errors.Join(err, r.failed.Remove(ctx, id))
 	}
 	return err

@@ -43,7 +43,7 @@ type run struct {
 	stopReceiving context.CancelFunc
 
 	flights  flights
-	takeover takeover
+	idle     idleMessages
 	apart    apart
 	returned returned
 	// afterwards is what the takeover has left for when the workflows work; they do when started. Guarded by the
@@ -63,7 +63,7 @@ type run struct {
 
 	// working are the loops, restarting what brings them back after a failure. Both only grow under the adapter's
 	// lifecycle lock, or from a loop, while receiving has not ended.
-	working, restarting sync.WaitGroup
+	working, background sync.WaitGroup
 
 	mu sync.Mutex
 	// loops are those at work, by the ids of their workflows. Guarded by mu, as all below.
@@ -106,7 +106,7 @@ func (r *run) prepare(u *unit) *loop {
 		l.row = newRow(u.cfg.Pool)
 	}
 	if c, ok := u.workflow.consumer.(Recognizer); ok {
-		c.Recognize(r.takeover.isUndelivered)
+		c.Recognize(r.idle.isUndelivered)
 	}
 	l.ctx, l.cancel = context.WithCancelCause(r.ctx)
 	l.receiving, l.stopReceiving = context.WithCancel(l.ctx)
@@ -194,7 +194,7 @@ func (r *run) drain(ctx context.Context, grace time.Duration) error {
 	go func() {
 		defer close(finished)
 		r.working.Wait()
-		r.restarting.Wait()
+		r.background.Wait()
 	}()
 	select {
 	case <-finished:

@@ -45,7 +45,7 @@ func (r *run) mark(ctx context.Context, u *unit) error {
 	if r.marks[u.cfg.ID] {
 		return nil
 	}
-	ctx, cancel := r.briefly(ctx)
+	ctx, cancel := r.markContext(ctx)
 	defer cancel()
 	err := r.write(ctx, r.adapter.log, id, "stopped", func(ctx context.Context) error {
 		_, err := r.mirror.Receive(ctx, Entry{
@@ -73,7 +73,7 @@ func (r *run) unmark(ctx context.Context, workflow string) error {
 	if !r.marks[workflow] {
 		return nil
 	}
-	ctx, cancel := r.briefly(ctx)
+	ctx, cancel := r.markContext(ctx)
 	defer cancel()
 	id := stopPrefix + workflow
 	err := r.write(ctx, r.adapter.log, id, "released", func(ctx context.Context) error { return r.release(ctx, id) })
@@ -84,8 +84,8 @@ func (r *run) unmark(ctx context.Context, workflow string) error {
 	return nil
 }
 
-// briefly is for what must be tried even if the time for the rest is over, and must not take that time.
-func (r *run) briefly(ctx context.Context) (context.Context, context.CancelFunc) {
+// markContext is for what must be tried even if the time for the rest is over, and must not take that time.
+func (r *run) markContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.options.Grace)
 	stop := context.AfterFunc(r.receiving, cancel)
 	return ctx, func() {
@@ -125,16 +125,16 @@ func (a *Adapter) leaveStopped(ctx context.Context, u *unit) {
 	a.log.Warn("the workflow stays stopped, as an operator has asked for when another node led", "workflow", u.cfg.ID)
 }
 
-// putOff keeps a message in flight of a workflow that is stopped, for its next start. What waits for an operator does
+// postpone keeps a message in flight of a workflow that is stopped, for its next start. What waits for an operator does
 // so already now.
-func (r *run) putOff(u *unit, e Entry) {
+func (r *run) postpone(u *unit, e Entry) {
 	r.countParts(u, &e)
 	switch {
 	case e.State == cluster.EntryHeld && isFailed(e):
 		r.adopt(u, e)
 	case e.State == cluster.EntryHeld:
 		u.counters.held.Add(1)
-		r.takeover.add(e, held)
+		r.idle.add(e, idleHeld)
 	default:
 		r.mu.Lock()
 		defer r.mu.Unlock()

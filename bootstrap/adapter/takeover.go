@@ -12,54 +12,54 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// takeover knows the messages that the mirror has and nobody carries: what the master before left behind,
+// idleMessages knows the messages that the mirror has and nobody carries: what the master before left behind,
 // and what is held. A source that delivers one of them must not get it treated as new.
-type takeover struct {
+type idleMessages struct {
 	mu      sync.Mutex
-	entries map[string]remnant // guarded by mu
+	entries map[string]idleMessage // guarded by mu
 	// undelivered are the messages that were in flight when the run began, and that no source has delivered since. Guarded by mu.
 	undelivered map[string]bool
 }
 
-// remnant is an entry of the mirror and how it stands.
-type remnant struct {
+// idleMessage is an entry of the mirror and how it stands.
+type idleMessage struct {
 	Entry
-	stands standing
-	// unmirrored: the failed-message store alone has it.
-	unmirrored bool
+	status idleStatus
+	// storeOnly: the failed-message store alone has it.
+	storeOnly bool
 	// arrived: its source has delivered it, and it is on its way to a worker.
 	arrived bool
 }
 
-// standing is what is to be done when a source delivers a message.
-type standing uint8
+// idleStatus is what is to be done when a source delivers a message.
+type idleStatus uint8
 
 const (
-	// unknown: the message is new.
-	unknown standing = iota
-	// awaited: its source is expected to deliver it, again.
-	awaited
-	// held: an operator has to decide.
-	held
-	// stored: it has failed, and the failed-message store has it, or the mirror for it. Nobody waits for its source.
-	stored
-	// others: another workflow that shares the source has to go on with it.
-	others
+	// notIdle: the message is new.
+	notIdle idleStatus = iota
+	// idleAwaited: its source is expected to deliver it, again.
+	idleAwaited
+	// idleHeld: an operator has to decide.
+	idleHeld
+	// idleStored: it has failed, and the failed-message store has it, or the mirror for it. Nobody waits for its source.
+	idleStored
+	// idleElsewhere: another workflow that shares the source has to go on with it.
+	idleElsewhere
 )
 
-func (t *takeover) add(e Entry, s standing) { t.put(remnant{Entry: e, stands: s}) }
+func (t *idleMessages) add(e Entry, s idleStatus) { t.put(idleMessage{Entry: e, status: s}) }
 
-func (t *takeover) put(r remnant) {
+func (t *idleMessages) put(r idleMessage) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.entries == nil {
-		t.entries = map[string]remnant{}
+		t.entries = map[string]idleMessage{}
 	}
 	t.entries[r.MessageID] = r
 }
 
 // begin notes what was in flight when the run began.
-func (t *takeover) begin(entries []Entry) {
+func (t *idleMessages) begin(entries []Entry) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.undelivered = make(map[string]bool, len(entries))
@@ -70,14 +70,14 @@ func (t *takeover) begin(entries []Entry) {
 
 // isUndelivered reports whether a message was in flight when the run began, and no source has delivered it since. It may be replayed and
 // done by now: the mirror knows its id, and would take a file with another id for a new message.
-func (t *takeover) isUndelivered(id string) bool {
+func (t *idleMessages) isUndelivered(id string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.undelivered[id]
 }
 
 // arrive notes that a source has delivered a message, so that nobody gives up on it before a worker has it.
-func (t *takeover) arrive(id string) {
+func (t *idleMessages) arrive(id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.undelivered, id)
@@ -87,16 +87,16 @@ func (t *takeover) arrive(id string) {
 	}
 }
 
-// missing is true for a message that is awaited and has not arrived.
-func (t *takeover) missing(id string) bool {
+// isMissing is true for a message that is awaited and has not arrived.
+func (t *idleMessages) isMissing(id string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r, ok := t.entries[id]
-	return ok && r.stands == awaited && !r.arrived
+	return ok && r.status == idleAwaited && !r.arrived
 }
 
-// repeated notes that a receiver may have a message, if it is here.
-func (t *takeover) repeated(id string) bool {
+// markDuplicate notes that a receiver may have a message, if it is here.
+func (t *idleMessages) markDuplicate(id string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r, ok := t.entries[id]
@@ -109,38 +109,38 @@ func (t *takeover) repeated(id string) bool {
 
 // claim says how a delivered message stands, and hands the entry over unless it is held. Only the workflow
 // that had it may go on with it.
-func (t *takeover) claim(id, workflow string) (Entry, standing) {
+func (t *idleMessages) claim(id, workflow string) (Entry, idleStatus) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r, ok := t.entries[id]
 	switch {
 	case !ok:
-		return Entry{}, unknown
-	case r.stands == stored && r.Workflow == workflow:
-		return Entry{}, stored
-	case r.stands == held || r.stands == stored:
-		return Entry{}, held
+		return Entry{}, notIdle
+	case r.status == idleStored && r.Workflow == workflow:
+		return Entry{}, idleStored
+	case r.status == idleHeld || r.status == idleStored:
+		return Entry{}, idleHeld
 	case r.Workflow != workflow:
-		return Entry{}, others
+		return Entry{}, idleElsewhere
 	}
 	delete(t.entries, id)
-	return r.Entry, r.stands
+	return r.Entry, r.status
 }
 
-// take hands out a message that waits for an operator. What it returns otherwise has the standing alone.
-func (t *takeover) take(id string) (remnant, bool) {
+// takeWaiting hands out a message that waits for an operator. What it returns otherwise has the standing alone.
+func (t *idleMessages) takeWaiting(id string) (idleMessage, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r, ok := t.entries[id]
-	if !ok || r.stands == awaited {
-		return remnant{stands: r.stands}, false
+	if !ok || r.status == idleAwaited {
+		return idleMessage{status: r.status}, false
 	}
 	delete(t.entries, id)
 	return r, true
 }
 
 // takeAny hands out a message whatever it waits for.
-func (t *takeover) takeAny(id string) (remnant, bool) {
+func (t *idleMessages) takeAny(id string) (idleMessage, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r, ok := t.entries[id]
@@ -149,44 +149,44 @@ func (t *takeover) takeAny(id string) (remnant, bool) {
 }
 
 // all are the messages that the mirror has and nobody carries.
-func (t *takeover) all() []remnant {
+func (t *idleMessages) all() []idleMessage {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Collect(maps.Values(t.entries))
 }
 
-// stands says how a message does, which may be not at all.
-func (t *takeover) stands(id string) standing {
+// statusOf says how a message does, which may be not at all.
+func (t *idleMessages) statusOf(id string) idleStatus {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.entries[id].stands
+	return t.entries[id].status
 }
 
-// strip forgets the payload of a message that the failed-message store has.
-func (t *takeover) strip(id string) {
+// dropPayload forgets the payload of a message that the failed-message store has.
+func (t *idleMessages) dropPayload(id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if r, found := t.entries[id]; found && r.stands == stored {
+	if r, found := t.entries[id]; found && r.status == idleStored {
 		r.Payload = nil
 		t.entries[id] = r
 	}
 }
 
 // find returns a message that waits for an operator, and leaves it there.
-func (t *takeover) find(id string) (remnant, bool) {
+func (t *idleMessages) find(id string) (idleMessage, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r, ok := t.entries[id]
-	return r, ok && r.stands != awaited
+	return r, ok && r.status != idleAwaited
 }
 
 // waiting are the messages that wait for an operator, by their ids.
-func (t *takeover) waiting() map[string]remnant {
+func (t *idleMessages) waiting() map[string]idleMessage {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	found := map[string]remnant{}
+	found := map[string]idleMessage{}
 	for id, r := range t.entries {
-		if r.stands != awaited {
+		if r.status != idleAwaited {
 			found[id] = r
 		}
 	}
@@ -194,12 +194,12 @@ func (t *takeover) waiting() map[string]remnant {
 }
 
 // awaited returns the ids that a workflow's source still has to deliver.
-func (t *takeover) awaited(workflow string) []string {
+func (t *idleMessages) awaited(workflow string) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var ids []string
 	for id, r := range t.entries {
-		if r.stands == awaited && r.Workflow == workflow {
+		if r.status == idleAwaited && r.Workflow == workflow {
 			ids = append(ids, id)
 		}
 	}
@@ -209,7 +209,7 @@ func (t *takeover) awaited(workflow string) []string {
 
 // takeOver decides what becomes of each message in flight, before anything new can come in.
 func (a *Adapter) takeOver(ctx context.Context, r *run, entries []Entry) error {
-	r.takeover.begin(entries)
+	r.idle.begin(entries)
 	byID := make(map[string]Entry, len(entries))
 	for _, e := range entries {
 		byID[e.MessageID] = e
@@ -219,12 +219,12 @@ func (a *Adapter) takeOver(ctx context.Context, r *run, entries []Entry) error {
 	case r.failed == nil:
 	case r.unmirrored: // nobody else knows that a message is in the store, if its source delivers it again
 		settle := a.takeOverStored(r, byID)
-		r.later(settle)
+		r.afterStart(settle)
 	default:
-		r.later(func() { a.takeOverStored(r, byID)() })
+		r.afterStart(func() { a.takeOverStored(r, byID)() })
 	}
 	entries = slices.Clone(entries)
-	if err := a.convict(ctx, r, entries); err != nil {
+	if err := a.holdOnTrial(ctx, r, entries); err != nil {
 		return err
 	}
 	r.suspectAll(entries)
@@ -243,25 +243,25 @@ func (a *Adapter) takeOver(ctx context.Context, r *run, entries []Entry) error {
 			continue
 		}
 		if u := a.unit(e.Workflow); u != nil {
-			r.putOff(u, e)
+			r.postpone(u, e)
 			continue
 		}
-		if err := a.stray(ctx, r, e); err != nil {
+		if err := a.holdStray(ctx, r, e); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// stray keeps a message of no workflow of this file for an operator.
-func (a *Adapter) stray(ctx context.Context, r *run, e Entry) error {
+// holdStray keeps a message of no workflow of this file for an operator.
+func (a *Adapter) holdStray(ctx context.Context, r *run, e Entry) error {
 	a.strays.Add(1)
 	if e.State == cluster.EntryHeld {
-		r.takeover.add(e, held)
+		r.idle.add(e, idleHeld)
 		return nil
 	}
 	e.Reason = fmt.Sprintf("this adapter has no workflow %q", e.Workflow)
-	r.takeover.add(e, held)
+	r.idle.add(e, idleHeld)
 	a.log.Error("a message is held for an operator", "message-id", e.MessageID, "reason", e.Reason)
 	return r.write(ctx, a.log, e.MessageID, "held", func(ctx context.Context) error {
 		return r.mirror.Hold(ctx, e.MessageID, e.Reason)
@@ -287,7 +287,7 @@ func (l *loop) decide(ctx context.Context, e Entry) (replay bool, err error) {
 		return false, nil
 	case e.State == cluster.EntryHeld:
 		w.counters.held.Add(1)
-		l.run.takeover.add(e, held)
+		l.run.idle.add(e, idleHeld)
 		return false, nil
 	case w.cfg.OnTakeover == TakeoverDrop:
 		w.log.Warn("a message in flight is dropped, as on-takeover says", "message-id", e.MessageID, "step", e.Step)
@@ -300,7 +300,7 @@ func (l *loop) decide(ctx context.Context, e Entry) (replay bool, err error) {
 	case !w.knows(e.Step):
 		return false, l.holdEntry(ctx, e, noSuchStep(e.Step))
 	case w.awaitsSource && !e.Released && !isPart(e.MessageID):
-		l.run.takeover.add(e, awaited)
+		l.run.idle.add(e, idleAwaited)
 		return false, nil
 	}
 	return true, nil
@@ -331,7 +331,7 @@ func (l *loop) holdEntry(ctx context.Context, e Entry, reason string) error {
 	}
 	l.workflow.counters.held.Add(1)
 	e.Reason = reason
-	l.run.takeover.add(e, held)
+	l.run.idle.add(e, idleHeld)
 	return nil
 }
 
@@ -379,19 +379,19 @@ func (l *loop) resume(m *message, e Entry) {
 	l.bring(m)
 }
 
-// handOver is far more than a delivery takes from its consumer to arrive.
-const handOver = 100 * time.Millisecond
+// arrivalDelay is far more than a delivery takes from its consumer to arrive.
+const arrivalDelay = 100 * time.Millisecond
 
 // awaitSource replays messages that the source does not deliver again, once it has offered all that it has.
 func (l *loop) awaitSource(ctx context.Context) {
-	if len(l.run.takeover.awaited(l.workflow.cfg.ID)) == 0 {
+	if len(l.run.idle.awaited(l.workflow.cfg.ID)) == 0 {
 		return
 	}
 	if r, ok := l.workflow.consumer.(Rescanner); ok {
 		select {
 		case <-r.Rescanned():
 			// The last one may be between the source and arrive.
-			if sleep(ctx, handOver) {
+			if sleep(ctx, arrivalDelay) {
 				l.replayLater(l.giveUpWaiting("the source has offered everything it has, but not this"))
 			}
 		case <-ctx.Done():
@@ -407,16 +407,16 @@ func (l *loop) awaitSource(ctx context.Context) {
 // Should the source deliver one after all, the mirror knows its id.
 func (l *loop) giveUpWaiting(reason string) []Entry {
 	var missing []Entry
-	for _, id := range l.run.takeover.awaited(l.workflow.cfg.ID) {
-		if !l.run.takeover.missing(id) {
+	for _, id := range l.run.idle.awaited(l.workflow.cfg.ID) {
+		if !l.run.idle.isMissing(id) {
 			continue
 		}
 		if !l.run.flights.enter(l.receiving, id) {
 			break
 		}
 		// It may have come in the meantime.
-		e, found := l.run.takeover.claim(id, l.workflow.cfg.ID)
-		if found != awaited {
+		e, found := l.run.idle.claim(id, l.workflow.cfg.ID)
+		if found != idleAwaited {
 			l.run.flights.leave(id)
 			continue
 		}
@@ -432,7 +432,7 @@ func (l *loop) replayLater(entries []Entry) {
 	if len(entries) == 0 {
 		return
 	}
-	l.run.restarting.Go(func() {
+	l.run.background.Go(func() {
 		for i, e := range entries {
 			select {
 			case l.injected <- job{entry: e}:

@@ -26,7 +26,7 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []Entry) error {
 	awaiting := map[*loop]bool{}
 	defer func() {
 		for l := range awaiting { // whoever waits there already may have been content with what it awaited
-			r.restarting.Go(func() { l.awaitSource(l.receiving) })
+			r.background.Go(func() { l.awaitSource(l.receiving) })
 		}
 	}()
 	for _, e := range entries {
@@ -42,7 +42,7 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []Entry) error {
 			continue // what this one knows is newer
 		}
 		r.apart.add(e.MessageID)
-		if e.PossibleDuplicate && r.repeated(e.MessageID) {
+		if e.PossibleDuplicate && r.markDuplicate(e.MessageID) {
 			continue
 		}
 		if r.flights.tryEnter(e.MessageID) != nil {
@@ -58,16 +58,16 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []Entry) error {
 				break // the others would fail alike
 			}
 		}
-		if l := r.loop(e.Workflow); l != nil && r.takeover.stands(e.MessageID) == awaited {
+		if l := r.loop(e.Workflow); l != nil && r.idle.statusOf(e.MessageID) == idleAwaited {
 			awaiting[l] = true
 		}
 	}
 	return errors.Join(faults...)
 }
 
-// repeated notes that a receiver may have a message, and reports whether this adapter has it, wherever that is.
-func (r *run) repeated(id string) bool {
-	if r.takeover.repeated(id) || r.flights.repeated(id) { // in the order in which a worker takes it
+// markDuplicate notes that a receiver may have a message, and reports whether this adapter has it, wherever that is.
+func (r *run) markDuplicate(id string) bool {
+	if r.idle.markDuplicate(id) || r.flights.markDuplicate(id) { // in the order in which a worker takes it
 		return true
 	}
 	r.mu.Lock()
@@ -113,11 +113,11 @@ func (a *Adapter) takeUp(ctx context.Context, r *run, e Entry) error {
 		return a.conclude(ctx, r, e)
 	case l == nil && a.unit(e.Workflow) != nil:
 		r.flights.leave(e.MessageID)
-		r.putOff(a.unit(e.Workflow), e)
+		r.postpone(a.unit(e.Workflow), e)
 		return nil
 	case l == nil:
 		defer r.flights.leave(e.MessageID)
-		return a.stray(ctx, r, e)
+		return a.holdStray(ctx, r, e)
 	}
 	r.countParts(l.unit, &e)
 	replay, err := l.decide(ctx, e)
@@ -125,7 +125,7 @@ func (a *Adapter) takeUp(ctx context.Context, r *run, e Entry) error {
 		r.flights.leave(e.MessageID)
 		return err
 	}
-	r.restarting.Go(func() {
+	r.background.Go(func() {
 		select {
 		case l.injected <- job{entry: e}:
 		case <-l.receiving.Done():

@@ -22,10 +22,10 @@ const (
 	// SurvivedMark is the id of the mark that has the terms, one a line, of masters that have ended in good order with messages in
 	// flight: those have not ended them.
 	SurvivedMark = markPrefix + "survived"
-	// guilty ends the reason for which such a message is held.
-	guilty = "it may be what ends them"
-	// longestAlone is how long the next suspect waits for one that a component does not give back.
-	longestAlone = 10 * time.Second
+	// poisonReason ends the reason for which such a message is held.
+	poisonReason = "it may be what ends them"
+	// maxTrialTurn is how long the next suspect waits for one that a component does not give back.
+	maxTrialTurn = 10 * time.Second
 	// standbyWait is how long a suspect waits for another node in sync, which would keep everything else if this one ended.
 	standbyWait = 30 * time.Second
 )
@@ -33,7 +33,7 @@ const (
 // isSuspect says whether a message that goes on may be what ends nodes: by the workflow's max-takeovers, or because it was held for that.
 func (l *loop) isSuspect(e Entry) bool {
 	most := l.workflow.cfg.MaxTakeovers
-	return most > 0 && (e.suspect || e.State != cluster.EntryHeld && e.Takeovers >= most || strings.HasSuffix(e.Reason, guilty))
+	return most > 0 && (e.suspect || e.State != cluster.EntryHeld && e.Takeovers >= most || strings.HasSuffix(e.Reason, poisonReason))
 }
 
 // suspectAll makes suspects of all messages in flight if one of them is. The last master had them all, and another one could end this node while
@@ -52,16 +52,16 @@ func (r *run) suspectAll(entries []Entry) {
 // was there. A stop ends the wait, and finishes the message like any other.
 func (l *loop) awaitStandby(m *message) {
 	r := l.run
-	told := false
+	logged := false
 	for began := time.Now(); r.shared == nil || !r.shared(); {
 		if r.unattended.Load() || time.Since(began) >= standbyWait {
 			r.unattended.Store(true)
 			return
 		}
-		if !told {
+		if !logged {
 			l.workflow.log.Warn("a message may be what has ended the masters before, and waits until another node is in sync",
 				"message-id", m.id, "at-most", standbyWait)
-			told = true
+			logged = true
 		}
 		if !l.sleepWith(m, 100*time.Millisecond) {
 			return
@@ -79,23 +79,23 @@ func (l *loop) beginTrial(m *message, step string) (end func()) {
 	case <-l.receiving.Done(): // a stop waits for nobody
 	case <-m.ctx.Done():
 	}
-	timer := time.AfterFunc(longestAlone, leave)
+	timer := time.AfterFunc(maxTrialTurn, leave)
 	l.workflow.log.Warn("a message is tried alone, as it may be what has ended the masters before", "message-id", m.id, "step", step)
 	mark := Entry{
 		MessageID: trialPrefix + m.id, State: cluster.EntryReceived, Received: time.Now(),
-		Payload: fmt.Appendf(nil, "one master after the other has ended while it had this message, the last one in step %s: %s", step, guilty),
+		Payload: fmt.Appendf(nil, "one master after the other has ended while it had this message, the last one in step %s: %s", step, poisonReason),
 	}
-	told := false
+	marked := false
 	// Without the mark it goes on like any other: if the mirror may not be written any more, the gate says so next.
 	_ = l.write(l.ctx, m.id, "on trial", func(ctx context.Context) error {
-		told = true
+		marked = true
 		_, err := l.run.mirror.Receive(ctx, mark)
 		return err
 	})
 	return func() {
 		timer.Stop()
 		leave()
-		if told {
+		if marked {
 			l.run.endTrial(l.ctx, mark.MessageID)
 		}
 	}
@@ -112,12 +112,12 @@ func (r *run) endTrial(working context.Context, mark string) {
 	}
 }
 
-// convict holds the messages in flight that were on trial when the last mastership ended, and says so in entries.
-func (a *Adapter) convict(ctx context.Context, r *run, entries []Entry) error {
+// holdOnTrial holds the messages in flight that were on trial when the last mastership ended, and says so in entries.
+func (a *Adapter) holdOnTrial(ctx context.Context, r *run, entries []Entry) error {
 	for i := range entries {
 		e := &entries[i]
-		reason, tried := r.trials[e.MessageID]
-		if !tried || e.State == cluster.EntryHeld || e.FinishedElsewhere {
+		reason, onTrial := r.trials[e.MessageID]
+		if !onTrial || e.State == cluster.EntryHeld || e.FinishedElsewhere {
 			continue
 		}
 		a.log.Error("a message is held for an operator", "workflow", e.Workflow, "message-id", e.MessageID, "reason", reason)

@@ -119,11 +119,11 @@ func (a *Adapter) stopUnit(ctx context.Context, u *unit) error {
 		return ErrStopping // all stop, with a time of their own
 	}
 	l.cancel(errWorkflowStopping)
-	patience, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.options.Grace)
+	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.options.Grace)
 	defer cancel()
 	select {
 	case <-l.finished:
-	case <-patience.Done():
+	case <-grace.Done():
 		return stuck(a.options.Grace, []string{u.cfg.ID})
 	}
 	ctx, release := extended(ctx, a.options.Grace)
@@ -152,7 +152,7 @@ func (a *Adapter) startBuilt(ctx context.Context, r *run, u *unit) error {
 	w := u.workflow
 	err := w.node.init(ctx)
 	if err == nil {
-		err = w.node.start(r.remembering(ctx))
+		err = w.node.start(r.consumerContext(ctx))
 	}
 	if err != nil {
 		return a.abandon(ctx, w, err)
@@ -173,7 +173,7 @@ func (a *Adapter) abandon(ctx context.Context, w *workflow, failure error) error
 
 // rebuild makes the components of a workflow. Its node has no place in the tree yet.
 func (a *Adapter) rebuild(ctx context.Context, c *channel, cfg *WorkflowConfig, counters *counters) (*workflow, error) {
-	b := a.builder.fresh(a.builder.factory)
+	b := a.builder.withFactory(a.builder.factory)
 	w := b.workflow(c.node, cfg, c.onError)
 	w.channel, w.counters = c.id, counters
 	if len(b.errs) > 0 {

@@ -187,7 +187,7 @@ func (l *loop) work() {
 	l.afterwards()
 	close(l.finished)
 	if err := l.broken.Load(); err != nil && l.run.receiving.Err() == nil {
-		l.run.restarting.Go(func() { l.run.adapter.restart(l.run, l.unit, l, *err) })
+		l.run.background.Go(func() { l.run.adapter.restart(l.run, l.unit, l, *err) })
 	}
 }
 
@@ -396,12 +396,12 @@ func (l *loop) handle(j job, w *worker) {
 		l.accept(m, j.delivery.Batch)
 		return
 	}
-	entry, found := l.run.takeover.claim(m.id, l.workflow.cfg.ID)
-	if found != awaited && found != unknown {
+	entry, found := l.run.idle.claim(m.id, l.workflow.cfg.ID)
+	if found != idleAwaited && found != notIdle {
 		l.countAgain(j.delivery.Batch, found)
 	}
 	switch found {
-	case awaited:
+	case idleAwaited:
 		if entry.Payload == nil && l.run.unmirrored {
 			m.repeats = true // see loop.payload
 			m.parts = entry.parts
@@ -409,28 +409,28 @@ func (l *loop) handle(j job, w *worker) {
 			return
 		}
 		l.resume(m, entry)
-	case stored:
+	case idleStored:
 		l.workflow.log.Info("a message was delivered again that is in the failed-message store", "message-id", m.id)
 		if l.workflow.replies {
 			m.unanswered = errStored
 		}
 		l.acknowledge(m)
-	case held:
+	case idleHeld:
 		l.workflow.log.Info("a message was delivered that the mirror holds for an operator", "message-id", m.id)
 		if l.acknowledgesEarly() {
 			l.acknowledge(m)
 			return
 		}
 		l.run.park(m)
-	case others:
+	case idleElsewhere:
 		l.workflow.log.Info("a message was delivered that another workflow has begun with, and is given back for it", "message-id", m.id)
-		l.settleFailed(m, errOthers)
+		l.settleFailed(m, errOtherWorkflow)
 	default:
 		l.accept(m, j.delivery.Batch)
 	}
 }
 
-var errOthers = errors.New("another workflow has begun with it")
+var errOtherWorkflow = errors.New("another workflow has begun with it")
 
 // accept takes a new message into the mirror, and carries it.
 func (l *loop) accept(m *message, batch Batch) {
