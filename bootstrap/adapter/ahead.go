@@ -31,44 +31,44 @@ func (b *builder) messageHook(kind profiler.Kind, path, typ string) profiler.Mes
 	return nil
 }
 
-// askAhead shows the batches to the agents that want to see them ahead of a step. Its error is the step's.
-func (l *loop) askAhead(m *message, j *joinpoint) error {
-	m.watch.fresh = false // asking takes time, which is not the step's
-	m.separate()
+// askAgents shows the batches to the agents that want to see them ahead of a step. Its error is the step's.
+func (l *loop) askAgents(m *message, j *joinpoint) error {
+	m.stepWatch.fresh = false // asking takes time, which is not the step's
+	m.unshare()
 	at := profiler.MessagePoint{
 		Kind: j.event.StepType, ID: j.event.StepInstanceID, WorkflowID: l.workflow.cfg.ID, MessageID: m.id,
 	}
 	for _, batch := range m.batches[m.delivered:] {
-		if err := l.showAhead(j.ahead, at, batch); err != nil {
+		if err := l.showToAgents(j.messageHook, at, batch); err != nil {
 			if halted := l.mayGoOn(m); halted != nil {
 				return halted
 			}
-			return &stepError{step: j.event.StepInstanceID, err: err, ahead: true}
+			return &stepError{step: j.event.StepInstanceID, err: err, byAgent: true}
 		}
 	}
 	return l.mayGoOn(m) // the answer may have taken longer than the lease
 }
 
-func (l *loop) showAhead(hook profiler.MessageHook, at profiler.MessagePoint, batch Batch) (err error) {
+func (l *loop) showToAgents(hook profiler.MessageHook, at profiler.MessagePoint, batch Batch) (err error) {
 	defer recovered("message hook", &err)
 	readable, ok := batch.(Readable)
 	if !ok {
 		return fmt.Errorf("an agent wants to see the message, and a %T cannot be shown", batch)
 	}
-	return hook.Ahead(l.ctx, at, aheadView{batch: batch, Readable: readable})
+	return hook.Ahead(l.ctx, at, agentView{batch: batch, Readable: readable})
 }
 
-// aheadView is a batch as agents may change it: what the engine sets itself is not theirs.
-type aheadView struct {
+// agentView is a batch as agents may change it: what the engine sets itself is not theirs.
+type agentView struct {
 	batch Batch
 	Readable
 }
 
 // Parts implements profiler.MessageView.
-func (v aheadView) Parts() ([][]byte, error) { return v.Contents() }
+func (v agentView) Parts() ([][]byte, error) { return v.Contents() }
 
 // SetMeta implements profiler.MessageView.
-func (v aheadView) SetMeta(key, value string) bool {
+func (v agentView) SetMeta(key, value string) bool {
 	if isEngineMeta(key) {
 		return false
 	}
@@ -77,7 +77,7 @@ func (v aheadView) SetMeta(key, value string) bool {
 }
 
 // RemoveMeta implements profiler.MessageView.
-func (v aheadView) RemoveMeta(key string) bool {
+func (v agentView) RemoveMeta(key string) bool {
 	if isEngineMeta(key) {
 		return false
 	}
@@ -90,12 +90,12 @@ func isEngineMeta(key string) bool {
 	return slices.Contains([]string{"", MetaMessageID, MetaTerm, MetaPossibleDuplicate, MetaError, MetaErrorStep}, key)
 }
 
-// askFirst asks who wants to see a message when it is taken up: ahead of its first service, or of the produce if there is
+// askWorkflowAgents asks who wants to see a message when it is taken up: ahead of its first service, or of the produce if there is
 // none.
-func (l *loop) askFirst(m *message) error {
+func (l *loop) askWorkflowAgents(m *message) error {
 	j := &l.workflow.joinpoint
-	if j.ahead == nil || m.next > 0 {
+	if j.messageHook == nil || m.next > 0 {
 		return nil
 	}
-	return l.askAhead(m, j)
+	return l.askAgents(m, j)
 }

@@ -23,23 +23,23 @@ func isPart(id string) bool { return partForm.MatchString(id) }
 // place is where a part was: the step that failed it, and its number in what that step had, both from 1.
 type place struct{ step, number int }
 
-// apart knows the parts that are messages of their own, by the message that they belonged to. It is safe for concurrent use.
-type apart struct {
-	// some: there was one, ever. Mostly there is none, and each message asks.
-	some   atomic.Bool
+// splitParts knows the parts that are messages of their own, by the message that they belonged to. It is safe for concurrent use.
+type splitParts struct {
+	// used: there was one, ever. Mostly there is none, and each message asks.
+	used   atomic.Bool
 	mu     sync.Mutex
 	places map[string][]place
 }
 
 // add takes the id of a part; any other is ignored.
-func (a *apart) add(id string) {
+func (a *splitParts) add(id string) {
 	m := partForm.FindStringSubmatch(id)
 	if m == nil {
 		return
 	}
 	step, _ := strconv.Atoi(m[2])
 	number, _ := strconv.Atoi(m[3])
-	a.some.Store(true)
+	a.used.Store(true)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.places == nil {
@@ -52,7 +52,7 @@ func (a *apart) add(id string) {
 
 // addFailed is add for a part that has just failed. If later steps have failed parts of the message, that was in an attempt in which they had this
 // one, too: their numbers mean other parts now, so those are not known any more. It reports whether that is so, and the message may repeat them.
-func (a *apart) addFailed(id string) (repeats bool) {
+func (a *splitParts) addFailed(id string) (repeats bool) {
 	m := partForm.FindStringSubmatch(id)
 	step, _ := strconv.Atoi(m[2])
 	number, _ := strconv.Atoi(m[3])
@@ -69,8 +69,8 @@ func (a *apart) addFailed(id string) (repeats bool) {
 }
 
 // of returns the numbers of the parts that a step has failed, the highest first.
-func (a *apart) of(message string, step int) (numbers []int) {
-	if !a.some.Load() {
+func (a *splitParts) of(message string, step int) (numbers []int) {
+	if !a.used.Load() {
 		return nil
 	}
 	a.mu.Lock()
@@ -86,8 +86,8 @@ func (a *apart) of(message string, step int) (numbers []int) {
 }
 
 // has reports whether there is such a part of a message.
-func (a *apart) has(message string) bool {
-	if !a.some.Load() {
+func (a *splitParts) has(message string) bool {
+	if !a.used.Load() {
 		return false
 	}
 	a.mu.Lock()
@@ -96,7 +96,7 @@ func (a *apart) has(message string) bool {
 }
 
 // remove is for a part that is with its message again.
-func (a *apart) remove(id string) {
+func (a *splitParts) remove(id string) {
 	m := partForm.FindStringSubmatch(id)
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -104,8 +104,8 @@ func (a *apart) remove(id string) {
 }
 
 // forget is for a message that has come to its end.
-func (a *apart) forget(message string) {
-	if !a.some.Load() {
+func (a *splitParts) forget(message string) {
+	if !a.used.Load() {
 		return
 	}
 	a.mu.Lock()
@@ -113,19 +113,19 @@ func (a *apart) forget(message string) {
 	delete(a.places, message)
 }
 
-// markWhole is called before a part comes to its end by itself. The message that it was in may have it still, and another node that goes on with
+// markParents is called before a part comes to its end by itself. The message that it was in may have it still, and another node that goes on with
 // that does not know of the part any more: so it is to know that it may repeat something.
-func (l *loop) markWhole(part string) {
-	if !l.run.apart.some.Load() {
+func (l *loop) markParents(part string) {
+	if !l.run.splitParts.used.Load() {
 		return
 	}
 	for m := partForm.FindStringSubmatch(part); m != nil; m = partForm.FindStringSubmatch(m[1]) {
-		whole := m[1]
-		if s := l.run.idle.statusOf(whole); !l.run.apart.has(whole) || s == idleHeld || s == idleStored {
+		parent := m[1]
+		if s := l.run.idle.statusOf(parent); !l.run.splitParts.has(parent) || s == idleHeld || s == idleStored {
 			continue // it has come to its end, or waits for an operator, and must not go on
 		}
-		_ = l.write(l.ctx, whole, "producing", func(ctx context.Context) error { // without it a repeat lacks its mark
-			if err := l.run.mirror.Producing(ctx, whole); !errors.Is(err, ErrRefused) {
+		_ = l.write(l.ctx, parent, "producing", func(ctx context.Context) error { // without it a repeat lacks its mark
+			if err := l.run.mirror.Producing(ctx, parent); !errors.Is(err, ErrRefused) {
 				return err
 			}
 			return nil
@@ -174,7 +174,7 @@ func (l *loop) leaveOutOfBatch(m *message, numbers, known []int) []int {
 		if i < 0 {
 			continue
 		}
-		m.separate()
+		m.unshare()
 		m.partly = true
 		m.batches[m.delivered].Replace(i, nil)
 		numbers = slices.Delete(numbers, i, i+1)

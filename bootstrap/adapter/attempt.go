@@ -27,21 +27,21 @@ func (a Attempt) In(ctx context.Context) context.Context {
 	return context.WithValue(ctx, attemptKey{}, a)
 }
 
-// attempting is the context of a service for a message.
-func (m *message) attempting(s *serviceStep) context.Context {
+// attemptContext is the context of a service for a message.
+func (m *message) attemptContext(s *serviceStep) context.Context {
 	if s.pure {
 		return m.ctx
 	}
 	triedAgain := m.retry != nil && !m.retry.released // by an operator, from the beginning
 	attempt := Attempt{
-		MessageID: m.id, Step: s.id, Repeated: triedAgain || m.resumed && m.attempted == 0 || m.attempted > m.next, Term: m.whole.term,
+		MessageID: m.id, Step: s.id, Repeated: triedAgain || m.resumed && m.attempted == 0 || m.attempted > m.next, Term: m.workflowWatch.term,
 	}
 	m.attempted = m.next + 1
 	return attempt.In(m.ctx)
 }
 
-// behind is the context of an attempt for a batch that comes behind so many other parts.
-func behind(ctx context.Context, parts int) context.Context {
+// withPartsBefore is the context of an attempt for a batch that comes behind so many other parts.
+func withPartsBefore(ctx context.Context, parts int) context.Context {
 	attempt := AttemptOf(ctx)
 	if parts == 0 || attempt.MessageID == "" {
 		return ctx

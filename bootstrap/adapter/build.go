@@ -96,7 +96,7 @@ func (b *builder) joinpoint(n *node, typ string) joinpoint {
 	if b.weaver != nil {
 		j.sink = b.weaver.Steps(n.at.Kind, n.at.Path, typ)
 	}
-	j.ahead = b.messageHook(n.at.Kind, n.at.Path, typ)
+	j.messageHook = b.messageHook(n.at.Kind, n.at.Path, typ)
 	j.event = profiler.StepEvent{StepName: typ, StepInstanceID: n.at.ID, StepType: n.at.Kind}
 	return j
 }
@@ -109,7 +109,7 @@ func (b *builder) workflow(channel *node, cfg *WorkflowConfig, handlers []*error
 	w.node = b.node(profiler.KindWorkflow, cfg.ID, channel.at.Path+"/"+cfg.ID, name+"("+cfg.ID+")", name)
 	w.joinpoint = b.joinpoint(w.node, name)
 	w.log = b.log.With("workflow", cfg.ID)
-	w.failures = b.failures(append(b.onError(w.node, cfg.OnError), handlers...), cfg)
+	w.errorPolicy = b.errorPolicy(append(b.onError(w.node, cfg.OnError), handlers...), cfg)
 	w.producer = b.producer(w.node, cfg.Producer)
 	w.stepIndex = make(map[string]int, len(cfg.Services))
 	for i := range cfg.Services {
@@ -117,22 +117,22 @@ func (b *builder) workflow(channel *node, cfg *WorkflowConfig, handlers []*error
 		w.stepIndex[cfg.Services[i].ID] = i
 	}
 	if w.consumer = b.consumer(w.node, cfg.Consumer); w.consumer != nil {
-		w.early = b.early(cfg, w.failures.takers)
+		w.earlyAck = b.earlyAck(cfg, w.errorPolicy.handlers)
 		traits := b.traits(cfg.Consumer)
-		w.asked = traits.Forgets
-		wantsResult := cfg.Acknowledge == AcknowledgeLate && w.failures.patient // with an on-error the file says what a failure ends with
-		w.replies = traits.Forgets && !traits.Transient && (b.answers(cfg) || wantsResult)
+		w.senderWaits = traits.Forgets
+		wantsResult := cfg.Acknowledge == AcknowledgeLate && w.errorPolicy.untilSuccess // with an on-error the file says what a failure ends with
+		w.senderWantsResult = traits.Forgets && !traits.Transient && (b.answers(cfg) || wantsResult)
 		w.transient = traits.Transient
-		w.forgets = w.early || traits.Transient || traits.Forgets
-		w.awaitsSource = w.consumer.Redelivers() && !w.early
+		w.sourceForgets = w.earlyAck || traits.Transient || traits.Forgets
+		w.awaitsSource = w.consumer.Redelivers() && !w.earlyAck
 	}
 	w.gathers = b.traits(cfg.Producer).Gathers
 	w.rewinds = w.mayRewind()
 	return w
 }
 
-// early says whether the source is acknowledged as soon as the mirror has a message.
-func (b *builder) early(cfg *WorkflowConfig, handlers []*errorHandler) bool {
+// earlyAck says whether the source is acknowledged as soon as the mirror has a message.
+func (b *builder) earlyAck(cfg *WorkflowConfig, handlers []*errorHandler) bool {
 	if cfg.Acknowledge != AcknowledgeByKind {
 		return cfg.Acknowledge == AcknowledgeEarly
 	}
@@ -216,12 +216,12 @@ func (b *builder) onError(parent *node, cfg *ErrorHandler) []*errorHandler {
 	return []*errorHandler{{producer: b.producer(parent, cfg.Spec), at: cfg.Spec.Path, answers: b.traits(cfg.Spec).Answers}}
 }
 
-// failures says what becomes of a workflow's failed messages. all are the on-errors of the file, the nearest first.
-func (b *builder) failures(all []*errorHandler, cfg *WorkflowConfig) failures {
+// errorPolicy says what becomes of a workflow's failed messages. all are the on-errors of the file, the nearest first.
+func (b *builder) errorPolicy(all []*errorHandler, cfg *WorkflowConfig) errorPolicy {
 	if len(all) == 0 || all[0].word == wordPass {
-		f := failures{pass: len(all) > 0 || b.catches(cfg)}
+		f := errorPolicy{pass: len(all) > 0 || b.catches(cfg)}
 		if b.options.Failed != nil {
-			f.takers, f.patient = []*errorHandler{{}}, true
+			f.handlers, f.untilSuccess = []*errorHandler{{}}, true
 		}
 		return f
 	}
@@ -229,7 +229,7 @@ func (b *builder) failures(all []*errorHandler, cfg *WorkflowConfig) failures {
 	if end := slices.IndexFunc(all, func(h *errorHandler) bool { return h.word != "" }); end >= 0 {
 		all = all[:end]
 	}
-	return failures{takers: all}
+	return errorPolicy{handlers: all}
 }
 
 // catches reports whether the workflow sees to failed parts itself, as Benthos's dead-letter patterns do.

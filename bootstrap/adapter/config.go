@@ -118,8 +118,8 @@ type MetricsConfig struct {
 type Retry struct {
 	// Max is how often; 0 is never.
 	Max int
-	// Said: the file sets retry. Without it, and without an on-error, what can still succeed is tried until it does.
-	Said bool
+	// Explicit: the file sets retry. Without it, and without an on-error, what can still succeed is tried until it does.
+	Explicit bool
 	// Delay is the first pause; each later one is Factor times as long, up to MaxDelay. Each is half as long again
 	// or short, by chance, so that workers and nodes do not keep in step.
 	Delay, MaxDelay time.Duration

@@ -61,7 +61,7 @@ func (w *workflow) connections() []*connection {
 	add(w.consumer, w.cfg.Consumer.ID)
 	add(w.producer.Producer, w.cfg.Producer.ID)
 	if w.cfg.OnError.hasProducer() {
-		add(w.failures.takers[0].producer.Producer, w.cfg.OnError.Spec.ID)
+		add(w.errorPolicy.handlers[0].producer.Producer, w.cfg.OnError.Spec.ID)
 	}
 	return found
 }

@@ -110,7 +110,7 @@ func (a *Adapter) dropIdle(r *run, id string, with DropOrder) (Dropped, error) {
 	out := Dropped{Workflow: idle.Workflow, PossibleDuplicate: idle.PossibleDuplicate || idle.State == cluster.EntryProducing}
 	if with.FinishedBy != "" {
 		// What that node did is no repeat; what a message in the store has gone through here is not known.
-		out.PossibleDuplicate = idle.tried || idle.status == idleStored && idle.PossibleDuplicate
+		out.PossibleDuplicate = idle.produceTried || idle.status == idleStored && idle.PossibleDuplicate
 	}
 	with.logDrop(a.log, id, out.PossibleDuplicate, "workflow", idle.Workflow, "step", idle.Step, "reason", idle.Reason)
 	ctx, cancel := extended(r.ctx, r.options.Grace)
@@ -130,18 +130,18 @@ func (a *Adapter) dropIdle(r *run, id string, with DropOrder) (Dropped, error) {
 
 // dropCarried is the end of a message that its worker has, and that an operator wants gone. Its error is an errLeft.
 func (l *loop) dropCarried(m *message) error {
-	order := m.order.Load()
+	order := m.drop.Load()
 	err := l.write(l.ctx, m.id, "done", func(ctx context.Context) error { return l.run.mirror.Done(ctx, m.id) })
 	if err != nil {
 		return err
 	}
-	possibleDuplicate := m.tried || order.FinishedBy == "" && (m.state == stateProducing || m.repeats)
+	possibleDuplicate := m.produceTried || order.FinishedBy == "" && (m.state == stateProducing || m.possibleDuplicate)
 	m.become(stateDropped)
 	l.workflow.counters.parts.leave(m, partDropped, m.parts)
 	order.dropped, order.result = true, Dropped{Workflow: l.workflow.cfg.ID, PossibleDuplicate: possibleDuplicate}
-	order.logDrop(l.workflow.log, m.id, possibleDuplicate, "step", textAt(m.step.Load()))
+	order.logDrop(l.workflow.log, m.id, possibleDuplicate, "step", textAt(m.lastStep.Load()))
 	m.outcome = Outcome{State: RetryDropped}
-	l.forget(m)
+	l.removeFromStore(m)
 	l.acknowledge(m)
 	return nil
 }

@@ -21,10 +21,10 @@ type flight struct {
 	// nothing does.
 	carried   *message
 	interrupt func()
-	// order is that of an operator who wants it gone; nil without.
-	order *dropOrder
-	// repeated: a receiver may have it from another node.
-	repeated bool
+	// drop is that of an operator who wants it gone; nil without.
+	drop *dropOrder
+	// producedElsewhere: a receiver may have it from another node.
+	producedElsewhere bool
 }
 
 // enter waits until id is free and takes it. It returns false if ctx ended first.
@@ -71,11 +71,11 @@ func (f *flights) carry(m *message, interrupt func()) {
 	fl := f.open[m.id]
 	fl.carried, fl.interrupt = m, interrupt
 	f.open[m.id] = fl
-	if fl.order != nil {
-		m.order.Store(fl.order)
+	if fl.drop != nil {
+		m.drop.Store(fl.drop)
 	}
-	if fl.repeated {
-		m.repeated.Store(true)
+	if fl.producedElsewhere {
+		m.producedElsewhere.Store(true)
 	}
 }
 
@@ -86,7 +86,7 @@ func (f *flights) await(id string, interrupt func()) {
 	fl := f.open[id]
 	fl.interrupt = interrupt
 	f.open[id] = fl
-	if fl.order != nil { // somebody was quicker
+	if fl.drop != nil { // somebody was quicker
 		interrupt()
 	}
 }
@@ -99,10 +99,10 @@ func (f *flights) markDuplicate(id string) bool {
 	if !open {
 		return false
 	}
-	fl.repeated = true
+	fl.producedElsewhere = true
 	f.open[id] = fl
 	if fl.carried != nil {
-		fl.carried.repeated.Store(true)
+		fl.carried.producedElsewhere.Store(true)
 	}
 	return true
 }
@@ -126,15 +126,15 @@ func (f *flights) drop(id string, order *dropOrder) (effective *dropOrder, busy 
 	switch {
 	case !open:
 		return order, false, "" // it has just been left
-	case fl.order != nil:
-		order = fl.order
+	case fl.drop != nil:
+		order = fl.drop
 	case fl.carried != nil && !order.Force:
-		return nil, true, fl.carried.working()
+		return nil, true, fl.carried.currentStep()
 	}
-	fl.order = order
+	fl.drop = order
 	f.open[id] = fl
 	if fl.carried != nil {
-		fl.carried.order.Store(order)
+		fl.carried.drop.Store(order)
 	}
 	if fl.interrupt != nil {
 		fl.interrupt()

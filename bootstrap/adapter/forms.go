@@ -46,5 +46,5 @@ func FormsIn(ctx context.Context) func() Forms {
 // splits reports whether a part that fails becomes a message of its own. The on-error "source" takes whole messages; and nodes of version
 // b8ea75b would bring the part back with its message.
 func (l *loop) splits() bool {
-	return len(l.workflow.failures.takers) > 0 && l.run.understood() >= PartForms
+	return len(l.workflow.errorPolicy.handlers) > 0 && l.run.understood() >= PartForms
 }

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// hindrance is why a step has not finished with a message yet: its last attempt failed, and the next one is due at a time.
-type hindrance struct {
+// pendingRetry is why a step has not finished with a message yet: its last attempt failed, and the next one is due at a time.
+type pendingRetry struct {
 	failure error
 	next    time.Time
 }
 
 // String is what people read who ask what becomes of a message.
-func (h *hindrance) String() string {
+func (h *pendingRetry) String() string {
 	next := "it is tried again now"
 	if wait := time.Until(h.next); wait > 0 {
 		next = fmt.Sprintf("it is tried again in %s", max(wait.Round(time.Second), time.Second))
@@ -21,35 +21,35 @@ func (h *hindrance) String() string {
 	return fmt.Sprintf("%v; %s", h.failure, next)
 }
 
-// hindranceKey is that of the worker in the context of its steps.
-type hindranceKey struct{}
+// workerKey is that of the worker in the context of its steps.
+type workerKey struct{}
 
 // TriesAgain is for a producer or a service that repeats a failed attempt by itself. It says so to people who ask what becomes of the message:
 // what has failed, and that the next attempt comes after a pause. ctx is that of the produce or of the service.
 func TriesAgain(ctx context.Context, failure error, pause time.Duration) {
-	if w, is := ctx.Value(hindranceKey{}).(*worker); is {
-		w.hindered(failure, pause)
+	if w, is := ctx.Value(workerKey{}).(*worker); is {
+		w.notePendingRetry(failure, pause)
 	}
 }
 
-func (w *worker) hindered(failure error, pause time.Duration) {
-	w.hindrance.Store(&hindrance{failure: failure, next: time.Now().Add(pause)})
+func (w *worker) notePendingRetry(failure error, pause time.Duration) {
+	w.pendingRetry.Store(&pendingRetry{failure: failure, next: time.Now().Add(pause)})
 }
 
-// begin notes that a step begins with the message, or, with nil, that none has it.
-func (m *message) begin(step *string) {
-	m.at.Store(step)
-	if m.worker.hindrance.Load() != nil {
-		m.worker.hindrance.Store(nil)
+// setCurrentStep notes that a step begins with the message, or, with nil, that none has it.
+func (m *message) setCurrentStep(step *string) {
+	m.current.Store(step)
+	if m.worker.pendingRetry.Load() != nil {
+		m.worker.pendingRetry.Store(nil)
 	}
 }
 
-// waitsFor is why the message does not get on, "" if nothing hinders it. It may be called at any time.
-func (m *message) waitsFor(producer *producerStep) string {
-	if h := m.worker.hindrance.Load(); h != nil {
+// waitReason is why the message does not get on, "" if nothing hinders it. It may be called at any time.
+func (m *message) waitReason(producer *producerStep) string {
+	if h := m.worker.pendingRetry.Load(); h != nil {
 		return h.String()
 	}
-	if m.working() != producer.id {
+	if m.currentStep() != producer.id {
 		return ""
 	}
 	if err := MissingConnection(producer.Producer); err != nil {

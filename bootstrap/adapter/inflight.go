@@ -81,7 +81,7 @@ func (a *Adapter) Flights() map[string]Flight {
 		if m != nil {
 			f := m.flight()
 			if l := loops[f.Workflow]; l != nil {
-				f.Reason = m.waitsFor(l.workflow.producer)
+				f.Reason = m.waitReason(l.workflow.producer)
 			}
 			found[id] = f
 		} else if _, known := found[id]; !known {
@@ -120,8 +120,8 @@ func (r *idleMessage) flight() Flight {
 // flight may be called by anybody.
 func (m *message) flight() Flight {
 	f := Flight{
-		MessageID: m.id, Workflow: m.workflow, Activity: ActivityWorking, At: m.working(), Producing: m.produces.Load(),
-		Step: textAt(m.step.Load()),
+		MessageID: m.id, Workflow: m.workflow, Activity: ActivityWorking, At: m.currentStep(), Producing: m.produces.Load(),
+		Step: textAt(m.lastStep.Load()),
 	}
 	if since := m.since.Load(); since != 0 {
 		f.Received = time.Unix(0, since)

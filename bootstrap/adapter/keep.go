@@ -14,14 +14,14 @@ import (
 // errStored marks that a message is in the failed-message store, and has been taken care of.
 var errStored = errors.New("in the failed-message store")
 
-// keep is the end of a failed message in the store: this node's disk first, then the mirror, so that it is not lost
+// store is the end of a failed message in the store: this node's disk first, then the mirror, so that it is not lost
 // with its node, and only then its source lets it go. Another error than errStored or an errLeft says that it could
 // not be stored; nothing has changed then.
-func (l *loop) keep(m *message, failure *stepError) error {
+func (l *loop) store(m *message, failure *stepError) error {
 	if err := l.halted(); err != nil {
 		return err
 	}
-	failed, err := l.failed(m, failure)
+	failed, err := l.failedRecord(m, failure)
 	if err != nil {
 		return fmt.Errorf("the failed-message store cannot have it: %w", err)
 	}
@@ -35,7 +35,7 @@ func (l *loop) keep(m *message, failure *stepError) error {
 		}
 		l.workflow.log.Error("the new failure of a stored message could not be noted", "message-id", m.id, "error", err)
 	}
-	entry := l.standing(m, cluster.EntryHeld)
+	entry := l.entryWithoutPayload(m, cluster.EntryHeld)
 	entry.Reason, entry.Changed = failedReason(failure.step, failure.err.Error(), failed.Attempts), failed.Failed
 	mirrored, err := l.mirrorFailed(m.id, entry.Reason)
 	if err != nil {
@@ -52,19 +52,19 @@ func (l *loop) keep(m *message, failure *stepError) error {
 	return errStored
 }
 
-// failed is the message as the store keeps it: as it was received, if that is known.
-func (l *loop) failed(m *message, failure *stepError) (f Failed, err error) {
+// failedRecord is the message as the store keeps it: as it was received, if that is known.
+func (l *loop) failedRecord(m *message, failure *stepError) (f Failed, err error) {
 	f = Failed{
 		MessageID: m.id, Channel: l.workflow.channel, Workflow: l.workflow.cfg.ID, ErrorStep: failure.step,
 		Error: failure.err.Error(), Received: m.arrived, Failed: time.Now(), Attempts: 1, Term: l.run.gate.Term(),
-		PossibleDuplicate: m.repeats || m.state == stateProducing || m.delivered > 0 || l.run.apart.has(m.id),
+		PossibleDuplicate: m.possibleDuplicate || m.state == stateProducing || m.delivered > 0 || l.run.splitParts.has(m.id),
 	}
 	if m.retry != nil {
 		f.Attempts = m.retry.attempts + 1
 	}
 	from := m.original
 	if from.none() {
-		from, f.Step = m.saved, textAt(m.step.Load())
+		from, f.Step = m.saved, textAt(m.lastStep.Load())
 	}
 	if f.Payload, err = l.encoded(from, m.forms); err == nil && f.Payload == nil {
 		err = errors.New("it is not known any more what it was")

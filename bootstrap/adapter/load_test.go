@@ -288,7 +288,7 @@ func TestLoadRetry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := cfg.Channels[0].Workflows[0].Retry, (adapter.Retry{Max: 7, Delay: time.Second, MaxDelay: time.Minute, Factor: 1.5, Services: true, Said: true}); got != want {
+	if got, want := cfg.Channels[0].Workflows[0].Retry, (adapter.Retry{Max: 7, Delay: time.Second, MaxDelay: time.Minute, Factor: 1.5, Services: true, Explicit: true}); got != want {
 		t.Errorf("%+v", got)
 	}
 	tests := map[string]string{

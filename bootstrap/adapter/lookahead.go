@@ -16,8 +16,8 @@ func (w *worker) take() (j job, more bool) {
 		j, w.next = *w.next, nil
 		return j, true
 	}
-	if w.inRow {
-		return w.takeInRow()
+	if w.hasSlot {
+		return w.takeWithSlot()
 	}
 	// Mostly the next job lies ready, and to look at one channel costs a tenth of waiting for both.
 	select {
@@ -41,13 +41,13 @@ func (w *worker) take() (j job, more bool) {
 // lookAhead is called right before the mirror is told of the end of a message.
 func (w *worker) lookAhead() {
 	mirror, able := w.loop.run.mirror.(Introducer)
-	if !able || w.loop.row != nil || w.jobs == nil || w.next != nil || w.entering || w.loop.run.unmirrored {
+	if !able || w.loop.slots != nil || w.jobs == nil || w.next != nil || w.entering || w.loop.run.unmirrored {
 		return
 	}
 	select {
 	case j, more := <-w.jobs:
 		if more {
-			w.begin(&j, mirror)
+			w.introduce(&j, mirror)
 			w.next = &j
 		}
 	case j := <-w.loop.injected: // or operators would wait for a pause in the work
@@ -56,8 +56,8 @@ func (w *worker) lookAhead() {
 	}
 }
 
-// begin tells the mirror of a delivery, unless more is known of the message than that it has come, or somebody has it.
-func (w *worker) begin(j *job, mirror Introducer) {
+// introduce tells the mirror of a delivery, unless more is known of the message than that it has come, or somebody has it.
+func (w *worker) introduce(j *job, mirror Introducer) {
 	l := w.loop
 	if j.delivery == nil || l.receiving.Err() != nil || l.halted() != nil {
 		return
@@ -71,20 +71,20 @@ func (w *worker) begin(j *job, mirror Introducer) {
 		l.run.flights.leave(m.id)
 		return
 	}
-	entry, err := l.open(m, j.delivery.Batch)
+	entry, err := l.initMessage(m, j.delivery.Batch)
 	if err != nil { // it fails again, and is refused, when its turn comes
 		l.run.flights.leave(m.id)
 		return
 	}
-	if l.workflow.straight() {
+	if l.workflow.producesAtOnce() {
 		entry.State, m.state = cluster.EntryProducing, stateProducing
 	}
 	m.introduced, j.begun = mirror.Introduce(l.ctx, entry), m
 }
 
-// straight: all that is done for a message is a produce that the mirror has to know of before.
-func (w *workflow) straight() bool {
-	return len(w.services) == 0 && !w.producer.Idempotent() && w.producer.ahead == nil && w.joinpoint.ahead == nil
+// producesAtOnce: all that is done for a message is a produce that the mirror has to know of before.
+func (w *workflow) producesAtOnce() bool {
+	return len(w.services) == 0 && !w.producer.Idempotent() && w.producer.messageHook == nil && w.joinpoint.messageHook == nil
 }
 
 var errNotIntroduced = errors.New("the mirror was not told of it ahead")

@@ -38,12 +38,12 @@ type content struct {
 	// the metadata of a produce is set on them, which the next one sets again.
 	batches []Batch
 	first   [1]Batch
-	held    bool
+	shared  bool
 	// saved is the message after the last service that has finished, as the mirror has it; unsaid: the mirror has not taken that.
-	saved  snapshot
-	unsaid bool
-	// several: it has had more than one part. Their numbers, by which receivers know them, can be others when it begins anew.
-	several bool
+	saved        snapshot
+	mirrorBehind bool
+	// multipart: it has had more than one part. Their numbers, by which receivers know them, can be others when it begins anew.
+	multipart bool
 	// next is the service that comes next, attempted how many have had the message, those that failed included.
 	next, attempted int
 	// original is the message as it was received, none if that is not known any more.
@@ -57,9 +57,9 @@ type sending struct {
 	// delivered is how many of the batches have been dealt with, offset how many parts they had; partly: so has a part of the next one.
 	delivered, offset int
 	partly            bool
-	// tried: a producer was given the message. repeats: its receiver may have it from an earlier attempt. recognized: so may one that knows it
+	// produceTried: a producer was given the message. repeats: its receiver may have it from an earlier attempt. recognized: so may one that knows it
 	// again; for an on-error it is a repeat.
-	tried, repeats, recognized bool
+	produceTried, possibleDuplicate, maybeDeduplicated bool
 }
 
 // origin is where a message has come from, and how its source hears of its end. Both settle and kept are set for a consumer that is
@@ -68,12 +68,12 @@ type origin struct {
 	arrived time.Time
 	// settle ends the delivery; nil if there is none, or no longer.
 	settle func(context.Context, error) error
-	// kept: no source will deliver it again, so it must be brought to an end here. resumed: it goes on with what the mirror had.
-	kept, resumed bool
+	// noRedelivery: no source will deliver it again, so it must be brought to an end here. resumed: it goes on with what the mirror had.
+	noRedelivery, resumed bool
 	// parked: its delivery waits for an operator, longer than the worker has it.
 	parked bool
-	// unanswered is what the sender is told in place of the answer: an on-error or the store has the message, and does not answer.
-	unanswered error
+	// senderError is what the sender is told in place of the answer: an on-error or the store has the message, and does not answer.
+	senderError error
 	// introduced waits for what the mirror says of it, if that was told of it ahead; nil if not.
 	introduced func(context.Context) (done bool, err error)
 }
@@ -82,12 +82,12 @@ type origin struct {
 type carrying struct {
 	worker *worker
 	// ctx is what its steps run under: it ends with the loop's, or when an operator drops the message. leaving is the worker's.
-	ctx, leaving context.Context //nolint:containedctx // a message lives as long as one call
+	ctx, leaveCtx context.Context //nolint:containedctx // a message lives as long as one call
 	// scope is by which log lines know the message, failures are the pauses after failed ones.
-	scope    *profiler.LogScope
-	failures *backoff.ExponentialBackOff
-	whole    stopwatch
-	watch    stopwatch
+	scope         *profiler.LogScope
+	pauses        *backoff.ExponentialBackOff
+	workflowWatch stopwatch
+	stepWatch     stopwatch
 }
 
 // Order of the step events: the workflow begins first, then the services, then the producers.
@@ -98,21 +98,21 @@ const (
 
 // received is when work on the message began.
 func (m *message) received() time.Time {
-	if m.whole.fresh {
-		return m.whole.read.Add(m.whole.last)
+	if m.workflowWatch.fresh {
+		return m.workflowWatch.read.Add(m.workflowWatch.last)
 	}
 	return time.Now()
 }
 
-// end settles the delivery, once.
-func (m *message) end(ctx context.Context, failure error) (err error) {
+// settleDelivery settles the delivery, once.
+func (m *message) settleDelivery(ctx context.Context, failure error) (err error) {
 	settle := m.settle
 	m.settle = nil
 	if settle == nil {
 		return nil
 	}
 	defer recovered("settling", &err)
-	m.watch.fresh = m.watch.fresh && m.kept // nobody is told then
+	m.stepWatch.fresh = m.stepWatch.fresh && m.noRedelivery // nobody is told then
 	return settle(ctx, failure)
 }
 
@@ -120,65 +120,65 @@ func (m *message) end(ctx context.Context, failure error) (err error) {
 type stepError struct {
 	step string
 	err  error
-	// spoilt: nobody knows what the step has made of the batches.
-	spoilt bool
-	// ahead: an agent refused it, or could not be asked; the step itself has not been tried.
-	ahead bool
+	// needsRewind: nobody knows what the step has made of the batches.
+	needsRewind bool
+	// byAgent: an agent refused it, or could not be asked; the step itself has not been tried.
+	byAgent bool
 }
 
 func (e *stepError) Error() string { return e.step + ": " + e.err.Error() }
 func (e *stepError) Unwrap() error { return e.err }
 
-// bring carries the message to its end: done, given to on-error, given back to its source, held, or left in
+// runToEnd carries the message to its end: done, given to on-error, given back to its source, held, or left in
 // the mirror because this node may not go on.
-func (l *loop) bring(m *message) {
+func (l *loop) runToEnd(m *message) {
 	defer l.concludeParts(m)
 	var err error
-	if l.rowLeft.Load() {
+	if l.leavesRest.Load() {
 		err = l.stopping()
 	} else {
 		err = l.attempt(m)
 	}
-	for tries := 1; err != nil && m.kept && m.retry == nil && !settled(err); tries++ {
-		if tries >= keptAttempts {
-			if err = l.setAside(m, err); settled(err) {
+	for tries := 1; err != nil && m.noRedelivery && m.retry == nil && !isHandled(err); tries++ {
+		if tries >= attemptsBeforeStore {
+			if err = l.setAside(m, err); isHandled(err) {
 				break
 			}
 		}
-		err = l.again(m, err)
+		err = l.attemptAgain(m, err)
 	}
-	if err != nil && m.order.Load() != nil && (errors.Is(err, errDropped) || !settled(err)) {
+	if err != nil && m.drop.Load() != nil && (errors.Is(err, errDropped) || !isHandled(err)) {
 		err = l.dropCarried(m)
 	}
-	l.workflow.joinpoint.endWith(&m.watch, &m.whole, m.id, l.workflow.cfg.ID, orderWorkflow, m.failed || err != nil)
+	l.workflow.joinpoint.endWith(&m.stepWatch, &m.workflowWatch, m.id, l.workflow.cfg.ID, orderWorkflow, m.failed || err != nil)
 	switch {
 	case err == nil:
-		m.failures.Reset()
+		m.pauses.Reset()
 	case errors.Is(err, errStored):
-		m.failures.Reset()
+		m.pauses.Reset()
 	case errors.Is(err, errHeld):
 	case errors.Is(err, errLeft):
 		if l.workflow.cfg.Pool == 1 && l.receiving.Err() != nil {
-			l.rowLeft.Store(true)
+			l.leavesRest.Store(true)
 		}
 		if m.retry != nil {
 			l.returnRetry(m, err)
 			return
 		}
 		l.giveBack(m, err)
-	case m.kept: // an operator has sent it, and does not wait for another attempt
+	case m.noRedelivery: // an operator has sent it, and does not wait for another attempt
 		if err := l.hold(m, err.Error()); !errors.Is(err, errHeld) {
 			l.returnRetry(m, err)
 		}
 	default:
 		m.outcome = Outcome{State: RetryReturned, Error: err.Error()}
-		l.release(m, err)
+		l.returnToSource(m, err)
 	}
 }
 
-// keptAttempts is how often a message that nobody else has goes through a service that fails, before it is set aside:
+// attemptsBeforeStore is how often a message that nobody else has goes through a service that fails, before it is set aside:
 // with the pauses between them that takes about a minute.
-const keptAttempts = 10
+const attemptsBeforeStore = 10
 
 // setAside puts a message that no service will ever take into the failed-message store, so that the others can go on. One
 // that has got as far as the producer is right, and waits for it.
@@ -187,20 +187,20 @@ func (l *loop) setAside(m *message, failure error) error {
 	if l.run.failed == nil || !errors.As(failure, &failed) || failed.step == l.workflow.producer.id {
 		return failure
 	}
-	if err := l.keep(m, failed); settled(err) {
+	if err := l.store(m, failed); isHandled(err) {
 		return err
 	}
 	return failure
 }
 
-// settled says whether what an error is about has been taken care of.
-func settled(err error) bool {
+// isHandled says whether what an error is about has been taken care of.
+func isHandled(err error) bool {
 	return errors.Is(err, errLeft) || errors.Is(err, errHeld) || errors.Is(err, errStored) || errors.Is(err, errDropped)
 }
 
-// again makes another attempt after a pause, with the message as the mirror has it.
-func (l *loop) again(m *message, failure error) error {
-	pause := m.failures.NextBackOff()
+// attemptAgain makes another attempt after a pause, with the message as the mirror has it.
+func (l *loop) attemptAgain(m *message, failure error) error {
+	pause := m.pauses.NextBackOff()
 	l.workflow.log.Warn("a message failed that nobody else has, trying again",
 		"message-id", m.id, "error", failure, "pause", pause)
 	if !l.sleepWith(m, pause) {
@@ -209,8 +209,8 @@ func (l *loop) again(m *message, failure error) error {
 	if err := l.rewind(m); err != nil {
 		return l.hold(m, err.Error())
 	}
-	if back := partsOf(m.batches[min(m.delivered, len(m.batches)):]) - m.parts; m.partly && back > 0 {
-		l.workflow.counters.parts.enter(m, back) // they had left, and leave again
+	if returning := partsOf(m.batches[min(m.delivered, len(m.batches)):]) - m.parts; m.partly && returning > 0 {
+		l.workflow.counters.parts.enter(m, returning) // they had left, and leave again
 	}
 	return l.attempt(m)
 }
@@ -218,11 +218,11 @@ func (l *loop) again(m *message, failure error) error {
 // attempt is one way through what is left of the workflow. It returns nil when the message has come to its
 // end, errHeld, errStored, an errLeft, or the failure that no on-error could take.
 func (l *loop) attempt(m *message) error {
-	err := l.carry(m)
+	err := l.runSteps(m)
 	if failure, failed := errors.AsType[*stepError](err); failed {
 		l.noteFailure(m, failure)
 		err = l.divert(m, failure)
-		if err != nil && !settled(err) && failure.step == l.workflow.producer.id && !failure.ahead {
+		if err != nil && !isHandled(err) && failure.step == l.workflow.producer.id && !failure.byAgent {
 			l.producerFailed(err)
 		}
 	}
@@ -232,10 +232,10 @@ func (l *loop) attempt(m *message) error {
 	return l.finish(m)
 }
 
-// carry takes the message through the services that are left, and to the producer.
-func (l *loop) carry(m *message) error {
+// runSteps takes the message through the services that are left, and to the producer.
+func (l *loop) runSteps(m *message) error {
 	for m.next < len(l.workflow.services) && len(m.batches) > 0 {
-		if err := l.serveAgain(m, &l.workflow.services[m.next]); err != nil {
+		if err := l.serveWithRetries(m, &l.workflow.services[m.next]); err != nil {
 			return err
 		}
 	}
@@ -243,7 +243,7 @@ func (l *loop) carry(m *message) error {
 		return nil // nothing of it is left
 	}
 	if len(l.workflow.services) == 0 {
-		if err := l.askFirst(m); err != nil {
+		if err := l.askWorkflowAgents(m); err != nil {
 			return err
 		}
 	}
@@ -256,9 +256,9 @@ func (l *loop) carry(m *message) error {
 	return nil
 }
 
-// stepped tells the mirror what a service has made of the message.
-func (l *loop) stepped(m *message, s *serviceStep, now []byte) error {
-	if !m.unsaid && bytes.Equal(now, m.saved.encoded) {
+// mirrorStep tells the mirror what a service has made of the message.
+func (l *loop) mirrorStep(m *message, s *serviceStep, now []byte) error {
+	if !m.mirrorBehind && bytes.Equal(now, m.saved.encoded) {
 		now = nil
 	}
 	var refused error
@@ -273,12 +273,12 @@ func (l *loop) stepped(m *message, s *serviceStep, now []byte) error {
 	if err != nil {
 		return err
 	}
-	m.unsaid = refused != nil // say, it has grown too large
-	if m.unsaid && s.checkpoint {
-		return &stepError{step: s.id, err: &ContentError{Err: fmt.Errorf("the mirror does not take what it has made: %w", refused)}, spoilt: true}
+	m.mirrorBehind = refused != nil // say, it has grown too large
+	if m.mirrorBehind && s.checkpoint {
+		return &stepError{step: s.id, err: &ContentError{Err: fmt.Errorf("the mirror does not take what it has made: %w", refused)}, needsRewind: true}
 	}
 	if s.checkpoint {
-		m.watch.fresh = false
+		m.stepWatch.fresh = false
 	}
 	return nil
 }
@@ -286,22 +286,22 @@ func (l *loop) stepped(m *message, s *serviceStep, now []byte) error {
 // finish says that all is done, to the mirror first.
 func (l *loop) finish(m *message) error {
 	m.worker.lookAhead()
-	m.watch.fresh = m.watch.fresh && l.run.unmirrored
-	l.markWhole(m.id)
-	err := l.tell(m.id, "done", func(ctx context.Context) error { return l.run.done(ctx, m.id) })
+	m.stepWatch.fresh = m.stepWatch.fresh && l.run.unmirrored
+	l.markParents(m.id)
+	err := l.writeFirstOrLast(m.id, "done", func(ctx context.Context) error { return l.run.done(ctx, m.id) })
 	// If only the workflow stops, the mirror may have heard it.
-	if err != nil && (l.ctx.Err() == nil || l.run.halted() != nil || l.sayDone(m.id) != nil) {
+	if err != nil && (l.ctx.Err() == nil || l.run.halted() != nil || l.writeDoneAgain(m.id) != nil) {
 		return err
 	}
 	m.become(stateDone)
-	l.run.apart.forget(m.id)
-	l.forget(m)
+	l.run.splitParts.forget(m.id)
+	l.removeFromStore(m)
 	l.acknowledge(m)
 	return nil
 }
 
-// sayDone tells the mirror once more that a message is done.
-func (l *loop) sayDone(id string) error {
+// writeDoneAgain tells the mirror once more that a message is done.
+func (l *loop) writeDoneAgain(id string) error {
 	ctx, cancel := context.WithTimeout(l.run.ctx, l.run.options.Grace/4)
 	defer cancel()
 	return l.run.write(ctx, l.workflow.log, id, "done", func(ctx context.Context) error { return l.run.done(ctx, id) })

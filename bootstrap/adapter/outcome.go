@@ -17,7 +17,7 @@ func (l *loop) acknowledge(m *message) bool {
 		return true
 	}
 	// Without a mirror, and with a source that brings nothing back, nobody else will have it: to tell that source harms nobody.
-	if !l.run.unmirrored || !m.kept || l.ctx.Err() != nil {
+	if !l.run.unmirrored || !m.noRedelivery || l.ctx.Err() != nil {
 		if err := l.run.halted(); err != nil {
 			l.giveBack(m, err)
 			return false
@@ -29,7 +29,7 @@ func (l *loop) acknowledge(m *message) bool {
 		ctx, cancel = context.WithTimeout(l.run.ctx, l.run.options.Grace/4)
 		defer cancel()
 	}
-	if err := m.end(ctx, m.unanswered); err != nil {
+	if err := m.settleDelivery(ctx, m.senderError); err != nil {
 		l.workflow.counters.failure(err)
 		l.workflow.log.Warn("the source could not be told that a message is done", "message-id", m.id, "error", err)
 	}
@@ -40,14 +40,14 @@ func (l *loop) acknowledge(m *message) bool {
 // workflow stops, nobody else does, and the message is prepared for its next start.
 func (l *loop) giveBack(m *message, why error) {
 	if errors.Is(why, errWorkflowStopping) && l.run.halted() == nil {
-		l.handBack(m, why)
+		l.leaveForNextStart(m, why)
 		return
 	}
 	l.workflow.log.Info("a message is left as it is", "message-id", m.id, "reason", why)
 	if errors.Is(why, ErrRefused) || errors.Is(why, ErrFenced) {
 		// This node works still, so the source may be quick to deliver it again.
 		l.workflow.counters.failure(why)
-		if m.kept && m.state.isMirrored() {
+		if m.noRedelivery && m.state.isMirrored() {
 			l.keepForOperator(m, idleHeld, why.Error()) // or nobody would go on with it before the next takeover
 			if m.settle != nil {
 				l.run.park(m)
@@ -56,27 +56,27 @@ func (l *loop) giveBack(m *message, why error) {
 		}
 		l.workflow.counters.parts.leave(m, partReturned, m.parts)
 		l.pause(m)
-	} else if m.state == stateNew && !m.kept { // only its source has it
+	} else if m.state == stateNew && !m.noRedelivery { // only its source has it
 		l.workflow.counters.parts.leave(m, partReturned, m.parts)
 	}
 	l.settleFailed(m, why)
 }
 
-// handBack is for a message that is not finished when its workflow is stopped, while this node goes on to lead.
-func (l *loop) handBack(m *message, why error) {
+// leaveForNextStart is for a message that is not finished when its workflow is stopped, while this node goes on to lead.
+func (l *loop) leaveForNextStart(m *message, why error) {
 	l.workflow.log.Info("a message is given back, as its workflow stops", "message-id", m.id)
 	state := cluster.EntryReceived
 	if m.state == stateProducing {
 		state = cluster.EntryProducing
 	}
-	out := l.isOut(m) || m.state == stateProducing && m.tried // only the mirror remembers that
+	out := l.mayBeDelivered(m) || m.state == stateProducing && m.produceTried // only the mirror remembers that
 	switch {
 	case !m.state.isMirrored():
 		l.workflow.counters.parts.leave(m, partReturned, m.parts)
-	case m.kept, out && !l.workflow.awaitsSource:
-		l.run.leave(l.mirrored(m, state))
+	case m.noRedelivery, out && !l.workflow.awaitsSource:
+		l.run.leave(l.entryOf(m, state))
 	case out:
-		l.run.idle.add(l.mirrored(m, state), idleAwaited)
+		l.run.idle.add(l.entryOf(m, state), idleAwaited)
 	default:
 		err := l.run.write(l.run.ctx, l.workflow.log, m.id, "released", func(ctx context.Context) error {
 			return l.run.mirror.Release(ctx, m.id)
@@ -94,7 +94,7 @@ func (l *loop) handBack(m *message, why error) {
 func (l *loop) returnRetry(m *message, why error) {
 	m.outcome = Outcome{State: RetryLeft, Error: why.Error()}
 	idle := m.retry.idle
-	idle.PossibleDuplicate = idle.PossibleDuplicate || m.repeats || m.state == stateProducing && m.tried
+	idle.PossibleDuplicate = idle.PossibleDuplicate || m.possibleDuplicate || m.state == stateProducing && m.produceTried
 	if idle.status == idleStored {
 		l.workflow.counters.parts.leave(m, partStored, m.parts) // they count again when it is tried again
 	} else if m.parts > 0 {
@@ -118,19 +118,19 @@ func (l *loop) refuse(m *message, failure error) {
 	l.settleFailed(m, failure)
 }
 
-// turnAway is for a delivery that the mirror will never take, mostly because it is too large. Whoever waits for an answer hears so at
+// rejectUnmirrorable is for a delivery that the mirror will never take, mostly because it is too large. Whoever waits for an answer hears so at
 // once. Any other source has lost it, or would bring it again for ever, so the failed-message store gets it.
-func (l *loop) turnAway(m *message, why error) {
+func (l *loop) rejectUnmirrorable(m *message, why error) {
 	failure := &stepError{step: l.workflow.cfg.Consumer.ID, err: why}
 	l.noteFailure(m, failure)
-	if l.workflow.asked && !l.workflow.transient {
+	if l.workflow.senderWaits && !l.workflow.transient {
 		l.workflow.counters.parts.leave(m, partReturned, m.parts)
 		l.settleFailed(m, why)
 		return
 	}
 	err := errors.New("there is no failed-message store")
 	if l.run.failed != nil {
-		err = l.keep(m, failure)
+		err = l.store(m, failure)
 	}
 	switch {
 	case errors.Is(err, errStored):
@@ -141,27 +141,27 @@ func (l *loop) turnAway(m *message, why error) {
 	}
 }
 
-// release gives a failed message back to its source, which has it still. If the receiver may have it, too, and
+// returnToSource gives a failed message back to its source, which has it still. If the receiver may have it, too, and
 // the source will say which message it is, the mirror keeps the entry, so that the next produce is marked.
-func (l *loop) release(m *message, failure error) {
+func (l *loop) returnToSource(m *message, failure error) {
 	l.workflow.log.Warn("a message failed and is given back to its source", "message-id", m.id, "error", failure)
 	l.pause(m)
-	if m.order.Load() != nil {
+	if m.drop.Load() != nil {
 		if err := l.dropCarried(m); err != nil {
 			l.giveBack(m, err)
 		}
 		return
 	}
-	if l.isOut(m) && l.workflow.awaitsSource {
+	if l.mayBeDelivered(m) && l.workflow.awaitsSource {
 		if err := l.halted(); err != nil {
 			l.giveBack(m, err)
 			return
 		}
-		l.run.idle.add(l.mirrored(m, cluster.EntryProducing), idleAwaited)
+		l.run.idle.add(l.entryOf(m, cluster.EntryProducing), idleAwaited)
 		l.settleFailed(m, failure)
 		return
 	}
-	if m.repeats {
+	if m.possibleDuplicate {
 		l.run.returned.add(m.id)
 	}
 	err := l.write(l.ctx, m.id, "released", func(ctx context.Context) error {
@@ -176,33 +176,33 @@ func (l *loop) release(m *message, failure error) {
 	l.settleFailed(m, failure)
 }
 
-// mirrored is the message as the mirror has it.
-func (l *loop) mirrored(m *message, state cluster.EntryState) Entry {
-	e := l.standing(m, state)
+// entryOf is the message as the mirror has it.
+func (l *loop) entryOf(m *message, state cluster.EntryState) Entry {
+	e := l.entryWithoutPayload(m, state)
 	e.Payload = l.payload(m)
 	e.diverted, m.diverted = m.diverted, nil // this may have them still
 	return e
 }
 
-// standing is the same without what the message consists of.
-func (l *loop) standing(m *message, state cluster.EntryState) Entry {
+// entryWithoutPayload is the same without what the message consists of.
+func (l *loop) entryWithoutPayload(m *message, state cluster.EntryState) Entry {
 	return Entry{
-		MessageID: m.id, Workflow: l.workflow.cfg.ID, State: state, Step: textAt(m.step.Load()), Received: m.arrived,
-		PossibleDuplicate: m.repeats || m.state == stateProducing, tried: m.tried, unsaid: m.unsaid, suspect: m.suspect, parts: m.parts,
+		MessageID: m.id, Workflow: l.workflow.cfg.ID, State: state, Step: textAt(m.lastStep.Load()), Received: m.arrived,
+		PossibleDuplicate: m.possibleDuplicate || m.state == stateProducing, produceTried: m.produceTried, mirrorBehind: m.mirrorBehind, suspect: m.suspect, parts: m.parts,
 	}
 }
 
 // pause keeps a failed message for a while before its source may deliver it again at once.
-func (l *loop) pause(m *message) { l.sleepWith(m, m.failures.NextBackOff()) }
+func (l *loop) pause(m *message) { l.sleepWith(m, m.pauses.NextBackOff()) }
 
 // settleFailed has time even when everything has been cancelled.
 func (l *loop) settleFailed(m *message, failure error) {
-	if (l.workflow.transient || l.workflow.asked) && m.state.isMirrored() && l.othersGoOn() {
+	if (l.workflow.transient || l.workflow.senderWaits) && m.state.isMirrored() && l.mayLeaveWaiting() {
 		failure = fmt.Errorf("%w: %w", ErrMirrored, failure)
 	}
 	ctx, cancel := extended(l.run.ctx, l.run.options.Grace)
 	defer cancel()
-	if err := m.end(ctx, failure); err != nil {
+	if err := m.settleDelivery(ctx, failure); err != nil {
 		l.workflow.counters.failure(err)
 		l.workflow.log.Warn("a message could not be given back to its source", "message-id", m.id, "error", err)
 	}
@@ -222,15 +222,15 @@ func (l *loop) noteFailure(m *message, failure error) {
 // receiver of failed messages is down. Another error than errStored, errHeld and an errLeft has the failures of all.
 func (l *loop) divert(m *message, failure *stepError) error {
 	handlers := l.handlers(m, failure)
-	if failure.spoilt && (len(handlers) > 0 || !m.saved.none()) {
+	if failure.needsRewind && (len(handlers) > 0 || !m.saved.none()) {
 		if err := l.rewind(m); err != nil {
 			return l.hold(m, err.Error())
 		}
 	}
 	all := error(failure)
 	for _, h := range handlers {
-		if m.unanswered = nil; l.workflow.replies && !h.answers {
-			m.unanswered = failure
+		if m.senderError = nil; l.workflow.senderWantsResult && !h.answers {
+			m.senderError = failure
 		}
 		err := l.giveTo(h, m, failure)
 		if err == nil {
@@ -240,7 +240,7 @@ func (l *loop) divert(m *message, failure *stepError) error {
 			l.workflow.counters.parts.leave(m, partOnError, m.parts)
 			return nil
 		}
-		if settled(err) {
+		if isHandled(err) {
 			return err
 		}
 		all = fmt.Errorf("%w; and on-error failed: %s: %w", all, h.path(), err)
@@ -252,8 +252,8 @@ func (l *loop) divert(m *message, failure *stepError) error {
 
 // handlers are the on-errors that a failed message is given to, one after the other; none if its sender is told of the failure instead.
 func (l *loop) handlers(m *message, failure *stepError) []*errorHandler {
-	handlers := l.workflow.failures.takers
-	if l.workflow.failures.patient && l.isWaitedFor(m) && !l.workflow.cfg.Retry.Said && !IsContent(failure.err) {
+	handlers := l.workflow.errorPolicy.handlers
+	if l.workflow.errorPolicy.untilSuccess && l.isWaitedFor(m) && !l.workflow.cfg.Retry.Explicit && !IsContent(failure.err) {
 		return nil // its sender is told, and sends it again
 	}
 	if l.run.failed == nil {
@@ -267,7 +267,7 @@ func (l *loop) handlers(m *message, failure *stepError) []*errorHandler {
 
 func (l *loop) giveTo(h *errorHandler, m *message, failure *stepError) error {
 	if h.producer == nil {
-		return l.keep(m, failure)
+		return l.store(m, failure)
 	}
 	return l.produce(m, h.producer, orderFirstService+len(l.workflow.services)+1, failure)
 }
@@ -301,7 +301,7 @@ func (l *loop) hold(m *message, reason string) error {
 
 // keepForOperator lets a message that the mirror has wait until somebody says what to do.
 func (l *loop) keepForOperator(m *message, status idleStatus, reason string) {
-	entry := l.mirrored(m, cluster.EntryHeld)
+	entry := l.entryOf(m, cluster.EntryHeld)
 	entry.Reason = reason
 	l.run.putBack(idleMessage{Entry: entry, status: status})
 }

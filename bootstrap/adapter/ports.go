@@ -270,9 +270,9 @@ type Entry struct {
 	FinishedElsewhere bool
 	// Takeovers is how many masterships have ended since the mirror heard anything new of it; 0 if that was in this one.
 	Takeovers int
-	// tried: in this mastership a producer was given it. unsaid: the mirror has not taken what the last services have made of it.
+	// produceTried: in this mastership a producer was given it. unsaid: the mirror has not taken what the last services have made of it.
 	// suspect: it may be what ends nodes.
-	tried, unsaid, suspect bool
+	produceTried, mirrorBehind, suspect bool
 	// parts is how many of its workflow's parts in flight are this message's; 0: none has been counted in this mastership. diverted is that of the
 	// message.
 	parts    int

@@ -10,19 +10,19 @@ import (
 )
 
 // produce gives the batches to a producer. failure is what on-error is told; nil for the workflow's own.
-func (l *loop) produce(m *message, p *producerStep, order int, failure *stepError) error {
+func (l *loop) produce(m *message, p *producerStep, order int, cause *stepError) error {
 	if err := l.mayGoOn(m); err != nil {
 		return err
 	}
 	// asked: the gate has been, and nothing that takes time has happened since.
-	asked := true
-	if p.ahead != nil && failure == nil { // on-error takes what comes
-		if err := l.askAhead(m, &p.joinpoint); err != nil {
+	gateChecked := true
+	if p.messageHook != nil && cause == nil { // on-error takes what comes
+		if err := l.askAgents(m, &p.joinpoint); err != nil {
 			return err
 		}
 	}
 	// What an on-error has may pass the step that has failed when the next master tries it: by then somebody may have mended that.
-	if (!m.isKnownTo(p) || failure != nil) && m.state == stateReceived {
+	if (!m.isDeduplicatedBy(p) || cause != nil) && m.state == stateReceived {
 		if !l.run.unmirrored {
 			err := l.write(l.ctx, m.id, "producing", func(ctx context.Context) error {
 				return l.run.mirror.Producing(ctx, m.id)
@@ -30,106 +30,106 @@ func (l *loop) produce(m *message, p *producerStep, order int, failure *stepErro
 			if err != nil {
 				return err
 			}
-			asked, m.watch.fresh = false, false
+			gateChecked, m.stepWatch.fresh = false, false
 		}
 		m.become(stateProducing)
 	}
-	m.begin(&p.id)
-	defer m.begin(nil)
-	p.begin(&m.watch)
+	m.setCurrentStep(&p.id)
+	defer m.setCurrentStep(nil)
+	p.begin(&m.stepWatch)
 	var err error
 	for err == nil && m.delivered < len(m.batches) {
 		parts := m.batches[m.delivered].Parts()
-		if err = l.deliver(m, p, failure, asked); err == nil {
+		if err = l.deliver(m, p, cause, gateChecked); err == nil {
 			m.delivered++
 			m.offset += parts
 		}
-		asked = false
+		gateChecked = false
 	}
-	if err != nil && !m.isWhole() && !m.isKnownTo(p) {
-		m.repeats = true // the receiver has some of it, and the next attempt may begin anew
+	if err != nil && !m.isWhole() && !m.isDeduplicatedBy(p) {
+		m.possibleDuplicate = true // the receiver has some of it, and the next attempt may begin anew
 	}
-	p.end(&m.watch, m.id, l.workflow.cfg.ID, order, err != nil)
+	p.end(&m.stepWatch, m.id, l.workflow.cfg.ID, order, err != nil)
 	return err
 }
 
 // producerFailed has the workflow restarted if its producer takes nothing any more, and nobody else does.
 func (l *loop) producerFailed(err error) {
 	if n := int(l.produceFailures.Add(1)); l.workflow.cfg.Restart.exceeded(n) {
-		l.breaks(fmt.Errorf("the producer failed %d times in a row, last with: %w", n, err))
+		l.requestRestart(fmt.Errorf("the producer failed %d times in a row, last with: %w", n, err))
 	}
 }
 
 // deliver produces the next batch, and repeats what its receiver has not got as long as that may help. told is the failure that an
 // on-error is told of; nil for the workflow's own producer. asked: the gate has just been asked.
-func (l *loop) deliver(m *message, p *producerStep, told *stepError, asked bool) error {
+func (l *loop) deliver(m *message, p *producerStep, cause *stepError, gateChecked bool) error {
 	var wait *backoff.ExponentialBackOff
 	numbers := m.numbers(m.delivered, m.offset)
 	next := m.offset + len(numbers) // numbers loses those that are dealt with
-	if known := l.run.apart.of(m.id, len(l.workflow.services)+1); known != nil && told == nil {
+	if known := l.run.splitParts.of(m.id, len(l.workflow.services)+1); known != nil && cause == nil {
 		if numbers = l.leaveOutOfBatch(m, numbers, known); len(numbers) == 0 {
 			return nil
 		}
 	}
 	for try := 0; ; try++ {
-		if !m.worker.enterRow(m.ctx, true) {
+		if !m.worker.acquireSlot(m.ctx, true) {
 			return l.interrupted(m)
 		}
-		if !asked || try > 0 {
+		if !gateChecked || try > 0 {
 			if err := l.mayGoOn(m); err != nil {
 				return err
 			}
 		}
 		var err error
 		if m.suspect {
-			err = l.produceOnTrial(m, p, told)
+			err = l.produceOnTrial(m, p, cause)
 		} else {
-			err = l.produceOnce(m, p, told)
+			err = l.produceOnce(m, p, cause)
 		}
 		if err == nil {
-			if told == nil {
+			if cause == nil {
 				l.workflow.counters.parts.leave(m, partProduced, len(numbers))
 			}
 			return nil
 		}
-		if err = l.refusal(m, p, err); err == nil || !isStepError(err) {
+		if err = l.classifyProduceError(m, p, err); err == nil || !isStepError(err) {
 			return err
 		}
 		failure := err.(*stepError) //nolint:errorlint // refusal returns it as it is
-		if told == nil && l.splits() {
-			if failure, err = l.sortRefused(m, &numbers, failure); failure == nil || err != nil {
+		if cause == nil && l.splits() {
+			if failure, err = l.splitRefused(m, &numbers, failure); failure == nil || err != nil {
 				return err
 			}
 		}
 		if !refusesAll(failure.err, m.batches[m.delivered].Parts()) {
-			m.repeats, m.recognized = m.repeats || told != nil || !m.isKnownTo(p), true
+			m.possibleDuplicate, m.maybeDeduplicated = m.possibleDuplicate || cause != nil || !m.isDeduplicatedBy(p), true
 		}
-		if told == nil && !l.repeats(m, failure, try) {
+		if cause == nil && !l.shouldRetry(m, failure, try) {
 			return l.giveUp(m, numbers, next, failure)
 		}
-		if told != nil && try >= l.workflow.cfg.Retry.Max {
+		if cause != nil && try >= l.workflow.cfg.Retry.Max {
 			return failure
 		}
 		if try >= l.workflow.cfg.Retry.Max {
 			l.noteFailure(m, failure)
 			l.producerFailed(failure)
 		}
-		if err := l.pauseAfter(m, failure, told, &wait); err != nil {
+		if err := l.pauseAfter(m, failure, cause, &wait); err != nil {
 			return err
 		}
 	}
 }
 
-// refusal says what the error of a produce means: a stepError if the receiver has not taken the batch, nil if nobody needs it any more,
+// classifyProduceError says what the error of a produce means: a stepError if the receiver has not taken the batch, nil if nobody needs it any more,
 // else why the message goes no further here.
-func (l *loop) refusal(m *message, p *producerStep, err error) error {
+func (l *loop) classifyProduceError(m *message, p *producerStep, err error) error {
 	if halted := l.mayGoOn(m); halted != nil {
 		return halted
 	}
 	switch {
 	case errors.Is(err, ErrNotSent):
 		return l.stopping()
-	case m.kept && errors.Is(err, ErrNobodyWaits):
+	case m.noRedelivery && errors.Is(err, ErrNobodyWaits):
 		l.workflow.log.Warn("a request was replayed, and its answer has nobody to go to", "message-id", m.id, "step", p.id)
 		l.workflow.counters.parts.leave(m, partProduced, m.batches[m.delivered].Parts())
 		return nil
@@ -168,18 +168,20 @@ func (m *message) numbers(batch, before int) []int {
 	return numbers
 }
 
-// isKnownTo reports whether the receiver of a producer knows the message again, whatever has happened to it meanwhile.
-func (m *message) isKnownTo(p *producerStep) bool { return p.Idempotent() && !m.several }
+// isDeduplicatedBy reports whether the receiver of a producer knows the message again, whatever has happened to it meanwhile.
+func (m *message) isDeduplicatedBy(p *producerStep) bool { return p.Idempotent() && !m.multipart }
 
-// isOut reports whether somebody may have the message, or a part of it, so that it is a repeat if it begins anew.
-func (l *loop) isOut(m *message) bool { return m.repeats || m.recognized || l.run.apart.has(m.id) }
+// mayBeDelivered reports whether somebody may have the message, or a part of it, so that it is a repeat if it begins anew.
+func (l *loop) mayBeDelivered(m *message) bool {
+	return m.possibleDuplicate || m.maybeDeduplicated || l.run.splitParts.has(m.id)
+}
 
 // isWhole reports whether nothing of the message has been dealt with by itself.
 func (m *message) isWhole() bool { return m.delivered == 0 && !m.partly }
 
-// sortRefused takes a batch apart of which the receiver has refused something. What the receiver has is done, what it will never take
+// splitRefused takes a batch apart of which the receiver has refused something. What the receiver has is done, what it will never take
 // goes on as messages of their own, and what a repeat can help stays in the batch. It returns the failure of what stays, nil without.
-func (l *loop) sortRefused(m *message, numbers *[]int, failure *stepError) (*stepError, error) {
+func (l *loop) splitRefused(m *message, numbers *[]int, failure *stepError) (*stepError, error) {
 	parts, named := errors.AsType[*PartErrors](failure.err)
 	if !named && (!IsContent(failure.err) || m.isWhole() && len(m.batches) == 1) {
 		return failure, nil
@@ -201,7 +203,7 @@ func (l *loop) sortRefused(m *message, numbers *[]int, failure *stepError) (*ste
 		return failure, nil
 	}
 	m.partly = true
-	m.separate()
+	m.unshare()
 	batch := m.batches[m.delivered]
 	stays := &PartErrors{Failed: map[int]error{}}
 	var rest []int
@@ -236,7 +238,7 @@ func (l *loop) giveUp(m *message, numbers []int, next int, failure *stepError) e
 	if !l.splits() || m.isWhole() {
 		return failure
 	}
-	m.separate()
+	m.unshare()
 	parts, named := errors.AsType[*PartErrors](failure.err)
 	for {
 		batch := m.batches[m.delivered]
@@ -259,31 +261,31 @@ func (l *loop) giveUp(m *message, numbers []int, next int, failure *stepError) e
 	}
 }
 
-func (l *loop) produceOnce(m *message, p *producerStep, failure *stepError) (err error) {
+func (l *loop) produceOnce(m *message, p *producerStep, cause *stepError) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("panicked: %v", r)
 		}
 	}()
-	if failure != nil {
-		m.separate() // what on-error is told is no part of the message as it was
+	if cause != nil {
+		m.unshare() // what on-error is told is no part of the message as it was
 	}
 	b := m.batches[m.delivered]
 	b.SetMeta(MetaMessageID, batchID(m.id, m.delivered+1, m.forms))
 	b.SetMeta(MetaTerm, l.run.term)
-	if m.repeats = m.repeats || m.repeated.Load(); m.repeats || failure != nil && l.isOut(m) {
+	if m.possibleDuplicate = m.possibleDuplicate || m.producedElsewhere.Load(); m.possibleDuplicate || cause != nil && l.mayBeDelivered(m) {
 		b.SetMeta(MetaPossibleDuplicate, "true")
 	}
-	if failure != nil {
+	if cause != nil {
 		b.ClearErr()
-		b.SetMeta(MetaError, failure.err.Error())
-		b.SetMeta(MetaErrorStep, failure.step)
+		b.SetMeta(MetaError, cause.err.Error())
+		b.SetMeta(MetaErrorStep, cause.step)
 	}
-	m.tried = true
+	m.produceTried = true
 	m.produces.Store(true)
 	ctx := m.ctx
-	if l.mayLeave(m, failure) {
-		ctx = m.leaving
+	if l.mayLeave(m, cause) {
+		ctx = m.leaveCtx
 	}
 	if m.forms < NewestForms {
 		ctx = WithForms(ctx, func() Forms { return m.forms })

@@ -32,7 +32,7 @@ func (r *reader) retry(v values, path string) Retry {
 		Delay: defaultRetryDelay, MaxDelay: defaultRetryMaxDelay, Factor: defaultRetryFactor,
 	}
 	n, ok := v["retry"]
-	retry.Said = ok || v["retries"] != nil
+	retry.Explicit = ok || v["retries"] != nil
 	if !ok {
 		return retry
 	}

@@ -21,32 +21,32 @@ type lastKey struct{}
 // source has sent, and then an error.
 func IsLast(ctx context.Context) bool { return ctx.Value(lastKey{}) != nil }
 
-// restPatience is far more than a message that was read takes to come.
-const restPatience = 100 * time.Millisecond
+// drainTimeout is far more than a message that was read takes to come.
+const drainTimeout = 100 * time.Millisecond
 
-// takeRest hands out what the consumer has read ahead.
-func (l *loop) takeRest(jobs chan<- job) {
+// drainConsumer hands out what the consumer has read ahead.
+func (l *loop) drainConsumer(jobs chan<- job) {
 	for l.halted() == nil {
-		ctx, cancel := context.WithTimeout(context.WithValue(l.ctx, lastKey{}, true), restPatience)
+		ctx, cancel := context.WithTimeout(context.WithValue(l.ctx, lastKey{}, true), drainTimeout)
 		delivery, err := l.receive(ctx)
 		cancel()
 		if err != nil {
 			return
 		}
-		l.accepted(jobs, delivery)
+		l.dispatch(jobs, delivery)
 	}
 }
 
-// accepted counts a delivery and hands it out; false if no worker has taken it.
-func (l *loop) accepted(jobs chan<- job, delivery *Delivery) bool {
+// dispatch counts a delivery and hands it out; false if no worker has taken it.
+func (l *loop) dispatch(jobs chan<- job, delivery *Delivery) bool {
 	l.workflow.counters.received.Add(1)
 	l.workflow.counters.hour.add(time.Now())
 	l.run.idle.arrive(delivery.MessageID)
-	behind := l.untaken && l.workflow.cfg.Pool == 1 // this one may not pass the one before
-	if !behind && l.hand(jobs, job{delivery: delivery}) {
+	blocked := l.leftDelivery && l.workflow.cfg.Pool == 1 // this one may not pass the one before
+	if !blocked && l.handOut(jobs, job{delivery: delivery}) {
 		return true
 	}
-	l.untaken = true
-	l.leaveUntaken(delivery)
+	l.leftDelivery = true
+	l.leaveDelivery(delivery)
 	return false
 }

@@ -267,7 +267,7 @@ func (l *loop) tryAgain(m *message, j job) {
 	m.retry = j.retry
 	m.settle = l.run.unpark(m.id)
 	// Who repeats a message that it was told is safe may be gone by now.
-	m.kept = m.settle == nil || l.workflow.forgets
+	m.noRedelivery = m.settle == nil || l.workflow.sourceForgets
 	m.outcome = Outcome{State: RetryDone}
 	if j.retry.released {
 		if !l.releaseHold(m, j) {
@@ -288,7 +288,7 @@ func (l *loop) tryAgain(m *message, j job) {
 			return
 		case done:
 			m.outcome = Outcome{State: RetryDoneBefore}
-			l.forget(m)
+			l.removeFromStore(m)
 			l.acknowledge(m)
 			return
 		}
@@ -317,9 +317,9 @@ func (l *loop) releaseHold(m *message, j job) bool {
 	return true
 }
 
-// forget removes a message that has come to its end from the store. If that fails, it is removed when this node leads
+// removeFromStore removes a message that has come to its end from the store. If that fails, it is removed when this node leads
 // the next time: the mirror knows that it is done.
-func (l *loop) forget(m *message) {
+func (l *loop) removeFromStore(m *message) {
 	if m.retry == nil || !m.retry.stored {
 		return
 	}

@@ -9,35 +9,35 @@ import (
 // a workflow pool bounds the messages on their way to the producer, and those that it has taken wait beside them. The order stays: a
 // message begins when the one before has been taken.
 
-// row has the places of messages on their way to a producer that gathers them.
-type row struct {
-	places chan struct{}
+// gatherSlots has the places of messages on their way to a producer that gathers them.
+type gatherSlots struct {
+	taken chan struct{}
 	// offered gives the place of a worker that has nothing to do to one that has to produce its message again.
 	offered chan struct{}
 	// last is closed when no more messages will come.
 	last chan struct{}
 }
 
-func newRow(pool int) *row {
-	return &row{places: make(chan struct{}, pool), offered: make(chan struct{}), last: make(chan struct{})}
+func newGatherSlots(pool int) *gatherSlots {
+	return &gatherSlots{taken: make(chan struct{}, pool), offered: make(chan struct{}), last: make(chan struct{})}
 }
 
 // end says that no more messages will come, when the producer has taken all that did.
-func (r *row) end(ctx context.Context) {
-	for range cap(r.places) {
+func (r *gatherSlots) end(ctx context.Context) {
+	for range cap(r.taken) {
 		select {
-		case r.places <- struct{}{}:
-			defer func() { <-r.places }()
+		case r.taken <- struct{}{}:
+			defer func() { <-r.taken }()
 		case <-ctx.Done():
 		}
 	}
 	close(r.last)
 }
 
-// enterRow waits for a place; false if ctx ends first. A worker that has a message already can get that of one which has none.
-func (w *worker) enterRow(ctx context.Context, hasMessage bool) bool {
-	r := w.loop.row
-	if r == nil || w.inRow {
+// acquireSlot waits for a place; false if ctx ends first. A worker that has a message already can get that of one which has none.
+func (w *worker) acquireSlot(ctx context.Context, hasMessage bool) bool {
+	r := w.loop.slots
+	if r == nil || w.hasSlot {
 		return true
 	}
 	var offered <-chan struct{}
@@ -45,33 +45,33 @@ func (w *worker) enterRow(ctx context.Context, hasMessage bool) bool {
 		offered = r.offered
 	}
 	select {
-	case r.places <- struct{}{}:
+	case r.taken <- struct{}{}:
 	case <-offered:
 	case <-ctx.Done():
 		return false
 	}
-	w.inRow = true
+	w.hasSlot = true
 	return true
 }
 
-func (w *worker) leaveRow() {
-	if w.inRow {
-		w.inRow = false
-		<-w.loop.row.places
+func (w *worker) releaseSlot() {
+	if w.hasSlot {
+		w.hasSlot = false
+		<-w.loop.slots.taken
 	}
 }
 
-// takeInRow is take for a worker that has a place, and gives it away while there is nothing to do.
-func (w *worker) takeInRow() (j job, more bool) {
+// takeWithSlot is take for a worker that has a place, and gives it away while there is nothing to do.
+func (w *worker) takeWithSlot() (j job, more bool) {
 	for {
 		select {
 		case j, more = <-w.jobs:
 			return j, more
 		case j = <-w.loop.injected:
 			return j, true
-		case w.loop.row.offered <- struct{}{}:
-			w.inRow = false
-			if !w.enterRow(w.loop.ctx, false) {
+		case w.loop.slots.offered <- struct{}{}:
+			w.hasSlot = false
+			if !w.acquireSlot(w.loop.ctx, false) {
 				return job{}, false
 			}
 		}
@@ -92,7 +92,7 @@ func GatheringOf(ctx context.Context) *Gathering {
 // Taken lets the next message come. It is called by the goroutine that called Produce.
 func (g *Gathering) Taken() {
 	if g != nil {
-		g.worker.leaveRow()
+		g.worker.releaseSlot()
 	}
 }
 
@@ -108,13 +108,13 @@ func (g *Gathering) Repeat(ctx context.Context, failure error, tries int) error 
 	if !l.acknowledgesEarly() {
 		one.settle = func(context.Context, error) error { return nil }
 	}
-	if !l.repeats(one, step, tries) {
+	if !l.shouldRetry(one, step, tries) {
 		return &givenUpError{failure}
 	}
 	if tries >= l.workflow.cfg.Retry.Max {
 		l.producerFailed(step)
 	}
-	wait := l.patience()
+	wait := l.retryPauses()
 	for range tries {
 		wait.NextBackOff()
 	}
@@ -143,5 +143,5 @@ func (g *Gathering) Last() <-chan struct{} {
 	if g == nil {
 		return nil
 	}
-	return g.worker.loop.row.last
+	return g.worker.loop.slots.last
 }

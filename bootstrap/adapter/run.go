@@ -42,10 +42,10 @@ type run struct {
 	receiving     context.Context
 	stopReceiving context.CancelFunc
 
-	flights  flights
-	idle     idleMessages
-	apart    apart
-	returned returned
+	flights    flights
+	idle       idleMessages
+	splitParts splitParts
+	returned   returnedIDs
 	// afterwards is what the takeover has left for when the workflows work; they do when started. Guarded by the
 	// adapter's lifecycle lock, and catchUp's alone once they work.
 	afterwards []func()
@@ -103,7 +103,7 @@ func (r *run) prepare(u *unit) *loop {
 		run: r, unit: u, workflow: u.workflow, injected: make(chan job), fed: make(chan struct{}), finished: make(chan struct{}),
 	}
 	if u.workflow.gathers > 0 {
-		l.row = newRow(u.cfg.Pool)
+		l.slots = newGatherSlots(u.cfg.Pool)
 	}
 	if c, ok := u.workflow.consumer.(Recognizer); ok {
 		c.Recognize(r.idle.isUndelivered)
@@ -114,7 +114,7 @@ func (r *run) prepare(u *unit) *loop {
 	waiting, leave := context.WithCancel(l.ctx)
 	l.waiting = waiting
 	context.AfterFunc(l.receiving, func() {
-		if l.othersGoOn() {
+		if l.mayLeaveWaiting() {
 			leave()
 		}
 	})
@@ -252,7 +252,7 @@ func (r *run) settleParked(ctx context.Context, workflow string, why error) {
 	})
 	r.mu.Unlock()
 	for _, m := range mine {
-		_ = m.end(ctx, why)
+		_ = m.settleDelivery(ctx, why)
 	}
 }
 
@@ -298,7 +298,7 @@ func (r *run) unpark(id string) func(context.Context, error) error {
 	return func(ctx context.Context, failure error) error {
 		errs := make([]error, len(all))
 		for i, m := range all {
-			errs[i] = m.end(ctx, failure)
+			errs[i] = m.settleDelivery(ctx, failure)
 		}
 		return errors.Join(errs...)
 	}

@@ -9,13 +9,13 @@ import (
 	"github.com/cenkalti/backoff/v5"
 )
 
-// serveAgain runs one service, and repeats it as long as that may help.
-func (l *loop) serveAgain(m *message, s *serviceStep) error {
+// serveWithRetries runs one service, and repeats it as long as that may help.
+func (l *loop) serveWithRetries(m *message, s *serviceStep) error {
 	var wait *backoff.ExponentialBackOff
 	for try := 0; ; try++ {
 		err := l.serve(m, s)
 		failure, failed := errors.AsType[*stepError](err)
-		if !failed || !l.repeats(m, failure, try) {
+		if !failed || !l.shouldRetry(m, failure, try) {
 			return err
 		}
 		if err := l.pauseAfter(m, failure, nil, &wait); err != nil {
@@ -35,22 +35,22 @@ func (l *loop) serve(m *message, s *serviceStep) error {
 	if err := l.mayServe(m, s); err != nil {
 		return err
 	}
-	if err := l.askFirst(m); err != nil {
+	if err := l.askWorkflowAgents(m); err != nil {
 		return err
 	}
-	if s.ahead != nil {
-		if err := l.askAhead(m, &s.joinpoint); err != nil {
+	if s.messageHook != nil {
+		if err := l.askAgents(m, &s.joinpoint); err != nil {
 			return err
 		}
 	}
-	m.begin(&s.id)
-	s.begin(&m.watch)
-	made := process(m.attempting(s), s, m.batches, m.held)
-	if l.workflow.failures.pass {
+	m.setCurrentStep(&s.id)
+	s.begin(&m.stepWatch)
+	made := process(m.attemptContext(s), s, m.batches, m.shared)
+	if l.workflow.errorPolicy.pass {
 		made.failed = nil // they go on with their errors on them
 	}
-	m.begin(nil)
-	s.end(&m.watch, m.id, l.workflow.cfg.ID, orderFirstService+m.next, made.err != nil || len(made.failed) > 0)
+	m.setCurrentStep(nil)
+	s.end(&m.stepWatch, m.id, l.workflow.cfg.ID, orderFirstService+m.next, made.err != nil || len(made.failed) > 0)
 	if made.err != nil || len(made.failed) > 0 {
 		// Whatever is cancelled when the gate shuts looks like a failure.
 		if halted := l.mayGoOn(m); halted != nil {
@@ -58,15 +58,15 @@ func (l *loop) serve(m *message, s *serviceStep) error {
 		}
 	}
 	if made.err != nil {
-		return &stepError{step: s.id, err: made.err, spoilt: true}
+		return &stepError{step: s.id, err: made.err, needsRewind: true}
 	}
-	m.several = m.several || partsOf(made.batches) > 1
-	if known := l.run.apart.of(m.id, m.next+1); known != nil {
+	m.multipart = m.multipart || partsOf(made.batches) > 1
+	if known := l.run.splitParts.of(m.id, m.next+1); known != nil {
 		l.workflow.counters.parts.change(m, partsOf(made.batches), s.merges)
 		l.leaveOut(m, &made, known)
 	}
 	if made.allFailed() || len(made.failed) > 0 && !l.splits() {
-		m.batches, m.held = made.batches, false
+		m.batches, m.shared = made.batches, false
 		return &stepError{step: s.id, err: made.reason()}
 	}
 	l.workflow.counters.parts.change(m, partsOf(made.batches), s.merges)
@@ -76,36 +76,36 @@ func (l *loop) serve(m *message, s *serviceStep) error {
 		}
 		l.workflow.counters.parts.change(m, partsOf(made.batches), s.merges)
 	}
-	m.batches, m.held = made.batches, false
+	m.batches, m.shared = made.batches, false
 	if len(made.batches) == 0 {
 		if len(made.failed) == 0 {
 			l.workflow.counters.filtered.Add(1)
 		}
 		return nil // done is all that the mirror needs to know
 	}
-	now, err := l.snap(m)
+	now, err := l.takeSnapshot(m)
 	if err != nil {
-		return &stepError{step: s.id, err: err, spoilt: true}
+		return &stepError{step: s.id, err: err, needsRewind: true}
 	}
 	if !l.run.unmirrored {
-		if err := l.stepped(m, s, now.encoded); err != nil {
+		if err := l.mirrorStep(m, s, now.encoded); err != nil {
 			return err
 		}
-		if len(m.diverted) > 0 && !m.unsaid {
+		if len(m.diverted) > 0 && !m.mirrorBehind {
 			l.concludeParts(m)
 		}
 	}
 	m.saved = now
 	m.next++
-	m.step.Store(&s.id)
+	m.lastStep.Store(&s.id)
 	return nil
 }
 
 // mayServe is mayGoOn ahead of a service. A pure one harms nobody on a node that has just lost the role, and what comes after it asks
 // the gate, which has to read the clock for that.
 func (l *loop) mayServe(m *message, s *serviceStep) error {
-	agents := s.ahead != nil || m.next == 0 && l.workflow.joinpoint.ahead != nil // are asked first, and may do anything
-	if s.pure && !agents && l.ctx.Err() == nil && m.order.Load() == nil {
+	agents := s.messageHook != nil || m.next == 0 && l.workflow.joinpoint.messageHook != nil // are asked first, and may do anything
+	if s.pure && !agents && l.ctx.Err() == nil && m.drop.Load() == nil {
 		return nil
 	}
 	return l.mayGoOn(m)
@@ -156,7 +156,7 @@ func partsOf(batches []Batch) (n int) {
 }
 
 // process runs a service over every batch, or over copies if those are held.
-func process(ctx context.Context, s *serviceStep, batches []Batch, held bool) (r result) {
+func process(ctx context.Context, s *serviceStep, batches []Batch, shared bool) (r result) {
 	defer func() {
 		if fault := recover(); fault != nil {
 			r = result{err: &ContentError{Err: fmt.Errorf("panicked: %v", fault)}}
@@ -164,11 +164,11 @@ func process(ctx context.Context, s *serviceStep, batches []Batch, held bool) (r
 	}()
 	before := 0
 	for given, b := range batches {
-		if held {
+		if shared {
 			b = b.Copy()
 		}
 		parts := b.Parts() // the service takes the batch over
-		made, err := s.Process(behind(ctx, before), b)
+		made, err := s.Process(withPartsBefore(ctx, before), b)
 		before += parts
 		if err != nil {
 			return result{err: err}
@@ -192,7 +192,7 @@ func process(ctx context.Context, s *serviceStep, batches []Batch, held bool) (r
 // separateFailed takes the failed parts out of what a service has made. Those that a repeat can help come back to their places, the
 // others go on as messages of their own.
 func (l *loop) separateFailed(m *message, s *serviceStep, made *result) error {
-	given := l.given(m)
+	given := l.savedBatches(m)
 	results := make([][]Batch, len(made.failed))
 	for i, f := range made.failed {
 		part := made.batches[f.batch].Part(f.Part)
@@ -201,7 +201,7 @@ func (l *loop) separateFailed(m *message, s *serviceStep, made *result) error {
 			part = given[f.given].Part(f.From) // a step may have changed it before it failed
 			before = partsOf(given[:f.given]) + f.From
 		}
-		again, failure, err := l.serveAlone(m, s, part, before, f.Err)
+		again, failure, err := l.retryPart(m, s, part, before, f.Err)
 		if err != nil {
 			return err
 		}
@@ -220,13 +220,13 @@ func (l *loop) separateFailed(m *message, s *serviceStep, made *result) error {
 	return nil
 }
 
-// serveAlone repeats a service for the one part that it has failed, as long as that may help. before is how many parts the service was
+// retryPart repeats a service for the one part that it has failed, as long as that may help. before is how many parts the service was
 // given before this one.
-func (l *loop) serveAlone(m *message, s *serviceStep, part Batch, before int, reason error) (made []Batch, failure *stepError, err error) {
+func (l *loop) retryPart(m *message, s *serviceStep, part Batch, before int, reason error) (made []Batch, failure *stepError, err error) {
 	var wait *backoff.ExponentialBackOff
 	for try := 0; ; try++ {
 		failure = &stepError{step: s.id, err: reason}
-		if !l.repeats(m, failure, try) {
+		if !l.shouldRetry(m, failure, try) {
 			return nil, failure, nil
 		}
 		if err := l.pauseAfter(m, failure, nil, &wait); err != nil {
@@ -235,7 +235,7 @@ func (l *loop) serveAlone(m *message, s *serviceStep, part Batch, before int, re
 		if err := l.mayGoOn(m); err != nil {
 			return nil, nil, err
 		}
-		r := process(behind(m.attempting(s), before), s, []Batch{part}, true)
+		r := process(withPartsBefore(m.attemptContext(s), before), s, []Batch{part}, true)
 		switch {
 		case r.err == nil && len(r.failed) == 0:
 			return r.batches, nil, nil

@@ -21,49 +21,49 @@ func (s *snapshot) size() int { return len(s.encoded) }
 // encodes says whether messages are encoded after each step: for the mirror, or for figures that have their size.
 func (l *loop) encodes() bool { return !l.run.unmirrored || l.workflow.cfg.Metrics.Slices > 0 }
 
-// keeps says whether a message may have to go back to where it was before a step. Without a mirror nothing is kept of one
+// needsSnapshot says whether a message may have to go back to where it was before a step. Without a mirror nothing is kept of one
 // that just goes back to its source when it fails.
-func (l *loop) keeps(m *message) bool {
-	return l.workflow.rewinds || m.kept || m.retry != nil || m.resumed
+func (l *loop) needsSnapshot(m *message) bool {
+	return l.workflow.rewinds || m.noRedelivery || m.retry != nil || m.resumed
 }
 
 // mayRewind says whether messages of the workflow may have to go back, whatever becomes of them: to be tried again, to be
 // given to an on-error as they were, or because no source has them.
 func (w *workflow) mayRewind() bool {
-	if w.cfg.Retry.Services || w.early || len(w.failures.takers) > 0 || w.joinpoint.ahead != nil || w.producer != nil && w.producer.ahead != nil {
+	if w.cfg.Retry.Services || w.earlyAck || len(w.errorPolicy.handlers) > 0 || w.joinpoint.messageHook != nil || w.producer != nil && w.producer.messageHook != nil {
 		return true
 	}
 	for i := range w.services {
-		if w.services[i].ahead != nil {
+		if w.services[i].messageHook != nil {
 			return true // what it has changed is no part of the message as it was
 		}
 	}
 	return false
 }
 
-// snap keeps the message as it is now.
-func (l *loop) snap(m *message) (snapshot, error) {
+// takeSnapshot keeps the message as it is now.
+func (l *loop) takeSnapshot(m *message) (snapshot, error) {
 	switch {
 	case l.encodes():
 		payload, err := l.marshal(m.batches, m.forms)
 		return snapshot{encoded: payload}, err
-	case l.keeps(m):
-		m.held = true
+	case l.needsSnapshot(m):
+		m.shared = true
 		return snapshot{batches: m.batches}, nil
 	}
 	return snapshot{}, nil
 }
 
-// separate is called before the batches are changed: what a snapshot has of them stays as it is.
-func (m *message) separate() {
-	if !m.held {
+// unshare is called before the batches are changed: what a snapshot has of them stays as it is.
+func (m *message) unshare() {
+	if !m.shared {
 		return
 	}
 	batches := make([]Batch, len(m.batches))
 	for i, b := range m.batches {
 		batches[i] = b.Copy()
 	}
-	m.batches, m.held = batches, false
+	m.batches, m.shared = batches, false
 }
 
 // encoded is the snapshot as the mirror would have it, nil if it is none.
@@ -94,10 +94,10 @@ func (l *loop) payload(m *message) []byte {
 func (l *loop) rewind(m *message) (err error) {
 	defer recovered("decoding of the mirrored message", &err)
 	if m.saved.batches != nil {
-		m.batches, m.held = m.saved.batches, true
+		m.batches, m.shared = m.saved.batches, true
 		return nil
 	}
-	m.held = false
+	m.shared = false
 	m.batches, err = l.run.codec.Unmarshal(m.saved.encoded)
 	switch {
 	case err != nil:

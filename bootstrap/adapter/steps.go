@@ -10,8 +10,8 @@ import (
 // costs a comparison.
 type joinpoint struct {
 	sink profiler.Sink
-	// ahead is asked ahead of each step; nil if nobody wants to be.
-	ahead profiler.MessageHook
+	// messageHook is asked ahead of each step; nil if nobody wants to be.
+	messageHook profiler.MessageHook
 	// event has what is the same for every message.
 	event profiler.StepEvent
 }
@@ -28,8 +28,8 @@ type stopwatch struct {
 	term string
 }
 
-// apart returns a stopwatch for other steps of the same message.
-func (w *stopwatch) apart() stopwatch { return stopwatch{read: w.read, term: w.term} }
+// fork returns a stopwatch for other steps of the same message.
+func (w *stopwatch) fork() stopwatch { return stopwatch{read: w.read, term: w.term} }
 
 // begin is called right before the step.
 func (j *joinpoint) begin(w *stopwatch) {
@@ -101,18 +101,18 @@ type errorHandler struct {
 	answers bool
 }
 
-// failures says what becomes of the failed messages of a workflow. There are these combinations:
+// errorPolicy says what becomes of the failed messages of a workflow. There are these combinations:
 //
 //	on-error of the file            takers                       patient   pass
 //	producers, store                these                        no        no
 //	source                          those of nearer levels       no        no
 //	pass                            the store, if there is one   with it   yes
 //	none                            the store, if there is one   with it   if a step looks at failures, as catch does
-type failures struct {
-	// takers are the on-errors that get failed messages, the nearest first. Without any these go back to their source.
-	takers []*errorHandler
-	// patient: a failure that is not the content's is repeated until the step works, if the file sets no retry.
-	patient bool
+type errorPolicy struct {
+	// handlers are the on-errors that get failed messages, the nearest first. Without any these go back to their source.
+	handlers []*errorHandler
+	// untilSuccess: a failure that is not the content's is repeated until the step works, if the file sets no retry.
+	untilSuccess bool
 	// pass: a part that a service has failed goes on to the next step with its error on it.
 	pass bool
 }

@@ -213,7 +213,7 @@ func (a *Adapter) takeOver(ctx context.Context, r *run, entries []Entry) error {
 	byID := make(map[string]Entry, len(entries))
 	for _, e := range entries {
 		byID[e.MessageID] = e
-		r.apart.add(e.MessageID)
+		r.splitParts.add(e.MessageID)
 	}
 	switch {
 	case r.failed == nil:
@@ -341,23 +341,23 @@ func (l *loop) resume(m *message, e Entry) {
 	m.saved, m.arrived, m.resumed = snapshot{encoded: e.Payload}, e.Received, true
 	m.forms = l.run.codec.Forms(e.Payload)
 	m.become(stateReceived)
-	m.cameIn(e.Received)
+	m.setArrival(e.Received)
 	if e.Step != "" {
-		m.step.Store(&e.Step)
+		m.lastStep.Store(&e.Step)
 	} else {
 		m.original = m.saved
 	}
 	if e.State == cluster.EntryProducing {
 		m.become(stateProducing)
 	}
-	m.repeats = m.state == stateProducing || e.PossibleDuplicate
-	m.tried, m.unsaid, m.diverted = m.tried || e.tried, e.unsaid, e.diverted
-	m.recognized = m.recognized || l.workflow.producer.Idempotent() // the mirror does not hear of a produce that may be repeated
+	m.possibleDuplicate = m.state == stateProducing || e.PossibleDuplicate
+	m.produceTried, m.mirrorBehind, m.diverted = m.produceTried || e.produceTried, e.mirrorBehind, e.diverted
+	m.maybeDeduplicated = m.maybeDeduplicated || l.workflow.producer.Idempotent() // the mirror does not hear of a produce that may be repeated
 	err := l.rewind(m)
-	m.several = e.Step != "" || partsOf(m.batches) > 1
+	m.multipart = e.Step != "" || partsOf(m.batches) > 1
 	m.parts = e.parts
-	if back := partsOf(m.batches) - m.parts; back > 0 { // they are new here, or had left, and leave again
-		l.workflow.counters.parts.enter(m, back)
+	if uncounted := partsOf(m.batches) - m.parts; uncounted > 0 { // they are new here, or had left, and leave again
+		l.workflow.counters.parts.enter(m, uncounted)
 	}
 	switch {
 	case !l.workflow.knows(e.Step):
@@ -375,8 +375,8 @@ func (l *loop) resume(m *message, e Entry) {
 	if m.suspect = l.isSuspect(e); m.suspect {
 		l.awaitStandby(m)
 	}
-	l.workflow.log.Info("a message in flight is taken up", "message-id", m.id, "step", e.Step, "possible-duplicate", m.repeats)
-	l.bring(m)
+	l.workflow.log.Info("a message in flight is taken up", "message-id", m.id, "step", e.Step, "possible-duplicate", m.possibleDuplicate)
+	l.runToEnd(m)
 }
 
 // arrivalDelay is far more than a delivery takes from its consumer to arrive.

@@ -41,7 +41,7 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []Entry) error {
 		if IsMark(e.MessageID) {
 			continue // what this one knows is newer
 		}
-		r.apart.add(e.MessageID)
+		r.splitParts.add(e.MessageID)
 		if e.PossibleDuplicate && r.markDuplicate(e.MessageID) {
 			continue
 		}

@@ -136,7 +136,7 @@ func (a *Adapter) holdOnTrial(ctx context.Context, r *run, entries []Entry) erro
 
 // produceOnTrial is produceOnce for a suspect. While there is no connection it ends nobody, and others can be on trial; but one that is
 // missing may not be needed.
-func (l *loop) produceOnTrial(m *message, p *producerStep, failure *stepError) error {
+func (l *loop) produceOnTrial(m *message, p *producerStep, cause *stepError) error {
 	for began := time.Now(); MissingConnection(p.Producer) != nil && time.Since(began) < standbyWait; {
 		if !l.sleepWith(m, 100*time.Millisecond) {
 			break
@@ -146,5 +146,5 @@ func (l *loop) produceOnTrial(m *message, p *producerStep, failure *stepError) e
 	if err := l.mayGoOn(m); err != nil {
 		return err
 	}
-	return l.produceOnce(m, p, failure)
+	return l.produceOnce(m, p, cause)
 }

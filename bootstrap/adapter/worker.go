@@ -16,14 +16,14 @@ import (
 // worker carries one message after the other.
 type worker struct {
 	loop *loop
-	// failures are the pauses after messages that failed.
-	failures *backoff.ExponentialBackOff
+	// pauses are the pauses after messages that failed.
+	pauses *backoff.ExponentialBackOff
 	// ctx is what the steps of its message run under. It ends with the loop's, or when an operator drops the message; then
 	// the next message gets a new one. So nobody pays for a context of each message.
 	ctx    context.Context
 	cancel context.CancelFunc
-	// leaving is ctx for a produce that need not wait for a connection when the workflow stops.
-	leaving context.Context
+	// leaveCtx is ctx for a produce that need not wait for a connection when the workflow stops.
+	leaveCtx context.Context
 	// scope is by which log lines know the message; nil if nobody has asked for that.
 	scope *profiler.LogScope
 	// random is where ids come from: the system is asked for those of many messages at once.
@@ -33,33 +33,33 @@ type worker struct {
 	// jobs is where its work comes from; nil if operators alone have any. next was taken ahead, nil without.
 	jobs <-chan job
 	next *job
-	// inRow: it has a place in the loop's row.
-	inRow bool
-	// hindrance is why the step that has its message has not finished; nil if nothing has failed.
-	hindrance atomic.Pointer[hindrance]
+	// hasSlot: it has a place in the loop's row.
+	hasSlot bool
+	// pendingRetry is why the step that has its message has not finished; nil if nothing has failed.
+	pendingRetry atomic.Pointer[pendingRetry]
 	// entering: it waits for a flight, which what is taken ahead could have.
 	entering bool
 }
 
 // newWorker is called by the goroutine that will be the worker.
 func (l *loop) newWorker() *worker {
-	w := &worker{loop: l, failures: newBackOff(), scope: l.run.adapter.logContext().Enter(), random: bufio.NewReaderSize(rand.Reader, 1024)}
+	w := &worker{loop: l, pauses: newBackOff(), scope: l.run.adapter.logContext().Enter(), random: bufio.NewReaderSize(rand.Reader, 1024)}
 	w.renew()
 	return w
 }
 
 // renew gives the next messages a context that nobody has ended.
 func (w *worker) renew() {
-	w.ctx, w.cancel = context.WithCancel(context.WithValue(w.loop.ctx, hindranceKey{}, w))
-	if w.loop.row != nil {
+	w.ctx, w.cancel = context.WithCancel(context.WithValue(w.loop.ctx, workerKey{}, w))
+	if w.loop.slots != nil {
 		w.ctx = context.WithValue(w.ctx, gatheringKey{}, &Gathering{worker: w})
 	}
-	w.leaving = context.WithValue(w.ctx, stoppingKey{}, w.loop.waiting)
+	w.leaveCtx = context.WithValue(w.ctx, stoppingKey{}, w.loop.waiting)
 }
 
 // end is the last call.
 func (w *worker) end() {
-	w.leaveRow()
+	w.releaseSlot()
 	w.cancel()
 	w.scope.Leave()
 }
@@ -72,7 +72,7 @@ func (w *worker) message() *message {
 	}
 	*m = message{
 		workflow: w.loop.workflow.cfg.ID,
-		carrying: carrying{worker: w, ctx: w.ctx, leaving: w.leaving, scope: w.scope, failures: w.failures},
+		carrying: carrying{worker: w, ctx: w.ctx, leaveCtx: w.leaveCtx, scope: w.scope, pauses: w.pauses},
 	}
 	return m
 }
@@ -82,7 +82,7 @@ func (w *worker) deliver(m *message, d *Delivery) {
 	if d.MessageID == "" {
 		d.MessageID = w.newID()
 	}
-	m.id, m.settle, m.kept = d.MessageID, d.Settle, w.loop.workflow.transient
+	m.id, m.settle, m.noRedelivery = d.MessageID, d.Settle, w.loop.workflow.transient
 }
 
 // newID names a message whose source has no name for it.
@@ -102,7 +102,7 @@ func (w *worker) enter(m *message) bool {
 			w.loop.run.flights.leave(m.id)
 			return false
 		}
-		m.whole.fresh = false
+		m.workflowWatch.fresh = false
 		select {
 		case <-ended:
 		case j := <-w.loop.injected:
@@ -118,7 +118,7 @@ func (w *worker) enter(m *message) bool {
 // done is called when the worker has let a message go, and nobody can interrupt it any more for that one's sake.
 func (w *worker) done(m *message) {
 	w.scope.Set("", "")
-	if m.order.Load() != nil {
+	if m.drop.Load() != nil {
 		w.cancel()
 		w.renew()
 	}
@@ -129,20 +129,20 @@ func (w *worker) done(m *message) {
 
 // progress is what others may know of a message that a worker has, at any time.
 type progress struct {
-	// at is the step that works on it now, step the last service that has finished; nil for none.
-	at, step atomic.Pointer[string]
+	// current is the step that works on it now, step the last service that has finished; nil for none.
+	current, lastStep atomic.Pointer[string]
 	// produces: a produce is under way, or was.
 	produces atomic.Bool
 	// since is when it came in, in Unix nanoseconds; 0 before that is known.
 	since atomic.Int64
-	// order is that of an operator who wants it gone; nil without.
-	order atomic.Pointer[dropOrder]
-	// repeated: another node was producing it, as has turned up since.
-	repeated atomic.Bool
+	// drop is that of an operator who wants it gone; nil without.
+	drop atomic.Pointer[dropOrder]
+	// producedElsewhere: another node was producing it, as has turned up since.
+	producedElsewhere atomic.Bool
 }
 
-// working is the id of the step that works on the message now, "" for none.
-func (p *progress) working() string { return textAt(p.at.Load()) }
+// currentStep is the id of the step that works on the message now, "" for none.
+func (p *progress) currentStep() string { return textAt(p.current.Load()) }
 
 func textAt(s *string) string {
 	if s == nil {
@@ -151,8 +151,8 @@ func textAt(s *string) string {
 	return *s
 }
 
-// cameIn notes when the message came in.
-func (p *progress) cameIn(t time.Time) {
+// setArrival notes when the message came in.
+func (p *progress) setArrival(t time.Time) {
 	if !t.IsZero() {
 		p.since.Store(t.UnixNano())
 	}
@@ -163,32 +163,32 @@ func (l *loop) mayGoOn(m *message) error {
 	if err := l.halted(); err != nil {
 		return err
 	}
-	if m.order.Load() != nil {
+	if m.drop.Load() != nil {
 		return errDropped
 	}
 	return nil
 }
 
-// othersGoOn says whether a message that only waits may be left when receiving has ended, because whoever goes on with it does what
+// mayLeaveWaiting says whether a message that only waits may be left when receiving has ended, because whoever goes on with it does what
 // this node would have done.
-func (l *loop) othersGoOn() bool {
+func (l *loop) mayLeaveWaiting() bool {
 	return l.run.receiving.Err() == nil || // this workflow stops alone, and this node keeps its messages
 		l.workflow.cfg.OnTakeover == TakeoverReplay && l.run.shared != nil && l.run.shared()
 }
 
 // mayLeave says whether that holds for this message: not if a part of it is with a receiver, or somebody waits for its answer, or it is
 // on its way to an on-error, of which the mirror does not know.
-func (l *loop) mayLeave(m *message, failure *stepError) bool {
-	return failure == nil && m.state.isMirrored() && m.isWhole() && !m.unsaid && (m.settle == nil || !l.workflow.asked)
+func (l *loop) mayLeave(m *message, cause *stepError) bool {
+	return cause == nil && m.state.isMirrored() && m.isWhole() && !m.mirrorBehind && (m.settle == nil || !l.workflow.senderWaits)
 }
 
 // pauseRetry waits before a step is tried again. Its error is why that will not be; failure is what on-error is told.
-func (l *loop) pauseRetry(m *message, d time.Duration, failure *stepError) error {
-	m.watch.fresh = false
+func (l *loop) pauseRetry(m *message, d time.Duration, cause *stepError) error {
+	m.stepWatch.fresh = false
 	t := time.NewTimer(d)
 	defer t.Stop()
 	var leave <-chan struct{}
-	if l.mayLeave(m, failure) {
+	if l.mayLeave(m, cause) {
 		leave = l.waiting.Done()
 	}
 	select {
@@ -210,7 +210,7 @@ func (l *loop) interrupted(m *message) error {
 
 // sleepWith returns false if receiving ended first, or the message is to be dropped.
 func (l *loop) sleepWith(m *message, d time.Duration) bool {
-	m.watch.fresh = false
+	m.stepWatch.fresh = false
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {

@@ -22,12 +22,12 @@ type workflow struct {
 	consumer  Consumer
 	// awaitsSource: what is in flight at a takeover is delivered again by the source.
 	awaitsSource bool
-	// early: the source is acknowledged before the work, not after it. forgets: nobody but the mirror may have a message that was
+	// earlyAck: the source is acknowledged before the work, not after it. forgets: nobody but the mirror may have a message that was
 	// handed over once, whatever is delivered again.
-	early, forgets bool
-	// asked: the sender of a message is told how it ends. replies: and gets its answer, or wants to know the result, so must not take the
+	earlyAck, sourceForgets bool
+	// senderWaits: the sender of a message is told how it ends. replies: and gets its answer, or wants to know the result, so must not take the
 	// silence of one that failed for it.
-	asked, replies bool
+	senderWaits, senderWantsResult bool
 	// transient: the engine alone has what the consumer has handed over.
 	transient bool
 	// gathers is that of the producer's Traits.
@@ -36,9 +36,9 @@ type workflow struct {
 	rewinds  bool
 	services []serviceStep
 	// stepIndex finds a service by its id, as mirrored entries name it.
-	stepIndex map[string]int
-	producer  *producerStep
-	failures  failures
+	stepIndex   map[string]int
+	producer    *producerStep
+	errorPolicy errorPolicy
 	// counters go on through all restarts.
 	counters *counters
 	// ended is when the input had come to its end, and all of it was worked off, in nanoseconds since the epoch; 0: it has not.
@@ -59,13 +59,13 @@ type loop struct {
 	waiting context.Context
 	// broken is why the workflow has to be restarted.
 	broken atomic.Pointer[error]
-	// row is nil unless the producer gathers messages.
-	row *row
-	// rowLeft: a workflow with a pool of one has left a message to its next start or the next master. To keep the order it leaves all that come
+	// slots is nil unless the producer gathers messages.
+	slots *gatherSlots
+	// leavesRest: a workflow with a pool of one has left a message to its next start or the next master. To keep the order it leaves all that come
 	// after it, too.
-	rowLeft atomic.Bool
-	// untaken: no worker has taken a delivery, because the workflow stops. It is used by the goroutine that receives.
-	untaken bool
+	leavesRest atomic.Bool
+	// leftDelivery: no worker has taken a delivery, because the workflow stops. It is used by the goroutine that receives.
+	leftDelivery bool
 	// produceFailures counts the messages in a row that the producer has not taken.
 	produceFailures atomic.Int64
 	// replays go on from the mirror, before any new input.
@@ -109,9 +109,9 @@ func (l *loop) write(ctx context.Context, id, change string, op func(context.Con
 	return write(ctx, l.halted, l.workflow.log, id, change, op)
 }
 
-// tell is write for the first and the last that the mirror hears of a message. Without a mirror somebody counts the messages there, and
+// writeFirstOrLast is write for the first and the last that the mirror hears of a message. Without a mirror somebody counts the messages there, and
 // the gate is asked by what comes next; but what has ended must not count as done, since its source delivers it again.
-func (l *loop) tell(id, change string, op func(context.Context) error) error {
+func (l *loop) writeFirstOrLast(id, change string, op func(context.Context) error) error {
 	if l.run.unmirrored && l.ctx.Err() == nil {
 		return op(l.ctx)
 	}
@@ -128,8 +128,8 @@ func (l *loop) hasEnded() bool {
 	}
 }
 
-// breaks ends the loop, so that its workflow is built anew.
-func (l *loop) breaks(err error) {
+// requestRestart ends the loop, so that its workflow is built anew.
+func (l *loop) requestRestart(err error) {
 	if l.broken.CompareAndSwap(nil, &err) {
 		l.stopReceiving()
 	}
@@ -153,13 +153,13 @@ func (l *loop) work() {
 			w := l.newWorker()
 			defer w.end()
 			w.jobs = jobs
-			for w.enterRow(l.ctx, false) {
+			for w.acquireSlot(l.ctx, false) {
 				j, more := w.take()
 				if !more {
 					break
 				}
 				l.handle(j, w)
-				w.leaveRow()
+				w.releaseSlot()
 			}
 		})
 	}
@@ -169,11 +169,11 @@ func (l *loop) work() {
 	watch.Go(func() { l.watchConnections(watching) })
 
 	if l.endOfInput = l.feed(jobs); !l.endOfInput && l.workflow.transient {
-		l.takeRest(jobs)
+		l.drainConsumer(jobs)
 	}
 	close(jobs)
-	if l.row != nil {
-		l.row.end(l.ctx)
+	if l.slots != nil {
+		l.slots.end(l.ctx)
 	}
 	workers.Wait()
 	unwatch()
@@ -184,7 +184,7 @@ func (l *loop) work() {
 	}
 	close(l.fed)
 	l.run.checkEnd()
-	l.afterwards()
+	l.serveOperators()
 	close(l.finished)
 	if err := l.broken.Load(); err != nil && l.run.receiving.Err() == nil {
 		l.run.background.Go(func() { l.run.adapter.restart(l.run, l.unit, l, *err) })
@@ -200,8 +200,8 @@ func (l *loop) replayNow(entries []Entry) {
 	}
 }
 
-// afterwards is for what operators send when the input has ended.
-func (l *loop) afterwards() {
+// serveOperators is for what operators send when the input has ended.
+func (l *loop) serveOperators() {
 	w := l.newWorker()
 	defer w.end()
 	for {
@@ -214,8 +214,8 @@ func (l *loop) afterwards() {
 	}
 }
 
-// longestDeaf bounds the pause after a consumer that has failed to receive. A source that is back has work that waits, so it is short.
-const longestDeaf = 5 * time.Second
+// maxReceivePause bounds the pause after a consumer that has failed to receive. A source that is back has work that waits, so it is short.
+const maxReceivePause = 5 * time.Second
 
 // feed hands out the replays, then what the consumer gives. It returns true at the end of input. Nothing waits but the job in
 // hand and the one that lies ready; each worker may hold the next one while it ends the one before, see lookAhead.
@@ -231,7 +231,7 @@ func (l *loop) feed(jobs chan<- job) (endOfInput bool) {
 	}
 	l.replays = nil
 	failed := 0
-	for failures := growing(100*time.Millisecond, 2, longestDeaf); ; {
+	for pauses := growing(100*time.Millisecond, 2, maxReceivePause); ; {
 		if err := l.halted(); err != nil {
 			l.workflow.log.Info("receiving has ended", "reason", err)
 			return false
@@ -242,9 +242,9 @@ func (l *loop) feed(jobs chan<- job) (endOfInput bool) {
 		delivery, err := l.receive(l.receiving)
 		switch {
 		case err == nil:
-			failures.Reset()
+			pauses.Reset()
 			failed = 0
-			if !l.accepted(jobs, delivery) {
+			if !l.dispatch(jobs, delivery) {
 				return false
 			}
 		case errors.Is(err, ErrEndOfInput):
@@ -255,10 +255,10 @@ func (l *loop) feed(jobs chan<- job) (endOfInput bool) {
 		default:
 			l.workflow.counters.failure(err)
 			if failed++; l.workflow.cfg.Restart.exceeded(failed) {
-				l.breaks(fmt.Errorf("the consumer failed %d times in a row, last with: %w", failed, err))
+				l.requestRestart(fmt.Errorf("the consumer failed %d times in a row, last with: %w", failed, err))
 				return false
 			}
-			pause := failures.NextBackOff()
+			pause := pauses.NextBackOff()
 			l.workflow.log.Warn("receiving failed, trying again", "error", err, "pause", pause)
 			if !sleep(l.receiving, pause) {
 				return false
@@ -270,8 +270,8 @@ func (l *loop) feed(jobs chan<- job) (endOfInput bool) {
 	}
 }
 
-// hand waits for a worker that takes the job, and is false if the loop ends first, or others can go on with what only this node has.
-func (l *loop) hand(jobs chan<- job, j job) bool {
+// handOut waits for a worker that takes the job, and is false if the loop ends first, or others can go on with what only this node has.
+func (l *loop) handOut(jobs chan<- job, j job) bool {
 	ends := l.ctx
 	if l.workflow.transient {
 		ends = l.waiting
@@ -289,29 +289,29 @@ func (l *loop) hand(jobs chan<- job, j job) bool {
 	}
 }
 
-// leaveUntaken ends a delivery that no worker has taken.
-func (l *loop) leaveUntaken(d *Delivery) {
+// leaveDelivery ends a delivery that no worker has taken.
+func (l *loop) leaveDelivery(d *Delivery) {
 	w := l.newWorker()
 	defer w.end()
 	m := w.message()
 	w.deliver(m, d)
 	if l.run.flights.tryEnter(m.id) != nil {
-		m.kept = false // it is under way already
+		m.noRedelivery = false // it is under way already
 	} else {
 		defer l.run.flights.leave(m.id)
-		m.kept = m.kept && !l.leftBefore(m.id)
+		m.noRedelivery = m.noRedelivery && !l.leftBefore(m.id)
 	}
 	why := l.stopping()
-	if m.kept {
-		if entry, err := l.open(m, d.Batch); err == nil {
-			l.secure(m, entry)
+	if m.noRedelivery {
+		if entry, err := l.initMessage(m, d.Batch); err == nil {
+			l.mirrorAtStop(m, entry)
 		}
 	}
 	l.giveBack(m, why)
 }
 
-// secure has the mirror take a message that only this node has, though its workflow stops, so that somebody can go on with it.
-func (l *loop) secure(m *message, entry Entry) {
+// mirrorAtStop has the mirror take a message that only this node has, though its workflow stops, so that somebody can go on with it.
+func (l *loop) mirrorAtStop(m *message, entry Entry) {
 	ctx, cancel := context.WithTimeout(l.run.ctx, l.run.options.Grace/2) // the workflow's stop waits for it
 	defer cancel()
 	done := false
@@ -361,12 +361,12 @@ func (l *loop) handle(j job, w *worker) {
 		began := time.Now()
 		defer func() { c.times.add(m, began) }()
 	}
-	m.whole.term = l.run.term
-	l.workflow.joinpoint.begin(&m.whole)
-	m.watch = m.whole.apart()
+	m.workflowWatch.term = l.run.term
+	l.workflow.joinpoint.begin(&m.workflowWatch)
+	m.stepWatch = m.workflowWatch.fork()
 	if j.delivery == nil {
 		// The takeover has entered the flight already.
-		m.id, m.kept = j.entry.MessageID, true
+		m.id, m.noRedelivery = j.entry.MessageID, true
 		m.scope.Set(m.id, "")
 		defer l.run.flights.leave(m.id)
 		l.run.flights.carry(m, w.cancel)
@@ -382,12 +382,12 @@ func (l *loop) handle(j job, w *worker) {
 	} else {
 		w.deliver(m, j.delivery)
 		if !w.enter(m) {
-			m.kept = false // another worker has the message with this id, and brings it to its end
+			m.noRedelivery = false // another worker has the message with this id, and brings it to its end
 			l.giveBack(m, l.stopping())
 			return
 		}
 	}
-	m.ctx, m.leaving = w.ctx, w.leaving // another one if a message was dropped meanwhile
+	m.ctx, m.leaveCtx = w.ctx, w.leaveCtx // another one if a message was dropped meanwhile
 	if m.scope != nil {
 		m.scope.Set(m.id, parentOf(m.id, j.delivery.Batch))
 	}
@@ -403,7 +403,7 @@ func (l *loop) handle(j job, w *worker) {
 	switch found {
 	case idleAwaited:
 		if entry.Payload == nil && l.run.unmirrored {
-			m.repeats = true // see loop.payload
+			m.possibleDuplicate = true // see loop.payload
 			m.parts = entry.parts
 			l.accept(m, j.delivery.Batch)
 			return
@@ -411,8 +411,8 @@ func (l *loop) handle(j job, w *worker) {
 		l.resume(m, entry)
 	case idleStored:
 		l.workflow.log.Info("a message was delivered again that is in the failed-message store", "message-id", m.id)
-		if l.workflow.replies {
-			m.unanswered = errStored
+		if l.workflow.senderWantsResult {
+			m.senderError = errStored
 		}
 		l.acknowledge(m)
 	case idleHeld:
@@ -436,23 +436,23 @@ var errOtherWorkflow = errors.New("another workflow has begun with it")
 func (l *loop) accept(m *message, batch Batch) {
 	done, err := l.introduceResult(m)
 	if err != nil {
-		entry, err := l.open(m, batch)
+		entry, err := l.initMessage(m, batch)
 		if err != nil {
 			l.refuse(m, err)
 			return
 		}
 		var answer error
-		err = l.tell(m.id, "received", func(ctx context.Context) error {
+		err = l.writeFirstOrLast(m.id, "received", func(ctx context.Context) error {
 			done, answer = l.run.mirror.Receive(ctx, entry)
 			return answer
 		})
 		switch {
 		case errors.Is(answer, ErrRefused):
-			l.turnAway(m, answer)
+			l.rejectUnmirrorable(m, answer)
 			return
 		case err != nil:
-			if m.kept {
-				l.secure(m, entry)
+			if m.noRedelivery {
+				l.mirrorAtStop(m, entry)
 			}
 			l.giveBack(m, err)
 			return
@@ -468,24 +468,24 @@ func (l *loop) accept(m *message, batch Batch) {
 	if m.state == stateNew {
 		m.become(stateReceived)
 	}
-	m.watch.fresh = m.whole.fresh && l.run.unmirrored // no time has passed since it came in
+	m.stepWatch.fresh = m.workflowWatch.fresh && l.run.unmirrored // no time has passed since it came in
 	if l.acknowledgesEarly() {
 		if !l.acknowledge(m) {
 			return
 		}
-		m.kept = true
+		m.noRedelivery = true
 	}
-	l.bring(m)
+	l.runToEnd(m)
 }
 
 // acknowledgesEarly says whether the source may forget a message that the mirror has. Unless the file says so, it may not
 // while this node alone has it.
 func (l *loop) acknowledgesEarly() bool {
-	return l.workflow.early && (l.workflow.cfg.Acknowledge == AcknowledgeEarly || l.run.shared != nil && l.run.shared())
+	return l.workflow.earlyAck && (l.workflow.cfg.Acknowledge == AcknowledgeEarly || l.run.shared != nil && l.run.shared())
 }
 
-// open makes the message of a delivery, and what the mirror is told of it.
-func (l *loop) open(m *message, batch Batch) (entry Entry, err error) {
+// initMessage makes the message of a delivery, and what the mirror is told of it.
+func (l *loop) initMessage(m *message, batch Batch) (entry Entry, err error) {
 	defer recovered("reading of the delivery", &err)
 	if batch == nil {
 		return Entry{}, errors.New("the delivery has no content")
@@ -493,16 +493,16 @@ func (l *loop) open(m *message, batch Batch) (entry Entry, err error) {
 	batch.SetMeta(MetaMessageID, m.id)
 	m.forms = l.run.understood()
 	m.first[0] = batch
-	m.batches, m.several = m.first[:], batch.Parts() > 1
-	m.repeats = m.repeats || l.run.returned.has(m.id)
-	if m.saved, err = l.snap(m); err != nil {
+	m.batches, m.multipart = m.first[:], batch.Parts() > 1
+	m.possibleDuplicate = m.possibleDuplicate || l.run.returned.has(m.id)
+	if m.saved, err = l.takeSnapshot(m); err != nil {
 		return Entry{}, fmt.Errorf("encode for the mirror: %w", err)
 	}
 	if m.parts == 0 { // else it was introduced before, in vain
 		l.workflow.counters.parts.enter(m, batch.Parts())
 	}
 	m.original, m.arrived = m.saved, m.received()
-	m.cameIn(m.arrived)
+	m.setArrival(m.arrived)
 	return Entry{
 		MessageID: m.id, Workflow: l.workflow.cfg.ID, State: cluster.EntryReceived, Payload: m.saved.encoded, Received: m.arrived,
 	}, nil
