@@ -103,7 +103,7 @@ func (r *Runtime) Check(
 	}
 	faults := lintFaults(source, what+" "+name, lints, text)
 	faults = append(faults, r.missing(source, what, node)...)
-	faults = append(faults, refused(source, what, node)...)
+	faults = append(faults, unusable(source, what, node)...)
 	if !r.config.Served {
 		for _, line := range unserved(node) {
 			faults = append(faults, source.Fault(line,
@@ -119,7 +119,7 @@ func (r *Runtime) CheckResources() []error {
 		return nil
 	}
 	faults := append(r.lintResources(), r.checkReferences()...)
-	return append(faults, refused(r.config.Source, "resources", r.config.Resources)...)
+	return append(faults, unusable(r.config.Source, "resources", r.config.Resources)...)
 }
 
 func (r *Runtime) lintResources() []error {
@@ -152,7 +152,7 @@ func lintFaults(source document.Source, what string, lints []service.Lint, text 
 		reason := strings.Join(strings.Fields(lint.What), " ")
 		switch lint.Type {
 		case service.LintComponentMissing, service.LintComponentNotFound:
-			reason = cmp.Or(standsAlone(reason), reason)
+			reason = cmp.Or(standaloneFault(reason), reason)
 		case service.LintBadBloblang:
 			reason = bloblangFault(lint.What)
 		case service.LintDuplicateLabel: // the line is that of the text
@@ -172,18 +172,18 @@ func lintFaults(source document.Source, what string, lints []service.Lint, text 
 	return faults
 }
 
-// alone are the component types of this product that Benthos does not know, each with what to take in their place inside of a component of
+// standaloneTypes are the component types of this product that Benthos does not know, each with what to take in their place inside of a component of
 // Benthos.
-var alone = map[string]string{
+var standaloneTypes = map[string]string{
 	"fs":        "; or take file, which is Benthos's own",
 	"jetstream": "",
 	"cron":      "; or take generate, which is Benthos's own, with the schedule as interval",
 }
 
-// standsAlone is what is wrong if the type that Benthos does not know is one of ours; "" if it is none.
-func standsAlone(reason string) string {
+// standaloneFault is what is wrong if the type that Benthos does not know is one of ours; "" if it is none.
+func standaloneFault(reason string) string {
 	for _, word := range strings.Fields(strings.NewReplacer("[", " ", "]", " ").Replace(reason)) {
-		if instead, ours := alone[word]; ours {
+		if instead, ours := standaloneTypes[word]; ours {
 			return fmt.Sprintf("%s stands by itself, as a workflow's consumer or producer, and cannot be inside of another component or a resource; "+
 				"make a workflow for each%s", word, instead)
 		}
@@ -250,15 +250,15 @@ var durations = []string{
 	"max_retry_backoff", "period", "retry_period", "timeout",
 }
 
-// refused are the faults of components that can lose a message, or could not be built.
-func refused(source document.Source, what string, node *yaml.Node) (faults []error) {
+// unusable are the faults of components that can lose a message, or could not be built.
+func unusable(source document.Source, what string, node *yaml.Node) (faults []error) {
 	for key, value := range within(node) {
 		if slices.Contains(durations, key.Value) && value.Kind == yaml.ScalarNode && value.Value != "" {
 			if _, err := time.ParseDuration(value.Value); err != nil {
 				faults = append(faults, source.Fault(value.Line, "%s: %s: %q is no duration; want 5s, 100ms and the like", what, key.Value, value.Value))
 			}
 		}
-		if isHollow(key, value) {
+		if lacksComponent(key, value) {
 			faults = append(faults, source.Fault(key.Line, "%s: %s: a component is missing here", what, key.Value))
 		}
 		switch key.Value {
@@ -275,9 +275,9 @@ func refused(source document.Source, what string, node *yaml.Node) (faults []err
 	return faults
 }
 
-// isHollow reports whether an option that has components in it, as that of a broker, lacks one. Benthos notices that when it builds the input or
+// lacksComponent reports whether an option that has components in it, as that of a broker, lacks one. Benthos notices that when it builds the input or
 // the output: when the node leads.
-func isHollow(key, value *yaml.Node) bool {
+func lacksComponent(key, value *yaml.Node) bool {
 	empty := func(n *yaml.Node) bool { return n.Kind == yaml.MappingNode && len(n.Content) == 0 }
 	switch key.Value {
 	case "input", "output", "reject_errored":

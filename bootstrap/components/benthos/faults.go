@@ -19,8 +19,8 @@ import (
 // The engine repeats a step only if that can help. Benthos does not say what a failure is about, so this does, from the type of the
 // component and from what the error is or says.
 
-// reaching are the processors whose failures may lie outside of the message: in a server, a cache, a program.
-var reaching = []string{"cache", "cached", "command", "dedupe", "http", "rate_limit", "resource", "subprocess"}
+// externalProcessors are the processors whose failures may lie outside of the message: in a server, a cache, a program.
+var externalProcessors = []string{"cache", "cached", "command", "dedupe", "http", "rate_limit", "resource", "subprocess"}
 
 // reach says whether a failure of a component can lie outside of the message.
 type reach uint8
@@ -36,10 +36,10 @@ const (
 
 // processorReach is that of a processor.
 func (r *Runtime) processorReach(node *yaml.Node) reach {
-	if slices.Contains(reaching, onlyKey(node)) && onlyKey(node) != "resource" {
+	if slices.Contains(externalProcessors, onlyKey(node)) && onlyKey(node) != "resource" {
 		return reachAll
 	}
-	if r.uses(node, "", map[string]bool{}, func(key string) bool { return slices.Contains(reaching, key) && key != "resource" }) {
+	if r.uses(node, "", map[string]bool{}, func(key string) bool { return slices.Contains(externalProcessors, key) && key != "resource" }) {
 		return reachSome
 	}
 	return reachNothing
@@ -53,39 +53,39 @@ func (r *Runtime) outputReach(node *yaml.Node) reach {
 	return reachAll
 }
 
-// unwanted finds an HTTP status in the text of Benthos's errors. Its type is not exported; TestFaults would notice a change.
-var unwanted = regexp.MustCompile(`unexpected response code \(([0-9]{3})\)`)
+// statusInError finds an HTTP status in the text of Benthos's errors. Its type is not exported; TestFaults would notice a change.
+var statusInError = regexp.MustCompile(`unexpected response code \(([0-9]{3})\)`)
 
 // contentStatus are those by which a receiver says that it will never take this content.
 var contentStatus = []string{"400", "413", "415", "422"}
 
-// ofContent are in the errors of what reads the message before anything is sent.
-var ofContent = []string{"failed assignment", "interpolation error", "rejecting due to failed processing"}
+// contentErrorTexts are in the errors of what reads the message before anything is sent.
+var contentErrorTexts = []string{"failed assignment", "interpolation error", "rejecting due to failed processing"}
 
 // classify marks a failure that lies in the content of the message.
 func (r reach) classify(err error) error {
-	if err == nil || adapter.IsContent(err) || !r.blames(err) {
+	if err == nil || adapter.IsContent(err) || !r.isContentFault(err) {
 		return err
 	}
 	return &adapter.ContentError{Err: err}
 }
 
-func (r reach) blames(err error) bool {
+func (r reach) isContentFault(err error) bool {
 	if r == reachNothing {
 		return !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded)
 	}
 	text := err.Error()
-	if status := unwanted.FindStringSubmatch(text); status != nil {
+	if status := statusInError.FindStringSubmatch(text); status != nil {
 		return slices.Contains(contentStatus, status[1])
 	}
-	if slices.ContainsFunc(ofContent, func(words string) bool { return strings.Contains(text, words) }) {
+	if slices.ContainsFunc(contentErrorTexts, func(words string) bool { return strings.Contains(text, words) }) {
 		return true
 	}
-	return r == reachSome && !isOutside(err)
+	return r == reachSome && !isExternal(err)
 }
 
-// isOutside reports whether an error is about a connection, a file or the time.
-func isOutside(err error) bool {
+// isExternal reports whether an error is about a connection, a file or the time.
+func isExternal(err error) bool {
 	var network net.Error
 	var path *fs.PathError
 	return errors.As(err, &network) || errors.As(err, &path) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) ||
@@ -117,8 +117,8 @@ func partErrors(err error, index *service.Indexer, parts int, classify func(erro
 	return &adapter.PartErrors{Failed: failed}
 }
 
-// ofAll makes the failures of some parts one of all.
-func ofAll(err error) error {
+// asBatchError makes the failures of some parts one of all.
+func asBatchError(err error) error {
 	some, is := errors.AsType[*adapter.PartErrors](err)
 	if !is {
 		return err

@@ -44,11 +44,11 @@ type figure struct {
 	count atomic.Uint64
 }
 
-// mostFigures bounds what is kept: labels may come from messages.
-const mostFigures = 1000
+// maxFigures bounds what is kept: labels may come from messages.
+const maxFigures = 1000
 
-// ownFigures are those that Benthos's components keep of themselves (v4.60.0). The node has others in their place.
-var ownFigures = []string{
+// builtinFigures are those that Benthos's components keep of themselves (v4.60.0). The node has others in their place.
+var builtinFigures = []string{
 	"batch_created", "buffer_batch_received", "buffer_batch_sent", "buffer_latency_ns", "buffer_received", "buffer_sent", "cache_duplicate",
 	"cache_error", "cache_latency_ns", "cache_not_found", "cache_success", "input_connection_failed", "input_connection_lost",
 	"input_connection_up", "input_latency_ns", "input_received", "output_batch_sent", "output_connection_failed", "output_connection_lost",
@@ -59,7 +59,7 @@ var ownFigures = []string{
 
 // maker returns what makes the figures of a name, for one list of label values after the other.
 func (f *figures) maker(kind string, name string, keys []string) func(values ...string) *figure {
-	if slices.Contains(ownFigures, name) {
+	if slices.Contains(builtinFigures, name) {
 		return func(...string) *figure { return nil }
 	}
 	return func(values ...string) *figure {
@@ -77,7 +77,7 @@ func (f *figures) maker(kind string, name string, keys []string) func(values ...
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if f.known[id.String()] == nil {
-			if len(f.known) == mostFigures {
+			if len(f.known) == maxFigures {
 				return nil
 			}
 			f.known[id.String()] = &figure{Figure: Figure{Name: name, Kind: kind, Labels: labels}}

@@ -42,8 +42,8 @@ type gathered struct {
 
 var _ adapter.Connector = (*Gatherer)(nil)
 
-// mostGathered bounds how many messages wait for each other if the policy does not say.
-const mostGathered = 1024
+// maxGathered bounds how many messages wait for each other if the policy does not say.
+const maxGathered = 1024
 
 // Batching returns the batching policy of an output and the output without it; nil if it has none, or is not alone.
 func Batching(output *yaml.Node) (policy, rest *yaml.Node) {
@@ -75,9 +75,9 @@ func gathers(policy *yaml.Node) (most int) {
 	for key, value := range document.Pairs(policy) {
 		switch n, _ := strconv.Atoi(value.Value); {
 		case key.Value == "count" && n > 1:
-			return min(n, 16*mostGathered)
+			return min(n, 16*maxGathered)
 		case key.Value == "byte_size" && n > 0, (key.Value == "period" || key.Value == "check") && value.Value != "":
-			most = mostGathered
+			most = maxGathered
 		}
 	}
 	return most
@@ -181,7 +181,7 @@ func (g *Gatherer) flush() {
 		g.mu.Unlock()
 		return
 	}
-	ctx, cancel := together(waiting)
+	ctx, cancel := jointContext(waiting)
 	defer cancel()
 	batch, err := g.batcher.Flush(ctx)
 	g.mu.Unlock()
@@ -199,7 +199,7 @@ func (g *Gatherer) flush() {
 	at := 0
 	for _, w := range waiting {
 		if named && len(batch) == total { // each part is still what it was
-			w.result <- own(parts, at, w.parts)
+			w.result <- errorOfMessage(parts, at, w.parts)
 		} else {
 			w.result <- err
 		}
@@ -222,8 +222,8 @@ func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
 	return ctx.Err()
 }
 
-// own is what the failures of a batch say of one message in it.
-func own(all *adapter.PartErrors, from, parts int) error {
+// errorOfMessage is what the failures of a batch say of one message in it.
+func errorOfMessage(all *adapter.PartErrors, from, parts int) error {
 	failed := map[int]error{}
 	for i := range parts {
 		if err := all.Failed[from+i]; err != nil {
@@ -239,8 +239,8 @@ func own(all *adapter.PartErrors, from, parts int) error {
 	return &adapter.PartErrors{Failed: failed}
 }
 
-// together returns a context that ends when the contexts of all waiting messages have ended.
-func together(waiting []*gathered) (context.Context, context.CancelFunc) {
+// jointContext returns a context that ends when the contexts of all waiting messages have ended.
+func jointContext(waiting []*gathered) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(waiting[0].ctx))
 	var left atomic.Int64
 	left.Store(int64(len(waiting)))

@@ -24,8 +24,8 @@ type Consumer struct {
 	config  *streamConfig
 	// answers: the sender of a message waits for its result.
 	answers bool
-	// sent: it gets messages from a sender that hears nothing of them. What the input forgets is lost.
-	sent bool
+	// pushed: it gets messages from a sender that hears nothing of them. What the input forgets is lost.
+	pushed bool
 
 	mu    sync.Mutex
 	input *stream // guarded by mu; nil when not open
@@ -40,7 +40,7 @@ var (
 func NewConsumer(runtime *Runtime, path string, node *yaml.Node) (*Consumer, error) {
 	d, err := runtime.component(sectionInput, path, node)
 	answers := runtime.Forgets(node)
-	return &Consumer{runtime: runtime, path: path, config: d, answers: answers, sent: !answers && runtime.reads(node, sent)}, err
+	return &Consumer{runtime: runtime, path: path, config: d, answers: answers, pushed: !answers && runtime.reads(node, pushedInputs)}, err
 }
 
 // Open builds the input, which goes on to connect by itself.
@@ -69,8 +69,8 @@ func (c *Consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
 	}
 	read := input.read
 	if adapter.IsLast(ctx) {
-		if read = input.readLast; c.sent {
-			read = input.readRest
+		if read = input.readLast; c.pushed {
+			read = input.drain
 		}
 	}
 	messages, ack, err := read(ctx)
@@ -104,18 +104,18 @@ func (c *Consumer) Close(ctx context.Context) error {
 		return nil
 	}
 	defer input.giveBack(ctx)()
-	patience := closePatience
+	timeout := closeTimeout
 	if c.answers {
-		patience = time.Hour // as ctx says
+		timeout = time.Hour // as ctx says
 	}
-	if err := input.stop(ctx, patience); err != nil {
+	if err := input.stop(ctx, timeout); err != nil {
 		return fmt.Errorf("%s: close: %w (a delivery that was never settled keeps an input open)", c.path, err)
 	}
 	return nil
 }
 
-// afterTheEnd is far more than an input takes to hear that it is to end.
-const afterTheEnd = 10 * time.Millisecond
+// stopDelay is far more than an input takes to hear that it is to end.
+const stopDelay = 10 * time.Millisecond
 
 // giveBack gives back what an input has read ahead, until end is called.
 func (s *stream) giveBack(ctx context.Context) (end func()) {
@@ -123,7 +123,7 @@ func (s *stream) giveBack(ctx context.Context) (end func()) {
 	var reading sync.WaitGroup
 	reading.Go(func() {
 		select { // see awaitQuiet
-		case <-time.After(afterTheEnd):
+		case <-time.After(stopDelay):
 		case <-ctx.Done():
 		}
 		for {

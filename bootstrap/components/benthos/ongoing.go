@@ -18,8 +18,8 @@ import (
 // They go on with that when the time of a produce is over (retry.timeout). To give them the message again would write it to all of the outputs
 // once more. So the next attempt waits for the write that is under way.
 
-// persists says whether an output is one of these.
-func persists(node *yaml.Node) bool {
+// retriesItself says whether an output is one of these.
+func retriesItself(node *yaml.Node) bool {
 	for key, value := range document.Pairs(node) {
 		switch key.Value {
 		case "retry":
@@ -45,9 +45,9 @@ type ongoing struct {
 // fingerprint is the same for a batch that is written again, and for no other.
 type fingerprint [sha256.Size]byte
 
-// mostOngoing is how many writes are kept before those that are over are forgotten: their messages may have gone to an on-error, and never
+// maxOngoing is how many writes are kept before those that are over are forgotten: their messages may have gone to an on-error, and never
 // ask for them.
-const mostOngoing = 10_000
+const maxOngoing = 10_000
 
 // reset forgets the writes of an output that was closed.
 func (o *ongoing) reset() {
@@ -81,7 +81,7 @@ func (o *ongoing) write(ctx context.Context, output *stream, batch service.Messa
 func (o *ongoing) keep(id fingerprint, result <-chan error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if len(o.results) >= mostOngoing {
+	if len(o.results) >= maxOngoing {
 		maps.DeleteFunc(o.results, func(_ fingerprint, result <-chan error) bool { return len(result) > 0 })
 	}
 	o.results[id] = result

@@ -22,17 +22,17 @@ type Producer struct {
 	runtime *Runtime
 	path    string
 	config  *streamConfig
-	// waits: nothing of a message has been sent as long as the output has no connection.
-	waits bool
-	// inTurn: what it says of single parts is that of one output, and those after it have none of them.
-	inTurn bool
-	// prompt: it ends a write when the time for that is over, and says which parts the receiver has.
-	prompt bool
-	// persists: it repeats by itself what one of its outputs refuses, see ongoing.
-	persists bool
-	ongoing  ongoing
-	writes   message.Writes
-	reach    reach
+	// withdrawable: nothing of a message has been sent as long as the output has no connection.
+	withdrawable bool
+	// sequential: what it says of single parts is that of one output, and those after it have none of them.
+	sequential bool
+	// stopsOnCancel: it ends a write when the time for that is over, and says which parts the receiver has.
+	stopsOnCancel bool
+	// retriesItself: it repeats by itself what one of its outputs refuses, see ongoing.
+	retriesItself bool
+	ongoing       ongoing
+	writes        message.Writes
+	reach         reach
 
 	// writing is the number of produces under way, leaving how many of them end if there is no connection.
 	writing, leaving atomic.Int64
@@ -53,7 +53,7 @@ var (
 func NewProducer(runtime *Runtime, path string, node *yaml.Node) (*Producer, error) {
 	d, err := runtime.component(sectionOutput, path, node)
 	return &Producer{
-		runtime: runtime, path: path, config: d, waits: waits(node), inTurn: inTurn(node), prompt: isPrompt(node), persists: persists(node), writes: outputWrites(node), reach: runtime.outputReach(node),
+		runtime: runtime, path: path, config: d, withdrawable: isWithdrawable(node), sequential: isSequential(node), stopsOnCancel: stopsOnCancel(node), retriesItself: retriesItself(node), writes: outputWrites(node), reach: runtime.outputReach(node),
 	}, err
 }
 
@@ -130,38 +130,38 @@ func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
 func (p *Producer) write(ctx context.Context, output *stream, messages service.MessageBatch) error {
 	p.writing.Add(1)
 	defer p.writing.Add(-1)
-	if p.persists {
+	if p.retriesItself {
 		return p.reach.classify(p.ongoing.write(ctx, output, messages))
 	}
 	if len(messages) > 1 {
 		return p.writeParts(ctx, output, messages)
 	}
-	if p.waits {
+	if p.withdrawable {
 		return p.writeOrWithdraw(ctx, output, messages)
 	}
 	return p.reach.classify(output.write(ctx, messages))
 }
 
 func (p *Producer) writeParts(ctx context.Context, output *stream, messages service.MessageBatch) error {
-	if p.prompt {
+	if p.stopsOnCancel {
 		messages = message.Awaited(ctx, messages)
 		var cancel context.CancelFunc
-		ctx, cancel = extended(ctx, lastWord)
+		ctx, cancel = outlasting(ctx, partReportTimeout)
 		defer cancel()
 	}
 	index := messages.Index()
 	err := partErrors(output.write(ctx, messages), index, len(messages), p.reach.classify)
-	if p.inTurn {
-		return ofAll(err)
+	if p.sequential {
+		return asBatchError(err)
 	}
 	return err
 }
 
-// lastWord is how long an output may take to say which parts are delivered, when the time of a produce is over. It needs next to none.
-const lastWord = 5 * time.Second
+// partReportTimeout is how long an output may take to say which parts are delivered, when the time of a produce is over. It needs next to none.
+const partReportTimeout = 5 * time.Second
 
-// extended returns a context that ends later than ctx.
-func extended(ctx context.Context, by time.Duration) (context.Context, context.CancelFunc) {
+// outlasting returns a context that ends later than ctx.
+func outlasting(ctx context.Context, by time.Duration) (context.Context, context.CancelFunc) {
 	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(by, cancel) })
 	return longer, func() {
@@ -170,31 +170,31 @@ func extended(ctx context.Context, by time.Duration) (context.Context, context.C
 	}
 }
 
-// isPrompt says whether an output is the http_client, or a broker that gives each message to one, and does not repeat it.
-func isPrompt(node *yaml.Node) bool {
+// stopsOnCancel says whether an output is the http_client, or a broker that gives each message to one, and does not repeat it.
+func stopsOnCancel(node *yaml.Node) bool {
 	switch onlyKey(node) {
 	case "http_client":
 		return true
 	case "broker":
-		prompt := false
+		toOne := false
 		for key, value := range document.Pairs(node.Content[1]) {
 			switch key.Value {
 			case "pattern":
-				prompt = value.Value == "greedy" || value.Value == "round_robin"
+				toOne = value.Value == "greedy" || value.Value == "round_robin"
 			case "outputs":
-				if slices.ContainsFunc(value.Content, func(output *yaml.Node) bool { return !isPrompt(output) }) {
+				if slices.ContainsFunc(value.Content, func(output *yaml.Node) bool { return !stopsOnCancel(output) }) {
 					return false
 				}
 			}
 		}
-		return prompt
+		return toOne
 	}
 	return false
 }
 
-// inTurn says whether an output gives a message to several, one after the other, and ends with the first failure.
-func inTurn(node *yaml.Node) bool {
-	return node.Value == "fan_out_sequential_fail_fast" || slices.ContainsFunc(node.Content, inTurn)
+// isSequential says whether an output gives a message to several, one after the other, and ends with the first failure.
+func isSequential(node *yaml.Node) bool {
+	return node.Value == "fan_out_sequential_fail_fast" || slices.ContainsFunc(node.Content, isSequential)
 }
 
 // Close closes the output. What was given up before and is still in there is not delivered any more if the receiver is away.
@@ -206,7 +206,7 @@ func (p *Producer) Close(ctx context.Context) error {
 	if output == nil {
 		return nil
 	}
-	if err := output.stop(ctx, closePatience); err != nil {
+	if err := output.stop(ctx, closeTimeout); err != nil {
 		return fmt.Errorf("%s: close: %w", p.path, err)
 	}
 	return nil

@@ -21,10 +21,10 @@ type Service struct {
 	// maps: it makes new messages and leaves the old ones.
 	maps bool
 	pure bool
-	// deaf: it may not hear that its time is over.
-	deaf   bool
-	merges bool
-	reach  reach
+	// ignoresCancel: it may not hear that its time is over.
+	ignoresCancel bool
+	merges        bool
+	reach         reach
 }
 
 var (
@@ -42,8 +42,8 @@ func NewService(runtime *Runtime, path string, node *yaml.Node) (*Service, error
 	}
 	return &Service{
 		path: path, processor: processor, release: release, writes: processorWrites(node), maps: isMapping(node), pure: onlyMaps(node),
-		deaf:   runtime.Has(node, "http") || runtime.Has(node, "subprocess"),
-		merges: runtime.mergesParts(node), reach: runtime.processorReach(node),
+		ignoresCancel: runtime.Has(node, "http") || runtime.Has(node, "subprocess"),
+		merges:        runtime.mergesParts(node), reach: runtime.processorReach(node),
 	}, nil
 }
 
@@ -87,7 +87,7 @@ func (s *Service) run(ctx context.Context, batch *message.Batch) ([]service.Mess
 		})
 	}
 	messages := message.Numbered(batch.MessagesFor(s.writes)) //nolint:contextcheck // as above
-	if !s.deaf {
+	if !s.ignoresCancel {
 		return s.process(ctx, messages)
 	}
 	type outcome struct {

@@ -25,13 +25,13 @@ func (k resourceKey) connects() bool { return k.kind == kindInput || k.kind == k
 
 // slot is where stand-ins find the resource of a key. It is empty before the resource is made, and after it was closed.
 type slot struct {
-	now atomic.Pointer[runningResource]
+	current atomic.Pointer[runningResource]
 }
 
 // runningResource is a resource with the stream that it runs in.
 type runningResource struct {
-	// from is the configuration that it was made from, as text.
-	from   string
+	// source is the configuration that it was made from, as text.
+	source string
 	stream *stream
 	// One of these is set, but for an input or an output, which is the stream's.
 	cache     service.Cache
@@ -78,9 +78,9 @@ func (l *sharedResources) provideLocked(r *Runtime, resources []resource) error 
 
 func (l *sharedResources) provideOneLocked(r *Runtime, res resource) error {
 	slot, from := l.slotsLocked([]resource{res})[res.key()], r.madeFrom(res)
-	before := slot.now.Load()
+	before := slot.current.Load()
 	switch {
-	case before != nil && before.from == from:
+	case before != nil && before.source == from:
 		return nil
 	case before != nil && l.current != r:
 		// Others use the old one until r takes its place. That it can be made shows now, while nothing has been changed.
@@ -98,8 +98,8 @@ func (l *sharedResources) provideOneLocked(r *Runtime, res resource) error {
 	if err != nil {
 		return err
 	}
-	next.from = from
-	slot.now.Store(next)
+	next.source = from
+	slot.current.Store(next)
 	return nil
 }
 
@@ -136,13 +136,13 @@ func (s *runningResource) close(ctx context.Context) error {
 	if s.stream.section == sectionInput {
 		defer s.stream.giveBack(ctx)()
 	}
-	return s.stream.stop(ctx, closePatience)
+	return s.stream.stop(ctx, closeTimeout)
 }
 
 func (l *sharedResources) discardLocked(ctx context.Context, at resourceKey) error {
-	ctx, cancel := context.WithTimeout(ctx, 4*closePatience)
+	ctx, cancel := context.WithTimeout(ctx, 4*closeTimeout)
 	defer cancel()
-	if err := l.slots[at].now.Swap(nil).close(ctx); err != nil {
+	if err := l.slots[at].current.Swap(nil).close(ctx); err != nil {
 		return fmt.Errorf("%s: %s: close: %w", at.kind, at.label, err)
 	}
 	return nil
@@ -159,7 +159,7 @@ func (l *sharedResources) sweepLocked(ctx context.Context) error {
 	var faults []error
 	for _, connecting := range []bool{true, false} { // inputs and outputs first: they use the others
 		for at, slot := range l.slots {
-			if made := slot.now.Load(); at.connects() == connecting && made != nil && wanted[at] != made.from {
+			if made := slot.current.Load(); at.connects() == connecting && made != nil && wanted[at] != made.source {
 				faults = append(faults, l.discardLocked(ctx, at))
 			}
 		}
@@ -172,12 +172,12 @@ func (r *Runtime) ChangeOver(ctx context.Context) error {
 	r.shared.mu.Lock()
 	defer r.shared.mu.Unlock()
 	r.shared.current = r
-	return errors.Join(r.shared.sweepLocked(ctx), r.shared.provideLocked(r, r.lasting())) //nolint:contextcheck // what is made outlives the reload
+	return errors.Join(r.shared.sweepLocked(ctx), r.shared.provideLocked(r, r.eagerResources())) //nolint:contextcheck // what is made outlives the reload
 }
 
-// lasting are the resources that are made with the first component, on a standby, too: not the outputs, which connect, and not
+// eagerResources are the resources that are made with the first component, on a standby, too: not the outputs, which connect, and not
 // the inputs, which read. Each comes after those that it needs.
-func (r *Runtime) lasting() []resource {
+func (r *Runtime) eagerResources() []resource {
 	var found []resource
 	for _, res := range r.resources() {
 		if res.key().connects() {

@@ -147,7 +147,7 @@ func (r *Runtime) prepareLocked(needs []resource) error {
 		return errClosed
 	}
 	if !r.prepared && !r.closed {
-		if err := r.shared.provideLocked(r, r.lasting()); err != nil {
+		if err := r.shared.provideLocked(r, r.eagerResources()); err != nil {
 			return err
 		}
 		r.prepared = true
@@ -160,10 +160,10 @@ func (r *Runtime) hostLocked() error {
 	if err := r.prepareLocked(nil); err != nil || r.host != nil {
 		return err
 	}
-	lasting := r.lasting()
-	d, err := r.streamConfig(sectionNone, &yaml.Node{}, lasting, newLogHandler(r.config.Logger, componentsPath, "component", ""))
+	eager := r.eagerResources()
+	d, err := r.streamConfig(sectionNone, &yaml.Node{}, eager, newLogHandler(r.config.Logger, componentsPath, "component", ""))
 	if err == nil {
-		r.host, err = d.start(r.shared.slotsLocked(lasting))
+		r.host, err = d.start(r.shared.slotsLocked(eager))
 	}
 	if err != nil {
 		return fmt.Errorf("start components: %w", err)
@@ -192,7 +192,7 @@ func (r *Runtime) releaseLocked(ctx context.Context) error {
 	}
 	host := r.host
 	r.host = nil
-	return host.stop(ctx, closePatience)
+	return host.stop(ctx, closeTimeout)
 }
 
 // component is the configuration of the stream for an input or an output. path is its place in the adapter.

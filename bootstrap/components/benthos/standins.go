@@ -54,7 +54,7 @@ func streamOf(in *service.Resources) *stream {
 
 // resource returns what is at the place now.
 func (s *slot) resource() (*runningResource, error) {
-	if now := s.now.Load(); now != nil {
+	if now := s.current.Load(); now != nil {
 		return now, nil
 	}
 	return nil, errClosed

@@ -34,10 +34,10 @@ type stream struct {
 	// leave ends the wait for a component that does not end.
 	leave  context.CancelFunc
 	ending sync.Once
-	// busy is when a message of the user's input was read or settled last, in nanoseconds since the epoch.
-	busy atomic.Int64
-	// restBegan is when readRest was called first, likewise.
-	restBegan atomic.Int64
+	// lastActivity is when a message of the user's input was read or settled last, in nanoseconds since the epoch.
+	lastActivity atomic.Int64
+	// drainBegan is when readRest was called first, likewise.
+	drainBegan atomic.Int64
 	// ended is closed when the stream has ended.
 	ended chan struct{}
 
@@ -74,7 +74,7 @@ func (d *streamConfig) start(slots map[resourceKey]*slot) (*stream, error) {
 	resources := s.running.Resources()
 	resources.SetGeneric(streamKey{}, s)
 	for _, need := range d.needs {
-		if err := touch(resources, need.key()); err != nil {
+		if err := instantiate(resources, need.key()); err != nil {
 			return nil, err
 		}
 	}
@@ -94,8 +94,8 @@ func (d *streamConfig) start(slots map[resourceKey]*slot) (*stream, error) {
 	}
 }
 
-// touch makes a resource. Benthos would do so at the first use, and if there are several at one time each would make its own.
-func touch(in *service.Resources, at resourceKey) error {
+// instantiate makes a resource. Benthos would do so at the first use, and if there are several at one time each would make its own.
+func instantiate(in *service.Resources, at resourceKey) error {
 	ctx := context.Background()
 	switch at.kind {
 	case kindCache:
@@ -138,7 +138,7 @@ func (s *stream) unconnected() error {
 	s.mu.Lock()
 	ready := s.ready
 	s.mu.Unlock()
-	var written answer
+	var written responseBuffer
 	ready(&written, nil)
 	var all struct {
 		Statuses []struct{ Path, Error string }
@@ -152,7 +152,7 @@ func (s *stream) unconnected() error {
 		}
 	}
 	for at, slot := range s.slots {
-		if resource := slot.now.Load(); at.connects() && resource != nil {
+		if resource := slot.current.Load(); at.connects() && resource != nil {
 			if why := resource.stream.unconnected(); why != nil {
 				return why
 			}
@@ -161,26 +161,26 @@ func (s *stream) unconnected() error {
 	return nil
 }
 
-// answer keeps what a handler writes.
-type answer struct{ text []byte }
+// responseBuffer keeps what a handler writes.
+type responseBuffer struct{ text []byte }
 
-func (*answer) Header() http.Header { return http.Header{} }
+func (*responseBuffer) Header() http.Header { return http.Header{} }
 
-func (*answer) WriteHeader(int) {}
+func (*responseBuffer) WriteHeader(int) {}
 
-func (a *answer) Write(text []byte) (int, error) {
+func (a *responseBuffer) Write(text []byte) (int, error) {
 	a.text = append(a.text, text...)
 	return len(text), nil
 }
 
-// closePatience is how long a component may close politely if no sender waits for its answers. A component without a connection never would,
+// closeTimeout is how long a component may close politely if no sender waits for its answers. A component without a connection never would,
 // and workflows close one after the other.
-const closePatience = 250 * time.Millisecond
+const closeTimeout = 250 * time.Millisecond
 
 // stop lets the stream end by itself while patience lasts, and then has it end at once. An error says that it has not ended with ctx.
-func (s *stream) stop(ctx context.Context, patience time.Duration) error {
+func (s *stream) stop(ctx context.Context, timeout time.Duration) error {
 	s.awaitQuiet()
-	polite, done := context.WithTimeout(ctx, patience)
+	polite, done := context.WithTimeout(ctx, timeout)
 	defer done()
 	defer s.abandon()
 	go func() { _ = s.running.Stop(polite) }() // when polite ends, Benthos tells everything to end at once
@@ -197,7 +197,7 @@ func (s *stream) stop(ctx context.Context, patience time.Duration) error {
 			return nil
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(closePatience / pauses):
+		case <-time.After(closeTimeout / pauses):
 		}
 	}
 	s.leave() // a socket_server waits for the end of a listener, also when it never had one
@@ -207,17 +207,17 @@ func (s *stream) stop(ctx context.Context, patience time.Duration) error {
 // An input that is told to end forgets what it reads in this moment, or has in its hand (AsyncReader.loop, v4.60.0). So it is told when it
 // waits for its source.
 const (
-	// silence is far more than a message takes from the source to us.
-	silence = 20 * time.Millisecond
-	// longestRest is when an input is told all the same, because its source always has more.
-	longestRest = 250 * time.Millisecond
+	// sourceSilence is far more than a message takes from the source to us.
+	sourceSilence = 20 * time.Millisecond
+	// maxDrain is when an input is told all the same, because its source always has more.
+	maxDrain = 250 * time.Millisecond
 )
 
-// readRest is read for a workflow that stops: it returns what the source has sent, and then has the stream end.
-func (s *stream) readRest(ctx context.Context) (service.MessageBatch, service.AckFunc, error) {
-	s.restBegan.CompareAndSwap(0, time.Now().UnixNano())
-	if time.Since(time.Unix(0, s.restBegan.Load())) < longestRest {
-		short, cancel := context.WithTimeout(ctx, silence)
+// drain is read for a workflow that stops: it returns what the source has sent, and then has the stream end.
+func (s *stream) drain(ctx context.Context) (service.MessageBatch, service.AckFunc, error) {
+	s.drainBegan.CompareAndSwap(0, time.Now().UnixNano())
+	if time.Since(time.Unix(0, s.drainBegan.Load())) < maxDrain {
+		short, cancel := context.WithTimeout(ctx, sourceSilence)
 		defer cancel()
 		if batch, ack, err := s.read(short); !errors.Is(err, context.DeadlineExceeded) {
 			return batch, ack, err
@@ -232,7 +232,7 @@ func (s *stream) readLast(ctx context.Context) (service.MessageBatch, service.Ac
 		s.awaitQuiet()
 		go func() { _ = s.running.Stop(context.Background()) }()
 	})
-	ctx, cancel := context.WithTimeout(ctx, afterTheEnd)
+	ctx, cancel := context.WithTimeout(ctx, stopDelay)
 	defer cancel()
 	return s.read(ctx)
 }
@@ -243,20 +243,20 @@ func (s *stream) read(ctx context.Context) (service.MessageBatch, service.AckFun
 	if err != nil {
 		return nil, nil, err
 	}
-	s.busy.Store(time.Now().UnixNano())
+	s.lastActivity.Store(time.Now().UnixNano())
 	return batch, func(ctx context.Context, err error) error {
-		s.busy.Store(time.Now().UnixNano())
+		s.lastActivity.Store(time.Now().UnixNano())
 		return ack(ctx, err)
 	}, nil
 }
 
-// quiet is far more than an input takes to wait again after it has read or settled a message.
-const quiet = 2 * time.Millisecond
+// quietPeriod is far more than an input takes to wait again after it has read or settled a message.
+const quietPeriod = 2 * time.Millisecond
 
 // awaitQuiet waits until the input waits for its source. An input that is told to end just when it begins to wait can miss that (Shift in
 // auto_retry_list.go, v4.60.0).
 func (s *stream) awaitQuiet() {
-	if rest := quiet - time.Since(time.Unix(0, s.busy.Load())); rest > 0 {
+	if rest := quietPeriod - time.Since(time.Unix(0, s.lastActivity.Load())); rest > 0 {
 		time.Sleep(rest)
 	}
 }

@@ -8,42 +8,42 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 )
 
-// forgetful are the inputs whose source hears how its message has ended, and has nothing left of it then.
-var forgetful = []string{"http_server"}
+// forgettingInputs are the inputs whose source hears how its message has ended, and has nothing left of it then.
+var forgettingInputs = []string{"http_server"}
 
-// transient are all others: their source hears nothing. Benthos keeps what was given back to them in memory, as long as they are
+// transientInputs are all others: their source hears nothing. Benthos keeps what was given back to them in memory, as long as they are
 // open. The last messages of a file are not even safe there. What inputs a dynamic one will have is not known.
-var transient = []string{
+var transientInputs = []string{
 	"csv", "dynamic", "file", "generate", "http_client", "socket", "socket_server", "stdin", "subprocess", "websocket",
 }
 
 // Forgets says whether the source of an input, or of an input inside of it, is told of the end of its message, and cannot
 // deliver it again.
-func (r *Runtime) Forgets(node *yaml.Node) bool { return r.reads(node, forgetful) }
+func (r *Runtime) Forgets(node *yaml.Node) bool { return r.reads(node, forgettingInputs) }
 
 // Transient says whether an input, or an input inside of it, may lose what is given back to it.
-func (r *Runtime) Transient(node *yaml.Node) bool { return r.reads(node, transient) }
+func (r *Runtime) Transient(node *yaml.Node) bool { return r.reads(node, transientInputs) }
 
-// sent are the transient inputs that get messages from a sender.
-var sent = []string{"dynamic", "http_client", "socket", "socket_server", "stdin", "websocket"}
+// pushedInputs are the transient inputs that get messages from a sender.
+var pushedInputs = []string{"dynamic", "http_client", "socket", "socket_server", "stdin", "websocket"}
 
-// rereading are the inputs that begin at the top whenever they are opened.
-var rereading = []string{"csv", "file", "subprocess"}
+// rereadingInputs are the inputs that begin at the top whenever they are opened.
+var rereadingInputs = []string{"csv", "file", "subprocess"}
 
 // Rereads returns the type of an input, or of an input inside of it, that gives the same again at each start; "" if there is none.
 func (r *Runtime) Rereads(node *yaml.Node) string {
-	for _, name := range rereading {
+	for _, name := range rereadingInputs {
 		if r.reads(node, []string{name}) {
 			return name
 		}
 	}
-	if counts(node) {
+	if hasCount(node) {
 		return "generate with a count"
 	}
 	return ""
 }
 
-func counts(node *yaml.Node) bool {
+func hasCount(node *yaml.Node) bool {
 	for key, value := range within(node) {
 		for option, count := range document.Pairs(value) {
 			if key.Value == "generate" && option.Value == "count" && count.Value != "0" {
@@ -68,7 +68,7 @@ func (r *Runtime) Has(node *yaml.Node, name string) bool {
 
 // uses looks for a type of component in a resolved node, but not below the key but, and in the resources that it names. seen
 // are those that were looked at.
-func (r *Runtime) uses(node *yaml.Node, but string, seen map[string]bool, is func(key string) bool) bool {
+func (r *Runtime) uses(node *yaml.Node, except string, seen map[string]bool, is func(key string) bool) bool {
 	for key, value := range document.Pairs(node) {
 		switch {
 		case is(key.Value):
@@ -76,18 +76,18 @@ func (r *Runtime) uses(node *yaml.Node, but string, seen map[string]bool, is fun
 		case key.Value == "resource" && value.Kind == yaml.ScalarNode && !seen[value.Value]:
 			seen[value.Value] = true
 			for _, res := range r.resources() {
-				if res.label == value.Value && r.uses(res.node, but, seen, is) {
+				if res.label == value.Value && r.uses(res.node, except, seen, is) {
 					return true
 				}
 			}
-		case key.Value == but, slices.Contains(freeKeys, key.Value): // free keys have keys that users choose
-		case r.uses(value, but, seen, is):
+		case key.Value == except, slices.Contains(freeKeys, key.Value): // free keys have keys that users choose
+		case r.uses(value, except, seen, is):
 			return true
 		}
 	}
 	if node != nil && node.Kind == yaml.SequenceNode {
 		for _, child := range node.Content {
-			if r.uses(child, but, seen, is) {
+			if r.uses(child, except, seen, is) {
 				return true
 			}
 		}

@@ -14,17 +14,17 @@ import (
 // An output such as socket takes a message, and waits with it for its receiver. When the workflow stops, the next master may as
 // well wait with the message, if it is sure that this output has not sent it and never will.
 
-// waiting are the outputs of which that is known: as long as they have no connection, nothing of the message in their hands has
+// withdrawableOutputs are the outputs of which that is known: as long as they have no connection, nothing of the message in their hands has
 // been sent (AsyncWriter, v4.60.0). Of other outputs that is not known.
-var waiting = []string{"socket", "websocket"}
+var withdrawableOutputs = []string{"socket", "websocket"}
 
-// waits says whether an output is one of these, with nothing around it.
-func waits(node *yaml.Node) bool {
-	return node.Kind == yaml.MappingNode && len(node.Content) == 2 && slices.Contains(waiting, node.Content[0].Value)
+// isWithdrawable says whether an output is one of these, with nothing around it.
+func isWithdrawable(node *yaml.Node) bool {
+	return node.Kind == yaml.MappingNode && len(node.Content) == 2 && slices.Contains(withdrawableOutputs, node.Content[0].Value)
 }
 
-// lookAgain is the pause between two looks at a connection that a message waits for.
-const lookAgain = 5 * time.Millisecond
+// pollInterval is the pause between two looks at a connection that a message waits for.
+const pollInterval = 5 * time.Millisecond
 
 // writeOrWithdraw is stream.write for one part, but for an adapter.ErrNotSent if there is no connection when the workflow stops.
 func (p *Producer) writeOrWithdraw(ctx context.Context, output *stream, messages service.MessageBatch) error {
@@ -64,7 +64,7 @@ func (p *Producer) withdraw(ctx context.Context, output *stream, j job) error {
 			return err
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(lookAgain):
+		case <-time.After(pollInterval):
 		}
 		select {
 		case <-output.ended:

@@ -34,19 +34,19 @@ func onlyKey(node *yaml.Node) string {
 	return node.Content[0].Value
 }
 
-// unknown are the keys below which an output can have processors.
-var unknown = []string{"processors", "resource", "dynamic"}
+// processorKeys are the keys below which an output can have processors.
+var processorKeys = []string{"processors", "resource", "dynamic"}
 
-// writers are in each text of Bloblang that may write to what it reads, or may run another text that does.
-var writers = []string{"merge", "assign", "bloblang", "import", "from"}
+// mutatingWords are in each text of Bloblang that may write to what it reads, or may run another text that does.
+var mutatingWords = []string{"merge", "assign", "bloblang", "import", "from"}
 
 // outputWrites is that of an output. Those of Benthos write what they are given to others only, but for their processors and expressions.
 func outputWrites(node *yaml.Node) message.Writes {
 	writes := message.WritesNowhere
 	switch {
-	case node.Kind == yaml.AliasNode, slices.Contains(unknown, node.Value):
+	case node.Kind == yaml.AliasNode, slices.Contains(processorKeys, node.Value):
 		return message.WritesAnywhere
-	case slices.ContainsFunc(writers, func(word string) bool { return strings.Contains(node.Value, word) }):
+	case slices.ContainsFunc(mutatingWords, func(word string) bool { return strings.Contains(node.Value, word) }):
 		writes = message.WritesInside
 	}
 	for _, child := range node.Content {

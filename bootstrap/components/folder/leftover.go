@@ -8,8 +8,8 @@ type leftovers struct {
 	count   int
 	example string
 	since   time.Time
-	// told is the count that was reported last.
-	told int
+	// loggedCount is the count that was reported last.
+	loggedCount int
 }
 
 // leftoverAfter lets all consumers of the adapter open first.
@@ -36,10 +36,10 @@ func (l *leftovers) report(s *scan) {
 	if l.since.IsZero() {
 		l.since = time.Now()
 	}
-	if time.Since(l.since) < leftoverAfter || count < 10*l.told {
+	if time.Since(l.since) < leftoverAfter || count < 10*l.loggedCount {
 		return
 	}
-	l.told = count
+	l.loggedCount = count
 	advice := "correct the filter, or exclude them"
 	if s.config.Filter.matchesFolded(example) {
 		advice = "upper and lower case differ: add a pattern with the other, or exclude them"

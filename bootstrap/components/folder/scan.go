@@ -42,8 +42,8 @@ type file struct {
 	until    time.Time
 	pause    time.Duration
 	failures int
-	// told is the reason for its waiting that was logged.
-	told string
+	// loggedReason is the reason for its waiting that was logged.
+	loggedReason string
 	// pass is the last one that it was in.
 	pass uint64
 }
@@ -166,7 +166,7 @@ func (s *scan) wait(ctx context.Context) error {
 			return ctx.Err()
 		case <-timer.C:
 			return nil
-		case <-s.watch.told():
+		case <-s.watch.changes():
 			timer.Stop()
 			return nil
 		case <-s.wake:

@@ -111,8 +111,8 @@ func (s *scan) waitsForEarlier(entry string, known file) bool {
 		reason = "an earlier file of this name is claimed by another consumer, or by one that has died; " +
 			"it is taken up after orphan-after, or by whoever opens the folder next"
 	}
-	if reason != "" && known.told != reason {
-		s.update(entry, func(f *file) { f.told = reason })
+	if reason != "" && known.loggedReason != reason {
+		s.update(entry, func(f *file) { f.loggedReason = reason })
 		s.config.Logger.Warn("file waits", "path", s.path(entry), "reason", reason)
 	}
 	return waits
@@ -181,7 +181,7 @@ func (s *scan) deliver(entry string, found info, fresh bool) *adapter.Delivery {
 	content, err := s.read(entry, found)
 	switch {
 	case err == nil:
-		s.update(entry, func(f *file) { f.state, f.seen, f.told = inFlight, found, "" })
+		s.update(entry, func(f *file) { f.state, f.seen, f.loggedReason = inFlight, found, "" })
 		s.done(entry)
 		return s.delivery(entry, found, content)
 	case errors.Is(err, fs.ErrNotExist):
@@ -326,14 +326,14 @@ func (s *scan) giveBack(entry string) string {
 // postpone reports a file that cannot be had just now, once for each reason, and has it tried again later: that a disk is full
 // or a process has too many open files says nothing of the file.
 func (s *scan) postpone(entry string, found info, reason error) {
-	var told bool
+	var logged bool
 	s.update(entry, func(f *file) {
-		told = f.told == reason.Error()
-		f.seen, f.told = found, reason.Error()
+		logged = f.loggedReason == reason.Error()
+		f.seen, f.loggedReason = found, reason.Error()
 		f.failures++
 		s.pauseLocked(f)
 	})
-	if !told {
+	if !logged {
 		s.config.Logger.Warn("file waits, and is tried again", "path", s.path(entry), "reason", reason)
 	}
 	s.done(entry)

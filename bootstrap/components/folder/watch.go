@@ -46,18 +46,18 @@ func (w *watch) run() {
 			// Only what is new: each write to a large file would be told, too, and what waits to be quiet has a time of
 			// its own. What the consumer does itself makes .wip files, and removes.
 			if event.Has(fsnotify.Create) && !strings.HasSuffix(event.Name, claimSuffix) && !strings.HasPrefix(filepath.Base(event.Name), ".") {
-				w.tell()
+				w.notify()
 			}
 		case _, open := <-w.watcher.Errors: // mostly an overflow
 			if !open {
 				return
 			}
-			w.tell()
+			w.notify()
 		}
 	}
 }
 
-func (w *watch) tell() {
+func (w *watch) notify() {
 	select {
 	case w.changed <- struct{}{}:
 	default:
@@ -84,8 +84,8 @@ func (w *watch) add(dir string) {
 	}
 }
 
-// told is never ready on a nil watch.
-func (w *watch) told() <-chan struct{} {
+// changes is never ready on a nil watch.
+func (w *watch) changes() <-chan struct{} {
 	if w == nil {
 		return nil
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // delivery hands a message over. From here on the engine bounds how many there are.
-func (p *puller) delivery(h *held) *adapter.Delivery {
+func (p *puller) delivery(h *unsettled) *adapter.Delivery {
 	p.free(1)
 	part := service.NewMessage(h.msg.Data())
 	setMetadata(part, h.msg.Headers())
@@ -56,7 +56,7 @@ func (p *puller) messageID(meta *jetstream.MsgMetadata, header string) string {
 }
 
 // settle acknowledges a message, and waits for the server's word that it has heard; or gives it back.
-func (p *puller) settle(ctx context.Context, h *held, failure error) error {
+func (p *puller) settle(ctx context.Context, h *unsettled, failure error) error {
 	p.drop(h)
 	if failure == nil {
 		ctx, cancel := context.WithTimeout(ctx, p.conn.config.Timeout)

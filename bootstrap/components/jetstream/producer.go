@@ -25,9 +25,9 @@ type Producer struct {
 	mu   sync.RWMutex
 	open *publisher // guarded by mu; nil when not open
 
-	// told are the metadata that could not become headers, which is said once, of so many.
-	told    sync.Map
-	telling atomic.Int64
+	// warned are the metadata that could not become headers, which is said once, of so many.
+	warned   sync.Map
+	warnings atomic.Int64
 	// remembers: the stream recognises repeats. False until that is known.
 	remembers atomic.Bool
 }
@@ -133,11 +133,11 @@ func (p *Producer) message(messages service.MessageBatch, i int) (*nats.Msg, err
 		return nil, err
 	}
 	for _, key := range left {
-		if p.telling.Load() >= maxTold {
+		if p.warnings.Load() >= maxTold {
 			break
 		}
-		if _, again := p.told.LoadOrStore(key, true); !again {
-			p.telling.Add(1)
+		if _, again := p.warned.LoadOrStore(key, true); !again {
+			p.warnings.Add(1)
 			p.config.Connection.Logger.Warn("metadata cannot be a header, and is left out", "metadata", key)
 		}
 	}

@@ -31,7 +31,7 @@ type puller struct {
 
 	// queue has what was fetched and nobody has asked for. slots has room for as many as may be fetched, so that
 	// exactly that many are asked for: nothing lies in the client's buffers, where nobody would vouch for it.
-	queue chan *held
+	queue chan *unsettled
 	slots chan struct{}
 	// failures hands errors to whoever receives.
 	failures chan error
@@ -45,8 +45,8 @@ type puller struct {
 	patience atomic.Int64
 
 	mu sync.Mutex
-	// held are the messages that are not settled; guarded by mu.
-	held map[*held]struct{}
+	// unsettled are the messages that are not settled; guarded by mu.
+	unsettled map[*unsettled]struct{}
 }
 
 // progress is how far a consumer has come in a stream: everything up to floor was acknowledged. The zero value is that of none.
@@ -59,16 +59,16 @@ type progress struct {
 // lookAfter is how many messages may be fetched until the server is asked again how far the consumer is.
 const lookAfter = 1000
 
-// held is a message that the server waits for a word about.
-type held struct {
+// unsettled is a message that the server waits for a word about.
+type unsettled struct {
 	msg  jetstream.Msg
 	once sync.Once
 }
 
 func newPuller(config ConsumerConfig, conn *connection) *puller {
 	p := &puller{
-		config: config, conn: conn, held: map[*held]struct{}{}, failures: make(chan error),
-		queue: make(chan *held, config.Prefetch), slots: make(chan struct{}, config.Prefetch),
+		config: config, conn: conn, unsettled: map[*unsettled]struct{}{}, failures: make(chan error),
+		queue: make(chan *unsettled, config.Prefetch), slots: make(chan struct{}, config.Prefetch),
 	}
 	p.ended, p.end = context.WithCancel(context.Background())
 	return p
@@ -280,7 +280,7 @@ func (p *puller) fetch() error {
 	for msg := range batch.Messages() {
 		room--
 		fetched++
-		p.hold(msg)
+		p.enqueue(msg)
 	}
 	if err := batch.Error(); err != nil && ctx.Err() == nil {
 		return err
@@ -316,18 +316,18 @@ func (p *puller) free(n int) {
 	}
 }
 
-func (p *puller) hold(msg jetstream.Msg) {
-	h := &held{msg: msg}
+func (p *puller) enqueue(msg jetstream.Msg) {
+	h := &unsettled{msg: msg}
 	p.mu.Lock()
-	p.held[h] = struct{}{}
+	p.unsettled[h] = struct{}{}
 	p.mu.Unlock()
 	p.queue <- h // there is room, it was reserved
 }
 
 // drop stops vouching for a message.
-func (p *puller) drop(h *held) {
+func (p *puller) drop(h *unsettled) {
 	p.mu.Lock()
-	delete(p.held, h)
+	delete(p.unsettled, h)
 	p.mu.Unlock()
 }
 
@@ -346,7 +346,7 @@ func (p *puller) keepAlive() {
 		if p.conn.connected() != nil {
 			continue
 		}
-		for _, h := range p.holding() {
+		for _, h := range p.allUnsettled() {
 			// One that was settled in the meantime is refused by the client, one that the server has given away is
 			// ignored there.
 			_ = h.msg.InProgress()
@@ -354,11 +354,11 @@ func (p *puller) keepAlive() {
 	}
 }
 
-func (p *puller) holding() []*held {
+func (p *puller) allUnsettled() []*unsettled {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	all := make([]*held, 0, len(p.held))
-	for h := range p.held {
+	all := make([]*unsettled, 0, len(p.unsettled))
+	for h := range p.unsettled {
 		all = append(all, h)
 	}
 	return all

@@ -16,9 +16,9 @@ type Batch struct {
 	messages service.MessageBatch
 	// shared: another batch has the same messages, so they are copied before they are changed. parsed: another one has what has been
 	// parsed in them.
-	shared, parsed bool
-	// alone is room for a list that has this batch alone.
-	alone [1]adapter.Batch
+	shared, sharesParsed bool
+	// single is room for a list that has this batch alone.
+	single [1]adapter.Batch
 }
 
 var _ adapter.Batch = (*Batch)(nil)
@@ -31,8 +31,8 @@ func (b *Batch) Messages() service.MessageBatch { return b.MessagesFor(WritesAny
 
 // MessagesFor are Messages for a component of which it is known what it writes to.
 func (b *Batch) MessagesFor(w Writes) service.MessageBatch {
-	if b.shared || b.parsed {
-		b.messages, b.shared, b.parsed = copied(b.messages, w), false, w != WritesAnywhere
+	if b.shared || b.sharesParsed {
+		b.messages, b.shared, b.sharesParsed = copied(b.messages, w), false, w != WritesAnywhere
 	}
 	return b.messages
 }
@@ -40,11 +40,11 @@ func (b *Batch) MessagesFor(w Writes) service.MessageBatch {
 // Map runs a component that makes new messages, and does nothing to the old ones but what w says, and to mark those of which it can make
 // nothing, which it passes on. So they need not be copied, as a rule.
 func (b *Batch) Map(w Writes, run func(service.MessageBatch) ([]service.MessageBatch, error)) ([]service.MessageBatch, error) {
-	if !b.shared && !b.parsed || !b.mayLend(w) {
+	if !b.shared && !b.sharesParsed || !b.mayLend(w) {
 		return run(b.MessagesFor(w))
 	}
-	b.shared, b.parsed = false, true
-	defer unmark(b.messages) // whatever run has come to; it may panic
+	b.shared, b.sharesParsed = false, true
+	defer clearErrors(b.messages) // whatever run has come to; it may panic
 	results, err := run(b.messages)
 	for _, result := range results {
 		for i, m := range result {
@@ -56,7 +56,7 @@ func (b *Batch) Map(w Writes, run func(service.MessageBatch) ([]service.MessageB
 	return results, err
 }
 
-func unmark(messages service.MessageBatch) {
+func clearErrors(messages service.MessageBatch) {
 	for _, m := range messages {
 		if m.GetError() != nil {
 			m.SetError(nil)
@@ -75,10 +75,10 @@ func (b *Batch) mayLend(w Writes) bool {
 	return true
 }
 
-// separate sees to it that a change of metadata or failures is none of the copies of this batch.
-func (b *Batch) separate() {
+// unshare sees to it that a change of metadata or failures is none of the copies of this batch.
+func (b *Batch) unshare() {
 	if b.shared {
-		b.messages, b.shared, b.parsed = b.messages.Copy(), false, true
+		b.messages, b.shared, b.sharesParsed = b.messages.Copy(), false, true
 	}
 }
 
@@ -86,8 +86,8 @@ func (b *Batch) separate() {
 // old ones may be in the new ones.
 func (b *Batch) Become(messages service.MessageBatch) []adapter.Batch {
 	b.messages = messages
-	b.alone[0] = b
-	return b.alone[:]
+	b.single[0] = b
+	return b.single[:]
 }
 
 // Parts is the number of messages.
@@ -109,7 +109,7 @@ func (b *Batch) SetMeta(key, value string) {
 		if old, found := b.messages[i].MetaGetMut(key); found && old == value {
 			continue
 		}
-		b.separate()
+		b.unshare()
 		b.messages[i].MetaSetMut(key, value)
 	}
 }
@@ -133,7 +133,7 @@ func (b *Batch) ChangeErr(change func(error) error) {
 	if b.Err() == nil {
 		return
 	}
-	b.separate()
+	b.unshare()
 	for _, part := range b.messages {
 		if err := part.GetError(); err != nil {
 			part.SetError(change(err))
@@ -143,8 +143,8 @@ func (b *Batch) ChangeErr(change func(error) error) {
 
 // ClearErr removes the failures.
 func (b *Batch) ClearErr() {
-	b.separate()
-	unmark(b.messages)
+	b.unshare()
+	clearErrors(b.messages)
 }
 
 // Copy returns a batch that has the same messages until either is changed. So one goroutine has both.

@@ -18,12 +18,12 @@ type replacement struct {
 	// call is how the original is called, with the target, if it is a method, and the arguments in a list.
 	call string
 	spec *bloblang.PluginSpec
-	// makes is how much a call makes, in bytes, if its arguments say so. length is that of a method's target.
-	makes func(length int, arguments []any) float64
+	// resultSize is how much a call makes, in bytes, if its arguments say so. length is that of a method's target.
+	resultSize func(length int, arguments []any) float64
 }
 
-// mostMade is how much a call may make, in bytes: the mirror takes no larger message.
-const mostMade = 64 << 20
+// maxResultSize is how much a call may make, in bytes: the mirror takes no larger message.
+const maxResultSize = 64 << 20
 
 // init puts the replacements into each Bloblang of this process: texts with ${! } know none but the global one. Benthos runs mappings in
 // goroutines of its own, too, where nobody can recover: such a message would end this node, and then each one that takes over.
@@ -98,9 +98,9 @@ func float(number any) float64 {
 
 // run calls the original; a panic is an error.
 func (r replacement) run(original *bloblang.Executor, length int, values []any) (result any, err error) {
-	if r.makes != nil {
-		if size := r.makes(length, values); size > mostMade {
-			return nil, fmt.Errorf("%s: that would make %.0f bytes, and a message has up to %d", r.name, size, mostMade)
+	if r.resultSize != nil {
+		if size := r.resultSize(length, values); size > maxResultSize {
+			return nil, fmt.Errorf("%s: that would make %.0f bytes, and a message has up to %d", r.name, size, maxResultSize)
 		}
 	}
 	defer func() {

@@ -137,7 +137,7 @@ func unmarshalPart(part *mirrorv1.PayloadPart) (*service.Message, error) {
 		message.SetError(errors.New(string(part.GetError())))
 	}
 	if part.GetPlace() > 0 {
-		message = with(message, placeKey{}, place{int(part.GetPlace()) - 1, int(part.GetPlaces())})
+		message = withValue(message, placeKey{}, place{int(part.GetPlace()) - 1, int(part.GetPlaces())})
 	}
 	return message, nil
 }

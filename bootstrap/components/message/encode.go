@@ -113,7 +113,7 @@ func (e *encoder) part(message *service.Message, forms adapter.Forms) (int, erro
 	if at, ok := message.Context().Value(placeKey{}).(place); ok {
 		p.place = at
 		p.size += protowire.SizeTag(fieldPlace) + protowire.SizeVarint(uint64(at.index+1)) +
-			protowire.SizeTag(fieldPlaces) + protowire.SizeVarint(uint64(at.of))
+			protowire.SizeTag(fieldPlaces) + protowire.SizeVarint(uint64(at.total))
 	}
 	first := len(e.metas)
 	err = message.MetaWalkMut(func(key string, value any) error {
@@ -185,9 +185,9 @@ func (p *encodedPart) write(out []byte, metas []encodedMeta) []byte {
 	if len(p.types) > 0 {
 		out = append(appendHeader(out, fieldTypes, len(p.types)), p.types...)
 	}
-	if p.place.of > 0 {
+	if p.place.total > 0 {
 		out = protowire.AppendVarint(protowire.AppendTag(out, fieldPlace, protowire.VarintType), uint64(p.place.index+1))
-		out = protowire.AppendVarint(protowire.AppendTag(out, fieldPlaces, protowire.VarintType), uint64(p.place.of))
+		out = protowire.AppendVarint(protowire.AppendTag(out, fieldPlaces, protowire.VarintType), uint64(p.place.total))
 	}
 	return out
 }

@@ -16,9 +16,9 @@ type originKey struct{}
 // placeKey leads to the place that a part had in its batch before others were taken out.
 type placeKey struct{}
 
-type place struct{ index, of int }
+type place struct{ index, total int }
 
-func with(m *service.Message, key, value any) *service.Message {
+func withValue(m *service.Message, key, value any) *service.Message {
 	return m.WithContext(context.WithValue(m.Context(), key, value))
 }
 
@@ -29,7 +29,7 @@ func Numbered(messages service.MessageBatch) service.MessageBatch {
 	}
 	out := make(service.MessageBatch, len(messages))
 	for i, m := range messages {
-		out[i] = with(m, originKey{}, i)
+		out[i] = withValue(m, originKey{}, i)
 	}
 	return out
 }
@@ -37,7 +37,7 @@ func Numbered(messages service.MessageBatch) service.MessageBatch {
 // Trace notes on each failed part of results where it came from, and has its failure sorted by classify. given is how many Numbered
 // parts there were.
 func Trace(results []service.MessageBatch, given int, classify func(error) error) {
-	separatePlaces(results)
+	dropAmbiguousPlaces(results)
 	failed := false
 	made := map[int]int{}
 	for _, batch := range results {
@@ -63,15 +63,15 @@ func Trace(results []service.MessageBatch, given int, classify func(error) error
 			if made[from] > 1 {
 				from = -1
 			}
-			batch[i] = with(m, originKey{}, from)
+			batch[i] = withValue(m, originKey{}, from)
 			batch[i].SetError(classify(err))
 		}
 	}
 }
 
-// separatePlaces takes the places away when a service has made several parts of one, or has kept only some places: two parts would be the
+// dropAmbiguousPlaces takes the places away when a service has made several parts of one, or has kept only some places: two parts would be the
 // same one to a receiver.
-func separatePlaces(results []service.MessageBatch) {
+func dropAmbiguousPlaces(results []service.MessageBatch) {
 	var seen map[int]bool
 	twice, without := false, false
 	for _, batch := range results {
@@ -93,7 +93,7 @@ func separatePlaces(results []service.MessageBatch) {
 	}
 	for _, batch := range results {
 		for i, m := range batch {
-			batch[i] = with(m, placeKey{}, nil)
+			batch[i] = withValue(m, placeKey{}, nil)
 		}
 	}
 }
@@ -131,7 +131,7 @@ func (b *Batch) Failures() (all []adapter.PartFailure) {
 // Part returns a part as a batch of its own, which can be changed without changing this one.
 func (b *Batch) Part(i int) adapter.Batch {
 	b.shared = true
-	return &Batch{messages: service.MessageBatch{with(b.messages[i], placeKey{}, nil)}, shared: true}
+	return &Batch{messages: service.MessageBatch{withValue(b.messages[i], placeKey{}, nil)}, shared: true}
 }
 
 // Replace puts all parts of other batches in the place of part i; without any it removes that. The others keep their places for PlaceOf,
@@ -148,14 +148,14 @@ func (b *Batch) Replace(i int, by []adapter.Batch) {
 	for k, m := range b.messages {
 		switch {
 		case k == i && len(parts) == 1:
-			all = append(all, with(parts[0], placeKey{}, m.Context().Value(placeKey{})))
+			all = append(all, withValue(parts[0], placeKey{}, m.Context().Value(placeKey{})))
 		case k == i:
 			all = append(all, parts...)
 		case len(parts) > 1:
-			all = append(all, with(m, placeKey{}, nil))
+			all = append(all, withValue(m, placeKey{}, nil))
 		case len(parts) == 0:
 			index, of := PlaceOf(b.messages, k)
-			all = append(all, with(m, placeKey{}, place{index, of}))
+			all = append(all, withValue(m, placeKey{}, place{index, of}))
 		default:
 			all = append(all, m)
 		}
@@ -168,7 +168,7 @@ func Placed(messages service.MessageBatch) service.MessageBatch {
 	out := make(service.MessageBatch, len(messages))
 	for i, m := range messages {
 		index, of := PlaceOf(messages, i)
-		out[i] = with(m, placeKey{}, place{index, of})
+		out[i] = withValue(m, placeKey{}, place{index, of})
 	}
 	return out
 }
@@ -176,7 +176,7 @@ func Placed(messages service.MessageBatch) service.MessageBatch {
 // PlaceOf says which part of how many a message is, by which receivers know it. It stays the same when the others have been produced.
 func PlaceOf(messages service.MessageBatch, i int) (index, of int) {
 	if p, ok := messages[i].Context().Value(placeKey{}).(place); ok {
-		return p.index, p.of
+		return p.index, p.total
 	}
 	return i, len(messages)
 }

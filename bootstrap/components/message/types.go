@@ -30,7 +30,7 @@ func typesOf(m *service.Message, forms adapter.Forms) []byte {
 		t.Metadata = typesOfMetadata(m)
 	}
 	if m.HasStructured() {
-		if root, err := m.AsStructured(); err == nil && typed(root) {
+		if root, err := m.AsStructured(); err == nil && hasTypedValue(root) {
 			t.find(root, nil)
 		}
 	}
@@ -48,7 +48,7 @@ func typesOfMetadata(m *service.Message) *types {
 		if _, plain := value.(string); plain {
 			return nil
 		}
-		if _, known := value.([]byte); known || !typed(value) { // the mirror has a kind for bytes
+		if _, known := value.([]byte); known || !hasTypedValue(value) { // the mirror has a kind for bytes
 			return nil
 		}
 		if t == nil {
@@ -65,18 +65,18 @@ func typesOfMetadata(m *service.Message) *types {
 	return t
 }
 
-func typed(v any) bool {
+func hasTypedValue(v any) bool {
 	switch v := v.(type) {
 	case []byte, time.Time:
 		return true
 	case map[string]any:
 		for _, inner := range v {
-			if typed(inner) {
+			if hasTypedValue(inner) {
 				return true
 			}
 		}
 	case []any:
-		return slices.ContainsFunc(v, typed)
+		return slices.ContainsFunc(v, hasTypedValue)
 	}
 	return false
 }

@@ -32,7 +32,7 @@ func (b *Batch) Contents() ([][]byte, error) {
 
 // RemoveMeta removes a metadata value from every part.
 func (b *Batch) RemoveMeta(key string) {
-	b.separate()
+	b.unshare()
 	for _, part := range b.messages {
 		part.MetaDelete(key)
 	}

@@ -14,7 +14,7 @@ type waitingKey struct{}
 func Awaited(ctx context.Context, messages service.MessageBatch) service.MessageBatch {
 	out := make(service.MessageBatch, len(messages))
 	for i, m := range messages {
-		out[i] = with(m, waitingKey{}, ctx) //nolint:contextcheck // parts have contexts of their own
+		out[i] = withValue(m, waitingKey{}, ctx) //nolint:contextcheck // parts have contexts of their own
 	}
 	return out
 }

@@ -38,20 +38,20 @@ func (w Writes) reaches(m *service.Message) bool {
 	if w == WritesNowhere {
 		return false
 	}
-	return m.HasStructured() && (w == WritesAnywhere || nested(m)) || hasStructuredMeta(m)
+	return m.HasStructured() && (w == WritesAnywhere || hasNested(m)) || hasStructuredMeta(m)
 }
 
-// nested says whether there may be anything inside of the parsed content that such a component would write to.
-func nested(m *service.Message) bool {
+// hasNested says whether there may be anything inside of the parsed content that such a component would write to.
+func hasNested(m *service.Message) bool {
 	content, _ := m.AsStructured() // it has been parsed
 	object, ok := content.(map[string]any)
 	for _, value := range object {
-		ok = ok && plain(value)
+		ok = ok && isFlat(value)
 	}
 	return !ok
 }
 
-func plain(value any) bool {
+func isFlat(value any) bool {
 	switch value := value.(type) {
 	case []any:
 		return len(value) == cap(value)
