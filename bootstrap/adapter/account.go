@@ -6,15 +6,15 @@ import "github.com/understudy-ha/understudy/internal/cluster"
 //
 //	Received + Added = Produced + Filtered + Merged + Repeated + OnError + Stored + Dropped + Returned + InFlight
 type Account struct {
-	// Received came from the source, or was taken over from the master before, or an operator has sent it again from the store.
+	// Received parts came from the source, were taken over from the previous master, or were sent again from the store by an operator.
 	Received uint64 `json:"received"`
-	// Added are those that services made in addition, say of a file with many lines; Merged those that they put into others.
+	// Added parts were made by services, say of a file with many lines. Merged parts were put into other parts by services.
 	Added  uint64 `json:"added"`
 	Merged uint64 `json:"merged"`
 	// Produced are with the receiver, Filtered were ended by a service.
 	Produced uint64 `json:"produced"`
 	Filtered uint64 `json:"filtered"`
-	// Repeated had come to their end before, or are under way already, and were dropped.
+	// Repeated parts were dropped because they were finished before, or are under way already.
 	Repeated uint64 `json:"repeated"`
 	// OnError and Stored have failed, and are with an on-error or in the failed-message store.
 	OnError uint64 `json:"onError"`
@@ -41,7 +41,7 @@ const (
 	fates
 )
 
-// parts counts for an Account.
+// parts has the counters of an Account.
 type parts struct {
 	received, added counter
 	left            [fates]counter
@@ -72,7 +72,7 @@ func (p *parts) change(m *message, n int, merges bool) {
 	}
 }
 
-// account may be called at any time. The counts that leave are read first, so that nothing seems to leave that has not come.
+// account may be called at any time. It reads the leaving parts first, so that no part seems to leave before it has come.
 func (p *parts) account() Account {
 	var left [fates]uint64
 	var leftTotal uint64
@@ -89,8 +89,8 @@ func (p *parts) account() Account {
 	return a
 }
 
-// countParts notes the parts of a message that the master before has left, unless that has been done. Those of one that has failed count
-// when it is tried again.
+// countParts counts the parts of a message that the previous master has left, unless they are counted already. The parts of a failed
+// message count when it is tried again.
 func (r *run) countParts(u *unit, e *Entry) {
 	if e.parts > 0 || e.State == cluster.EntryHeld && isFailed(*e) {
 		return
@@ -99,7 +99,7 @@ func (r *run) countParts(u *unit, e *Entry) {
 	u.counters.parts.received.Add(uint64(e.parts))
 }
 
-// countAgain notes the parts of a delivery of which the adapter has the message, or another workflow.
+// countAgain counts the parts of a delivery whose message is held, stored, or belongs to another workflow.
 func (l *loop) countAgain(batch Batch, status idleStatus) {
 	if batch == nil {
 		return
@@ -113,7 +113,7 @@ func (l *loop) countAgain(batch Batch, status idleStatus) {
 	l.workflow.counters.parts.left[how].Add(n)
 }
 
-// partsLeft notes what has become of a message that waited. Those in the store have left before.
+// partsLeft counts the end of an idle message. The parts of a stored message have left the account before.
 func (r *run) partsLeft(idle idleMessage, how fate) {
 	if u := r.adapter.unit(idle.Workflow); u != nil && idle.status != idleStored {
 		u.counters.parts.left[how].Add(uint64(idle.parts))

@@ -64,8 +64,8 @@ func TestAcknowledgeByKind(t *testing.T) {
 	}
 }
 
-// A message that nobody else has, and that a service will never take, does not hold up the others for ever: after about a
-// minute it is set aside. One that the producer does not take waits for it.
+// A message without redelivery, and that a service will never take, does not hold up the others for ever: after about a minute it is
+// set aside. A message that the producer does not take waits for it.
 func TestKeptMessageIsSetAside(t *testing.T) {
 	t.Run("service", func(t *testing.T) {
 		scenario(t, func(t *testing.T, w *world) {
@@ -211,7 +211,7 @@ func TestRepeatOfHeldMessage(t *testing.T) {
 				if outcome, err := a.Release(t.Context(), "a", time.Minute, "me"); err != nil || outcome.State != adapter.RetryDone {
 					t.Errorf("%+v, %v", outcome, err)
 				}
-				// Whoever waits still is told, too.
+				// A sender that still waits is told, too.
 				if n := w.number("settle a ok"); n != test.repeats || w.has("settle a failed") {
 					t.Errorf("%d of %d repeats were acknowledged: %q", n, test.repeats, w.calls())
 				}

@@ -1,7 +1,7 @@
-// Package adapter is the engine: channels of workflows, each taking messages from a consumer through services
-// to a producer, with their life cycle. Between any two steps stand the gate (may this node still work?), the
-// mirror (what whoever leads next must know) and the hooks of the agents. It does no I/O of its own but to
-// read the adapter file; components come in through the interfaces of this package.
+// Package adapter is the engine: channels of workflows, each taking messages from a consumer through services to a producer, with their
+// life cycle. Between any two steps stand the gate (may this node still work?), the mirror (what the next master must know) and the
+// hooks of the agents. It does no I/O of its own but to read the adapter file; components come in through the interfaces of this
+// package.
 package adapter
 
 import (
@@ -25,8 +25,9 @@ type Options struct {
 	RestartDrain time.Duration
 	// Failed is this node's store of failed messages; nil: on-error: store is a fault, and nothing is kept.
 	Failed FailedStore
-	// RemoveFinished removes from Failed what has come to its end on another node, as the mirror proves. It is called before the store is read
-	// after a takeover, and reports whether another node was the last that the store was compared with; nil: there is nobody to ask.
+	// RemoveFinished removes from Failed the messages that, as the mirror proves, another node has finished. It is called after a
+	// takeover, before the store is read. It reports whether another node led when the store was last compared with the mirror. It is
+	// nil if there is no mirror to ask.
 	RemoveFinished func(ctx context.Context) (othersLed bool)
 	// Grace is how long, after the deadline of Stop or Close, components may take to give up what was
 	// cancelled and to close; 0 means 5 s.
@@ -49,16 +50,14 @@ func (o Options) withDefaults() Options {
 // ErrStopping is what a source is told about a message that was not finished because the adapter is stopping.
 var ErrStopping = errors.New("the adapter is stopping")
 
-// Adapter runs the workflows of one adapter file for one mastership: New, Init, Start, Stop, Close. It cannot
-// be started twice, because closed components cannot be opened again: the next mastership takes another.
+// Adapter runs the workflows of one adapter file for one mastership: New, Init, Start, Stop, Close. It cannot be started twice, because
+// closed components cannot be opened again: the next mastership builds another Adapter.
 //
-// Init, Start, Stop and Close wait for each other; end Start's context to interrupt it. Status and Done may be
-// called at any time.
+// Init, Start, Stop and Close wait for each other; end Start's context to interrupt it. Status and Done may be called at any time.
 //
-// The lifecycle hooks of all components run in here, the adapter's own for init, stop and close too. The
-// adapter's START is the gate: the host calls that hook before Start and after it. A veto, an error of
-// Before, prevents an init or a start. It does not prevent a stop or a close: nobody can keep a node at work
-// that no longer leads.
+// The Adapter calls the lifecycle hooks of all components, and its own for init, stop and close. Its own START hook is the gate: the
+// host calls that before Start and after it. A veto, an error of Before, prevents an init or a start. It does not prevent a stop or a
+// close: no hook can keep a node at work that no longer leads.
 type Adapter struct {
 	id      string
 	cfg     *Config // guarded by lifecycle
@@ -73,11 +72,12 @@ type Adapter struct {
 
 	mu       sync.RWMutex
 	channels []*channel // guarded by mu for writing, together with lifecycle
-	// onError are those of the adapter, errorNodes theirs. Guarded by lifecycle.
+	// onError are the adapter's own on-errors, errorNodes their nodes. Guarded by lifecycle.
 	onError    []*errorHandler
 	errorNodes []*node
 
-	// lifecycle makes changes of state one after another; it guards run and stuck. Whoever puts a value in has it.
+	// lifecycle is a lock that can be awaited with a context: sending takes it. It serializes changes of state, and guards run and
+	// stuck.
 	lifecycle chan struct{}
 	run       *run
 	// stuck is why components cannot be closed: work is still under way in them.
@@ -86,9 +86,9 @@ type Adapter struct {
 	// strays counts entries of the mirror that belong to no workflow of this file.
 	strays counter
 
-	// current is the run of now, for what may be asked at any time; nil when nothing runs.
+	// current is the run, for methods that may be called without the lifecycle lock; nil when nothing runs.
 	current atomic.Pointer[run]
-	// draining is that run while it finishes what is under way, when nothing of it may be changed any more.
+	// draining takes the place of current while Stop finishes what is under way. That run may be read, but not changed.
 	draining atomic.Pointer[run]
 }
 
@@ -180,11 +180,11 @@ func (a *Adapter) forgetLoops(r *run) {
 	}
 }
 
-// Stop stops receiving, in all workflows at once, and finishes what is under way. When ctx ends, or the gate
-// shuts, the rest is cancelled: such messages stay in the mirror and their sources are told ErrStopping or
-// ErrGateShut. Then everything that was started is stopped in reverse order. An error means that work is still under way,
-// because a component has not given up within Options.Grace: the process has to end. What only does not close properly, say
-// because its server is away, is logged. Stop is safe without Start, and twice.
+// Stop stops receiving, in all workflows at once, and finishes what is under way. When ctx ends, or the gate shuts, the rest is
+// cancelled: such messages stay in the mirror and their sources are told ErrStopping or ErrGateShut. Then everything that was started
+// is stopped in reverse order. An error means that work is still under way, because a component has not given up within Options.Grace:
+// the process has to end. A component that only fails to close, say because its server is away, is logged. Stop is safe without Start,
+// and twice.
 func (a *Adapter) Stop(ctx context.Context) error {
 	a.interrupt()
 	a.lock()
@@ -192,7 +192,7 @@ func (a *Adapter) Stop(ctx context.Context) error {
 	return a.stopLocked(ctx)
 }
 
-// interrupt ends what somebody else does under the lock while the adapter runs, say the restart of a workflow.
+// interrupt cancels an operation that has the lifecycle lock while the adapter runs, say the restart of a workflow.
 func (a *Adapter) interrupt() {
 	if r := a.current.Load(); r != nil {
 		r.stopReceiving()
@@ -223,16 +223,15 @@ func (a *Adapter) stopLocked(ctx context.Context) error {
 	return nil
 }
 
-// logUnclosed logs what did not close properly. Nothing is under way in it any more.
+// logUnclosed logs the error of components that did not close properly. No work is under way in them any more.
 func (a *Adapter) logUnclosed(err error) {
 	if err != nil {
 		a.log.Warn("a component did not close properly; its work is at rest, and the stop goes on", "error", err)
 	}
 }
 
-// Close stops the adapter if it is running, and closes all components. Its error is that of Stop. It is safe in every state,
-// and twice.
-// The Factory is not closed: it belongs to whoever made it.
+// Close stops the adapter if it is running, and closes all components. Its error is that of Stop. It is safe in every state, and twice.
+// It does not close the Factory, which belongs to the caller of New.
 func (a *Adapter) Close(ctx context.Context) error {
 	a.interrupt()
 	a.lock()
@@ -244,14 +243,14 @@ func (a *Adapter) Close(ctx context.Context) error {
 	return nil
 }
 
-// Done is closed when every consumer has come to the end of its input and all that it gave has been worked
-// off. It stays open if the adapter was stopped before.
+// Done is closed when every consumer has come to the end of its input and all of its messages are finished. It stays open if the
+// adapter was stopped before.
 func (a *Adapter) Done() <-chan struct{} { return a.done }
 
 // ID is the adapter's id.
 func (a *Adapter) ID() string { return a.id }
 
-// Joinpoint is the adapter's own, for the hook that the host calls around Start.
+// Joinpoint returns the adapter's own joinpoint, for the hook that the host calls around Start.
 func (a *Adapter) Joinpoint(t profiler.Transition) profiler.Joinpoint {
 	at := a.root.at
 	at.Transition = t

@@ -7,8 +7,8 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// MessageWeaver is a Weaver with agents that want to see messages ahead of their steps. It is found by assertion:
-// most have none.
+// MessageWeaver is a Weaver with agents that want to see messages before their steps. It is found by assertion: most weavers have no
+// such agents.
 type MessageWeaver interface {
 	Messages(kind profiler.Kind, path, typ string) profiler.MessageHook
 }
@@ -23,7 +23,7 @@ type Readable interface {
 	RemoveMeta(key string)
 }
 
-// messageHook returns the hook ahead of the steps of a component; nil, which costs a comparison a step, if nobody asked.
+// messageHook returns the hook that runs before each step of a component; nil if no agent wants one.
 func (b *builder) messageHook(kind profiler.Kind, path, typ string) profiler.MessageHook {
 	if weaver, ok := b.weaver.(MessageWeaver); ok {
 		return weaver.Messages(kind, path, typ)
@@ -31,7 +31,7 @@ func (b *builder) messageHook(kind profiler.Kind, path, typ string) profiler.Mes
 	return nil
 }
 
-// askAgents shows the batches to the agents that want to see them ahead of a step. Its error is the step's.
+// askAgents shows the batches to the agents that want to see them before a step. Their refusal is a failure of that step.
 func (l *loop) askAgents(m *message, j *joinpoint) error {
 	m.stepWatch.fresh = false // asking takes time, which is not the step's
 	m.unshare()
@@ -58,7 +58,7 @@ func (l *loop) showToAgents(hook profiler.MessageHook, at profiler.MessagePoint,
 	return hook.Ahead(l.ctx, at, agentView{batch: batch, Readable: readable})
 }
 
-// agentView is a batch as agents may change it: what the engine sets itself is not theirs.
+// agentView is a batch as agents may change it: they cannot touch the metadata that the engine sets.
 type agentView struct {
 	batch Batch
 	Readable
@@ -85,13 +85,13 @@ func (v agentView) RemoveMeta(key string) bool {
 	return true
 }
 
-// isEngineMeta: a value without a name is nobody's.
+// isEngineMeta reports whether agents must leave a metadata key alone. That includes the empty key.
 func isEngineMeta(key string) bool {
 	return slices.Contains([]string{"", MetaMessageID, MetaTerm, MetaPossibleDuplicate, MetaError, MetaErrorStep}, key)
 }
 
-// askWorkflowAgents asks who wants to see a message when it is taken up: ahead of its first service, or of the produce if there is
-// none.
+// askWorkflowAgents asks the agents that want to see a message when the workflow begins with it: before its first service, or before
+// the produce if there is no service.
 func (l *loop) askWorkflowAgents(m *message) error {
 	j := &l.workflow.joinpoint
 	if j.messageHook == nil || m.next > 0 {

@@ -10,28 +10,28 @@ import (
 	"sync/atomic"
 )
 
-// A part that has become a message of its own is still in the message that it belonged to, for as long as the mirror has that as it was
-// before the step that failed. If such a message begins anew, after a takeover or a failure, the part may pass that step this time, and would
-// come out twice. So it is left out there.
+// A part that has become a message of its own is still contained in its parent message, as long as the mirror has the parent as it was
+// before the failed step. If the parent begins anew, after a takeover or a failure, the part may pass that step this time, and would
+// come out twice. So the part is left out of the parent at that step.
 
-// partForm is how the ids of such parts end: with the step, and the number of the part.
+// partForm matches the id of such a part: the parent's id, the step, and the number of the part.
 var partForm = regexp.MustCompile(`(?s)^(.*)!([0-9]+)\.([0-9]+)$`)
 
-// isPart reports whether a message was a part of another one. Its source does not know it, so nobody delivers it again.
+// isPart reports whether a message was a part of another message. No source knows its id, so none delivers it again.
 func isPart(id string) bool { return partForm.MatchString(id) }
 
-// place is where a part was: the step that failed it, and its number in what that step had, both from 1.
+// place is where a part was split off: the step that failed it, and its number at that step, both from 1.
 type place struct{ step, number int }
 
-// splitParts knows the parts that are messages of their own, by the message that they belonged to. It is safe for concurrent use.
+// splitParts knows the parts that have become messages of their own, by the id of their parent. It is safe for concurrent use.
 type splitParts struct {
-	// used: there was one, ever. Mostly there is none, and each message asks.
+	// used is set with the first part. It saves the lock for each message in the usual case that there is none.
 	used   atomic.Bool
 	mu     sync.Mutex
 	places map[string][]place
 }
 
-// add takes the id of a part; any other is ignored.
+// add records the part with this id. It ignores any other id.
 func (a *splitParts) add(id string) {
 	m := partForm.FindStringSubmatch(id)
 	if m == nil {
@@ -50,8 +50,9 @@ func (a *splitParts) add(id string) {
 	}
 }
 
-// addFailed is add for a part that has just failed. If later steps have failed parts of the message, that was in an attempt in which they had this
-// one, too: their numbers mean other parts now, so those are not known any more. It reports whether that is so, and the message may repeat them.
+// addFailed is add for a part that has just failed. Parts that later steps split off were numbered in an attempt that still contained
+// this part. Their numbers mean other parts now, so they are forgotten. It reports whether there were any: the parent may then repeat
+// them.
 func (a *splitParts) addFailed(id string) (repeats bool) {
 	m := partForm.FindStringSubmatch(id)
 	step, _ := strconv.Atoi(m[2])
@@ -85,7 +86,7 @@ func (a *splitParts) of(message string, step int) (numbers []int) {
 	return numbers
 }
 
-// has reports whether there is such a part of a message.
+// has reports whether a part of this message has been split off.
 func (a *splitParts) has(message string) bool {
 	if !a.used.Load() {
 		return false
@@ -95,7 +96,7 @@ func (a *splitParts) has(message string) bool {
 	return len(a.places[message]) > 0
 }
 
-// remove is for a part that is with its message again.
+// remove forgets a part that has returned to its parent.
 func (a *splitParts) remove(id string) {
 	m := partForm.FindStringSubmatch(id)
 	a.mu.Lock()
@@ -103,7 +104,7 @@ func (a *splitParts) remove(id string) {
 	a.places[m[1]] = slices.DeleteFunc(a.places[m[1]], func(p place) bool { return partID(m[1], p.step, p.number) == id })
 }
 
-// forget is for a message that has come to its end.
+// forget forgets all parts of a message that is finished.
 func (a *splitParts) forget(message string) {
 	if !a.used.Load() {
 		return
@@ -113,8 +114,8 @@ func (a *splitParts) forget(message string) {
 	delete(a.places, message)
 }
 
-// markParents is called before a part comes to its end by itself. The message that it was in may have it still, and another node that goes on with
-// that does not know of the part any more: so it is to know that it may repeat something.
+// markParents records the parents of a part as producing, before the part is finished. A parent in the mirror may still contain the
+// part, and the next master would not know of the finished part. So it has to mark the parent as a possible duplicate.
 func (l *loop) markParents(part string) {
 	if !l.run.splitParts.used.Load() {
 		return
@@ -122,7 +123,7 @@ func (l *loop) markParents(part string) {
 	for m := partForm.FindStringSubmatch(part); m != nil; m = partForm.FindStringSubmatch(m[1]) {
 		parent := m[1]
 		if s := l.run.idle.statusOf(parent); !l.run.splitParts.has(parent) || s == idleHeld || s == idleStored {
-			continue // it has come to its end, or waits for an operator, and must not go on
+			continue // the parent is finished, or waits for an operator: a change would end its hold
 		}
 		_ = l.write(l.ctx, parent, "producing", func(ctx context.Context) error { // without it a repeat lacks its mark
 			if err := l.run.mirror.Producing(ctx, parent); !errors.Is(err, ErrRefused) {
@@ -133,7 +134,7 @@ func (l *loop) markParents(part string) {
 	}
 }
 
-// leaveOut takes parts with these numbers out of what a service has made of a message.
+// leaveOut takes the parts with these numbers out of a service's result.
 func (l *loop) leaveOut(m *message, made *result, numbers []int) {
 	for _, number := range numbers {
 		batch, part := 0, number-1
@@ -167,7 +168,8 @@ func (l *loop) leaveOut(m *message, made *result, numbers []int) {
 	}
 }
 
-// leaveOutOfBatch takes known parts out of the batch that is produced next. numbers are those of its parts; it returns what is left of them.
+// leaveOutOfBatch takes the known split-off parts out of the batch that is produced next. numbers are the numbers of the batch's parts;
+// it returns those that remain.
 func (l *loop) leaveOutOfBatch(m *message, numbers, known []int) []int {
 	for _, number := range known {
 		i := slices.Index(numbers, number)
@@ -183,7 +185,8 @@ func (l *loop) leaveOutOfBatch(m *message, numbers, known []int) []int {
 	return numbers
 }
 
-// concludeParts says that the parts that are with an on-error are done. The mirror must not hear that before it has the message without them.
+// concludeParts records the parts that an on-error has taken as done. It must not be called before the mirror has the parent without
+// them.
 func (l *loop) concludeParts(m *message) {
 	for _, id := range m.diverted {
 		err := l.run.write(l.run.ctx, l.workflow.log, id, "done", func(ctx context.Context) error { return l.run.mirror.Done(ctx, id) })

@@ -134,7 +134,8 @@ func TestStoreOfANodeThatLeadsAgain(t *testing.T) {
 	}
 }
 
-// A part has come to its end by itself, and the message that it was in has not gone on yet. Whoever takes that over may repeat the part.
+// A part has come to its end by itself, and the message that it was in has not gone on yet. A master that takes it over may repeat the
+// part.
 func TestPartEndsBeforeItsMessage(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.source().redelivers = true // and brings the message late

@@ -2,7 +2,7 @@ package adapter
 
 import "context"
 
-// Attempt is what a service that has an effect may tell its receiver about a message, so that the receiver knows a repeat.
+// Attempt is what a service with an effect may tell its receiver about a message, so that the receiver recognizes a repeat.
 type Attempt struct {
 	// MessageID is the message's, Step the id of the service.
 	MessageID, Step string
@@ -22,12 +22,12 @@ func AttemptOf(ctx context.Context) Attempt {
 	return attempt
 }
 
-// In returns the context of an attempt.
+// In returns ctx with the attempt in it.
 func (a Attempt) In(ctx context.Context) context.Context {
 	return context.WithValue(ctx, attemptKey{}, a)
 }
 
-// attemptContext is the context of a service for a message.
+// attemptContext returns the context in which a service gets the message, and counts the attempt.
 func (m *message) attemptContext(s *serviceStep) context.Context {
 	if s.pure {
 		return m.ctx
@@ -40,7 +40,7 @@ func (m *message) attemptContext(s *serviceStep) context.Context {
 	return attempt.In(m.ctx)
 }
 
-// withPartsBefore is the context of an attempt for a batch that comes behind so many other parts.
+// withPartsBefore returns the context of an attempt for a batch that so many more parts precede.
 func withPartsBefore(ctx context.Context, parts int) context.Context {
 	attempt := AttemptOf(ctx)
 	if parts == 0 || attempt.MessageID == "" {

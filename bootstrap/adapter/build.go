@@ -10,8 +10,8 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// New builds all components of cfg. Hooks and sinks are asked for here, once per component; whoever gets none
-// stays bare. weaver and logger may be nil. After an error everything that was built has been closed again.
+// New builds all components of cfg. It asks the weaver for hooks and sinks, once per component. weaver and logger may be nil. After an
+// error everything that was built has been closed again.
 func New(cfg *Config, factory Factory, weaver Weaver, logger *slog.Logger, options Options) (*Adapter, error) {
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
@@ -50,7 +50,7 @@ type builder struct {
 	errs    []error
 }
 
-// channel makes a channel that belongs below the adapter, whose child it is not yet.
+// channel builds a channel. The caller attaches it to the adapter.
 func (b *builder) channel(root *node, cfg *ChannelConfig, outer []*errorHandler) *channel {
 	c := &channel{
 		id: cfg.ID, cfg: cfg, node: b.node(profiler.KindChannel, cfg.ID, root.at.Path+"/"+cfg.ID, "Channel("+cfg.ID+")", "channel"),
@@ -71,7 +71,7 @@ func (b *builder) unit(c *channel, cfg *WorkflowConfig, counts *counters) *unit 
 	return u
 }
 
-// withFactory is a builder that has gathered nothing.
+// withFactory returns a new builder, without errors, that uses this factory.
 func (b *builder) withFactory(factory Factory) *builder {
 	return &builder{factory: factory, weaver: b.weaver, log: b.log, options: b.options}
 }
@@ -90,7 +90,7 @@ func (b *builder) child(parent *node, kind profiler.Kind, id, title, typ string)
 	return n
 }
 
-// joinpoint is what a component's node has for its steps.
+// joinpoint returns the sink and the hook for the steps of a component.
 func (b *builder) joinpoint(n *node, typ string) joinpoint {
 	var j joinpoint
 	if b.weaver != nil {
@@ -101,8 +101,8 @@ func (b *builder) joinpoint(n *node, typ string) joinpoint {
 	return j
 }
 
-// workflow makes a workflow that belongs below a channel, whose child it is not yet. Its children are in the order of
-// starting: where messages go first, where they come from last.
+// workflow builds a workflow. The caller attaches it to the channel. Its children are in the order of starting: the producers first,
+// the consumer last.
 func (b *builder) workflow(channel *node, cfg *WorkflowConfig, handlers []*errorHandler) *workflow {
 	name := cfg.typeName()
 	w := &workflow{cfg: cfg}
@@ -120,7 +120,7 @@ func (b *builder) workflow(channel *node, cfg *WorkflowConfig, handlers []*error
 		w.earlyAck = b.earlyAck(cfg, w.errorPolicy.handlers)
 		traits := b.traits(cfg.Consumer)
 		w.senderWaits = traits.Forgets
-		wantsResult := cfg.Acknowledge == AcknowledgeLate && w.errorPolicy.untilSuccess // with an on-error the file says what a failure ends with
+		wantsResult := cfg.Acknowledge == AcknowledgeLate && w.errorPolicy.untilSuccess // with an on-error the file says how a failure ends
 		w.senderWantsResult = traits.Forgets && !traits.Transient && (b.answers(cfg) || wantsResult)
 		w.transient = traits.Transient
 		w.sourceForgets = w.earlyAck || traits.Transient || traits.Forgets
@@ -198,7 +198,7 @@ func (b *builder) producer(parent *node, spec Spec) *producerStep {
 	}
 }
 
-// onError builds who takes the failed messages of one level, if it has one.
+// onError builds the on-error of one level, if that has one.
 func (b *builder) onError(parent *node, cfg *ErrorHandler) []*errorHandler {
 	switch {
 	case cfg == nil:
@@ -216,7 +216,7 @@ func (b *builder) onError(parent *node, cfg *ErrorHandler) []*errorHandler {
 	return []*errorHandler{{producer: b.producer(parent, cfg.Spec), at: cfg.Spec.Path, answers: b.traits(cfg.Spec).Answers}}
 }
 
-// errorPolicy says what becomes of a workflow's failed messages. all are the on-errors of the file, the nearest first.
+// errorPolicy returns the policy for a workflow's failed messages. all are the on-errors of the file, the nearest first.
 func (b *builder) errorPolicy(all []*errorHandler, cfg *WorkflowConfig) errorPolicy {
 	if len(all) == 0 || all[0].word == wordPass {
 		f := errorPolicy{pass: len(all) > 0 || b.catches(cfg)}
@@ -225,14 +225,14 @@ func (b *builder) errorPolicy(all []*errorHandler, cfg *WorkflowConfig) errorPol
 		}
 		return f
 	}
-	// What lies beyond a word that is no receiver is not asked.
+	// On-errors beyond source or pass are not asked.
 	if end := slices.IndexFunc(all, func(h *errorHandler) bool { return h.word != "" }); end >= 0 {
 		all = all[:end]
 	}
 	return errorPolicy{handlers: all}
 }
 
-// catches reports whether the workflow sees to failed parts itself, as Benthos's dead-letter patterns do.
+// catches reports whether the workflow handles failed parts itself, as Benthos's dead-letter patterns do.
 func (b *builder) catches(cfg *WorkflowConfig) bool {
 	return b.traits(cfg.Producer).Catches ||
 		slices.ContainsFunc(cfg.Services, func(s ServiceConfig) bool { return b.traits(s.Spec).Catches })
@@ -251,7 +251,7 @@ func build[T any](spec Spec, make func(Spec) (T, error)) (component T, err error
 	return component, err
 }
 
-// guarded is call, with a panic made an error.
+// guarded returns call with its panics turned into errors.
 func guarded(spec Spec, what string, call func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) (err error) {
 		defer recovered(what+" of "+spec.Path, &err)

@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// usualCause adds to the words of the YAML parser what people have mostly done. The parser names the place where it could not go on, and the
-// cause may be a line above. line is that place, empty if it names none.
+// usualCause adds the usual mistake to an error of the YAML parser. The parser names the place where it could not continue, and the
+// cause may be a line above. line is that place, empty if the parser names none.
 func usualCause(text, line, fault string) string {
 	lines := strings.Split(text, "\n")
 	for i, l := range lines {

@@ -42,8 +42,8 @@ type Acknowledge uint8
 
 // The words of acknowledge.
 const (
-	// AcknowledgeByKind, the default: early if the source cannot deliver the message again (Traits.Forgets), another
-	// node has it (Run.Shared), and nobody waits for an answer; else late.
+	// AcknowledgeByKind, the default: early if the source cannot deliver the message again (Traits.Forgets), another node has it
+	// (Run.Shared), and no sender waits for an answer; else late.
 	AcknowledgeByKind Acknowledge = iota
 	// AcknowledgeLate: after the produce.
 	AcknowledgeLate
@@ -72,12 +72,12 @@ type Config struct {
 	Resources *yaml.Node
 	// HTTP is for the Factory, too: the server that several consumers share.
 	HTTP *yaml.Node
-	// OnError takes failed messages that neither their workflow nor its channel takes; nil: nobody does.
+	// OnError takes failed messages that neither their workflow nor its channel takes; nil if there is none.
 	OnError *ErrorHandler
 	// Failed are the limits of the failed-message store.
 	Failed   FailedConfig
 	Channels []ChannelConfig
-	// Warnings are about what has no meaning here.
+	// Warnings name sections of Benthos files that have no meaning in a workflow.
 	Warnings []error
 }
 
@@ -114,14 +114,15 @@ type MetricsConfig struct {
 	Slices int
 }
 
-// Retry says how a step that failed is tried again before anybody else gets the message.
+// Retry says how a failed step is tried again before an on-error gets the message.
 type Retry struct {
 	// Max is how often; 0 is never.
 	Max int
-	// Explicit: the file sets retry. Without it, and without an on-error, what can still succeed is tried until it does.
+	// Explicit says that the file sets retry. Without that, and without an on-error, a step that can still succeed is tried until it
+	// does.
 	Explicit bool
-	// Delay is the first pause; each later one is Factor times as long, up to MaxDelay. Each is half as long again
-	// or short, by chance, so that workers and nodes do not keep in step.
+	// Delay is the first pause; each later one is Factor times as long, up to MaxDelay. Each is up to 50 % longer or shorter by chance,
+	// so that workers and nodes do not keep in step.
 	Delay, MaxDelay time.Duration
 	Factor          float64
 	// Services: services are tried again, too, not only the producer.
@@ -144,8 +145,8 @@ type WorkflowConfig struct {
 	// Pool is how many messages may be in flight; 1 keeps their order.
 	Pool       int
 	OnTakeover Takeover
-	// MaxTakeovers is how many masters may end other than in good order while they have a message, without any news of it; then it is on
-	// trial (trial.go). 0 is any number.
+	// MaxTakeovers is how many masters may crash while they have a message, without recording progress of it, before the message is put
+	// on trial (trial.go). 0 is any number.
 	MaxTakeovers int
 	// Acknowledge says when the source is told that the message is safe.
 	Acknowledge Acknowledge

@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// Connector is a Consumer or a Producer that connects by itself, and lets whoever uses it wait until it has. It is found by
-// assertion: others fail while they have no connection.
+// Connector is a Consumer or a Producer that connects by itself, and makes its callers wait until it is connected. It is found by
+// assertion: other components fail while they have no connection.
 type Connector interface {
-	// Unconnected returns why there is no connection, nil if there is one or nobody has tried yet. It may be called at any time.
+	// Unconnected returns why there is no connection; nil if there is one, or before the first attempt. It may be called at any time.
 	Unconnected() error
 }
 
-// MissingConnection asks a component that may be a Connector, for whoever wraps it.
+// MissingConnection returns Unconnected of a component that is a Connector, and nil for any other. Wrappers of components use it.
 func MissingConnection(component any) error {
 	if c, ok := component.(Connector); ok {
 		return c.Unconnected()
@@ -26,11 +26,12 @@ func MissingConnection(component any) error {
 // same message does no harm: nothing of it was sent, or the receiver recognises a repeat.
 var ErrNotSent = errors.New("nothing was sent before the workflow stopped")
 
-// stoppingKey is that of Stopping in the context of a produce.
+// stoppingKey is the key of Stopping in the context of a produce.
 type stoppingKey struct{}
 
-// Stopping is for a Producer that waits for a connection: it ends when the workflow stops, which is earlier than ctx, as what
-// has been sent is waited for. Whoever leads next may then have the message at once. It never ends if nobody else would have it.
+// Stopping returns a context for a Producer that waits for a connection. It ends when the workflow begins to stop, so that the next
+// master can have the message at once. ctx ends later, since a stop waits for what has been sent. Stopping never ends if no other node
+// would get the message.
 func Stopping(ctx context.Context) context.Context {
 	if stopping, ok := ctx.Value(stoppingKey{}).(context.Context); ok {
 		return stopping
@@ -38,7 +39,7 @@ func Stopping(ctx context.Context) context.Context {
 	return context.Background()
 }
 
-// watchEvery is how often connections are looked at. One that is missing for longer is worth a line in the log.
+// watchEvery is how often connections are checked. A connection that is missing for longer is logged.
 const watchEvery = time.Second
 
 // connection is a component of a workflow that connects by itself.
@@ -50,7 +51,7 @@ type connection struct {
 	logged bool
 }
 
-// connections are those of a workflow's own components.
+// connections returns the Connectors among a workflow's own components.
 func (w *workflow) connections() []*connection {
 	var found []*connection
 	add := func(component any, at string) {
@@ -66,7 +67,7 @@ func (w *workflow) connections() []*connection {
 	return found
 }
 
-// watchConnections says which of them are missing, in the status and in the log, until ctx ends.
+// watchConnections reports missing connections, in the status and in the log, until ctx ends.
 func (l *loop) watchConnections(ctx context.Context) {
 	connections := l.workflow.connections()
 	if len(connections) == 0 {

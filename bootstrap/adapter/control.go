@@ -13,14 +13,15 @@ import (
 // ErrNoSuchWorkflow is returned if there is neither a workflow nor a channel with an id.
 var ErrNoSuchWorkflow = errors.New("no such workflow or channel")
 
-// StopWorkflows stops a workflow, or all of a channel, while the others go on: nothing new is received, what is under
-// way is finished until ctx ends, the rest is given back to its source. It stays stopped until StartWorkflows, whoever
-// leads by then; without a mirror, until the end of this mastership. One that is stopped already is no error. The status is that of the workflows that were meant.
+// StopWorkflows stops a workflow, or all of a channel, while the others continue: nothing new is received, what is under way is
+// finished until ctx ends, the rest is given back to its source. The workflow stays stopped until StartWorkflows, also under another
+// master; without a mirror, until the end of this term. A workflow that is stopped already is no error. It returns the status of the
+// workflows that id names.
 func (a *Adapter) StopWorkflows(ctx context.Context, id string) ([]WorkflowStatus, error) {
 	return a.control(ctx, id, func(r *run, c *channel, units []*unit) error {
 		var errs []error
 		for _, u := range slices.Backward(units) {
-			// First, so that it is stopped whatever happens meanwhile.
+			// The mark comes first, so that the stop survives a takeover in between.
 			if err := r.mark(ctx, u); err != nil {
 				errs = append(errs, err)
 			}
@@ -40,7 +41,7 @@ func (a *Adapter) StopWorkflows(ctx context.Context, id string) ([]WorkflowStatu
 	})
 }
 
-// StartWorkflows starts what was stopped, or has failed too often. One that works already is no error.
+// StartWorkflows starts workflows that were stopped, or have failed too often. A workflow that runs already is no error.
 func (a *Adapter) StartWorkflows(ctx context.Context, id string) ([]WorkflowStatus, error) {
 	return a.control(ctx, id, func(r *run, c *channel, units []*unit) error {
 		ctx, cancel := context.WithCancel(ctx)
@@ -61,7 +62,7 @@ func (a *Adapter) StartWorkflows(ctx context.Context, id string) ([]WorkflowStat
 				continue
 			}
 			u.budget = budget{}
-			u.counters.lastError.Store(nil) // who starts it knows that, and wants to see whether there is another one
+			u.counters.lastError.Store(nil) // the operator knows the old error, and wants to see whether there is a new one
 			if err := a.startUnit(ctx, r, u); err != nil {
 				u.counters.failure(err)
 				u.state.Store(uint32(StateStopped))
@@ -74,10 +75,11 @@ func (a *Adapter) StartWorkflows(ctx context.Context, id string) ([]WorkflowStat
 	})
 }
 
-// nothing is what a channel has to do itself.
+// nothing is the start and the stop of a channel itself.
 func nothing(context.Context) error { return nil }
 
-// control finds what is meant by an id, and changes it. A workflow is meant before a channel; CHANNEL/ is the channel.
+// control finds the workflows that an id names, and changes them. A workflow's id takes precedence over a channel's; CHANNEL/ always
+// names the channel.
 func (a *Adapter) control(
 	ctx context.Context, id string, change func(*run, *channel, []*unit) error,
 ) ([]WorkflowStatus, error) {
@@ -115,7 +117,7 @@ func (a *Adapter) find(id string) (*channel, []*unit) {
 	return nil, nil
 }
 
-// names are what can be meant.
+// names returns all ids that find knows.
 func (a *Adapter) names() []string {
 	a.mu.RLock()
 	defer a.mu.RUnlock()

@@ -9,25 +9,24 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// A message in flight is dropped by whoever has it in hand: by the operator's call if nobody else has, else by the worker
-// that carries it, between two steps. So nothing that a worker does can cross a drop, and the mirror, whose term fences
-// every change, has the last word in a takeover.
+// The owner of a message's flight drops it: the operator's call if no worker has the message, else its worker, between two steps. So no
+// work can race with a drop. In a takeover the mirror decides, since its term fences every change.
 
 // DropOrder is what an operator wants of Drop.
 type DropOrder struct {
-	// Force: also if a worker has the message. What it does for it is cancelled.
+	// Force drops the message even if a worker has it, and cancels that work.
 	Force bool
 	// Mirrored: the mirror is known to have the message, so that it is dropped even if this adapter knows nothing of it.
 	Mirrored bool
-	// Who asks, and why, for the log.
+	// Who and Why name the operator and the reason, for the log.
 	Who, Why string
 	// FinishedBy is the node that has finished the message, if that is why; Who and Why are empty then.
 	FinishedBy string
 }
 
-// Dropped is what has become of a message that somebody wanted to be dropped.
+// Dropped is the result of Drop.
 type Dropped struct {
-	// Pending: a worker has still to let go of it. It is dropped then, unless this node stops to lead before.
+	// Pending says that the message's worker has not stopped yet. It drops the message then, unless this node stops leading before.
 	Pending  bool
 	Workflow string
 	// PossibleDuplicate: a receiver may have it.
@@ -81,8 +80,8 @@ func (a *Adapter) Drop(ctx context.Context, id string, with DropOrder) (Dropped,
 	}
 }
 
-// dropIdle drops a message that nobody carries. It has the flight, and leaves it. It waits for the mirror as long as this
-// node leads: a change that is under way to the mirror cannot be taken back.
+// dropIdle drops a message that no worker carries. The caller has entered its flight, which dropIdle leaves. It waits for the mirror as
+// long as this node leads: a change that is on its way to the mirror cannot be taken back.
 func (a *Adapter) dropIdle(r *run, id string, with DropOrder) (Dropped, error) {
 	defer r.flights.leave(id)
 	idle, putBack, found := r.takeUncarried(id)
@@ -109,7 +108,7 @@ func (a *Adapter) dropIdle(r *run, id string, with DropOrder) (Dropped, error) {
 	r.partsLeft(idle, partDropped)
 	out := Dropped{Workflow: idle.Workflow, PossibleDuplicate: idle.PossibleDuplicate || idle.State == cluster.EntryProducing}
 	if with.FinishedBy != "" {
-		// What that node did is no repeat; what a message in the store has gone through here is not known.
+		// Only a produce of this node makes a duplicate. For a stored message it is not known which node tried that.
 		out.PossibleDuplicate = idle.produceTried || idle.status == idleStored && idle.PossibleDuplicate
 	}
 	with.logDrop(a.log, id, out.PossibleDuplicate, "workflow", idle.Workflow, "step", idle.Step, "reason", idle.Reason)
@@ -128,7 +127,7 @@ func (a *Adapter) dropIdle(r *run, id string, with DropOrder) (Dropped, error) {
 	return out, nil
 }
 
-// dropCarried is the end of a message that its worker has, and that an operator wants gone. Its error is an errLeft.
+// dropCarried drops a message in the hands of its worker. Its error is an errLeft.
 func (l *loop) dropCarried(m *message) error {
 	order := m.drop.Load()
 	err := l.write(l.ctx, m.id, "done", func(ctx context.Context) error { return l.run.mirror.Done(ctx, m.id) })
@@ -146,7 +145,8 @@ func (l *loop) dropCarried(m *message) error {
 	return nil
 }
 
-// takeUncarried takes away a message that nobody carries; who does has its flight. putBack undoes it.
+// takeUncarried removes a message that is idle, or waits for the start of its workflow. The caller has its flight. putBack undoes the
+// removal.
 func (r *run) takeUncarried(id string) (idle idleMessage, putBack func(), found bool) {
 	if idle, found = r.idle.takeAny(id); found {
 		if idle.status == idleAwaited {

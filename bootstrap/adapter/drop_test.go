@@ -61,7 +61,7 @@ func TestDropIdle(t *testing.T) {
 		if log := w.logged(); strings.Count(log, "a message in flight was dropped") != 3 || !strings.Contains(log, `by=somebody why="it is wrong"`) {
 			t.Error(log)
 		}
-		// One that waits for a worker goes when one takes it; until then it is pending.
+		// A message that waits for a worker is dropped when a worker takes it; until then it is pending.
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if d, err := a.Drop(short, "2", adapter.DropOrder{}); err != nil || !d.Pending {

@@ -9,24 +9,24 @@ import (
 
 // Concluded is what has become of messages in flight that another node had finished.
 type Concluded struct {
-	// Dropped no receiver has got from this node. Nothing more is done for them.
+	// Dropped are the messages that no receiver has got from this node. Nothing more is done for them.
 	Dropped []string
-	// Twice a receiver may have got from this node, too.
+	// Twice are the messages that a receiver may have got from this node, too.
 	Twice []string
-	// Pending their workers have not let go of yet.
+	// Pending are the messages whose workers have not stopped yet.
 	Pending []string
 }
 
-// FinishedElsewhere sees to messages in flight that a node has finished by itself, before this one learnt of it: who has not
-// begun with one does not, a worker is interrupted, and each is done, for the mirror and for its source. It returns when
-// every worker has let go, or ctx ends. An error is about those that could not be seen to; they are in none of the lists.
+// FinishedElsewhere ends messages in flight that another node has finished before this node learnt of it. No worker begins with them, a
+// worker that has one is interrupted, and each is done for the mirror and for its source. It returns when all of their workers have
+// stopped, or ctx ends. An error names the messages that could not be ended; they are in none of the lists.
 func (a *Adapter) FinishedElsewhere(ctx context.Context, node string, ids []string) (Concluded, error) {
 	r := a.current.Load()
 	if r == nil {
 		return Concluded{}, ErrNotRunning
 	}
 	c := conclusion{adapter: a, node: node}
-	// The orders first, so that nobody begins with one while others are waited for.
+	// All orders come first, so that no worker begins with one message while the drop of another is awaited.
 	var all []concluding
 	for _, id := range ids {
 		if IsMark(id) {
@@ -35,7 +35,7 @@ func (a *Adapter) FinishedElsewhere(ctx context.Context, node string, ids []stri
 		order, _, _ := r.flights.drop(id, &dropOrder{DropOrder: finishedBy(node)})
 		all = append(all, concluding{id: id, order: order})
 	}
-	// Those that nobody has in hand next, however long a worker takes to let go of another one.
+	// Messages without a worker come next, so that a slow worker does not delay them.
 	now, cancel := context.WithCancel(ctx)
 	cancel()
 	for _, m := range c.drop(ctx, c.drop(now, all)) {
@@ -44,13 +44,13 @@ func (a *Adapter) FinishedElsewhere(ctx context.Context, node string, ids []stri
 	return c.out, errors.Join(c.errs...)
 }
 
-// concluding is one of the messages, and the order that its worker has, if one has it.
+// concluding is one such message, with the order for its worker.
 type concluding struct {
 	id    string
 	order *dropOrder
 }
 
-// conclusion gathers what becomes of them.
+// conclusion gathers the results of FinishedElsewhere.
 type conclusion struct {
 	adapter *Adapter
 	node    string
@@ -58,7 +58,7 @@ type conclusion struct {
 	errs    []error
 }
 
-// drop drops messages, and returns those whose workers have not let go of them when ctx ends.
+// drop drops messages, and returns those whose workers have not stopped when ctx ends.
 func (c *conclusion) drop(ctx context.Context, all []concluding) (pending []concluding) {
 	for _, m := range all {
 		d, err := c.adapter.Drop(ctx, m.id, finishedBy(c.node))
@@ -85,7 +85,7 @@ func (c *conclusion) drop(ctx context.Context, all []concluding) (pending []conc
 	return pending
 }
 
-// conclude lets a message be done that the master before knew to be finished by another node.
+// conclude records a message as done that the previous master knew to be finished by another node.
 func (a *Adapter) conclude(ctx context.Context, r *run, e Entry) error {
 	a.log.Warn("a message in flight is done: another node had finished it by itself", "message-id", e.MessageID, "workflow", e.Workflow,
 		"step", e.Step, "possible-duplicate", e.PossibleDuplicate)

@@ -64,8 +64,8 @@ func TestFinishedElsewhere(t *testing.T) {
 	})
 }
 
-// A message that waits for its source is not replayed when that does not deliver it; if it does, it is done. One that was replayed
-// because its source has not delivered it went to the receiver twice.
+// A message that waits for its source is not replayed when that does not deliver it; if it does, it is done. A message that was
+// replayed because its source has not delivered it went to the receiver twice.
 func TestFinishedElsewhereWhileAwaited(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.source().redelivers = true
@@ -92,7 +92,7 @@ func TestFinishedElsewhereWhileAwaited(t *testing.T) {
 	})
 }
 
-// Who is given to a receiver here already is a possible duplicate, whether that is under way or has failed.
+// A message that this node has given to a receiver is a possible duplicate, whether that is under way or has failed.
 func TestFinishedElsewhereWhileProducing(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.source() // before the start, so that it is the adapter's
@@ -118,7 +118,7 @@ func TestFinishedElsewhereWhileProducing(t *testing.T) {
 	})
 }
 
-// A worker that does not let go keeps nobody waiting but who waits for it.
+// A worker that does not let go delays only the drop of its own message.
 func TestFinishedElsewhereWithABusyWorker(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		open, arrived := make(chan struct{}), make(chan struct{}, 1)
@@ -149,8 +149,8 @@ func (m resumingMirror) Resume(_ context.Context, id string) error {
 	return m.change(id, m.call("mirror resumed %s", id), func(e *adapter.Entry) { e.State, e.Reason, e.Released = cluster.EntryReceived, "", true })
 }
 
-// A message that an operator has released is released for whoever leads next, also before its first service, and although
-// its source does not deliver it again.
+// A message that an operator has released is released for the next master, too, also before its first service, and although its source
+// does not deliver it again.
 func TestReleaseIsMirrored(t *testing.T) {
 	for name, test := range map[string]struct {
 		text  string

@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// Failed is a message that could not be brought to its end, as the failed-message store keeps it.
+// Failed is a message that could not be finished, as the failed-message store keeps it.
 type Failed struct {
 	MessageID, Channel, Workflow string
-	// Step is the last service that has finished with what Payload holds; a retry goes on after it. "": Payload is
-	// the message as it was received, and a retry begins from the start.
+	// Step is the last service that Payload has passed; a retry continues after it. It is "" if Payload is the message as it was
+	// received: a retry then begins at the start.
 	Step string
 	// ErrorStep is the step that failed, Error why.
 	ErrorStep, Error string
@@ -21,7 +21,7 @@ type Failed struct {
 	Term string
 	// PossibleDuplicate: a receiver may have the message, or a part of it.
 	PossibleDuplicate bool
-	// Payload is what the Codec has made of the message; nil in a list.
+	// Payload is the message as the Codec has encoded it; nil in a list.
 	Payload []byte
 	// Bytes is the size of what is kept.
 	Bytes int64
@@ -39,14 +39,14 @@ var (
 
 // FailedStore keeps messages that have failed on this node's disk. All methods may be called from several goroutines.
 type FailedStore interface {
-	// Put returns when the message will survive a power cut. With an error nothing is kept. A message that is there
-	// keeps its payload, and gets the error and the counts of the new one.
+	// Put returns when the message will survive a power cut. With an error nothing is kept. A message that is in the store already
+	// keeps its payload, and gets the new error and counts.
 	Put(ctx context.Context, failed Failed) error
 	// Get returns a message with its payload, or ErrNoSuchFailed.
 	Get(ctx context.Context, messageID string) (Failed, error)
-	// List returns all messages, without payload, in the order of their failing. An error that comes beside them
-	// is about messages that cannot be read.
+	// List returns all messages, without payload, in the order of their failing. An error beside the list is about messages that cannot
+	// be read.
 	List(ctx context.Context) ([]Failed, error)
-	// Remove forgets a message; one that is not there is no error.
+	// Remove forgets a message; an unknown id is no error.
 	Remove(ctx context.Context, messageID string) error
 }

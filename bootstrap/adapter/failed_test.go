@@ -147,7 +147,7 @@ func TestFailedMessagesAreStored(t *testing.T) {
 	}
 }
 
-// What the mirror will never take would come again for ever, or be lost with its source. Who waits for an answer is told.
+// What the mirror will never take would come again for ever, or be lost with its source. A sender that waits for an answer is told.
 func TestRefusedDeliveries(t *testing.T) {
 	refused := fmt.Errorf("%w: too large", adapter.ErrRefused)
 	const stored = "store put a|mirror held a|mirror released a|settle a ok"
@@ -190,7 +190,8 @@ func TestRefusedDeliveries(t *testing.T) {
 	}
 }
 
-// A sender that waits for the result hears that its message was refused, also if the store has it. One that need not wait does not.
+// A sender that waits for the result hears that its message was refused, also if the store has it. A sender that need not wait does
+// not.
 func TestSenderHearsOfTheResult(t *testing.T) {
 	for name, test := range map[string]struct{ settings, settled string }{
 		"by default":       {"", "ok"},

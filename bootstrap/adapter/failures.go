@@ -8,12 +8,11 @@ import (
 	"strings"
 )
 
-// PartFailure is what a service could not do with one part of a batch.
+// PartFailure is the failure of a service for one part of a batch.
 type PartFailure struct {
-	// Part is its index in the batch that has come back.
+	// Part is the part's index in the batch that the service returned.
 	Part int
-	// From is the index, in the batch that the service was given, of the part that has become this one and no other; -1 if there
-	// is none.
+	// From is the index, in the batch that the service was given, of the part that became this part and no other; -1 if there is none.
 	From int
 	Err  error
 }
@@ -43,8 +42,8 @@ func (e *PartErrors) Unwrap() []error {
 	return failures
 }
 
-// InTurn produces the parts of a batch one after the other. It leaves out those whose content is at fault. After any other failure it
-// produces no more: they would pass the one that has failed.
+// InTurn produces the parts of a batch one after the other. It skips parts whose content is at fault. After any other failure it stops,
+// because later parts would overtake the failed part.
 func InTurn(parts int, produce func(i int) error) error {
 	failed := map[int]error{}
 	var stuck error

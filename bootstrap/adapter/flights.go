@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// flights sees to it that a message id is under way only once: a source may deliver a message again before
-// its first delivery has come to an end.
+// flights makes sure that a message id is under way only once: a source may deliver a message again before its first delivery has
+// ended. To enter a flight is to lock the id.
 type flights struct {
 	mu sync.Mutex
 	// open has the ids under way. Guarded by mu.
@@ -15,15 +15,15 @@ type flights struct {
 
 // flight is an id under way.
 type flight struct {
-	// ended is made by whoever waits for its end.
+	// ended is closed when the flight ends. The first goroutine that waits for that makes it.
 	ended chan struct{}
-	// carried is the message, nil as long as no worker has it. interrupt cancels what is done for it, or its wait for a worker; nil if
-	// nothing does.
+	// carried is the message; nil as long as no worker has it. interrupt cancels the work on it, or its wait for a worker; it may be
+	// nil.
 	carried   *message
 	interrupt func()
-	// drop is that of an operator who wants it gone; nil without.
+	// drop is the order to drop the message; nil without.
 	drop *dropOrder
-	// producedElsewhere: a receiver may have it from another node.
+	// producedElsewhere says that a receiver may have the message from another node.
 	producedElsewhere bool
 }
 
@@ -86,12 +86,12 @@ func (f *flights) await(id string, interrupt func()) {
 	fl := f.open[id]
 	fl.interrupt = interrupt
 	f.open[id] = fl
-	if fl.drop != nil { // somebody was quicker
+	if fl.drop != nil { // a drop has come first
 		interrupt()
 	}
 }
 
-// markDuplicate notes that a receiver may have the message of a flight, if that is open.
+// markDuplicate notes that a receiver may have the message of a flight. It reports whether there is such a flight.
 func (f *flights) markDuplicate(id string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -107,7 +107,7 @@ func (f *flights) markDuplicate(id string) bool {
 	return true
 }
 
-// leave frees id. From then on nobody interrupts the worker that had it.
+// leave frees id. From then on no drop interrupts the worker that had it.
 func (f *flights) leave(id string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -117,8 +117,8 @@ func (f *flights) leave(id string) {
 	delete(f.open, id)
 }
 
-// drop gives whoever has the message the order to drop it, and returns the one that counts, which may be an earlier one.
-// A message that a worker has is not dropped without force: then busy is true, and the step that works on it is named.
+// drop passes an order to the owner of a flight, and returns the effective order, which may be an earlier one. A message that a worker
+// has is not dropped without force: then busy is true, and at is the step that works on it.
 func (f *flights) drop(id string, order *dropOrder) (effective *dropOrder, busy bool, at string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -142,7 +142,7 @@ func (f *flights) drop(id string, order *dropOrder) (effective *dropOrder, busy 
 	return order, false, ""
 }
 
-// list gives each id under way to see, with its message if a worker has that.
+// list calls see for each id under way, with its message if a worker has that.
 func (f *flights) list(see func(id string, carried *message)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

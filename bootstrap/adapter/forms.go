@@ -2,12 +2,12 @@ package adapter
 
 import "context"
 
-// Forms is a number for the ways in which this program writes what another node may have to go on with: ids, file names, the content of the
-// mirror. Each number has all forms of those below it. The nodes of a cluster tell each other the newest that they understand, and write
-// only what all of them do. docs/compatibility.md says how to add a form.
+// Forms is the version of the formats in which this program writes what another node may have to continue with: ids, file names, the
+// content of the mirror. Each version includes all earlier ones. The nodes of a cluster tell each other the newest version that they
+// understand, and write only what all of them understand. docs/compatibility.md says how to add a form.
 type Forms uint32
 
-// The numbers.
+// The versions.
 const (
 	// ReleasedForms are those of version b8ea75b, which tells no number.
 	ReleasedForms Forms = iota
@@ -19,7 +19,7 @@ const (
 	NewestForms = PartForms
 )
 
-// understood are the newest forms that every node of the cluster understands.
+// understood returns the newest forms that every node of the cluster understands.
 func (r *run) understood() Forms {
 	if r.forms == nil {
 		return NewestForms
@@ -29,13 +29,13 @@ func (r *run) understood() Forms {
 
 type formsKey struct{}
 
-// WithForms returns a context for Consumer.Open, with the forms that every node understands at any later time; and one for Producer.Produce,
-// with those of the message.
+// WithForms returns a context with forms. For Consumer.Open they are the forms that every node understands at any later time; for
+// Producer.Produce, the forms of the message.
 func WithForms(ctx context.Context, understood func() Forms) context.Context {
 	return context.WithValue(ctx, formsKey{}, understood)
 }
 
-// FormsIn returns that of a context; NewestForms if there is none.
+// FormsIn returns the forms of a context; NewestForms if it has none.
 func FormsIn(ctx context.Context) func() Forms {
 	if understood, ok := ctx.Value(formsKey{}).(func() Forms); ok {
 		return understood
@@ -43,8 +43,8 @@ func FormsIn(ctx context.Context) func() Forms {
 	return func() Forms { return NewestForms }
 }
 
-// splits reports whether a part that fails becomes a message of its own. The on-error "source" takes whole messages; and nodes of version
-// b8ea75b would bring the part back with its message.
+// splits reports whether a failed part becomes a message of its own. It does not with on-error: source, which takes whole messages, nor
+// beside nodes of version b8ea75b, which would repeat the part with its message.
 func (l *loop) splits() bool {
 	return len(l.workflow.errorPolicy.handlers) > 0 && l.run.understood() >= PartForms
 }

@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// pendingRetry is why a step has not finished with a message yet: its last attempt failed, and the next one is due at a time.
+// pendingRetry is why a step has not finished with a message yet: the failure of its last attempt, and when the next one is due.
 type pendingRetry struct {
 	failure error
 	next    time.Time
 }
 
-// String is what people read who ask what becomes of a message.
+// String is the reason that operators see for the message.
 func (h *pendingRetry) String() string {
 	next := "it is tried again now"
 	if wait := time.Until(h.next); wait > 0 {
@@ -21,11 +21,11 @@ func (h *pendingRetry) String() string {
 	return fmt.Sprintf("%v; %s", h.failure, next)
 }
 
-// workerKey is that of the worker in the context of its steps.
+// workerKey is the key of the worker in the context of its steps.
 type workerKey struct{}
 
-// TriesAgain is for a producer or a service that repeats a failed attempt by itself. It says so to people who ask what becomes of the message:
-// what has failed, and that the next attempt comes after a pause. ctx is that of the produce or of the service.
+// TriesAgain is for a producer or a service that repeats a failed attempt by itself. Operators then see the failure and the pause in
+// the status of the message. ctx is the context of the produce or of the service.
 func TriesAgain(ctx context.Context, failure error, pause time.Duration) {
 	if w, is := ctx.Value(workerKey{}).(*worker); is {
 		w.notePendingRetry(failure, pause)
@@ -36,7 +36,7 @@ func (w *worker) notePendingRetry(failure error, pause time.Duration) {
 	w.pendingRetry.Store(&pendingRetry{failure: failure, next: time.Now().Add(pause)})
 }
 
-// setCurrentStep notes that a step begins with the message, or, with nil, that none has it.
+// setCurrentStep notes the step that begins with the message, or, with nil, that no step has it.
 func (m *message) setCurrentStep(step *string) {
 	m.current.Store(step)
 	if m.worker.pendingRetry.Load() != nil {
@@ -44,7 +44,7 @@ func (m *message) setCurrentStep(step *string) {
 	}
 }
 
-// waitReason is why the message does not get on, "" if nothing hinders it. It may be called at any time.
+// waitReason returns why the message makes no progress, "" if nothing hinders it. It may be called at any time.
 func (m *message) waitReason(producer *producerStep) string {
 	if h := m.worker.pendingRetry.Load(); h != nil {
 		return h.String()

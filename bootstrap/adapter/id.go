@@ -13,7 +13,7 @@ func EscapeID(id string) string {
 	return escapedID + strings.ReplaceAll(url.QueryEscape(id), "+", "%20")
 }
 
-// IsEscapedID reports whether an id looks like one that EscapeID has written. An id that does so by itself has to be escaped, too.
+// IsEscapedID reports whether an id looks like a result of EscapeID. An id that looks so by chance has to be escaped, too.
 func IsEscapedID(text string) bool { return strings.HasPrefix(text, escapedID) }
 
 // UnescapeID returns the id that EscapeID has written, and any other text as it is.

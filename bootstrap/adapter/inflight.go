@@ -11,8 +11,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// What a running adapter says of the messages in flight, and what operators do with those that do not go on by
-// themselves.
+// This file has what a running adapter reports about the messages in flight, and the release of held messages.
 
 // ErrNoSuchInFlight says that there is no message in flight with this id.
 var ErrNoSuchInFlight = errors.New("no message in flight has this id")
@@ -117,7 +116,7 @@ func (r *idleMessage) flight() Flight {
 	return f
 }
 
-// flight may be called by anybody.
+// flight may be called from any goroutine.
 func (m *message) flight() Flight {
 	f := Flight{
 		MessageID: m.id, Workflow: m.workflow, Activity: ActivityWorking, At: m.currentStep(), Producing: m.produces.Load(),
@@ -129,10 +128,9 @@ func (m *message) flight() Flight {
 	return f
 }
 
-// Release lets a message that is held go on at its step, as soon as a worker is free, and waits for its end as long as wait says.
-// If it fails then, and no on-error takes it, or if its workflow stops before a worker has it, it is held again.
-// The mirror has it as released when a worker has it, so that it goes on if another node takes over; an older mirror from its next
-// change on.
+// Release lets a held message continue at its step, as soon as a worker is free, and waits up to wait for its end. The message is held
+// again if it fails and no on-error takes it, or if its workflow stops before a worker has it. The mirror records the release when a
+// worker has the message, so that it also continues after a takeover; an older mirror learns of it with the message's next change.
 func (a *Adapter) Release(ctx context.Context, id string, wait time.Duration, who string) (Outcome, error) {
 	r := a.current.Load()
 	if r == nil {
@@ -172,8 +170,8 @@ func (a *Adapter) Release(ctx context.Context, id string, wait time.Duration, wh
 	return Outcome{State: RetryUnderWay}, nil
 }
 
-// offer gives a released message to the next free worker, after those that were released before it. If the workflow stops first, or
-// somebody wants to drop the message, it is held again, and the channel has the reason.
+// offer gives a released message to the next free worker, after the messages that were released before it. If the workflow stops first,
+// or an operator drops the message, it is held again, and the channel has the reason.
 func (l *loop) offer(j job) <-chan error {
 	refused, offered := make(chan error, 1), make(chan struct{})
 	l.releasing.Lock()
@@ -187,7 +185,7 @@ func (l *loop) offer(j job) <-chan error {
 		defer close(offered)
 		defer cancel()
 		if before != nil {
-			defer func() { <-before }() // those that come later wait for them, too
+			defer func() { <-before }() // later releases wait for the earlier ones, too
 			select {
 			case <-before:
 			case <-ctx.Done():
@@ -207,7 +205,7 @@ func (l *loop) offer(j job) <-chan error {
 	return refused
 }
 
-// notHeld says why a message cannot be released.
+// notHeld returns why a message cannot be released.
 func (a *Adapter) notHeld(id string) error {
 	f, known := a.Flights()[id]
 	if !known {

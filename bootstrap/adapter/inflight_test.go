@@ -363,7 +363,7 @@ func TestReleaseWhileBusy(t *testing.T) {
 // is dropped that the next master finds, and none is lost that was not dropped.
 // Drops by force beside messages that flow: each message is produced, or dropped, or, if the drop said so, perhaps both; it
 // is done once, and its source is told once.
-// A held message is released while its source delivers it, and somebody else releases it, too: it is carried once.
+// A held message is released while its source delivers it, and a second operator releases it, too: it is carried once.
 func TestReleaseRaces(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.source().redelivers = true
@@ -404,8 +404,8 @@ func TestReleaseRaces(t *testing.T) {
 	})
 }
 
-// Whoever asks why a message does not get on hears what has failed and when it is tried again, from the first failure on, and nothing of that
-// when it goes on.
+// An operator who asks why a message does not get on hears what has failed and when it is tried again, from the first failure on, and
+// nothing of that when it goes on.
 func TestFlightsSayWhatHindersThem(t *testing.T) {
 	const retry = "retry: {max: 9, delay: 10s, max-delay: 10s, steps: all}"
 	scenario(t, func(t *testing.T, w *world) {

@@ -9,7 +9,7 @@ type Component struct {
 	ID, Type, Path string
 }
 
-// Components lists all that there are, each behind what it is part of, in the order of the file.
+// Components lists all components, each after its parent, in the order of the file.
 func (c *Config) Components() []Component {
 	var all []Component
 	add := func(kind profiler.Kind, id, typ, path string) {

@@ -14,9 +14,9 @@ import (
 // errStored marks that a message is in the failed-message store, and has been taken care of.
 var errStored = errors.New("in the failed-message store")
 
-// store is the end of a failed message in the store: this node's disk first, then the mirror, so that it is not lost
-// with its node, and only then its source lets it go. Another error than errStored or an errLeft says that it could
-// not be stored; nothing has changed then.
+// store puts a failed message into the failed-message store: on this node's disk first, then into the mirror, so that it is not lost
+// with the node, and only then is its source acknowledged. Any other error than errStored or an errLeft says that it could not be
+// stored; nothing has changed then.
 func (l *loop) store(m *message, failure *stepError) error {
 	if err := l.halted(); err != nil {
 		return err
@@ -52,7 +52,7 @@ func (l *loop) store(m *message, failure *stepError) error {
 	return errStored
 }
 
-// failedRecord is the message as the store keeps it: as it was received, if that is known.
+// failedRecord returns the message as the store keeps it: as it was received, if that is known.
 func (l *loop) failedRecord(m *message, failure *stepError) (f Failed, err error) {
 	f = Failed{
 		MessageID: m.id, Channel: l.workflow.channel, Workflow: l.workflow.cfg.ID, ErrorStep: failure.step,
@@ -72,8 +72,8 @@ func (l *loop) failedRecord(m *message, failure *stepError) (f Failed, err error
 	return f, err
 }
 
-// mirrorFailed lets the mirror have a message of the store as one that nobody takes up by itself. It returns false if
-// the mirror will not, or there is none: then the store alone has the message, and nobody must replay it.
+// mirrorFailed holds a stored message in the mirror, so that no master replays it. It returns false if the mirror refuses, or there is
+// none: the entry is then released, and only the store has the message.
 func (l *loop) mirrorFailed(id, reason string) (mirrored bool, err error) {
 	err = l.write(l.ctx, id, "failed", func(ctx context.Context) error {
 		err := l.run.mirror.Hold(ctx, id, reason)
@@ -105,7 +105,7 @@ func failedReason(step, text string, attempts int) string {
 	return strings.ToValidUTF8(reason, "?")
 }
 
-// mirroredFailure is what the reason of a mirrored entry says of a failed message.
+// mirroredFailure is what the reason of a mirrored entry says about a failed message.
 type mirroredFailure struct {
 	step, text string
 	attempts   int
@@ -132,8 +132,8 @@ func (r *run) adopt(u *unit, e Entry) {
 	r.afterStart(func() { r.withStored(e.MessageID, func(ctx context.Context) { r.storeAdopted(ctx, channel, e) }) })
 }
 
-// storeAdopted gives this node's store what the mirror has: a message that failed on another node, or the last failure of one that this node
-// has already. The mirror keeps a message that the store cannot take.
+// storeAdopted copies a failed message from the mirror into this node's store, or updates its last failure there. The mirror keeps a
+// message that the store cannot take.
 func (r *run) storeAdopted(ctx context.Context, channel string, e Entry) {
 	if r.failed == nil {
 		return
@@ -153,7 +153,7 @@ func (r *run) storeAdopted(ctx context.Context, channel string, e Entry) {
 	r.idle.dropPayload(e.MessageID)
 }
 
-// afterStart has something done when the workflows work: a takeover must not wait for a disk.
+// afterStart runs do once the workflows have started: a takeover must not wait for a disk.
 func (r *run) afterStart(do func()) {
 	if r.started {
 		r.background.Go(do)
@@ -162,9 +162,9 @@ func (r *run) afterStart(do func()) {
 	r.afterwards = append(r.afterwards, do)
 }
 
-// withStored does something about a stored message while nobody else does anything with it.
+// withStored runs do with the flight of a message entered, if the message is still stored.
 func (r *run) withStored(id string, do func(context.Context)) {
-	// Whoever takes the message up has its flight for a moment longer; so has an operator who has sent it again.
+	// The takeover may still have the flight for a moment, and so may a retry of an operator.
 	if !r.flights.enter(r.receiving, id) {
 		return
 	}
@@ -174,9 +174,9 @@ func (r *run) withStored(id string, do func(context.Context)) {
 	}
 }
 
-// takeOverStored compares the store of this node with the mirror: what another node has dealt with in the meantime is removed, what the mirror
-// has lost is given back to it, both by the function that it returns. entries are those of the mirror at the takeover. With a mirror the
-// workflows are at work already, because to read thousands of messages takes a disk longer than a takeover may.
+// takeOverStored compares this node's store with entries, the mirror's content at the takeover. The function that it returns removes
+// messages that another node has dealt with meanwhile, and gives the mirror those that it has lost. With a mirror this runs after the
+// workflows have started, because a disk takes longer to read thousands of messages than a takeover may take.
 func (a *Adapter) takeOverStored(r *run, entries map[string]Entry) (settle func()) {
 	succeeds := r.succeeds
 	if !r.unmirrored && a.options.RemoveFinished != nil {
@@ -235,7 +235,7 @@ func (r *run) noteUnproven(id string) {
 	r.unproven[id] = true
 }
 
-// unprovenWarning warns of those of the waiting messages that another node may have finished; nil if there are none.
+// unprovenWarning warns of waiting messages that another node may have finished; nil if there are none.
 func (r *run) unprovenWarning(waiting map[string]idleMessage) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -271,7 +271,7 @@ func (r *run) hasStored(id string) bool {
 	return r.storedSince[id]
 }
 
-// forgetUnlessStored removes a message that is under way from the store when that is over, unless it has failed again.
+// forgetUnlessStored waits for the end of a message that is under way, and then removes it from the store, unless it has failed again.
 func (a *Adapter) forgetUnlessStored(r *run, id string) {
 	if !r.flights.enter(r.receiving, id) {
 		return
@@ -282,7 +282,7 @@ func (a *Adapter) forgetUnlessStored(r *run, id string) {
 	}
 }
 
-// putStored lets a message of the store stand as one, whatever it was taken for before.
+// putStored makes a message idle as a stored one, whatever its status was before.
 func (r *run) putStored(idle idleMessage) {
 	before, was := r.idle.takeWaiting(idle.MessageID)
 	r.idle.put(idle)
@@ -307,7 +307,7 @@ func (f *Failed) entry() Entry {
 	}
 }
 
-// remirror gives the mirror a message that only the store has, unless the mirror knows that somebody has finished it.
+// remirror gives the mirror a message that only the store has, unless the mirror knows that it is done.
 func (a *Adapter) remirror(l *loop, f Failed) {
 	r := l.run
 	whole, err := r.failed.Get(r.ctx, f.MessageID)
@@ -321,7 +321,7 @@ func (a *Adapter) remirror(l *loop, f Failed) {
 	done, err := l.intoMirror(r.ctx, entry)
 	switch {
 	case err != nil:
-		return // this node stops to lead; the next time
+		return // this node stops leading, and tries again in its next term
 	case done:
 		a.log.Info("a failed message was finished by another node", "message-id", f.MessageID)
 		if idle, found := r.idle.takeWaiting(f.MessageID); found {
@@ -335,8 +335,8 @@ func (a *Adapter) remirror(l *loop, f Failed) {
 	}
 }
 
-// intoMirror gives an entry to the mirror as it is. A takeover in between must not find half of it, which would go through services again, or
-// lack the mark of a repeat.
+// intoMirror puts an entry into the mirror with its step and its marks. The changes travel together: a takeover in between must not
+// find half of the entry, which would go through services again, or lack the mark of a duplicate.
 func (l *loop) intoMirror(ctx context.Context, e Entry) (done bool, err error) {
 	mirror := l.run.mirror
 	introducer, able := mirror.(Introducer)

@@ -67,13 +67,13 @@ func (s State) logged() string {
 	return "ClosedState"
 }
 
-// node is a component as its life sees it: the adapter, a channel, a workflow, or one of their parts. Only
-// its state may be read while a change is under way.
+// node is a component in the lifecycle tree: the adapter, a channel, a workflow, or one of their parts. Only its state may be read
+// while a change is under way.
 type node struct {
 	at profiler.Joinpoint
 	// title is its name in log lines.
 	title string
-	// hook is nil if nobody asked for this component.
+	// hook is nil if no agent has asked for this component.
 	hook profiler.Hook
 	log  *slog.Logger
 	// children are started before their parent, in order, and stopped after it, backwards.
@@ -84,9 +84,9 @@ type node struct {
 	// grace is added to the deadline of stop and close, so that components have time to close properly.
 	grace time.Duration
 
-	// disposed: what it was made of is closed for good, and cannot be started.
+	// disposed says that the component is closed for good, and cannot be started.
 	disposed bool
-	// disposeErr is the error of a disposal ahead of the stop, which returns it.
+	// disposeErr is the error of disposeAll, which the later stop returns.
 	disposeErr error
 	state      atomic.Uint32
 }
@@ -176,7 +176,7 @@ func (n *node) dispose(ctx context.Context) error {
 	return n.named(n.release(ctx))
 }
 
-// named says whose error it is, unless that says so itself.
+// named puts the component's path in front of an error that lacks it.
 func (n *node) named(err error) error {
 	if err == nil || strings.HasPrefix(err.Error(), n.at.Path+": ") {
 		return err
@@ -184,8 +184,8 @@ func (n *node) named(err error) error {
 	return fmt.Errorf("%s: %w", n.at.Path, err)
 }
 
-// disposeAll closes what is open of a kind, all at once: a server that is away keeps each of them waiting, and those who want
-// the next master to begin with them. The stop, which goes in order, finds it done, and returns their errors.
+// disposeAll closes all open components of a kind at once. One by one, a server that is away would delay each of them in turn, and the
+// next master with them. The stop, which goes in order, then finds them closed, and returns their errors.
 func (n *node) disposeAll(ctx context.Context, kind profiler.Kind) {
 	var closing sync.WaitGroup
 	var open []*node
@@ -207,8 +207,7 @@ func (n *node) walk(visit func(*node)) {
 	}
 }
 
-// extended gives ctx more time, so that what must not be left half done can be brought to an end after the
-// deadline, too.
+// extended moves the deadline of ctx by grace, so that work which must not be left half done can end after the deadline, too.
 func extended(ctx context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok && ctx.Err() == nil {

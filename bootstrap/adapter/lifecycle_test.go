@@ -344,7 +344,7 @@ func TestProducersCloseTogether(t *testing.T) {
 	})
 }
 
-// Whoever lets the mirror go need not wait for the components to close.
+// The owner of the mirror need not wait for the components to close.
 func TestAtRest(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.factory.services = map[string]serviceFunc{"up": func(_ context.Context, b *batch) ([]adapter.Batch, error) {

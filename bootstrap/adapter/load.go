@@ -22,14 +22,13 @@ import (
 const (
 	// maxFileSize is far above what people write, and low enough that reading it takes no time.
 	maxFileSize = 4 << 20
-	// maxFaults is how many faults are listed; nobody reads more at once.
+	// maxFaults is how many faults are listed: more would not be read.
 	maxFaults = 50
 )
 
-// Load reads an adapter file. The error joins all its faults, each as "file:line: key: what, and what is
-// allowed there". What the components themselves make of their settings is not looked at: see Check. It can be asked
-// about the Config that comes beside an error, too, so that all faults of a file are shown at once; nil if the file
-// is not YAML at all.
+// Load reads an adapter file. The error joins all its faults, each as "file:line: key: what, and what is allowed there". The settings
+// of components are left to Check. Load returns a Config beside an error, too, so that Check can add its faults and all are shown at
+// once. The Config is nil if the file is not YAML at all.
 func Load(file string) (*Config, error) {
 	f, err := os.Open(file)
 	if err != nil {
@@ -119,7 +118,7 @@ func markVariables(text []byte) []byte {
 	return append(out, rest...)
 }
 
-// unmarkVariables lets them be what they would be without the quotes.
+// unmarkVariables undoes markVariables in the parsed tree.
 func unmarkVariables(n *yaml.Node) {
 	if n.Tag == markedVariable {
 		n.Tag, n.Style = "!!str", 0
@@ -180,7 +179,7 @@ type reader struct {
 	open  map[*yaml.Node]bool
 	// unknownValue are settings whose variable has no value, which has been reported.
 	unknownValue []*yaml.Node
-	// included has the digests of the files of Benthos, resources and http what is in them for the whole adapter.
+	// included has the digests of the Benthos files. resources and http are their sections that count for the whole adapter.
 	included  []string
 	resources []*yaml.Node
 	http      *yaml.Node

@@ -8,7 +8,7 @@ type LogWeaver interface {
 	LogContext() *profiler.LogContext
 }
 
-// MetaParentID is the metadata of who knows which message this one came out of.
+// MetaParentID is the metadata key for the id of the message that this message came from.
 const MetaParentID = profiler.LogParentID
 
 func (a *Adapter) logContext() *profiler.LogContext {
@@ -25,8 +25,8 @@ const (
 	httpHeaderMessageID = "Message-Id"
 )
 
-// parentOf is the message that this one came out of: what its metadata says, or else the id under which another workflow
-// has sent it. It is empty if nobody knows.
+// parentOf returns the id of the message that this message came from: MetaParentID, or else the id under which another workflow has
+// sent it. It is empty if neither is known.
 func parentOf(id string, batch Batch) (parent string) {
 	defer func() { _ = recover() }() // it is only for log lines
 	if batch == nil {

@@ -6,9 +6,9 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// Where more work waits, a worker takes the next message before the mirror hears that the one in hand is done, so that the
-// mirror hears of both at once. The way to the standbys and back is most of what a mirror costs; a message goes it once then,
-// and not for its reception, its produce and its end each. Nothing else is done for the next message before its turn.
+// When more work waits, a worker takes the next message before it records the current one as done, so that both changes travel to the
+// standbys together. That round trip is most of what a mirror costs, and a message then needs one in place of three (received,
+// producing, done). Nothing else is done for the next message before its turn.
 
 // take returns the next job; false if there will be none any more.
 func (w *worker) take() (j job, more bool) {
@@ -19,7 +19,7 @@ func (w *worker) take() (j job, more bool) {
 	if w.hasSlot {
 		return w.takeWithSlot()
 	}
-	// Mostly the next job lies ready, and to look at one channel costs a tenth of waiting for both.
+	// Mostly a job is ready, and polling one channel costs a tenth of a select on both.
 	select {
 	case j = <-w.loop.injected:
 		return j, true
@@ -38,7 +38,7 @@ func (w *worker) take() (j job, more bool) {
 	}
 }
 
-// lookAhead is called right before the mirror is told of the end of a message.
+// lookAhead takes the next job if there is one. It is called right before a message is recorded as done.
 func (w *worker) lookAhead() {
 	mirror, able := w.loop.run.mirror.(Introducer)
 	if !able || w.loop.slots != nil || w.jobs == nil || w.next != nil || w.entering || w.loop.run.unmirrored {
@@ -56,7 +56,7 @@ func (w *worker) lookAhead() {
 	}
 }
 
-// introduce tells the mirror of a delivery, unless more is known of the message than that it has come, or somebody has it.
+// introduce puts the delivery of a job into the mirror ahead of its turn, unless a message with its id is under way or idle.
 func (w *worker) introduce(j *job, mirror Introducer) {
 	l := w.loop
 	if j.delivery == nil || l.receiving.Err() != nil || l.halted() != nil {
@@ -82,14 +82,15 @@ func (w *worker) introduce(j *job, mirror Introducer) {
 	m.introduced, j.begun = mirror.Introduce(l.ctx, entry), m
 }
 
-// producesAtOnce: all that is done for a message is a produce that the mirror has to know of before.
+// producesAtOnce reports whether the first thing done with a message is a produce that the mirror has to record before.
 func (w *workflow) producesAtOnce() bool {
 	return len(w.services) == 0 && !w.producer.Idempotent() && w.producer.messageHook == nil && w.joinpoint.messageHook == nil
 }
 
 var errNotIntroduced = errors.New("the mirror was not told of it ahead")
 
-// told returns what the mirror has said of a message that it was told of ahead. With an error it has to be told again.
+// introduceResult waits for the mirror's answer about an introduced message. After an error the message has to be received in the
+// ordinary way.
 func (l *loop) introduceResult(m *message) (done bool, err error) {
 	if m.introduced == nil {
 		return false, errNotIntroduced

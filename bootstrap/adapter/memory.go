@@ -9,8 +9,8 @@ import (
 // memoryPrefix begins the ids of the marks that hold what consumers remember; the consumer's path follows.
 const memoryPrefix = markPrefix + "memory/"
 
-// Memory is what consumers let whoever leads next know, beside messages: a few words each, under their paths. The mirror has it. It is
-// safe for concurrent use.
+// Memory is a short text for each consumer, under its path, that the next master gets through the mirror. It is safe for concurrent
+// use.
 type Memory struct {
 	run   *run
 	mu    sync.Mutex
@@ -19,17 +19,17 @@ type Memory struct {
 
 type memoryKey struct{}
 
-// MemoryIn returns that of the context of a Consumer.Open; nil if nothing is remembered there.
+// MemoryIn returns the Memory in the context of a Consumer.Open; nil if there is no mirror.
 func MemoryIn(ctx context.Context) *Memory {
 	m, _ := ctx.Value(memoryKey{}).(*Memory)
 	return m
 }
 
-// Vacancy is the time before a takeover in which no node has certainly worked.
+// Vacancy is the time before a takeover in which no node is known to have worked.
 type Vacancy struct {
 	// Since is Run.VacantSince.
 	Since time.Time
-	// Mirrored: what the last master has begun is known by its id.
+	// Mirrored says that the messages which the last master began are known by their ids.
 	Mirrored bool
 }
 
@@ -40,13 +40,13 @@ func WithVacancy(ctx context.Context, v Vacancy) context.Context {
 	return context.WithValue(ctx, vacancyKey{}, v)
 }
 
-// VacancyIn returns that of the context of a Consumer.Open; the zero value if this node has not taken over.
+// VacancyIn returns the Vacancy in the context of a Consumer.Open; the zero value if this node has not taken over.
 func VacancyIn(ctx context.Context) Vacancy {
 	v, _ := ctx.Value(vacancyKey{}).(Vacancy)
 	return v
 }
 
-// consumerContext is ctx for what opens consumers. Without a mirror nobody would remember anything.
+// consumerContext adds to ctx what Consumer.Open can ask for: forms, vacancy and, with a mirror, the Memory.
 func (r *run) consumerContext(ctx context.Context) context.Context {
 	ctx = WithForms(ctx, r.understood)
 	ctx = WithVacancy(ctx, Vacancy{Since: r.vacantSince, Mirrored: !r.unmirrored})
@@ -63,7 +63,7 @@ func (m *Memory) Recall(path string) string {
 	return m.texts[memoryPrefix+path]
 }
 
-// Remember returns when whoever may lead next knows it. It fails if this node leads no longer.
+// Remember returns when every standby in sync has the text. It fails if this node leads no longer.
 func (m *Memory) Remember(ctx context.Context, path, text string) error {
 	id := memoryPrefix + path
 	err := m.run.write(ctx, m.run.adapter.log, id, "remembered", func(ctx context.Context) error {

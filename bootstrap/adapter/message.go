@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// message is one on its way through a workflow. One goroutine has it.
+// message is a message on its way through a workflow. One goroutine owns it; others may only use its progress.
 type message struct {
 	id, workflow string
 	state        state
@@ -21,69 +21,76 @@ type message struct {
 	origin
 	carrying
 	progress
-	// parts is how many of the workflow's parts in flight are this message's. diverted are the ids of those that are with an on-error, and in the
-	// mirror still.
+	// parts is this message's share of the workflow's parts in flight. diverted are the ids of its split-off parts that an on-error has
+	// taken and that the mirror still has, see concludeParts.
 	parts    int
 	diverted []string
-	// failed: it has been counted as such. suspect: it may be what ends nodes.
+	// failed says that the message has been counted as failed. suspect says that it may be what crashes nodes, see trial.go.
 	failed, suspect bool
-	// retry is the order of an operator to try the message again, nil without; outcome is what its giver is told.
+	// retry is the operator's order to try the message again, nil without one. outcome is what that operator is told.
 	retry   *retry
 	outcome Outcome
 }
 
 // content is what a message consists of, and what it can go back to.
 type content struct {
-	// batches are the message; first is room for the first one, as it usually is alone. held: a snapshot has the same ones, and only
-	// the metadata of a produce is set on them, which the next one sets again.
+	// batches are the message. first is the backing array for the usual single batch. shared reports whether a snapshot still refers to
+	// these batches: call unshare before changing them. Only the metadata of a produce is set without that, since each produce sets it
+	// again.
 	batches []Batch
 	first   [1]Batch
 	shared  bool
-	// saved is the message after the last service that has finished, as the mirror has it; unsaid: the mirror has not taken that.
+	// saved is the message after the last service that has finished. mirrorBehind says that the mirror refused that state, and has an
+	// earlier one.
 	saved        snapshot
 	mirrorBehind bool
-	// multipart: it has had more than one part. Their numbers, by which receivers know them, can be others when it begins anew.
+	// multipart says that the message has had more than one part. Receivers know parts by their numbers, which can differ when the
+	// message begins anew.
 	multipart bool
-	// next is the service that comes next, attempted how many have had the message, those that failed included.
+	// next is the index of the next service. attempted is how many services have been given the message, whether they failed or not.
 	next, attempted int
-	// original is the message as it was received, none if that is not known any more.
+	// original is the message as it was received. It is empty if that is not known any more, or would repeat a part that was split off.
 	original snapshot
-	// forms are those with which the message began. Its batches keep the ids that they have by these.
+	// forms are the forms with which the message began. They decide the ids of its batches to the end.
 	forms Forms
 }
 
 // sending is what receivers have of a message.
 type sending struct {
-	// delivered is how many of the batches have been dealt with, offset how many parts they had; partly: so has a part of the next one.
+	// delivered is how many of the batches have been dealt with, and offset how many parts they had. partly says that single parts have
+	// been dealt with, too.
 	delivered, offset int
 	partly            bool
-	// produceTried: a producer was given the message. repeats: its receiver may have it from an earlier attempt. recognized: so may one that knows it
-	// again; for an on-error it is a repeat.
+	// produceTried says that a producer was given the message. possibleDuplicate says that the receiver may have it from an earlier
+	// attempt. maybeDeduplicated says the same of a receiver that recognizes repeats: only an on-error then needs the mark of a
+	// duplicate.
 	produceTried, possibleDuplicate, maybeDeduplicated bool
 }
 
-// origin is where a message has come from, and how its source hears of its end. Both settle and kept are set for a consumer that is
-// transient, and for a message that an operator has released while its delivery was open.
+// origin is where a message has come from, and how its source hears of its end. settle and noRedelivery are both set for a transient
+// consumer, and for a message that an operator has released while its delivery was open.
 type origin struct {
 	arrived time.Time
 	// settle ends the delivery; nil if there is none, or no longer.
 	settle func(context.Context, error) error
-	// noRedelivery: no source will deliver it again, so it must be brought to an end here. resumed: it goes on with what the mirror had.
+	// noRedelivery says that no source will deliver the message again, so the engine has to finish it. resumed says that it continues
+	// from an entry of the mirror.
 	noRedelivery, resumed bool
-	// parked: its delivery waits for an operator, longer than the worker has it.
+	// parked says that the delivery stays open until an operator decides, so the message outlives its job.
 	parked bool
-	// senderError is what the sender is told in place of the answer: an on-error or the store has the message, and does not answer.
+	// senderError is what the sender gets in place of its answer, when an on-error or the store has the message and does not answer.
 	senderError error
-	// introduced waits for what the mirror says of it, if that was told of it ahead; nil if not.
+	// introduced waits for the mirror's result if lookAhead has introduced the message; else it is nil.
 	introduced func(context.Context) (done bool, err error)
 }
 
-// carrying is what a message has from its worker.
+// carrying is what a message borrows from its worker.
 type carrying struct {
 	worker *worker
-	// ctx is what its steps run under: it ends with the loop's, or when an operator drops the message. leaving is the worker's.
+	// ctx is what its steps run under: it ends with the loop's, or when an operator drops the message. For leaveCtx see worker.
 	ctx, leaveCtx context.Context //nolint:containedctx // a message lives as long as one call
-	// scope is by which log lines know the message, failures are the pauses after failed ones.
+	// scope gives log lines the message's id. pauses are those after failed messages. The stopwatches time the whole workflow and its
+	// single steps.
 	scope         *profiler.LogScope
 	pauses        *backoff.ExponentialBackOff
 	workflowWatch stopwatch
@@ -112,7 +119,7 @@ func (m *message) settleDelivery(ctx context.Context, failure error) (err error)
 		return nil
 	}
 	defer recovered("settling", &err)
-	m.stepWatch.fresh = m.stepWatch.fresh && m.noRedelivery // nobody is told then
+	m.stepWatch.fresh = m.stepWatch.fresh && m.noRedelivery // settling such a message takes no time
 	return settle(ctx, failure)
 }
 
@@ -120,17 +127,17 @@ func (m *message) settleDelivery(ctx context.Context, failure error) (err error)
 type stepError struct {
 	step string
 	err  error
-	// needsRewind: nobody knows what the step has made of the batches.
+	// needsRewind says that the step may have left the batches in any state, so they have to be restored from the snapshot.
 	needsRewind bool
-	// byAgent: an agent refused it, or could not be asked; the step itself has not been tried.
+	// byAgent says that an agent refused the message, or could not be asked. The step itself has not run.
 	byAgent bool
 }
 
 func (e *stepError) Error() string { return e.step + ": " + e.err.Error() }
 func (e *stepError) Unwrap() error { return e.err }
 
-// runToEnd carries the message to its end: done, given to on-error, given back to its source, held, or left in
-// the mirror because this node may not go on.
+// runToEnd carries the message to its end: done, given to an on-error, stored, given back to its source, held, or left in the mirror
+// because this node may not continue.
 func (l *loop) runToEnd(m *message) {
 	defer l.concludeParts(m)
 	var err error
@@ -176,12 +183,12 @@ func (l *loop) runToEnd(m *message) {
 	}
 }
 
-// attemptsBeforeStore is how often a message that nobody else has goes through a service that fails, before it is set aside:
-// with the pauses between them that takes about a minute.
+// attemptsBeforeStore is how often a message without redelivery goes through a failing service before it is stored. With the pauses
+// between them the attempts take about a minute.
 const attemptsBeforeStore = 10
 
-// setAside puts a message that no service will ever take into the failed-message store, so that the others can go on. One
-// that has got as far as the producer is right, and waits for it.
+// setAside puts a message that a service keeps failing into the failed-message store, so that other messages can continue. A message
+// that has reached the producer is sound, and keeps waiting for the receiver.
 func (l *loop) setAside(m *message, failure error) error {
 	var failed *stepError
 	if l.run.failed == nil || !errors.As(failure, &failed) || failed.step == l.workflow.producer.id {
@@ -193,12 +200,12 @@ func (l *loop) setAside(m *message, failure error) error {
 	return failure
 }
 
-// isHandled says whether what an error is about has been taken care of.
+// isHandled reports whether an error says that its message has been taken care of: left, held, stored or dropped.
 func isHandled(err error) bool {
 	return errors.Is(err, errLeft) || errors.Is(err, errHeld) || errors.Is(err, errStored) || errors.Is(err, errDropped)
 }
 
-// attemptAgain makes another attempt after a pause, with the message as the mirror has it.
+// attemptAgain makes another attempt after a pause, from the message's snapshot.
 func (l *loop) attemptAgain(m *message, failure error) error {
 	pause := m.pauses.NextBackOff()
 	l.workflow.log.Warn("a message failed that nobody else has, trying again",
@@ -210,13 +217,13 @@ func (l *loop) attemptAgain(m *message, failure error) error {
 		return l.hold(m, err.Error())
 	}
 	if returning := partsOf(m.batches[min(m.delivered, len(m.batches)):]) - m.parts; m.partly && returning > 0 {
-		l.workflow.counters.parts.enter(m, returning) // they had left, and leave again
+		l.workflow.counters.parts.enter(m, returning) // these parts had left the account, and will leave it again
 	}
 	return l.attempt(m)
 }
 
-// attempt is one way through what is left of the workflow. It returns nil when the message has come to its
-// end, errHeld, errStored, an errLeft, or the failure that no on-error could take.
+// attempt runs the remaining steps once. It returns nil when the message is finished; else errHeld, errStored, an errLeft, or the
+// failure that no on-error could take.
 func (l *loop) attempt(m *message) error {
 	err := l.runSteps(m)
 	if failure, failed := errors.AsType[*stepError](err); failed {
@@ -232,7 +239,7 @@ func (l *loop) attempt(m *message) error {
 	return l.finish(m)
 }
 
-// runSteps takes the message through the services that are left, and to the producer.
+// runSteps takes the message through the remaining services, and to the producer.
 func (l *loop) runSteps(m *message) error {
 	for m.next < len(l.workflow.services) && len(m.batches) > 0 {
 		if err := l.serveWithRetries(m, &l.workflow.services[m.next]); err != nil {
@@ -256,7 +263,7 @@ func (l *loop) runSteps(m *message) error {
 	return nil
 }
 
-// mirrorStep tells the mirror what a service has made of the message.
+// mirrorStep records the result of a service in the mirror.
 func (l *loop) mirrorStep(m *message, s *serviceStep, now []byte) error {
 	if !m.mirrorBehind && bytes.Equal(now, m.saved.encoded) {
 		now = nil
@@ -283,13 +290,13 @@ func (l *loop) mirrorStep(m *message, s *serviceStep, now []byte) error {
 	return nil
 }
 
-// finish says that all is done, to the mirror first.
+// finish records that the message is done: in the mirror first, then at the source.
 func (l *loop) finish(m *message) error {
 	m.worker.lookAhead()
 	m.stepWatch.fresh = m.stepWatch.fresh && l.run.unmirrored
 	l.markParents(m.id)
 	err := l.writeFirstOrLast(m.id, "done", func(ctx context.Context) error { return l.run.done(ctx, m.id) })
-	// If only the workflow stops, the mirror may have heard it.
+	// If only the workflow stops, the cancelled write may have been committed, so it is repeated.
 	if err != nil && (l.ctx.Err() == nil || l.run.halted() != nil || l.writeDoneAgain(m.id) != nil) {
 		return err
 	}
@@ -300,7 +307,7 @@ func (l *loop) finish(m *message) error {
 	return nil
 }
 
-// writeDoneAgain tells the mirror once more that a message is done.
+// writeDoneAgain records once more that a message is done, after the workflow's context has ended.
 func (l *loop) writeDoneAgain(id string) error {
 	ctx, cancel := context.WithTimeout(l.run.ctx, l.run.options.Grace/4)
 	defer cancel()

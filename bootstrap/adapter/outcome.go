@@ -10,13 +10,13 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// acknowledge tells the source that the message is safe. It returns false if this node may not any more. A
-// source that cannot be told delivers the message again, and the mirror knows that it is done.
+// acknowledge tells the source that the message is safe. It returns false if this node may not do so any more. If the source cannot be
+// reached it delivers the message again, and the mirror knows that it is done.
 func (l *loop) acknowledge(m *message) bool {
 	if m.settle == nil {
 		return true
 	}
-	// Without a mirror, and with a source that brings nothing back, nobody else will have it: to tell that source harms nobody.
+	// Without a mirror and without redelivery no other node will ever have the message, so the gate need not be asked.
 	if !l.run.unmirrored || !m.noRedelivery || l.ctx.Err() != nil {
 		if err := l.run.halted(); err != nil {
 			l.giveBack(m, err)
@@ -36,8 +36,8 @@ func (l *loop) acknowledge(m *message) bool {
 	return true
 }
 
-// giveBack lets the source go without a word to the mirror: whoever leads next goes on with the message. If only this
-// workflow stops, nobody else does, and the message is prepared for its next start.
+// giveBack fails the delivery and leaves the mirror as it is, so that the next master continues with the message. If only this workflow
+// stops, there is no next master, and the message is left for the workflow's next start.
 func (l *loop) giveBack(m *message, why error) {
 	if errors.Is(why, errWorkflowStopping) && l.run.halted() == nil {
 		l.leaveForNextStart(m, why)
@@ -48,7 +48,7 @@ func (l *loop) giveBack(m *message, why error) {
 		// This node works still, so the source may be quick to deliver it again.
 		l.workflow.counters.failure(why)
 		if m.noRedelivery && m.state.isMirrored() {
-			l.keepForOperator(m, idleHeld, why.Error()) // or nobody would go on with it before the next takeover
+			l.keepForOperator(m, idleHeld, why.Error()) // else the message would wait until the next takeover
 			if m.settle != nil {
 				l.run.park(m)
 			}
@@ -62,7 +62,7 @@ func (l *loop) giveBack(m *message, why error) {
 	l.settleFailed(m, why)
 }
 
-// leaveForNextStart is for a message that is not finished when its workflow is stopped, while this node goes on to lead.
+// leaveForNextStart ends a message that is not finished when its workflow is stopped, while this node continues to lead.
 func (l *loop) leaveForNextStart(m *message, why error) {
 	l.workflow.log.Info("a message is given back, as its workflow stops", "message-id", m.id)
 	state := cluster.EntryReceived
@@ -118,8 +118,8 @@ func (l *loop) refuse(m *message, failure error) {
 	l.settleFailed(m, failure)
 }
 
-// rejectUnmirrorable is for a delivery that the mirror will never take, mostly because it is too large. Whoever waits for an answer hears so at
-// once. Any other source has lost it, or would bring it again for ever, so the failed-message store gets it.
+// rejectUnmirrorable ends a delivery that the mirror will never take, mostly because it is too large. A sender that waits is told at
+// once. Any other source has lost the message, or would deliver it again for ever, so the failed-message store gets it.
 func (l *loop) rejectUnmirrorable(m *message, why error) {
 	failure := &stepError{step: l.workflow.cfg.Consumer.ID, err: why}
 	l.noteFailure(m, failure)
@@ -141,8 +141,8 @@ func (l *loop) rejectUnmirrorable(m *message, why error) {
 	}
 }
 
-// returnToSource gives a failed message back to its source, which has it still. If the receiver may have it, too, and
-// the source will say which message it is, the mirror keeps the entry, so that the next produce is marked.
+// returnToSource gives a failed message back to its source, which still has it. If the receiver may have it, too, and the source
+// delivers it again under the same id, the mirror keeps the entry, so that the next produce is marked.
 func (l *loop) returnToSource(m *message, failure error) {
 	l.workflow.log.Warn("a message failed and is given back to its source", "message-id", m.id, "error", failure)
 	l.pause(m)
@@ -176,15 +176,15 @@ func (l *loop) returnToSource(m *message, failure error) {
 	l.settleFailed(m, failure)
 }
 
-// entryOf is the message as the mirror has it.
+// entryOf returns the message as an entry of the mirror.
 func (l *loop) entryOf(m *message, state cluster.EntryState) Entry {
 	e := l.entryWithoutPayload(m, state)
 	e.Payload = l.payload(m)
-	e.diverted, m.diverted = m.diverted, nil // this may have them still
+	e.diverted, m.diverted = m.diverted, nil // the entry's payload may still contain these parts
 	return e
 }
 
-// entryWithoutPayload is the same without what the message consists of.
+// entryWithoutPayload is entryOf without the content of the message.
 func (l *loop) entryWithoutPayload(m *message, state cluster.EntryState) Entry {
 	return Entry{
 		MessageID: m.id, Workflow: l.workflow.cfg.ID, State: state, Step: textAt(m.lastStep.Load()), Received: m.arrived,
@@ -192,10 +192,10 @@ func (l *loop) entryWithoutPayload(m *message, state cluster.EntryState) Entry {
 	}
 }
 
-// pause keeps a failed message for a while before its source may deliver it again at once.
+// pause delays the return of a failed message, since its source may deliver it again at once.
 func (l *loop) pause(m *message) { l.sleepWith(m, m.pauses.NextBackOff()) }
 
-// settleFailed has time even when everything has been cancelled.
+// settleFailed fails the delivery. It has time for that even when everything has been cancelled.
 func (l *loop) settleFailed(m *message, failure error) {
 	if (l.workflow.transient || l.workflow.senderWaits) && m.state.isMirrored() && l.mayLeaveWaiting() {
 		failure = fmt.Errorf("%w: %w", ErrMirrored, failure)
@@ -217,9 +217,9 @@ func (l *loop) noteFailure(m *message, failure error) {
 	}
 }
 
-// divert gives what has no receiver yet to the nearest on-error, and to the next one if that fails. If all fail, and
-// this node has a failed-message store, the store has the last word: a message must not be lost because the
-// receiver of failed messages is down. Another error than errStored, errHeld and an errLeft has the failures of all.
+// divert gives the undelivered rest of a message to the nearest on-error, and to the next one if that fails. The failed-message store,
+// if this node has one, comes last: a message must not be lost because the receiver of failed messages is down. An error that is not
+// handled (isHandled) names the failures of all of them.
 func (l *loop) divert(m *message, failure *stepError) error {
 	handlers := l.handlers(m, failure)
 	if failure.needsRewind && (len(handlers) > 0 || !m.saved.none()) {
@@ -299,14 +299,14 @@ func (l *loop) hold(m *message, reason string) error {
 	return errHeld
 }
 
-// keepForOperator lets a message that the mirror has wait until somebody says what to do.
+// keepForOperator makes a mirrored message idle until an operator decides about it.
 func (l *loop) keepForOperator(m *message, status idleStatus, reason string) {
 	entry := l.entryOf(m, cluster.EntryHeld)
 	entry.Reason = reason
 	l.run.putBack(idleMessage{Entry: entry, status: status})
 }
 
-// gauge is the count that a message which waits for an operator is in.
+// gauge returns the workflow's count of held or of stored messages, whichever this message is in.
 func (r *run) gauge(idle idleMessage) *atomic.Int64 {
 	u := r.adapter.unit(idle.Workflow)
 	switch {

@@ -15,7 +15,7 @@ import (
 // A part of a message that fails becomes a message of its own, while the others go on. Its id is made of the message's id and of
 // where the part was, so that it is the same if the message is taken over and fails again.
 
-// partLike are ids that end as partForm does, but for marks of exclamation that sourceID has added.
+// partLike matches ids that end like the id of a part, with or without the exclamation marks that sourceID adds.
 var partLike = regexp.MustCompile(`![0-9]+\.[0-9]+!*$`)
 
 // partID names a part that a step has failed: the step's place among the steps of the workflow, and the part's number in the message,
@@ -24,11 +24,11 @@ func partID(message string, step, part int) string {
 	return message + "!" + strconv.Itoa(step) + "." + strconv.Itoa(part)
 }
 
-// generatedID are ids that nobody has chosen: those of files and new messages, and of what came out of these.
+// generatedID matches ids that no sender has chosen: those of files and of messages without an id, and of their parts.
 var generatedID = regexp.MustCompile(`^[0-9a-f]{8}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0-9a-f]{12}(![0-9.!]+)?$`)
 
-// batchID names a batch of a message that services have split, counted from 1. After an id that senders can choose it ends like that of a
-// part, so that batch 2 of message 1001 is not taken for message 1001#2.
+// batchID names a batch of a message that services have split, counted from 1. If a sender chose the message's id, the batch's id has
+// the form of a part's id, so that batch 2 of message 1001 is not taken for message 1001#2.
 func batchID(message string, number int, forms Forms) string {
 	switch {
 	case number == 1:
@@ -39,7 +39,8 @@ func batchID(message string, number int, forms Forms) string {
 	return partID(message, 0, number)
 }
 
-// sourceID keeps the ids that sources choose apart from those of parts, unless the message has begun under the source's own id.
+// sourceID appends "!" to an id from a source that looks like the id of a part, so that the two cannot collide. A message that has
+// already begun under the unchanged id keeps it.
 func (l *loop) sourceID(id string) string {
 	if strings.Contains(id, "!") && partLike.MatchString(id) && l.run.understood() >= PartForms && l.run.idle.statusOf(id) == notIdle {
 		return id + "!"
@@ -47,11 +48,11 @@ func (l *loop) sourceID(id string) string {
 	return id
 }
 
-// errAlreadySplit: the part is under way by itself already, or has come to its end before.
+// errAlreadySplit says that a part is under way as a message of its own, or has been finished as such.
 var errAlreadySplit = errors.New("it has become a message of its own before")
 
-// splitOff makes a message of its own of a part that has failed, and gives it to the workflow's on-errors. It returns an error if the message
-// that the part belongs to has to stop, too, or has failed because no on-error takes the part.
+// splitOff makes a failed part a message of its own, and gives that to the workflow's on-errors. It returns an error if the parent
+// message has to stop, too, or has failed because no on-error takes the part.
 func (l *loop) splitOff(m *message, part Batch, number int, failure *stepError) error {
 	step := len(l.workflow.services) + 1
 	if i, isService := l.workflow.stepIndex[failure.step]; isService {
@@ -91,7 +92,7 @@ func (l *loop) splitOff(m *message, part Batch, number int, failure *stepError) 
 		l.giveBack(child, err)
 		return err
 	}
-	// Nobody can take it: the whole message has failed, and brings the part back when it is tried again. Or an operator drops the message,
+	// No on-error takes the part: the parent has failed, and contains the part when it is tried again. Or an operator drops the parent,
 	// and the part with it.
 	m.parts++
 	m.possibleDuplicate = m.possibleDuplicate || child.possibleDuplicate // an on-error may have it
@@ -103,7 +104,7 @@ func (l *loop) splitOff(m *message, part Batch, number int, failure *stepError) 
 		return cmp.Or(l.halted(), released)
 	}
 	if m.drop.Load() != nil {
-		if l.run.failed != nil { // which may just have taken it
+		if l.run.failed != nil { // the store may just have taken the part
 			l.run.adapter.forgetStored(l.run.ctx, l.run, id)
 		}
 		return errDropped
@@ -111,7 +112,7 @@ func (l *loop) splitOff(m *message, part Batch, number int, failure *stepError) 
 	return &stepError{step: failure.step, err: err, needsRewind: true}
 }
 
-// child is the message that a part becomes. The mirror has it, so that it is not lost if this node ends.
+// child makes the message that a part becomes, and puts it into the mirror, so that it is not lost if this node ends.
 func (l *loop) child(m *message, id string, part Batch) (*message, error) {
 	if l.run.idle.statusOf(id) != notIdle {
 		return nil, errAlreadySplit
@@ -126,7 +127,7 @@ func (l *loop) child(m *message, id string, part Batch) (*message, error) {
 	if child.saved, err = l.takeSnapshot(child); err != nil {
 		return nil, &stepError{step: textAt(m.lastStep.Load()), err: err, needsRewind: true}
 	}
-	ctx, cancel := outlasting(l.ctx, l.run.options.Grace/4) // nobody here would go on with a part that the mirror alone knows of
+	ctx, cancel := outlasting(l.ctx, l.run.options.Grace/4) // a write that was cut off could leave a part in the mirror that this node does not know of
 	defer cancel()
 	done, err := l.intoMirror(ctx, Entry{
 		MessageID: id, Workflow: m.workflow, State: cluster.EntryReceived, Step: textAt(child.lastStep.Load()), Payload: child.saved.encoded, Received: m.arrived,
@@ -146,7 +147,7 @@ func (l *loop) child(m *message, id string, part Batch) (*message, error) {
 	return child, nil
 }
 
-// savedBatches are the batches as the last service that has finished has left them, nil if they are not kept.
+// savedBatches returns the batches as the last finished service left them; nil if there is no snapshot.
 func (l *loop) savedBatches(m *message) []Batch {
 	if m.saved.batches != nil {
 		return m.saved.batches

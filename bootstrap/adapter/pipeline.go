@@ -22,8 +22,8 @@ var ignoredSections = map[string]string{
 	"redpanda": "nothing", "error_handling": "on-error of the workflow",
 }
 
-// pipeline reads the file that a workflow names with benthos, and puts what it has into the workflow's values. back is called when its
-// components have been read.
+// pipeline reads the file that a workflow names with benthos, and puts its components into the workflow's values. Faults name that file
+// until restoreFile is called.
 func (r *reader) pipeline(v values, at *yaml.Node, path string) (restoreFile func()) {
 	restoreFile = func() {}
 	name, ok := v["benthos"]
@@ -124,7 +124,8 @@ func (r *reader) sections(v values, root, at *yaml.Node) {
 	}
 }
 
-// component makes one of ours of one of Benthos: its label is the id, and processors beside its type are steps of their own.
+// component turns a component of Benthos into one of an adapter file: its label is the id, and processors beside its type become steps
+// of their own.
 func component(n *yaml.Node) (processors []*yaml.Node, out *yaml.Node) {
 	if n.Kind != yaml.MappingNode {
 		return nil, n
@@ -164,7 +165,7 @@ func onlyLabel(n *yaml.Node) bool {
 	return true
 }
 
-// addResources gives the adapter the resources of the files of Benthos. What two files have alike is there once.
+// addResources gives the adapter the resources of the Benthos files. A resource that two files define alike is added once.
 func (r *reader) addResources(cfg *Config) {
 	if cfg.HTTP == nil {
 		cfg.HTTP = r.http

@@ -20,16 +20,16 @@ type Batch interface {
 	Meta(key string) string
 	// SetMeta sets a metadata value on every part.
 	SetMeta(key, value string)
-	// Failures are those that a service has left on single parts, in the order of the parts; nil if there are none. (Benthos
-	// marks a part and goes on.)
+	// Failures returns the errors that a service has left on single parts, in the order of the parts; nil if there are none. (Benthos
+	// marks a failed part and passes it on.)
 	Failures() []PartFailure
-	// Err joins them.
+	// Err joins these errors.
 	Err() error
-	// ClearErr removes them, for the way to on-error.
+	// ClearErr removes these errors, before the batch goes to an on-error.
 	ClearErr()
 	// Part returns a part as a batch of its own, which can be changed without changing this one.
 	Part(i int) Batch
-	// Replace puts all parts of other batches in the place of a part; without any it removes that.
+	// Replace puts all parts of other batches in the place of part i. Without batches it removes the part.
 	Replace(i int, with []Batch)
 	// Copy returns a batch that can be changed without changing this one.
 	Copy() Batch
@@ -38,12 +38,12 @@ type Batch interface {
 // Codec turns batches into the bytes that the mirror holds, and back. A message is a list of batches: a
 // service may split one into several.
 type Codec interface {
-	// Marshal writes nothing that is newer than forms.
+	// Marshal uses no format that is newer than forms.
 	Marshal(batches []Batch, forms Forms) ([]byte, error)
 	Unmarshal(payload []byte) ([]Batch, error)
-	// Forms are those that the payload was written with.
+	// Forms returns the forms that the payload was written with.
 	Forms(payload []byte) Forms
-	// Parts is how many parts there are in a payload; 0 if it is none.
+	// Parts counts the parts in a payload; 0 if the payload is not valid.
 	Parts(payload []byte) int
 }
 
@@ -71,15 +71,15 @@ type Consumer interface {
 	Receive(ctx context.Context) (*Delivery, error)
 	// Close is called when every delivery has been settled. Safe without Open, and twice.
 	Close(ctx context.Context) error
-	// Redelivers: what was not acknowledged is delivered again with the same MessageID after a restart, on
-	// whichever node leads. Such a message is not replayed from the mirror: its entry waits for the source.
+	// Redelivers reports whether the source delivers an unacknowledged message again, with the same MessageID, after a restart on any
+	// node. Such a message is not replayed from the mirror: its entry waits for the source.
 	Redelivers() bool
 }
 
-// Rescanner is a Consumer that can tell when it has offered everything that was waiting in the source when
-// it was opened, so that nobody waits for a redelivery that will not come.
+// Rescanner is a Consumer that can tell when it has offered everything that was in the source when it was opened. The engine then stops
+// waiting for redeliveries that will not come.
 type Rescanner interface {
-	// Rescanned is closed then.
+	// Rescanned is closed when everything has been offered.
 	Rescanned() <-chan struct{}
 }
 
@@ -106,16 +106,16 @@ type PureService interface {
 	Pure() bool
 }
 
-// MergingService is a Service that may put several parts into one, so that those which are missing afterwards were not filtered. It is
-// found by assertion.
+// MergingService is a Service that may put several parts into one: parts that are missing afterwards count as merged, not as filtered.
+// It is found by assertion.
 type MergingService interface {
 	Merges() bool
 }
 
 // The metadata that the engine sets on batches.
 const (
-	// MetaMessageID is the message's id. If a service has split the message, batchID names the second batch and those after it, so that no
-	// receiver takes one for a repeat of the other.
+	// MetaMessageID is the message's id. If a service has split the message, batchID names the second batch and those after it, so that
+	// no receiver takes one batch for a repeat of another.
 	MetaMessageID = "message-id"
 	// MetaTerm is the mastership that produces, see Gate.Term.
 	MetaTerm = "term"
@@ -130,14 +130,14 @@ const (
 type Producer interface {
 	// Open connects, as Consumer.Open does.
 	Open(ctx context.Context) error
-	// Produce returns when the receiver has the batch. It must give up when ctx ends, and must not change
-	// the batch, which may be produced again. PartErrors says which parts the receiver has not got, ContentError that it
-	// never will take them.
+	// Produce returns when the receiver has the batch. It must give up when ctx ends, and must not change the batch, which may be
+	// produced again. A PartErrors names the parts that the receiver has not got. A ContentError says that the receiver will never take
+	// them.
 	Produce(ctx context.Context, batch Batch) error
 	// Close is called when no Produce is under way. Safe without Open.
 	Close(ctx context.Context) error
-	// Idempotent: a second produce of the same message id changes nothing. It is asked for each message: some receivers say only when there
-	// is a connection what they can do.
+	// Idempotent reports whether a second produce of the same message id changes nothing. It is asked for each message, because some
+	// receivers say what they can do only once there is a connection.
 	Idempotent() bool
 }
 
@@ -153,35 +153,35 @@ type Spec struct {
 	// checkpoint) have been taken out.
 	File string
 	Node *yaml.Node
-	// MessageID is the expression by which a consumer names its messages, as it stands in the file; nil: it does so
+	// MessageID is the message-id expression of a consumer, as it stands in the file. It is nil if the consumer names its messages by
 	// itself, or not at all.
 	MessageID *yaml.Node
-	// Marked, of a service or a producer: parts that a service before it has failed can come here with their errors on them, as no
-	// on-error takes them.
+	// Marked is set for a service or a producer that can get parts with errors on them, because no on-error takes the parts that an
+	// earlier service has failed.
 	Marked bool
 }
 
 // Traits are what the engine has to know of a component before it is built.
 type Traits struct {
-	// Forgets, of a consumer: what it has handed over will not be delivered again when this node is gone.
+	// Forgets is set for a consumer whose source does not deliver a message again when this node is gone.
 	Forgets bool
-	// Transient, of a consumer: what is given back to it may end with it, as the ticks of a clock and the lines of a socket
-	// do. The engine gives no message back while this node works, but brings each to its end itself, through restarts of the
-	// workflow, too.
+	// Transient is set for a consumer that may lose a message that is given back to it, as the ticks of a clock and the lines of a
+	// socket are lost. While this node works the engine gives such a consumer nothing back: it finishes each message itself, also
+	// across restarts of the workflow.
 	Transient bool
-	// Answers: it sends an answer to whoever has sent the message, and waits for it.
+	// Answers is set for a component that sends an answer to the sender of the message, who waits for it.
 	Answers bool
-	// Catches, of a service or a producer: it does something with the failures that parts carry, as catch and reject_errored do.
+	// Catches is set for a service or a producer that handles the errors on parts, as catch and reject_errored do.
 	Catches bool
-	// Gathers, of a producer: so many messages may have to wait in it for each other, see Gathering; 0: none has to.
+	// Gathers is how many messages may have to wait in a producer until their batch is full, see Gathering; 0 if it makes no batches.
 	Gathers int
-	// Uses is what it is made from beside its own configuration, say a cache that several share, as any text: a component has
-	// changed if that has.
+	// Uses describes, as any text, what the component depends on beside its own configuration, say a shared cache. A reload builds the
+	// component anew if this text changes.
 	Uses string
 }
 
-// Factory builds components. It is made once per version of the adapter file. The components that a reload leaves as they are
-// go on when the Factory that comes after theirs has changed over.
+// Factory builds components. There is one for each version of the adapter file. Components that a reload leaves unchanged keep working
+// after the next Factory has changed over.
 type Factory interface {
 	// Check reports what is wrong with a component without building it; each error names file and line, and
 	// what is allowed there.
@@ -192,8 +192,8 @@ type Factory interface {
 	Service(spec Spec) (Service, error)
 	Producer(spec Spec) (Producer, error)
 	Codec() Codec
-	// ChangeOver is called in a reload, when all components that differ are closed, and before new ones are opened: what several
-	// share may change now.
+	// ChangeOver is called in a reload, after all components that differ are closed and before new ones are opened. Shared resources
+	// may change now.
 	ChangeOver(ctx context.Context) error
 	Close(ctx context.Context) error
 }
@@ -219,8 +219,8 @@ func (e *FencedError) Error() string { return e.Err.Error() }
 // Unwrap gives Err.
 func (e *FencedError) Unwrap() error { return e.Err }
 
-// ErrNobodyWaits is what Producer.Produce returns if it answers a request and nobody waits for the answer: the message
-// was replayed, and who has sent it is long gone. Such a message is done; to try again would not bring anybody back.
+// ErrNobodyWaits is what Producer.Produce returns if it answers a request whose sender is gone, because the message was replayed. Such
+// a message is done: another attempt would find no sender either.
 var ErrNobodyWaits = errors.New("nobody waits for the answer")
 
 // Gate is asked before a message is received, before each service that may have an effect, each produce and each acknowledgement.
@@ -242,8 +242,8 @@ func WithGate(ctx context.Context, gate Gate) context.Context {
 	return context.WithValue(ctx, gateKey{}, gate)
 }
 
-// StillLeads is for a component that must know whether this node leads now, not only when the engine has asked last. It returns an error
-// that wraps ErrGateShut if the node does not, and nil where there is no gate.
+// StillLeads is for a component that must know whether this node leads now, not only when the engine asked last. It returns an error
+// that wraps ErrGateShut if the node does not lead, and nil if ctx has no gate.
 func StillLeads(ctx context.Context) error {
 	if gate, is := ctx.Value(gateKey{}).(Gate); is {
 		return gate.Check()
@@ -260,21 +260,21 @@ type Entry struct {
 	Step     string
 	Payload  []byte
 	Received time.Time
-	// Changed is when the mirror heard of it last. For a message that is held or has failed: since when.
+	// Changed is when the mirror recorded the last change of the message. For a held or failed message it is the time of that event.
 	Changed           time.Time
 	PossibleDuplicate bool
 	Reason            string
-	// Released: an operator has let it go on since it was held last, or it is a part of another message, so no source is waited for.
+	// Released says that the message does not wait for its source: an operator has released it since it was last held, or it is a part
+	// of another message.
 	Released bool
-	// FinishedElsewhere: another node has finished it; all that is left is to let it be done.
+	// FinishedElsewhere says that another node has finished the message. It only has to be recorded as done.
 	FinishedElsewhere bool
-	// Takeovers is how many masterships have ended since the mirror heard anything new of it; 0 if that was in this one.
+	// Takeovers is how many terms have ended since the mirror recorded progress of the message; 0 if that was in this term.
 	Takeovers int
-	// produceTried: in this mastership a producer was given it. unsaid: the mirror has not taken what the last services have made of it.
-	// suspect: it may be what ends nodes.
+	// The fields below live in this term only, not in the mirror. They keep the fields of the same names in message while no worker has
+	// it.
 	produceTried, mirrorBehind, suspect bool
-	// parts is how many of its workflow's parts in flight are this message's; 0: none has been counted in this mastership. diverted is that of the
-	// message.
+	// parts is 0 as long as the message has not been counted in this term.
 	parts    int
 	diverted []string
 }
@@ -283,15 +283,13 @@ type Entry struct {
 var (
 	// ErrNotLeading: this node no longer writes the term. The engine stops at once.
 	ErrNotLeading = errors.New("the mirror is written by another term")
-	// ErrRefused: the change makes no sense in the table's state, and will not later. The engine leaves the
-	// message as it is.
+	// ErrRefused: the change does not fit the state of the mirror, and will not later. The engine leaves the message as it is.
 	ErrRefused = errors.New("the mirror refused the change")
 )
 
-// Mirror holds the messages in flight for whoever leads next. All methods may be called from several
-// goroutines; changes of one message are applied in the order of the calls. After any other error than
-// ErrNotLeading and ErrRefused the engine calls again until the gate shuts, so a repeated call is answered
-// like the first; that includes Receive of an id that is in flight.
+// Mirror keeps the messages in flight for the next master. All methods may be called from several goroutines; changes of one message
+// are applied in the order of the calls. After any other error than ErrNotLeading and ErrRefused the engine calls again until the gate
+// shuts, so a repeated call is answered like the first; that includes Receive of an id that is in flight.
 type Mirror interface {
 	// Receive commits a new message and returns when every in-sync standby has it. done is true, and nothing
 	// is written, if the id was finished before.
@@ -301,25 +299,25 @@ type Mirror interface {
 	Step(ctx context.Context, messageID, step string, payload []byte, wait bool) error
 	// Producing commits that the produce is about to begin.
 	Producing(ctx context.Context, messageID string) error
-	// Done commits that all is done: the entry goes, its id is remembered in the dedupe window.
+	// Done commits that the message is finished: the entry is removed, and its id is remembered in the dedupe window.
 	Done(ctx context.Context, messageID string) error
 	// Release removes the entry without remembering the id: the source has the message still.
 	Release(ctx context.Context, messageID string) error
-	// Hold keeps the message for an operator. Any later change takes it up again.
+	// Hold keeps the message for an operator. Any later change ends the hold.
 	Hold(ctx context.Context, messageID, reason string) error
 }
 
-// Introducer is a Mirror that is told of a message ahead of its turn. It is found by assertion: without it each message is
-// received when its turn comes.
+// Introducer is a Mirror that can receive a message ahead of its turn. It is found by assertion: without it each message is received
+// when its turn comes.
 type Introducer interface {
-	// Introduce is Receive for a message whose reception travels with another change, which the caller makes right after this
-	// one. In the state EntryProducing it is received, and committed as producing, too. done waits for the answer, which is
-	// Receive's.
+	// Introduce is Receive without waiting: the reception travels to the standbys together with the change that the caller makes next.
+	// An entry in the state EntryProducing is committed as received and as producing. done waits for the result, which is the same as
+	// that of Receive.
 	Introduce(ctx context.Context, entry Entry) (done func(ctx context.Context) (bool, error))
 }
 
-// Resumer is a Mirror that can be told that a message goes on by itself, as it is. It is found by assertion: older mirrors, and
-// those of tests, cannot. ErrRefused says that this one cannot either.
+// Resumer is a Mirror that can end the hold of a message without another change. It is found by assertion: older mirrors, and those of
+// tests, lack it. Resume returns ErrRefused if the mirror behind it cannot do so after all.
 type Resumer interface {
 	Resume(ctx context.Context, messageID string) error
 }
@@ -328,28 +326,28 @@ type Resumer interface {
 type Run struct {
 	Gate   Gate
 	Mirror Mirror
-	// Unmirrored: Mirror keeps nothing. Then messages are not encoded for it; what it is given has no Payload.
+	// Unmirrored says that Mirror keeps nothing. Messages are not encoded for it then, and its entries have no Payload.
 	Unmirrored bool
-	// Shared says whether another node has now what Mirror commits, so that a message is not lost with this one. nil: none has.
-	// It may be called at any time, from any goroutine.
+	// Shared reports whether another node now gets what Mirror commits, so that a message is not lost with this node. nil means that
+	// none does. It may be called at any time, from any goroutine.
 	Shared func() bool
-	// Forms says which are the newest that every node of the cluster understands now. nil: there are no other nodes. It may be called at any
-	// time, from any goroutine.
+	// Forms returns the newest forms that every node of the cluster understands now. nil means that there are no other nodes. It may be
+	// called at any time, from any goroutine.
 	Forms func() Forms
 	// InFlight is what the mirror held when the term was sealed.
 	InFlight []Entry
-	// VacantSince is the last sign of life of the master that this one takes over from; zero if there was none. From then on no node
-	// has certainly worked.
+	// VacantSince is the last sign of life of the previous master; zero if there was none. No node is known to have worked since.
 	VacantSince time.Time
-	// Succeeds: another node led last. It may have finished messages of this node's store so long ago that the mirror does not know them any more.
+	// Succeeds says that another node led last. That node may have finished messages of this node's store so long ago that the mirror
+	// has forgotten their ids.
 	Succeeds bool
-	// AtRest is called by Stop when nothing is under way any more and Mirror will not be written, before the components are stopped.
-	// It must not wait. nil: nobody needs to know.
+	// AtRest is called by Stop when no message is under way any more and Mirror will not be written again, before the components are
+	// stopped. It must not block. It may be nil.
 	AtRest func()
 }
 
-// Weaver says which hooks a component gets. Both methods are called at construction; nil means that nobody
-// asked, and the component stays bare. path is adapter/channel/workflow/id, typ the component's type (fs, mapping, ...).
+// Weaver says which hooks a component gets. Both methods are called at construction; a nil result means that no agent wants the hook.
+// path is adapter/channel/workflow/id, typ the component's type (fs, mapping, ...).
 type Weaver interface {
 	Lifecycle(kind profiler.Kind, path, typ string) profiler.Hook
 	Steps(kind profiler.Kind, path, typ string) profiler.Sink

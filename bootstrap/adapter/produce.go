@@ -9,19 +9,21 @@ import (
 	"github.com/cenkalti/backoff/v5"
 )
 
-// produce gives the batches to a producer. failure is what on-error is told; nil for the workflow's own.
+// produce gives the batches to a producer. cause is the failure that sends the message to an on-error, and nil for the workflow's own
+// producer.
 func (l *loop) produce(m *message, p *producerStep, order int, cause *stepError) error {
 	if err := l.mayGoOn(m); err != nil {
 		return err
 	}
-	// asked: the gate has been, and nothing that takes time has happened since.
+	// gateChecked says that nothing that takes time has happened since the gate was asked.
 	gateChecked := true
-	if p.messageHook != nil && cause == nil { // on-error takes what comes
+	if p.messageHook != nil && cause == nil { // agents cannot refuse a message to an on-error
 		if err := l.askAgents(m, &p.joinpoint); err != nil {
 			return err
 		}
 	}
-	// What an on-error has may pass the step that has failed when the next master tries it: by then somebody may have mended that.
+	// A produce to an on-error is always recorded. The next master may find the failed step mended, and send the message to the
+	// workflow's own receiver as well.
 	if (!m.isDeduplicatedBy(p) || cause != nil) && m.state == stateReceived {
 		if !l.run.unmirrored {
 			err := l.write(l.ctx, m.id, "producing", func(ctx context.Context) error {
@@ -53,19 +55,19 @@ func (l *loop) produce(m *message, p *producerStep, order int, cause *stepError)
 	return err
 }
 
-// producerFailed has the workflow restarted if its producer takes nothing any more, and nobody else does.
+// producerFailed counts a failure of the producer that no on-error has taken, and restarts the workflow after too many in a row.
 func (l *loop) producerFailed(err error) {
 	if n := int(l.produceFailures.Add(1)); l.workflow.cfg.Restart.exceeded(n) {
 		l.requestRestart(fmt.Errorf("the producer failed %d times in a row, last with: %w", n, err))
 	}
 }
 
-// deliver produces the next batch, and repeats what its receiver has not got as long as that may help. told is the failure that an
-// on-error is told of; nil for the workflow's own producer. asked: the gate has just been asked.
+// deliver produces the next batch, and repeats the parts that the receiver has not got as long as that may help. For cause and
+// gateChecked see produce.
 func (l *loop) deliver(m *message, p *producerStep, cause *stepError, gateChecked bool) error {
 	var wait *backoff.ExponentialBackOff
 	numbers := m.numbers(m.delivered, m.offset)
-	next := m.offset + len(numbers) // numbers loses those that are dealt with
+	next := m.offset + len(numbers) // taken now, because numbers shrinks as parts are dealt with
 	if known := l.run.splitParts.of(m.id, len(l.workflow.services)+1); known != nil && cause == nil {
 		if numbers = l.leaveOutOfBatch(m, numbers, known); len(numbers) == 0 {
 			return nil
@@ -120,8 +122,8 @@ func (l *loop) deliver(m *message, p *producerStep, cause *stepError, gateChecke
 	}
 }
 
-// classifyProduceError says what the error of a produce means: a stepError if the receiver has not taken the batch, nil if nobody needs it any more,
-// else why the message goes no further here.
+// classifyProduceError says what the error of a produce means. It returns a stepError if the receiver has not taken the batch, nil if
+// the batch is not needed any more, and else why the message goes no further on this node.
 func (l *loop) classifyProduceError(m *message, p *producerStep, err error) error {
 	if halted := l.mayGoOn(m); halted != nil {
 		return halted
@@ -140,7 +142,8 @@ func (l *loop) classifyProduceError(m *message, p *producerStep, err error) erro
 	return &stepError{step: p.id, err: err}
 }
 
-// refusesAll reports whether a receiver has none of a batch's parts, as it will never take them. Another error does not say that it has nothing.
+// refusesAll reports whether a receiver certainly has none of a batch's parts, because it refused the content of each. After any other
+// error it may have some.
 func refusesAll(err error, parts int) bool {
 	refused, named := errors.AsType[*PartErrors](err)
 	if !named {
@@ -159,7 +162,7 @@ func isStepError(err error) bool {
 	return is
 }
 
-// numbers are those of the parts of a batch in the message, if so many come before them.
+// numbers returns the numbers, from 1, that the parts of a batch have in the message. before is how many parts precede the batch.
 func (m *message) numbers(batch, before int) []int {
 	numbers := make([]int, m.batches[batch].Parts())
 	for i := range numbers {
@@ -168,19 +171,21 @@ func (m *message) numbers(batch, before int) []int {
 	return numbers
 }
 
-// isDeduplicatedBy reports whether the receiver of a producer knows the message again, whatever has happened to it meanwhile.
+// isDeduplicatedBy reports whether the receiver of a producer recognizes a repeat of the message, even if that has begun anew.
 func (m *message) isDeduplicatedBy(p *producerStep) bool { return p.Idempotent() && !m.multipart }
 
-// mayBeDelivered reports whether somebody may have the message, or a part of it, so that it is a repeat if it begins anew.
+// mayBeDelivered reports whether a receiver, an on-error or the store may have the message or a part of it, so that it is a repeat if
+// it begins anew.
 func (l *loop) mayBeDelivered(m *message) bool {
 	return m.possibleDuplicate || m.maybeDeduplicated || l.run.splitParts.has(m.id)
 }
 
-// isWhole reports whether nothing of the message has been dealt with by itself.
+// isWhole reports whether no batch or part of the message has been dealt with yet.
 func (m *message) isWhole() bool { return m.delivered == 0 && !m.partly }
 
-// splitRefused takes a batch apart of which the receiver has refused something. What the receiver has is done, what it will never take
-// goes on as messages of their own, and what a repeat can help stays in the batch. It returns the failure of what stays, nil without.
+// splitRefused sorts the parts of a batch that the receiver has partly refused. Delivered parts are done, parts whose content is at
+// fault become messages of their own, and parts that a retry can help stay in the batch. It returns the failure of those that stay, or
+// nil.
 func (l *loop) splitRefused(m *message, numbers *[]int, failure *stepError) (*stepError, error) {
 	parts, named := errors.AsType[*PartErrors](failure.err)
 	if !named && (!IsContent(failure.err) || m.isWhole() && len(m.batches) == 1) {
@@ -196,7 +201,7 @@ func (l *loop) splitRefused(m *message, numbers *[]int, failure *stepError) (*st
 			all = append(all, failedPart{PartFailure: PartFailure{Part: i, Err: reasons[i]}})
 		}
 	}
-	if len(all) == 0 { // it names none that there is
+	if len(all) == 0 { // the error names no part of this batch
 		return failure, nil
 	}
 	if len(all) == len(reasons) && oneKind(all) && m.isWhole() && len(m.batches) == 1 {
@@ -231,8 +236,8 @@ func (l *loop) splitRefused(m *message, numbers *[]int, failure *stepError) (*st
 	return &stepError{step: failure.step, err: stays}, nil
 }
 
-// giveUp is for a batch that is not tried again. If it is all of the message, that has failed. Else what is left of the message goes on
-// as messages of their own, because a receiver has the rest. numbers are those of the batch's parts, next is how many parts come before the
+// giveUp ends a batch that is not tried again. If nothing of the message has been delivered, the whole message has failed. Else each
+// remaining part becomes a message of its own. numbers are the numbers of the batch's parts, and next is how many parts precede the
 // next batch.
 func (l *loop) giveUp(m *message, numbers []int, next int, failure *stepError) error {
 	if !l.splits() || m.isWhole() {
@@ -268,7 +273,7 @@ func (l *loop) produceOnce(m *message, p *producerStep, cause *stepError) (err e
 		}
 	}()
 	if cause != nil {
-		m.unshare() // what on-error is told is no part of the message as it was
+		m.unshare() // the metadata for the on-error must not get into the snapshot
 	}
 	b := m.batches[m.delivered]
 	b.SetMeta(MetaMessageID, batchID(m.id, m.delivered+1, m.forms))

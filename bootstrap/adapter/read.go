@@ -266,7 +266,7 @@ func (r *reader) mapping(n *yaml.Node, path string, allowed ...string) values {
 	return v
 }
 
-// unknown reports a key that nobody reads, with what was probably meant.
+// unknown reports an unknown key, with what was probably meant.
 func (r *reader) unknown(key *yaml.Node, path string, allowed []string) {
 	name := clip(key.Value)
 	nearest := slices.MinFunc(allowed, func(a, b string) int {

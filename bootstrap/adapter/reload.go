@@ -26,7 +26,7 @@ func (a *Adapter) Compare(cfg *Config, factory Factory) Change {
 	return change
 }
 
-// compare returns, too, which workflows can stay, by their ids. b builds what cannot.
+// compare also returns the workflows that can stay, by their ids. b is the builder for cfg.
 func (a *Adapter) compare(cfg *Config, b *builder) (change Change, stay map[string]*unit) {
 	stay = map[string]*unit{}
 	all := !a.sameHandler(a.cfg.OnError, cfg.OnError, b)
@@ -74,7 +74,7 @@ func (b *builder) fingerprint(w *WorkflowConfig) string {
 	return out.String()
 }
 
-// sameHandler compares an on-error that the adapter has with one that b would build.
+// sameHandler compares an on-error that the adapter has with the on-error that b would build.
 func (a *Adapter) sameHandler(old, new *ErrorHandler, b *builder) bool {
 	return a.builder.handlerText(old) == b.handlerText(new)
 }
@@ -111,13 +111,13 @@ func writeCanonical(out *strings.Builder, n *yaml.Node) {
 	out.WriteByte(']')
 }
 
-// Reload changes what differs between the adapter and cfg, which has been checked; factory, which was made for cfg, makes it. The
-// one that the adapter had can be closed when Reload has returned without an error, the new one if there was one.
+// Reload changes what differs between the adapter and cfg, which has been checked. factory was made for cfg. After Reload the caller
+// may close the old factory if there was no error, and else the new one.
 //
-// Everything new is built before anything is touched; if that fails nothing has changed. In a running adapter the
-// workflows that differ are then stopped, each within Options.RestartDrain and all until ctx ends, and the new ones
-// started; those that stay go on all the while. If one does not start, what has changed goes back to what it was, and the
-// error says why. ErrStopping comes with what differs: it is for the next adapter.
+// Everything new is built before anything is touched; if that fails nothing has changed. In a running adapter the workflows that differ
+// are then stopped, each within Options.RestartDrain and all until ctx ends, and the new ones are started. Unchanged workflows run all
+// the while. If a new workflow does not start, the change is rolled back, and the error says why. With ErrStopping nothing has changed,
+// and change says what the next adapter will differ in.
 func (a *Adapter) Reload(ctx context.Context, cfg *Config, factory Factory) (change Change, faults []error, err error) {
 	if err := a.lockUntil(ctx); err != nil {
 		return change, nil, err
@@ -160,7 +160,7 @@ func (a *Adapter) Reload(ctx context.Context, cfg *Config, factory Factory) (cha
 // stopping says whether all workflows are being stopped.
 func (a *Adapter) stopping() bool { return a.run != nil && a.run.receiving.Err() != nil }
 
-// rollBack undoes a change that has been applied. The old workflows are tried again if they do not start any more, either.
+// rollBack undoes a change that has been applied. Old workflows that do not start any more, either, are restarted.
 func (a *Adapter) rollBack(ctx context.Context, cfg *Config, factory Factory, failed *reloadPlan) error {
 	ctx, cancel := extended(ctx, a.options.Grace)
 	defer cancel()
@@ -174,17 +174,17 @@ func (a *Adapter) rollBack(ctx context.Context, cfg *Config, factory Factory, fa
 	return nil
 }
 
-// reloadPlan is the adapter as it will be.
+// reloadPlan is the adapter as it will be after a reload.
 type reloadPlan struct {
 	change Change
-	// rebuildAll: the adapter's own on-error differs, which every workflow has.
+	// rebuildAll says that the adapter's own on-error differs, which every workflow uses.
 	rebuildAll bool
 	cfg        *Config
 	builder    *builder
 	onError    []*errorHandler
 	errorNodes []*node
 	channels   []*channel
-	// built are the units that are new; gone the old ones that are not needed any more, and goneNodes the on-errors.
+	// built are the new units, retired the old units that are not needed any more, and retiredNodes the same for on-errors.
 	built, retired []*unit
 	retiredNodes   []*node
 	// newNodes are on-errors and channels that are new.
@@ -205,7 +205,7 @@ func (n *reloadPlan) unstarted() error {
 	return errors.Join(faults...)
 }
 
-// plan builds what is new. Workflows go on with the counts that they have in the adapter, or had in earlier.
+// plan builds what is new. A workflow keeps the counters that it has in the adapter or, in a rollback, had in earlier.
 func (a *Adapter) plan(ctx context.Context, cfg *Config, factory Factory, earlier []*unit) (*reloadPlan, error) {
 	b := a.builder.withFactory(factory)
 	change, stay := a.compare(cfg, b)
@@ -286,7 +286,7 @@ func (n *reloadPlan) channel(a *Adapter, cfg *ChannelConfig, old *channel, stay 
 	n.channels = append(n.channels, c)
 }
 
-// apply changes over. What it returns, but for nils, has not gone as it should.
+// apply stops what the plan retires and starts what it has built. faults may contain nils.
 func (a *Adapter) apply(ctx context.Context, n *reloadPlan) (faults []error) {
 	stopped := map[string]bool{}
 	stuck := map[string]*unit{}
@@ -320,7 +320,7 @@ func (a *Adapter) apply(ctx context.Context, n *reloadPlan) (faults []error) {
 		case stopped[u.cfg.ID]:
 			u.state.Store(uint32(StateStopped))
 		default:
-			u.counters.lastError.Store(nil) // it was another one's
+			u.counters.lastError.Store(nil) // it belongs to the old workflow
 			if err := a.startBuilt(ctx, a.run, u); err != nil {
 				n.failures[u] = err
 			}
@@ -329,7 +329,7 @@ func (a *Adapter) apply(ctx context.Context, n *reloadPlan) (faults []error) {
 	return faults
 }
 
-// finishReload is the end of a change that is not undone. A workflow that does not start is tried again.
+// finishReload completes a change that is not rolled back. A workflow that did not start is restarted.
 func (a *Adapter) finishReload(ctx context.Context, n *reloadPlan) (faults []error) {
 	r := a.run
 	if r == nil {
@@ -352,7 +352,7 @@ func (a *Adapter) finishReload(ctx context.Context, n *reloadPlan) (faults []err
 
 // retire ends a unit that is not needed any more.
 func (a *Adapter) retire(ctx context.Context, u *unit) error {
-	u.state.Store(uint32(StateStopped)) // nobody restarts it
+	u.state.Store(uint32(StateStopped)) // so that no restart begins
 	if u.loop == nil {
 		return u.workflow.node.close(ctx)
 	}
@@ -382,7 +382,7 @@ func (a *Adapter) swap(n *reloadPlan, stuck map[string]*unit) {
 	a.attach()
 }
 
-// startNode brings a new on-error, or a new channel without its workflows, to where the adapter is.
+// startNode brings a new on-error, or a new channel without its workflows, to the state of the adapter.
 func (a *Adapter) startNode(ctx context.Context, n *node) error {
 	children := n.children
 	if n.open == nil { // a channel
@@ -414,7 +414,7 @@ func (a *Adapter) holdLeftovers(ctx context.Context, removed []string) {
 		delete(r.leftovers, id)
 		delete(r.undecided, id)
 		r.mu.Unlock()
-		for _, waiting := range r.idle.awaited(id) { // nobody reads its source any more
+		for _, waiting := range r.idle.awaited(id) { // no workflow reads its source any more
 			if e, found := r.idle.claim(waiting, id); found == idleAwaited {
 				left = append(left, e)
 			}
@@ -434,7 +434,7 @@ func (a *Adapter) holdLeftovers(ctx context.Context, removed []string) {
 	}
 }
 
-// dispose closes on-errors that nobody uses any more.
+// dispose closes on-errors that no workflow uses any more.
 func (a *Adapter) dispose(ctx context.Context, nodes []*node) (faults []error) {
 	ctx, cancel := extended(ctx, a.options.Grace)
 	defer cancel()

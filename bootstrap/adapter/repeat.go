@@ -7,10 +7,10 @@ import (
 	"github.com/cenkalti/backoff/v5"
 )
 
-// maxEndlessPause bounds the pauses of a workflow that tries a step until it works: a receiver that is back has work that waits.
+// maxEndlessPause bounds the pauses of a workflow that tries a step until it works: work waits for a receiver that is back.
 const maxEndlessPause = 5 * time.Second
 
-// shouldRetry reports whether a step that has failed is tried again in its place, after so many repeats.
+// shouldRetry reports whether a failed step is tried again. tries is how many retries there have been.
 func (l *loop) shouldRetry(m *message, failure *stepError, tries int) bool {
 	retry := &l.workflow.cfg.Retry
 	counted := retry.Services || failure.step == l.workflow.producer.id
@@ -24,8 +24,8 @@ func (l *loop) shouldRetry(m *message, failure *stepError, tries int) bool {
 	return l.retriesUntilSuccess(m) && !failure.byAgent && (!counted || !retry.Explicit)
 }
 
-// retriesUntilSuccess reports whether a message is tried until it works, unless its content is to blame: the file has no on-error for it, and no sender
-// waits who could be told of the failure.
+// retriesUntilSuccess reports whether a message is tried until it works, unless its content is at fault. That is so if the file has no
+// on-error for it, and no sender or operator waits to hear of the failure.
 func (l *loop) retriesUntilSuccess(m *message) bool {
 	return l.workflow.errorPolicy.untilSuccess && m.retry == nil && !l.isWaitedFor(m)
 }
@@ -35,7 +35,7 @@ func (l *loop) isWaitedFor(m *message) bool {
 	return l.workflow.senderWaits && !l.workflow.transient && m.settle != nil
 }
 
-// retryPauses gives the pauses between the attempts of a step.
+// retryPauses returns the pauses between the attempts of a step.
 func (l *loop) retryPauses() *backoff.ExponentialBackOff {
 	wait := l.workflow.cfg.Retry.backOff()
 	if l.workflow.errorPolicy.untilSuccess && !l.workflow.cfg.Retry.Explicit {
@@ -44,8 +44,8 @@ func (l *loop) retryPauses() *backoff.ExponentialBackOff {
 	return wait
 }
 
-// pauseAfter waits before a step is tried again; its error is why it will not be. told is the failure that an on-error is being told
-// of, nil on the ordinary way; wait is made at the first pause.
+// pauseAfter logs a failure and waits before the step is tried again. It returns an error if there will be no retry. For cause see
+// produce. wait is made at the first pause.
 func (l *loop) pauseAfter(m *message, failure, cause *stepError, wait **backoff.ExponentialBackOff) error {
 	if *wait == nil {
 		*wait = l.retryPauses()
@@ -54,7 +54,7 @@ func (l *loop) pauseAfter(m *message, failure, cause *stepError, wait **backoff.
 	pause := (*wait).NextBackOff()
 	what, known := "the service failed, trying again", error(failure)
 	if _, isService := l.workflow.stepIndex[failure.step]; !isService {
-		what, known = "the produce failed, trying again", failure.err // the producer still has the message, so people see which step it is
+		what, known = "the produce failed, trying again", failure.err // the status names the step already, as the producer still has the message
 	}
 	l.workflow.log.Warn(what, "message-id", m.id, "step", failure.step, "error", failure.err, "pause", pause)
 	m.worker.notePendingRetry(known, pause)

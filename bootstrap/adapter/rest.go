@@ -6,25 +6,26 @@ import (
 	"time"
 )
 
-// A consumer may have read messages ahead when its workflow stops. Where no source delivers them again (Traits.Transient) they are taken, too.
+// A consumer may have read messages ahead when its workflow stops. If no source delivers them again (Traits.Transient), the workflow
+// takes them, too.
 
 // ErrNotTaken is what a source is told of a message that it has handed over and no workflow has received.
 var ErrNotTaken = errors.New("this workflow is closing here: nothing was done with the message; send it again")
 
-// ErrMirrored is in what a consumer is told of a message that others continue with, or this node later: the mirror has it, and a transient
-// consumer need not bring it again. Who waits for an answer hears that the end is not known yet.
+// ErrMirrored is wrapped in the failure that a consumer gets for a message that the next master, or this node later, continues with
+// from the mirror. A transient consumer need not deliver it again. A sender that waits is told that the outcome is not known yet.
 var ErrMirrored = errors.New("the mirror has the message")
 
 type lastKey struct{}
 
-// IsLast reports of the context of Consumer.Receive whether the workflow stops. The consumer returns what it has read already, or what its
-// source has sent, and then an error.
+// IsLast reports whether the context of Consumer.Receive belongs to a workflow that stops. The consumer then returns what it has read
+// already, or what its source has sent, and after that an error.
 func IsLast(ctx context.Context) bool { return ctx.Value(lastKey{}) != nil }
 
-// drainTimeout is far more than a message that was read takes to come.
+// drainTimeout is far longer than a consumer takes to return a message that it has read already.
 const drainTimeout = 100 * time.Millisecond
 
-// drainConsumer hands out what the consumer has read ahead.
+// drainConsumer hands out the messages that the consumer has read ahead.
 func (l *loop) drainConsumer(jobs chan<- job) {
 	for l.halted() == nil {
 		ctx, cancel := context.WithTimeout(context.WithValue(l.ctx, lastKey{}, true), drainTimeout)
@@ -37,12 +38,12 @@ func (l *loop) drainConsumer(jobs chan<- job) {
 	}
 }
 
-// dispatch counts a delivery and hands it out; false if no worker has taken it.
+// dispatch counts a delivery and hands it to a worker. It returns false if no worker has taken it.
 func (l *loop) dispatch(jobs chan<- job, delivery *Delivery) bool {
 	l.workflow.counters.received.Add(1)
 	l.workflow.counters.hour.add(time.Now())
 	l.run.idle.arrive(delivery.MessageID)
-	blocked := l.leftDelivery && l.workflow.cfg.Pool == 1 // this one may not pass the one before
+	blocked := l.leftDelivery && l.workflow.cfg.Pool == 1 // this delivery must not overtake the one that was left
 	if !blocked && l.handOut(jobs, job{delivery: delivery}) {
 		return true
 	}

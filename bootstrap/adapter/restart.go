@@ -51,14 +51,14 @@ func (b *budget) next(r *Restart, now time.Time) (time.Duration, bool) {
 	return b.pauses.NextBackOff(), true
 }
 
-// restart brings a broken workflow back, while the run lasts and nobody stops it.
+// restart builds a broken workflow anew, unless the run ends or an operator stops the workflow.
 func (a *Adapter) restart(r *run, u *unit, broken *loop, cause error) {
 	if a.lockUntil(r.receiving) != nil {
 		return
 	}
 	if u.loop != broken {
 		a.unlock()
-		return // somebody has stopped it
+		return // an operator or a reload has stopped it
 	}
 	ctx, cancel := context.WithTimeout(r.receiving, a.options.RestartDrain)
 	err := a.stopUnit(ctx, u)
@@ -79,7 +79,7 @@ func (a *Adapter) restart(r *run, u *unit, broken *loop, cause error) {
 	a.restartUntilStarted(r, u, cause)
 }
 
-// restartUntilStarted starts a workflow that is to be restarted, again and again.
+// restartUntilStarted tries to start a restarting workflow until that works, or its budget is used up.
 func (a *Adapter) restartUntilStarted(r *run, u *unit, cause error) {
 	for {
 		if !a.pauseRestart(r, u, cause) {
@@ -90,7 +90,7 @@ func (a *Adapter) restartUntilStarted(r *run, u *unit, cause error) {
 		}
 		if State(u.state.Load()) != StateRestarting {
 			a.unlock()
-			return // somebody has started or stopped it
+			return // an operator or a reload has started or stopped it
 		}
 		err := a.startUnit(r.receiving, r, u)
 		a.unlock()

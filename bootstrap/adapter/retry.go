@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// ErrNotRunning is returned by what only a node at work can do.
+// ErrNotRunning is returned by operations that need running workflows.
 var ErrNotRunning = errors.New("the workflows do not run on this node: only the master's can be told what to do")
 
 // RetryState is what has become of a message that was tried again.
@@ -29,7 +29,7 @@ const (
 	RetryFailedAgain RetryState = "failed again"
 	// RetryReturned: it failed, and its source has it.
 	RetryReturned RetryState = "given back to its source"
-	// RetryLeft: this node stopped to lead meanwhile; it is where it was, or in the mirror for whoever leads next.
+	// RetryLeft: this node stopped leading meanwhile; it is where it was, or in the mirror for the next master.
 	RetryLeft RetryState = "left"
 	// RetryDropped: an operator has dropped it meanwhile.
 	RetryDropped RetryState = "dropped"
@@ -47,11 +47,11 @@ type Outcome struct {
 // retry is the order to try a message again.
 type retry struct {
 	idle idleMessage
-	// stored: the store has the message; attempts is how often it has come there.
+	// stored says that the store has the message; attempts is how often it has come there.
 	stored   bool
 	attempts int
 	result   chan Outcome
-	// released: it has not failed, but is let go on by who.
+	// released says that the message was held, not failed; who names the operator that released it.
 	released bool
 	who      string
 }
@@ -65,8 +65,8 @@ type FailedMessage struct {
 	Mirrored bool
 }
 
-// FailedMessages returns what waits for an operator, in the order of failing: what this node's store has, and, on a
-// node at work, what the mirror holds. An error that comes beside them is about messages that cannot be read, or that another node may have
+// FailedMessages returns the messages that wait for an operator, in the order of failing: those in this node's store, and, on a running
+// node, those that the mirror holds. An error beside the list is about messages that cannot be read, or that another node may have
 // finished.
 func (a *Adapter) FailedMessages(ctx context.Context) ([]FailedMessage, error) {
 	var list []Failed
@@ -96,7 +96,7 @@ func (a *Adapter) FailedMessages(ctx context.Context) ([]FailedMessage, error) {
 	return out, err
 }
 
-// failedMessage is the remnant as an operator sees it.
+// failedMessage returns the message as an operator sees it.
 func (r idleMessage) failedMessage() FailedMessage {
 	m := FailedMessage{Held: r.status != idleStored, Mirrored: true}
 	m.Failed = Failed{
@@ -112,7 +112,7 @@ func (r idleMessage) failedMessage() FailedMessage {
 	return m
 }
 
-// FailedMessage returns one of them with its payload.
+// FailedMessage returns one waiting message with its payload.
 func (a *Adapter) FailedMessage(ctx context.Context, id string) (FailedMessage, error) {
 	var idle idleMessage
 	var found bool
@@ -131,8 +131,8 @@ func (a *Adapter) FailedMessage(ctx context.Context, id string) (FailedMessage, 
 	return FailedMessage{}, fmt.Errorf("%w: %q", ErrNoSuchFailed, id)
 }
 
-// RetryFailed sends a message through its workflow again, with its id and its metadata, and waits for the end until
-// ctx ends. It goes on when nobody waits. The workflow has to run.
+// RetryFailed sends a message through its workflow again, with its id and its metadata, and waits for its end until ctx ends. The
+// message continues after that. The workflow has to run.
 func (a *Adapter) RetryFailed(ctx context.Context, id string) (Outcome, error) {
 	r := a.current.Load()
 	if r == nil {
@@ -156,7 +156,7 @@ func (a *Adapter) RetryFailed(ctx context.Context, id string) (Outcome, error) {
 	}
 }
 
-// notFailed says why a message can be neither tried again nor dropped: mostly because somebody else has just sent it.
+// notFailed explains why a message can be neither tried again nor dropped: mostly another operator has just sent it.
 func (a *Adapter) notFailed(id string, err error) error {
 	if f, known := a.Flights()[id]; known && errors.Is(err, ErrNoSuchFailed) {
 		return fmt.Errorf("message %s is in flight: %s; bootstrap inflight show %s has more", id, f.Activity, id)
@@ -164,7 +164,7 @@ func (a *Adapter) notFailed(id string, err error) error {
 	return err
 }
 
-// reserve takes a message away from those that wait for an operator, and has its flight.
+// reserve enters the flight of a message that waits for an operator, and removes it from the idle messages.
 func (r *run) reserve(ctx context.Context, id string) (idleMessage, error) {
 	select {
 	case <-r.listed:
@@ -175,7 +175,7 @@ func (r *run) reserve(ctx context.Context, id string) (idleMessage, error) {
 	if err := r.checkWaiting(id); err != nil {
 		return idleMessage{}, err
 	}
-	// The flight first: whoever has it may be about to claim the message, or to put it back.
+	// The flight comes first: its current owner may be about to claim the message, or to put it back.
 	if !r.flights.enter(ctx, id) {
 		return idleMessage{}, fmt.Errorf("message %s is under way", id)
 	}
@@ -217,7 +217,7 @@ func (r *run) inject(ctx context.Context, idle idleMessage) (job, error) {
 	return r.send(ctx, l, j)
 }
 
-// send waits for a worker.
+// send waits until a worker takes the job.
 func (r *run) send(ctx context.Context, l *loop, j job) (job, error) {
 	select {
 	case l.injected <- j:
@@ -229,7 +229,7 @@ func (r *run) send(ctx context.Context, l *loop, j job) (job, error) {
 	}
 }
 
-// retryJob is what a worker gets; l may be nil.
+// retryJob makes the job for a retry or a release. l is nil if the workflow does not run.
 func (r *run) retryJob(ctx context.Context, l *loop, idle idleMessage) (job, error) {
 	if l == nil {
 		if r.adapter.unit(idle.Workflow) != nil {
@@ -251,7 +251,7 @@ func (r *run) retryJob(ctx context.Context, l *loop, idle idleMessage) (job, err
 		}
 	}
 	if !j.retry.stored {
-		// Held is what the mirror has, so the next produce says again that it begins.
+		// The mirror has the entry as held, so the next produce has to be recorded again.
 		j.entry.PossibleDuplicate = j.entry.PossibleDuplicate || j.entry.State == cluster.EntryProducing
 		j.entry.State = cluster.EntryHeld
 	}
@@ -266,7 +266,7 @@ func (r *run) retryJob(ctx context.Context, l *loop, idle idleMessage) (job, err
 func (l *loop) tryAgain(m *message, j job) {
 	m.retry = j.retry
 	m.settle = l.run.unpark(m.id)
-	// Who repeats a message that it was told is safe may be gone by now.
+	// A sender that was told that its message is safe, and repeated it all the same, may be gone by now.
 	m.noRedelivery = m.settle == nil || l.workflow.sourceForgets
 	m.outcome = Outcome{State: RetryDone}
 	if j.retry.released {
@@ -282,7 +282,7 @@ func (l *loop) tryAgain(m *message, j job) {
 		switch {
 		case err != nil:
 			l.returnRetry(m, err)
-			if errors.Is(err, ErrRefused) { // It never had it, and will not take it as it is.
+			if errors.Is(err, ErrRefused) { // the mirror never had it, and will not take it as it is
 				m.outcome = Outcome{State: RetryFailedAgain, Error: strings.TrimPrefix(err.Error(), errLeft.Error()+": ")}
 			}
 			return
@@ -296,8 +296,8 @@ func (l *loop) tryAgain(m *message, j job) {
 	l.resume(m, j.entry)
 }
 
-// letGo says that a message is not on hold any more, to the mirror too, so that it goes on whoever leads. A mirror that has
-// no word for that hears of it if a service has finished before, else with the next change.
+// releaseHold ends the hold of a message in the mirror, so that any master continues with it. A mirror that is no Resumer gets the last
+// finished step again, or, if there is none, learns of the release with the next change.
 func (l *loop) releaseHold(m *message, j job) bool {
 	l.workflow.log.Warn("a message on hold goes on, as somebody has asked for", "message-id", m.id, "step", j.entry.Step,
 		"reason", j.entry.Reason, "by", j.retry.who)
@@ -317,8 +317,8 @@ func (l *loop) releaseHold(m *message, j job) bool {
 	return true
 }
 
-// removeFromStore removes a message that has come to its end from the store. If that fails, it is removed when this node leads
-// the next time: the mirror knows that it is done.
+// removeFromStore removes a finished message from the store. If that fails, the message is removed in this node's next term: the mirror
+// knows that it is done.
 func (l *loop) removeFromStore(m *message) {
 	if m.retry == nil || !m.retry.stored {
 		return

@@ -5,15 +5,16 @@ import (
 	"sync/atomic"
 )
 
-// returnedIDs are the messages that their senders know to have failed, and that a receiver may have all the same. The mirror has forgotten them, or
-// the next master would go on with them. If a sender tries again under the same id, that is a repeat. It is safe for concurrent use.
+// returnedIDs are the messages that failed and went back to their senders, although a receiver may have them. The mirror has to forget
+// them, or the next master would continue with them. If a sender tries again under the same id, the message is marked as a possible
+// duplicate. It is safe for concurrent use.
 type returnedIDs struct {
 	used atomic.Bool
 	mu   sync.Mutex
 	ids  map[string]bool
 }
 
-// maxReturnedIDs is how many are remembered at most: not every sender tries again.
+// maxReturnedIDs bounds how many ids are remembered: not every sender tries again.
 const maxReturnedIDs = 10_000
 
 func (r *returnedIDs) add(id string) {

@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// A producer that puts several messages into one batch has to be given the next message before the one in hand is delivered. So in such
-// a workflow pool bounds the messages on their way to the producer, and those that it has taken wait beside them. The order stays: a
-// message begins when the one before has been taken.
+// A producer that puts several messages into one batch needs the next message before the current one is delivered. In such a workflow
+// pool bounds only the messages on their way to the producer, and further workers wait with the messages that it has taken. The order
+// is kept: a message begins when the producer has taken the one before.
 
-// gatherSlots has the places of messages on their way to a producer that gathers them.
+// gatherSlots has one slot for each message that may be on its way to a gathering producer.
 type gatherSlots struct {
 	taken chan struct{}
-	// offered gives the place of a worker that has nothing to do to one that has to produce its message again.
+	// offered passes the slot of an idle worker to a worker that has to produce its message again.
 	offered chan struct{}
 	// last is closed when no more messages will come.
 	last chan struct{}
@@ -22,7 +22,7 @@ func newGatherSlots(pool int) *gatherSlots {
 	return &gatherSlots{taken: make(chan struct{}, pool), offered: make(chan struct{}), last: make(chan struct{})}
 }
 
-// end says that no more messages will come, when the producer has taken all that did.
+// end waits until the producer has taken all messages, and then says that no more will come.
 func (r *gatherSlots) end(ctx context.Context) {
 	for range cap(r.taken) {
 		select {
@@ -34,7 +34,8 @@ func (r *gatherSlots) end(ctx context.Context) {
 	close(r.last)
 }
 
-// acquireSlot waits for a place; false if ctx ends first. A worker that has a message already can get that of one which has none.
+// acquireSlot waits for a slot, and returns false if ctx ends first. A worker that has a message already can get the slot of an idle
+// worker.
 func (w *worker) acquireSlot(ctx context.Context, hasMessage bool) bool {
 	r := w.loop.slots
 	if r == nil || w.hasSlot {
@@ -61,7 +62,7 @@ func (w *worker) releaseSlot() {
 	}
 }
 
-// takeWithSlot is take for a worker that has a place, and gives it away while there is nothing to do.
+// takeWithSlot is take for a worker that has a slot. It offers the slot to others while it has no job.
 func (w *worker) takeWithSlot() (j job, more bool) {
 	for {
 		select {
@@ -78,12 +79,13 @@ func (w *worker) takeWithSlot() (j job, more bool) {
 	}
 }
 
-// Gathering is for a Producer that waits for more messages before it sends one (Traits.Gathers). A nil one has no workflow.
+// Gathering is the workflow's side of a Producer that waits for more messages before it sends a batch (Traits.Gathers). It is nil
+// outside of a workflow, and its methods allow for that.
 type Gathering struct{ worker *worker }
 
 type gatheringKey struct{}
 
-// GatheringOf returns that of the context of a produce.
+// GatheringOf returns the Gathering in the context of a produce.
 func GatheringOf(ctx context.Context) *Gathering {
 	g, _ := ctx.Value(gatheringKey{}).(*Gathering)
 	return g
@@ -96,8 +98,9 @@ func (g *Gathering) Taken() {
 	}
 }
 
-// Repeat reports whether a batch that has failed is to be sent again, after so many repeats, and returns when it is time for that. So the
-// messages in it keep their order. With an error they are not: that is what their Produce has to return.
+// Repeat decides whether a failed batch is sent again; tries is how many repeats there have been. It returns nil after the pause, and
+// the producer then repeats the batch as it is, so that its messages keep their order. An error means no repeat, and is what the
+// Produce of each message has to return.
 func (g *Gathering) Repeat(ctx context.Context, failure error, tries int) error {
 	if g == nil {
 		return failure
@@ -138,7 +141,7 @@ type givenUpError struct{ error }
 
 func (e *givenUpError) Unwrap() error { return e.error }
 
-// Last is closed when no more messages will come, so that nothing is worth waiting for.
+// Last is closed when no more messages will come, so that an incomplete batch has to be sent.
 func (g *Gathering) Last() <-chan struct{} {
 	if g == nil {
 		return nil

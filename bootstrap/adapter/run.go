@@ -97,7 +97,7 @@ func newRun(a *Adapter, with Run) *run {
 	return r
 }
 
-// prepare makes the loop of a workflow that has been built, which does not work yet.
+// prepare makes the loop of a workflow that has been built. launch starts it.
 func (r *run) prepare(u *unit) *loop {
 	l := &loop{
 		run: r, unit: u, workflow: u.workflow, injected: make(chan job), fed: make(chan struct{}), finished: make(chan struct{}),
@@ -135,7 +135,7 @@ func (r *run) catchUp() {
 	r.afterwards = nil
 }
 
-// launch lets a loop work, with what was left when its workflow was stopped before.
+// launch starts a loop. It replays first the messages that were left when its workflow was stopped before.
 func (r *run) launch(l *loop) {
 	r.mu.Lock()
 	left := r.leftovers[l.workflow.cfg.ID]
@@ -146,12 +146,12 @@ func (r *run) launch(l *loop) {
 			l.replays = append(l.replays, e)
 		}
 	}
-	// Each was left by whoever had it, in any order.
+	// Workers have left them in any order.
 	slices.SortStableFunc(l.replays, func(x, y Entry) int { return x.Received.Compare(y.Received) })
 	r.working.Go(l.work)
 }
 
-// withdraw forgets a loop that works no more, or never has.
+// withdraw forgets a loop that has ended, or was never launched.
 func (r *run) withdraw(l *loop) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -161,7 +161,7 @@ func (r *run) withdraw(l *loop) {
 	l.cancel(nil)
 }
 
-// loop returns the workflow with this id, or nil if it does not work.
+// loop returns the loop of the workflow with this id, or nil if that is not running.
 func (r *run) loop(id string) *loop {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -187,7 +187,7 @@ func (r *run) checkEnd() {
 	close(r.adapter.done)
 }
 
-// drain ends the run: politely until ctx ends, then firmly. Its error means that goroutines are left.
+// drain ends the run: it waits for messages under way until ctx ends, then cancels them. An error means that goroutines are left.
 func (r *run) drain(ctx context.Context, grace time.Duration) error {
 	r.stopReceiving()
 	finished := make(chan struct{})
@@ -223,7 +223,7 @@ func stuck(grace time.Duration, workflows []string) error {
 		grace, strings.Join(workflows, ", "))
 }
 
-// unfinished are the workflows that work still.
+// unfinished returns the ids of the workflows whose loops have not ended.
 func (r *run) unfinished() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -263,11 +263,11 @@ func (r *run) leave(e Entry) {
 	r.leftovers[e.Workflow] = append(r.leftovers[e.Workflow], e)
 }
 
-// leftBefore reports whether the workflow, which stops, has left a message with this id for its next start. A delivery of the same one must not
-// begin anew, or be taken out of the mirror.
+// leftBefore reports whether the stopping workflow has left a message with this id for its next start. A second delivery of that
+// message must neither begin anew nor take it out of the mirror.
 func (l *loop) leftBefore(id string) bool {
 	if l.receiving.Err() == nil {
-		return false // what was left is under way
+		return false // the leftovers of the last stop are being replayed
 	}
 	l.run.mu.Lock()
 	defer l.run.mu.Unlock()
@@ -304,7 +304,7 @@ func (r *run) unpark(id string) func(context.Context, error) error {
 	}
 }
 
-// errLeft marks that a message stays in the mirror as it is, for whoever leads next.
+// errLeft marks that a message stays in the mirror as it is, for the next master or the next start of its workflow.
 var errLeft = errors.New("left in the mirror")
 
 func left(cause error) error { return fmt.Errorf("%w: %w", errLeft, cause) }
@@ -331,7 +331,8 @@ func (r *run) release(ctx context.Context, id string) error {
 	return nil
 }
 
-// done tells the mirror that a message has come to its end. One that it does not have any more has done so before: the answer was lost.
+// done records in the mirror that a message is finished. A refusal means that an earlier call has recorded it, and only its answer was
+// lost.
 func (r *run) done(ctx context.Context, id string) error {
 	if err := r.mirror.Done(ctx, id); !errors.Is(err, ErrRefused) {
 		return err
@@ -339,7 +340,8 @@ func (r *run) done(ctx context.Context, id string) error {
 	return nil
 }
 
-// resume tells the mirror that a message goes on by itself, whoever leads. It is an ErrRefused if the mirror has no word for that.
+// resume ends the hold of a message in the mirror, so that any master continues with it. It returns ErrRefused if the mirror is no
+// Resumer.
 func (r *run) resume(ctx context.Context, id string) error {
 	if resumer, able := r.mirror.(Resumer); able {
 		return resumer.Resume(ctx, id)
@@ -347,13 +349,13 @@ func (r *run) resume(ctx context.Context, id string) error {
 	return ErrRefused
 }
 
-// write changes the mirror for no workflow in particular.
+// write changes the mirror on behalf of the run: the stop of a single workflow does not end it.
 func (r *run) write(ctx context.Context, log *slog.Logger, id, change string, op func(context.Context) error) error {
 	return write(ctx, r.halted, log, id, change, op)
 }
 
-// write changes the mirror, again and again until it is done. It returns an errLeft if that may not or cannot
-// be: the mirror of a term is written only while the gate of that term is open.
+// write changes the mirror, and repeats op until it succeeds. It returns an errLeft if the mirror refuses, or if halted ends the
+// attempts: the mirror of a term is written only while the gate of that term is open.
 func write(
 	ctx context.Context, halted func() error, log *slog.Logger, id, change string, op func(context.Context) error,
 ) error {
@@ -394,8 +396,8 @@ func newBackOff() *backoff.ExponentialBackOff {
 	return growing(100*time.Millisecond, 2, 30*time.Second)
 }
 
-// growing gives pauses from first to longest, each factor times as long as the one before, and half as long again or
-// short, so that nodes and workers do not keep in step.
+// growing returns pauses from first to longest, each factor times as long as the one before. Each is up to 50 % longer or shorter by
+// chance, so that nodes and workers do not keep in step.
 func growing(first time.Duration, factor float64, longest time.Duration) *backoff.ExponentialBackOff {
 	return &backoff.ExponentialBackOff{InitialInterval: first, Multiplier: factor, RandomizationFactor: 0.5, MaxInterval: longest}
 }

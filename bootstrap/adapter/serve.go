@@ -27,7 +27,7 @@ func (l *loop) serveWithRetries(m *message, s *serviceStep) error {
 	}
 }
 
-// serve runs one service, and mirrors what it has made.
+// serve runs one service, and mirrors its result.
 func (l *loop) serve(m *message, s *serviceStep) error {
 	if m.suspect {
 		defer l.beginTrial(m, s.id)()
@@ -47,7 +47,7 @@ func (l *loop) serve(m *message, s *serviceStep) error {
 	s.begin(&m.stepWatch)
 	made := process(m.attemptContext(s), s, m.batches, m.shared)
 	if l.workflow.errorPolicy.pass {
-		made.failed = nil // they go on with their errors on them
+		made.failed = nil // failed parts continue with their errors on them
 	}
 	m.setCurrentStep(nil)
 	s.end(&m.stepWatch, m.id, l.workflow.cfg.ID, orderFirstService+m.next, made.err != nil || len(made.failed) > 0)
@@ -101,10 +101,10 @@ func (l *loop) serve(m *message, s *serviceStep) error {
 	return nil
 }
 
-// mayServe is mayGoOn ahead of a service. A pure one harms nobody on a node that has just lost the role, and what comes after it asks
-// the gate, which has to read the clock for that.
+// mayServe is mayGoOn before a service. It skips the gate, which has to read the clock, for a pure service: that does no harm on a node
+// that has just lost its role, and the next step asks.
 func (l *loop) mayServe(m *message, s *serviceStep) error {
-	agents := s.messageHook != nil || m.next == 0 && l.workflow.joinpoint.messageHook != nil // are asked first, and may do anything
+	agents := s.messageHook != nil || m.next == 0 && l.workflow.joinpoint.messageHook != nil // they run first, and may have any effect
 	if s.pure && !agents && l.ctx.Err() == nil && m.drop.Load() == nil {
 		return nil
 	}
@@ -114,16 +114,17 @@ func (l *loop) mayServe(m *message, s *serviceStep) error {
 // result is what a service has made of a message.
 type result struct {
 	batches []Batch
-	// failed are the parts that it could not do, in their order.
+	// failed are the parts that the service has failed, in their order.
 	failed []failedPart
-	// err is a failure of the service itself: nobody knows what it has made of the batches.
+	// err is a failure of the service as a whole. The state of the batches is unknown then.
 	err error
 }
 
-// failedPart is a part that a service could not do.
+// failedPart is a part that a service has failed.
 type failedPart struct {
 	PartFailure
-	// batch is the one that it is in; given is the one that the service got it in. number counts the parts of all batches through, from 1.
+	// batch is the index of the result batch that has the part, given the index of the input batch that it came from. number counts the
+	// parts through all result batches, from 1.
 	batch, given, number int
 }
 
@@ -155,7 +156,7 @@ func partsOf(batches []Batch) (n int) {
 	return n
 }
 
-// process runs a service over every batch, or over copies if those are held.
+// process runs a service over every batch, or over copies if a snapshot shares the batches.
 func process(ctx context.Context, s *serviceStep, batches []Batch, shared bool) (r result) {
 	defer func() {
 		if fault := recover(); fault != nil {
@@ -189,14 +190,14 @@ func process(ctx context.Context, s *serviceStep, batches []Batch, shared bool) 
 	return r
 }
 
-// separateFailed takes the failed parts out of what a service has made. Those that a repeat can help come back to their places, the
-// others go on as messages of their own.
+// separateFailed takes the failed parts out of a service's result. A part for which a retry succeeds returns to its place. The others
+// become messages of their own.
 func (l *loop) separateFailed(m *message, s *serviceStep, made *result) error {
 	given := l.savedBatches(m)
 	results := make([][]Batch, len(made.failed))
 	for i, f := range made.failed {
 		part := made.batches[f.batch].Part(f.Part)
-		before := partsOf(given) + partsOf(made.batches[:f.batch]) + f.Part // a place that no part has which the service was given
+		before := partsOf(given) + partsOf(made.batches[:f.batch]) + f.Part // a position that no input part has
 		if part.ClearErr(); f.From >= 0 && f.given < len(given) && f.From < given[f.given].Parts() {
 			part = given[f.given].Part(f.From) // a step may have changed it before it failed
 			before = partsOf(given[:f.given]) + f.From
@@ -220,8 +221,8 @@ func (l *loop) separateFailed(m *message, s *serviceStep, made *result) error {
 	return nil
 }
 
-// retryPart repeats a service for the one part that it has failed, as long as that may help. before is how many parts the service was
-// given before this one.
+// retryPart repeats a service for one failed part, as long as that may help. before is how many parts the service was given before this
+// one.
 func (l *loop) retryPart(m *message, s *serviceStep, part Batch, before int, reason error) (made []Batch, failure *stepError, err error) {
 	var wait *backoff.ExponentialBackOff
 	for try := 0; ; try++ {

@@ -15,7 +15,7 @@ type Slice struct {
 	Total, Longest time.Duration
 }
 
-// timeSlices keeps the last ones. The zero value keeps none, and costs a comparison.
+// timeSlices keeps the latest Slices. The zero value keeps none.
 type timeSlices struct {
 	mu sync.Mutex
 	// config is set before the first message of a workflow that was built with it. Guarded by mu.

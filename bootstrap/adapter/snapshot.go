@@ -5,14 +5,14 @@ import (
 	"fmt"
 )
 
-// snapshot is a message at one moment: encoded, or the batches themselves, of which the message makes copies before somebody
-// changes them. The zero value is none. It does not change, so it may be kept any number of times.
+// snapshot is a message at one moment: either encoded, or the batches themselves, which the message copies before it changes them. The
+// zero value is empty. A snapshot never changes, so it may be kept any number of times.
 type snapshot struct {
 	encoded []byte
 	batches []Batch
 }
 
-// none says that nothing has been kept.
+// none reports whether the snapshot is empty.
 func (s *snapshot) none() bool { return s.encoded == nil && s.batches == nil }
 
 // size is that of the encoded message, 0 if it has not been encoded.
@@ -21,8 +21,8 @@ func (s *snapshot) size() int { return len(s.encoded) }
 // encodes says whether messages are encoded after each step: for the mirror, or for figures that have their size.
 func (l *loop) encodes() bool { return !l.run.unmirrored || l.workflow.cfg.Metrics.Slices > 0 }
 
-// needsSnapshot says whether a message may have to go back to where it was before a step. Without a mirror nothing is kept of one
-// that just goes back to its source when it fails.
+// needsSnapshot reports whether a message may have to go back to where it was before a step. A message that just returns to its source
+// when it fails does not.
 func (l *loop) needsSnapshot(m *message) bool {
 	return l.workflow.rewinds || m.noRedelivery || m.retry != nil || m.resumed
 }
@@ -35,13 +35,13 @@ func (w *workflow) mayRewind() bool {
 	}
 	for i := range w.services {
 		if w.services[i].messageHook != nil {
-			return true // what it has changed is no part of the message as it was
+			return true // an agent's changes must not get into the snapshot
 		}
 	}
 	return false
 }
 
-// takeSnapshot keeps the message as it is now.
+// takeSnapshot returns the message as it is now, or an empty snapshot if none is needed.
 func (l *loop) takeSnapshot(m *message) (snapshot, error) {
 	switch {
 	case l.encodes():
@@ -54,7 +54,7 @@ func (l *loop) takeSnapshot(m *message) (snapshot, error) {
 	return snapshot{}, nil
 }
 
-// unshare is called before the batches are changed: what a snapshot has of them stays as it is.
+// unshare copies the batches if a snapshot refers to them. It is called before they are changed.
 func (m *message) unshare() {
 	if !m.shared {
 		return
@@ -66,7 +66,7 @@ func (m *message) unshare() {
 	m.batches, m.shared = batches, false
 }
 
-// encoded is the snapshot as the mirror would have it, nil if it is none.
+// encoded returns the snapshot as the mirror would have it; nil if it is empty.
 func (l *loop) encoded(s snapshot, forms Forms) ([]byte, error) {
 	if s.encoded != nil || s.batches == nil {
 		return s.encoded, nil
@@ -74,9 +74,9 @@ func (l *loop) encoded(s snapshot, forms Forms) ([]byte, error) {
 	return l.marshal(s.batches, forms)
 }
 
-// payload is the message after the last service that has finished, encoded. What nothing was kept of has gone through all of
-// them, and the producer does not change it: that the message is about to be produced is the only reason to ask then. nil: it
-// cannot be encoded, as the log says.
+// payload returns the encoded message after the last finished service. A message without a snapshot is only asked for it when it has
+// passed all services, and the producer changes nothing, so its batches will do. It returns nil, and logs why, if the message cannot be
+// encoded.
 func (l *loop) payload(m *message) []byte {
 	s := m.saved
 	if s.none() {
@@ -90,7 +90,7 @@ func (l *loop) payload(m *message) []byte {
 	return payload
 }
 
-// rewind makes the batches anew, as they were after the last service that has finished.
+// rewind restores the batches as they were after the last finished service.
 func (l *loop) rewind(m *message) (err error) {
 	defer recovered("decoding of the mirrored message", &err)
 	if m.saved.batches != nil {

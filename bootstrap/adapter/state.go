@@ -2,7 +2,7 @@ package adapter
 
 import "slices"
 
-// state is how far a message in hand has come. A message that is left as it is, for the next master or the next start of its workflow,
+// state is how far a message has come. A message that is left in the mirror, for the next master or the next start of its workflow,
 // keeps its state.
 type state uint8
 
@@ -26,7 +26,7 @@ const (
 	states
 )
 
-// transitions are the states that may come after each. What has ended does not change; if it is tried again, it is another message in hand.
+// transitions lists the states that may follow each state. Final states have none: a retry of such a message makes a new message value.
 var transitions = [states][]state{
 	stateNew:       {stateReceived, stateProducing, stateDone, stateStored},
 	stateReceived:  {stateProducing, stateDone, stateStored, stateHeld, stateDropped, stateReturned},
@@ -40,7 +40,7 @@ func (s state) String() string {
 // isMirrored reports whether the mirror has a message in this state, so that the next master can continue with it.
 func (s state) isMirrored() bool { return s == stateReceived || s == stateProducing }
 
-// become changes the state. A step that the table does not have is a fault of the engine, which the log names; the message goes on.
+// become changes the state. A transition that is not in the table is a fault of the engine: it is logged, and the message continues.
 func (m *message) become(next state) {
 	if !slices.Contains(transitions[m.state], next) && m.worker != nil {
 		m.worker.loop.workflow.log.Error("a message changed its state in a way that must not be", "message-id", m.id,

@@ -23,7 +23,7 @@ func (c *counters) failure(err error) {
 	c.lastError.Store(&text)
 }
 
-// Status is how an adapter is, for people and metrics.
+// Status is the state of an adapter, for operators and metrics.
 type Status struct {
 	ID    string
 	State State
@@ -32,7 +32,7 @@ type Status struct {
 	Workflows []WorkflowStatus
 }
 
-// WorkflowStatus is how one workflow is. The counts begin with New.
+// WorkflowStatus is the state of one workflow. The counts begin with New.
 type WorkflowStatus struct {
 	ID, Channel string
 	State       State
@@ -45,7 +45,7 @@ type WorkflowStatus struct {
 	Account Account
 	// InFlight is what is under way now, Held what waits for an operator.
 	InFlight, Held uint64
-	// Stored is what the failed-message store has of it.
+	// Stored is how many of its messages the failed-message store has.
 	Stored uint64
 	// Restarts is how often it was built anew because its consumer or producer failed.
 	Restarts uint64

@@ -10,7 +10,7 @@ import (
 // costs a comparison.
 type joinpoint struct {
 	sink profiler.Sink
-	// messageHook is asked ahead of each step; nil if nobody wants to be.
+	// messageHook is asked before each step; nil if no agent wants that.
 	messageHook profiler.MessageHook
 	// event has what is the same for every message.
 	event profiler.StepEvent
@@ -22,7 +22,7 @@ type stopwatch struct {
 	// read is when the clock was read with its date, and last is how long after that the last step ended.
 	read time.Time
 	last time.Duration
-	// fresh: last is now, as nothing that takes time has happened since.
+	// fresh says that last is still the current time: nothing that takes time has happened since.
 	fresh bool
 	// term is the mastership in which the steps run.
 	term string
@@ -56,7 +56,7 @@ func (j *joinpoint) end(w *stopwatch, id, workflow string, order int, failed boo
 	j.record(w, id, workflow, order, failed)
 }
 
-// endWith is end for a workflow whose last step has just ended, if that is so.
+// endWith is end for a workflow. If its last step has just ended, it uses that reading of the clock.
 func (j *joinpoint) endWith(last, w *stopwatch, id, workflow string, order int, failed bool) {
 	if j.sink != nil && last.fresh && !failed {
 		j.recordAt(w, last.last, id, workflow, order, failed)
@@ -90,8 +90,8 @@ type serviceStep struct {
 	merges     bool
 }
 
-// errorHandler is an on-error as it was built. It is one of three: a producer; the failed-message store, with neither producer nor word; or a
-// word, which ends the search for a receiver.
+// errorHandler is an on-error as it was built. It is one of three: a producer; the failed-message store, with neither producer nor
+// word; or a word, which ends the search for a handler.
 type errorHandler struct {
 	producer *producerStep
 	// word is wordSource or wordPass for an on-error that takes nothing.
@@ -103,21 +103,21 @@ type errorHandler struct {
 
 // errorPolicy says what becomes of the failed messages of a workflow. There are these combinations:
 //
-//	on-error of the file            takers                       patient   pass
-//	producers, store                these                        no        no
-//	source                          those of nearer levels       no        no
-//	pass                            the store, if there is one   with it   yes
-//	none                            the store, if there is one   with it   if a step looks at failures, as catch does
+//	on-error of the file   handlers                     untilSuccess   pass
+//	producers, store       these                        no             no
+//	source                 those of nearer levels       no             no
+//	pass                   the store, if there is one   with a store   yes
+//	none                   the store, if there is one   with a store   if a step handles failures, as catch does
 type errorPolicy struct {
-	// handlers are the on-errors that get failed messages, the nearest first. Without any these go back to their source.
+	// handlers are the on-errors that get failed messages, the nearest first. Without any, failed messages go back to their source.
 	handlers []*errorHandler
-	// untilSuccess: a failure that is not the content's is repeated until the step works, if the file sets no retry.
+	// untilSuccess says that a failure outside of the content is repeated until the step works, if the file sets no retry.
 	untilSuccess bool
 	// pass: a part that a service has failed goes on to the next step with its error on it.
 	pass bool
 }
 
-// path is its place in the adapter, for people.
+// path returns the handler's place in the adapter, for logs and errors.
 func (h *errorHandler) path() string {
 	if h.producer == nil {
 		return wordStore

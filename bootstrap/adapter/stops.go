@@ -10,9 +10,9 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// What an operator has stopped stays stopped, whoever leads. So the mirror holds a mark for each such workflow: an entry
-// that is no message, since it has no workflow, under an id that no message has. It goes where the messages go: to every
-// standby, into snapshots, onto disk with cachesync.store=disk. Without a mirror the stop ends with the mastership.
+// A workflow that an operator has stopped stays stopped under every master. So the mirror has a mark for each such workflow: an entry
+// without a workflow, under an id that no message has. Marks go where messages go: to every standby, into snapshots, onto disk with
+// cachesync.store=disk. Without a mirror the stop ends with the term.
 
 // stopPrefix begins the ids of these marks. Message ids of sources begin with the path of their workflow, or are theirs alone.
 const stopPrefix = "understudy/stopped/"
@@ -20,12 +20,12 @@ const stopPrefix = "understudy/stopped/"
 // markPrefix begins the ids of all other marks: no path of a workflow has two slashes in a row.
 const markPrefix = "understudy//"
 
-// IsMark says whether an entry of the mirror is no message, but something that a master lets whoever leads next know.
+// IsMark reports whether an entry of the mirror is a mark: no message, but a note for the next master.
 func IsMark(messageID string) bool {
 	return strings.HasPrefix(messageID, stopPrefix) || strings.HasPrefix(messageID, markPrefix)
 }
 
-// WriteMark lets the mirror have a text under the id of a mark, in place of the one before.
+// WriteMark puts a text into the mirror under the id of a mark, in place of the text before.
 func WriteMark(ctx context.Context, mirror Mirror, id, text string) error {
 	err := mirror.Step(ctx, id, "written", []byte(text), true)
 	if errors.Is(err, ErrRefused) { // it is the first time
@@ -54,7 +54,7 @@ func (r *run) mark(ctx context.Context, u *unit) error {
 		if err != nil {
 			return err
 		}
-		// Held is what people see. A mirror that refuses that has the mark all the same, or is none.
+		// The hold lets operators see the mark. A mirror that refuses it has the mark all the same, or keeps nothing.
 		err = r.mirror.Hold(ctx, id, "an operator has stopped the workflow "+u.cfg.ID+"; bootstrap workflow start "+u.cfg.ID+" ends this")
 		if errors.Is(err, ErrRefused) {
 			return nil
@@ -84,7 +84,7 @@ func (r *run) unmark(ctx context.Context, workflow string) error {
 	return nil
 }
 
-// markContext is for what must be tried even if the time for the rest is over, and must not take that time.
+// markContext returns a context for writing a stop mark. That must be tried even if ctx has ended, and has a short time of its own.
 func (r *run) markContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.options.Grace)
 	stop := context.AfterFunc(r.receiving, cancel)
@@ -125,8 +125,8 @@ func (a *Adapter) leaveStopped(ctx context.Context, u *unit) {
 	a.log.Warn("the workflow stays stopped, as an operator has asked for when another node led", "workflow", u.cfg.ID)
 }
 
-// postpone keeps a message in flight of a workflow that is stopped, for its next start. What waits for an operator does
-// so already now.
+// postpone keeps a message in flight of a stopped workflow for that workflow's next start. A held or failed message becomes idle at
+// once.
 func (r *run) postpone(u *unit, e Entry) {
 	r.countParts(u, &e)
 	switch {

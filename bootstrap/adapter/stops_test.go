@@ -20,7 +20,7 @@ func (w *world) inMirror() []adapter.Entry {
 	return slices.SortedFunc(maps.Values(w.entries), func(a, b adapter.Entry) int { return strings.Compare(a.MessageID, b.MessageID) })
 }
 
-// What an operator has stopped stays stopped under the next master, with its messages, until somebody starts it.
+// What an operator has stopped stays stopped under the next master, with its messages, until an operator starts it.
 func TestStopsOutliveTheMaster(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.sources()

@@ -12,8 +12,8 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// idleMessages knows the messages that the mirror has and nobody carries: what the master before left behind,
-// and what is held. A source that delivers one of them must not get it treated as new.
+// idleMessages are the messages that the mirror or the store has and no worker carries: those that the previous master left and whose
+// source will deliver them again, and those that wait for an operator. A delivery of such a message must not be treated as new.
 type idleMessages struct {
 	mu      sync.Mutex
 	entries map[string]idleMessage // guarded by mu
@@ -21,29 +21,29 @@ type idleMessages struct {
 	undelivered map[string]bool
 }
 
-// idleMessage is an entry of the mirror and how it stands.
+// idleMessage is an entry of the mirror that no worker carries, and what it waits for.
 type idleMessage struct {
 	Entry
 	status idleStatus
-	// storeOnly: the failed-message store alone has it.
+	// storeOnly says that the failed-message store has the message, and the mirror does not.
 	storeOnly bool
-	// arrived: its source has delivered it, and it is on its way to a worker.
+	// arrived says that its source has delivered it, and the delivery is on its way to a worker.
 	arrived bool
 }
 
-// idleStatus is what is to be done when a source delivers a message.
+// idleStatus says what an idle message waits for, and so what is done when a source delivers it.
 type idleStatus uint8
 
 const (
-	// notIdle: the message is new.
+	// notIdle: no idle message has this id.
 	notIdle idleStatus = iota
 	// idleAwaited: its source is expected to deliver it, again.
 	idleAwaited
 	// idleHeld: an operator has to decide.
 	idleHeld
-	// idleStored: it has failed, and the failed-message store has it, or the mirror for it. Nobody waits for its source.
+	// idleStored: it has failed, and is in the failed-message store, or in the mirror on its way there. Its source is not waited for.
 	idleStored
-	// idleElsewhere: another workflow that shares the source has to go on with it.
+	// idleElsewhere is only returned by claim: the message is awaited by another workflow that shares the source.
 	idleElsewhere
 )
 
@@ -76,7 +76,7 @@ func (t *idleMessages) isUndelivered(id string) bool {
 	return t.undelivered[id]
 }
 
-// arrive notes that a source has delivered a message, so that nobody gives up on it before a worker has it.
+// arrive notes that a source has delivered a message, so that it is not replayed from the mirror before a worker has the delivery.
 func (t *idleMessages) arrive(id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -87,7 +87,7 @@ func (t *idleMessages) arrive(id string) {
 	}
 }
 
-// isMissing is true for a message that is awaited and has not arrived.
+// isMissing reports whether a message is awaited and has not arrived.
 func (t *idleMessages) isMissing(id string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -95,7 +95,7 @@ func (t *idleMessages) isMissing(id string) bool {
 	return ok && r.status == idleAwaited && !r.arrived
 }
 
-// markDuplicate notes that a receiver may have a message, if it is here.
+// markDuplicate notes that a receiver may have a message. It reports whether the message is idle.
 func (t *idleMessages) markDuplicate(id string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -107,8 +107,8 @@ func (t *idleMessages) markDuplicate(id string) bool {
 	return ok
 }
 
-// claim says how a delivered message stands, and hands the entry over unless it is held. Only the workflow
-// that had it may go on with it.
+// claim returns the status of a delivered message. If the workflow awaits the message, claim removes the entry and returns it. Only the
+// workflow that began with a message may continue with it.
 func (t *idleMessages) claim(id, workflow string) (Entry, idleStatus) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -127,7 +127,7 @@ func (t *idleMessages) claim(id, workflow string) (Entry, idleStatus) {
 	return r.Entry, r.status
 }
 
-// takeWaiting hands out a message that waits for an operator. What it returns otherwise has the standing alone.
+// takeWaiting removes and returns a message that waits for an operator. For any other message the result has only the status.
 func (t *idleMessages) takeWaiting(id string) (idleMessage, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -139,7 +139,7 @@ func (t *idleMessages) takeWaiting(id string) (idleMessage, bool) {
 	return r, true
 }
 
-// takeAny hands out a message whatever it waits for.
+// takeAny removes and returns a message, whatever it waits for.
 func (t *idleMessages) takeAny(id string) (idleMessage, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -148,21 +148,21 @@ func (t *idleMessages) takeAny(id string) (idleMessage, bool) {
 	return r, ok
 }
 
-// all are the messages that the mirror has and nobody carries.
+// all returns all idle messages.
 func (t *idleMessages) all() []idleMessage {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Collect(maps.Values(t.entries))
 }
 
-// statusOf says how a message does, which may be not at all.
+// statusOf returns the status of a message; notIdle for an unknown id.
 func (t *idleMessages) statusOf(id string) idleStatus {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.entries[id].status
 }
 
-// dropPayload forgets the payload of a message that the failed-message store has.
+// dropPayload frees the payload of a message that the failed-message store has.
 func (t *idleMessages) dropPayload(id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -217,7 +217,7 @@ func (a *Adapter) takeOver(ctx context.Context, r *run, entries []Entry) error {
 	}
 	switch {
 	case r.failed == nil:
-	case r.unmirrored: // nobody else knows that a message is in the store, if its source delivers it again
+	case r.unmirrored: // only the store can recognize a stored message that its source delivers again, so it is read first
 		settle := a.takeOverStored(r, byID)
 		r.afterStart(settle)
 	default:
@@ -253,7 +253,7 @@ func (a *Adapter) takeOver(ctx context.Context, r *run, entries []Entry) error {
 	return nil
 }
 
-// holdStray keeps a message of no workflow of this file for an operator.
+// holdStray holds a message for an operator whose workflow is not in this adapter file.
 func (a *Adapter) holdStray(ctx context.Context, r *run, e Entry) error {
 	a.strays.Add(1)
 	if e.State == cluster.EntryHeld {
@@ -306,7 +306,7 @@ func (l *loop) decide(ctx context.Context, e Entry) (replay bool, err error) {
 	return true, nil
 }
 
-// knows says whether a message can go on after a step; "" is the way before the first. A reload may have renamed it.
+// knows reports whether a message can continue after a step, which a reload may have renamed. "" is the start of the workflow.
 func (w *workflow) knows(step string) bool {
 	_, known := w.stepIndex[step]
 	return known || step == ""
@@ -335,7 +335,7 @@ func (l *loop) holdEntry(ctx context.Context, e Entry, reason string) error {
 	return nil
 }
 
-// resume goes on with a mirrored message after its last mirrored step.
+// resume continues with a mirrored message after its last mirrored step.
 func (l *loop) resume(m *message, e Entry) {
 	l.workflow.counters.resumed.Add(1)
 	m.saved, m.arrived, m.resumed = snapshot{encoded: e.Payload}, e.Received, true
@@ -352,11 +352,11 @@ func (l *loop) resume(m *message, e Entry) {
 	}
 	m.possibleDuplicate = m.state == stateProducing || e.PossibleDuplicate
 	m.produceTried, m.mirrorBehind, m.diverted = m.produceTried || e.produceTried, e.mirrorBehind, e.diverted
-	m.maybeDeduplicated = m.maybeDeduplicated || l.workflow.producer.Idempotent() // the mirror does not hear of a produce that may be repeated
+	m.maybeDeduplicated = m.maybeDeduplicated || l.workflow.producer.Idempotent() // the mirror does not record a produce that may be repeated
 	err := l.rewind(m)
 	m.multipart = e.Step != "" || partsOf(m.batches) > 1
 	m.parts = e.parts
-	if uncounted := partsOf(m.batches) - m.parts; uncounted > 0 { // they are new here, or had left, and leave again
+	if uncounted := partsOf(m.batches) - m.parts; uncounted > 0 { // they are new in this term, or had left the account and will leave it again
 		l.workflow.counters.parts.enter(m, uncounted)
 	}
 	switch {
@@ -379,7 +379,7 @@ func (l *loop) resume(m *message, e Entry) {
 	l.runToEnd(m)
 }
 
-// arrivalDelay is far more than a delivery takes from its consumer to arrive.
+// arrivalDelay is far longer than a delivery takes from its consumer to idleMessages.arrive.
 const arrivalDelay = 100 * time.Millisecond
 
 // awaitSource replays messages that the source does not deliver again, once it has offered all that it has.
@@ -390,7 +390,7 @@ func (l *loop) awaitSource(ctx context.Context) {
 	if r, ok := l.workflow.consumer.(Rescanner); ok {
 		select {
 		case <-r.Rescanned():
-			// The last one may be between the source and arrive.
+			// The last delivery may still be on its way.
 			if sleep(ctx, arrivalDelay) {
 				l.replayLater(l.giveUpWaiting("the source has offered everything it has, but not this"))
 			}

@@ -9,10 +9,10 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// TakeUp gives a running adapter messages in flight that turned up after its start, committed in the mirror: those that
-// only a returning node held. They are decided about as those of Run.InFlight are. Of one that this adapter has, too, it is
-// news at most that it is a possible duplicate. It returns when each has been decided
-// about, not when it is done. An error names those that could not be; the others are taken up all the same.
+// TakeUp gives a running adapter messages in flight that turned up after its start: messages that only a returning node had, and that
+// are now committed in the mirror. They are treated like those of Run.InFlight. For a message that this adapter has already, only the
+// mark of a possible duplicate is taken over. TakeUp returns when each message has been decided about, not when it is done. An error
+// names the messages that could not be taken up; the others are taken up all the same.
 func (a *Adapter) TakeUp(ctx context.Context, entries []Entry) error {
 	if err := a.lockUntil(ctx); err != nil {
 		return err
@@ -25,7 +25,7 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []Entry) error {
 	var faults []error
 	awaiting := map[*loop]bool{}
 	defer func() {
-		for l := range awaiting { // whoever waits there already may have been content with what it awaited
+		for l := range awaiting { // an earlier awaitSource may have returned already
 			r.background.Go(func() { l.awaitSource(l.receiving) })
 		}
 	}()
@@ -39,7 +39,7 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []Entry) error {
 			continue
 		}
 		if IsMark(e.MessageID) {
-			continue // what this one knows is newer
+			continue // this node's mark is newer
 		}
 		r.splitParts.add(e.MessageID)
 		if e.PossibleDuplicate && r.markDuplicate(e.MessageID) {
@@ -65,7 +65,7 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []Entry) error {
 	return errors.Join(faults...)
 }
 
-// markDuplicate notes that a receiver may have a message, and reports whether this adapter has it, wherever that is.
+// markDuplicate notes that a receiver may have a message, and reports whether this adapter has the message in any place.
 func (r *run) markDuplicate(id string) bool {
 	if r.idle.markDuplicate(id) || r.flights.markDuplicate(id) { // in the order in which a worker takes it
 		return true
@@ -85,16 +85,16 @@ func (r *run) markDuplicate(id string) bool {
 	return false
 }
 
-// doneSince reports whether a message has been done since the mirror took it: its source may have delivered it again.
+// doneSince reports whether a message has been finished since the mirror took it: its source may have delivered it again.
 func doneSince(ctx context.Context, r *run, e Entry) bool {
 	if e.State == cluster.EntryHeld {
 		return false
 	}
-	done, err := r.mirror.Receive(ctx, e) // which changes nothing of what is in flight
+	done, err := r.mirror.Receive(ctx, e) // changes nothing for an id that is in flight
 	return done && err == nil
 }
 
-// ignoreMark forgets the stop of a workflow that was asked for on a node which led by itself: here it was not.
+// ignoreMark removes the stop mark of a workflow that an operator stopped on a node which led alone. The stop does not count here.
 func (a *Adapter) ignoreMark(ctx context.Context, r *run, workflow string) {
 	if u := a.unit(workflow); u == nil || r.marks[workflow] {
 		return
@@ -104,7 +104,7 @@ func (a *Adapter) ignoreMark(ctx context.Context, r *run, workflow string) {
 	a.log.Warn("a workflow was stopped by an operator on a node that led alone; it is not stopped here", "workflow", workflow, "error", err)
 }
 
-// takeUp has the message's flight, and leaves it, or hands it on.
+// takeUp decides about one message. The caller has entered its flight, which takeUp leaves or hands to a worker.
 func (a *Adapter) takeUp(ctx context.Context, r *run, e Entry) error {
 	l := r.loop(e.Workflow)
 	switch {

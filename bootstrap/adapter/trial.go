@@ -11,33 +11,33 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// A poison message ends every node that takes it over. Which one it may be shows in the mirror: several masterships have ended since there
-// was news of it. Such a message, and all others that the last master had, are on trial whenever a component has them, until they are done: the
-// mirror holds a mark, an entry that is no message, and no other one is on trial. A mark that a new master finds says that the last one has not
-// survived, and the message is held for an operator.
+// A poison message crashes every node that takes it over. A message is suspect when several masters have ended while they had it, and
+// none recorded progress. A suspect, and every other message that the last master had, is on trial whenever a component works on it:
+// the mirror then has a mark, an entry that is no message, and no other suspect is on trial. A new master that finds a mark knows that
+// its predecessor did not survive the trial, and holds the message for an operator.
 
 const (
 	// trialPrefix begins the ids of these marks; the message's id follows.
 	trialPrefix = markPrefix + "trial/"
-	// SurvivedMark is the id of the mark that has the terms, one a line, of masters that have ended in good order with messages in
-	// flight: those have not ended them.
+	// SurvivedMark is the id of the mark that lists, one a line, the terms of masters that ended in good order with messages in flight.
+	// These terms do not count against the messages.
 	SurvivedMark = markPrefix + "survived"
 	// poisonReason ends the reason for which such a message is held.
 	poisonReason = "it may be what ends them"
-	// maxTrialTurn is how long the next suspect waits for one that a component does not give back.
+	// maxTrialTurn is how long the next suspect waits while a component works on the suspect before it.
 	maxTrialTurn = 10 * time.Second
-	// standbyWait is how long a suspect waits for another node in sync, which would keep everything else if this one ended.
+	// standbyWait is how long a suspect waits for another node in sync, which would keep all other messages if this node crashed.
 	standbyWait = 30 * time.Second
 )
 
-// isSuspect says whether a message that goes on may be what ends nodes: by the workflow's max-takeovers, or because it was held for that.
+// isSuspect reports whether a message may be poison: by the workflow's max-takeovers, or because it was held for that reason before.
 func (l *loop) isSuspect(e Entry) bool {
 	most := l.workflow.cfg.MaxTakeovers
 	return most > 0 && (e.suspect || e.State != cluster.EntryHeld && e.Takeovers >= most || strings.HasSuffix(e.Reason, poisonReason))
 }
 
-// suspectAll makes suspects of all messages in flight if one of them is. The last master had them all, and another one could end this node while
-// that one is on trial for it.
+// suspectAll makes all messages in flight suspects if one of them is. The last master had them all, and otherwise the real poison could
+// crash this node while an innocent message is on trial.
 func (r *run) suspectAll(entries []Entry) {
 	suspected := slices.ContainsFunc(entries, func(e Entry) bool {
 		l := r.loop(e.Workflow)
@@ -48,8 +48,8 @@ func (r *run) suspectAll(entries []Entry) {
 	}
 }
 
-// awaitStandby waits until another node could go on with everything. If none has come for long, no other suspect waits for one that never
-// was there. A stop ends the wait, and finishes the message like any other.
+// awaitStandby waits until another node is in sync. Once a suspect has waited in vain, later suspects do not wait. A stop ends the
+// wait, and the message is then finished like any other.
 func (l *loop) awaitStandby(m *message) {
 	r := l.run
 	logged := false
@@ -70,13 +70,13 @@ func (l *loop) awaitStandby(m *message) {
 	r.unattended.Store(false)
 }
 
-// beginTrial is called ahead of what a component does with a suspect, and ahead of asking the gate for that. end is called after it.
+// beginTrial is called before a component works on a suspect, and before the gate is asked for that. Call end afterwards.
 func (l *loop) beginTrial(m *message, step string) (end func()) {
 	leave := func() {}
 	select {
 	case l.run.alone <- struct{}{}:
 		leave = sync.OnceFunc(func() { <-l.run.alone })
-	case <-l.receiving.Done(): // a stop waits for nobody
+	case <-l.receiving.Done(): // a stop does not wait for the turn
 	case <-m.ctx.Done():
 	}
 	timer := time.AfterFunc(maxTrialTurn, leave)
@@ -86,7 +86,7 @@ func (l *loop) beginTrial(m *message, step string) (end func()) {
 		Payload: fmt.Appendf(nil, "one master after the other has ended while it had this message, the last one in step %s: %s", step, poisonReason),
 	}
 	marked := false
-	// Without the mark it goes on like any other: if the mirror may not be written any more, the gate says so next.
+	// Without the mark the message continues like any other. If the mirror may not be written any more, the gate says so next.
 	_ = l.write(l.ctx, m.id, "on trial", func(ctx context.Context) error {
 		marked = true
 		_, err := l.run.mirror.Receive(ctx, mark)
@@ -101,7 +101,7 @@ func (l *loop) beginTrial(m *message, step string) (end func()) {
 	}
 }
 
-// endTrial lets the mirror forget a mark, also when the work has been cut off: then it has a part of the time that is left.
+// endTrial removes a mark from the mirror. If the work has been cancelled, it still has a part of the grace time for that.
 func (r *run) endTrial(working context.Context, mark string) {
 	ctx, cancel := outlasting(working, r.options.Grace/10)
 	defer cancel()
@@ -112,7 +112,7 @@ func (r *run) endTrial(working context.Context, mark string) {
 	}
 }
 
-// holdOnTrial holds the messages in flight that were on trial when the last mastership ended, and says so in entries.
+// holdOnTrial holds the messages that were on trial when the last term ended, and updates entries accordingly.
 func (a *Adapter) holdOnTrial(ctx context.Context, r *run, entries []Entry) error {
 	for i := range entries {
 		e := &entries[i]
@@ -134,8 +134,8 @@ func (a *Adapter) holdOnTrial(ctx context.Context, r *run, entries []Entry) erro
 	return nil
 }
 
-// produceOnTrial is produceOnce for a suspect. While there is no connection it ends nobody, and others can be on trial; but one that is
-// missing may not be needed.
+// produceOnTrial is produceOnce for a suspect. It first waits for the producer's connection: without one the message cannot crash the
+// node, and other suspects can have their trial. The wait is bounded, because the message may not need the missing connection.
 func (l *loop) produceOnTrial(m *message, p *producerStep, cause *stepError) error {
 	for began := time.Now(); MissingConnection(p.Producer) != nil && time.Since(began) < standbyWait; {
 		if !l.sleepWith(m, 100*time.Millisecond) {

@@ -16,9 +16,9 @@ type channel struct {
 	id   string
 	cfg  *ChannelConfig
 	node *node
-	// errorNodes are those of the channel's own on-error.
+	// errorNodes are the nodes of the channel's own on-error.
 	errorNodes []*node
-	// onError are those of the channel and the adapter, the nearest first.
+	// onError are the on-errors of the channel and the adapter, the nearest first.
 	onError []*errorHandler
 	units   []*unit // guarded by Adapter.mu
 }
@@ -52,12 +52,12 @@ type unit struct {
 	workflow *workflow
 	// loop is at work, nil if the unit is stopped.
 	loop *loop
-	// state is what a stopped unit shows, of StateStopped, StateRestarting, StateFailed; StateClosed while it works,
-	// or has not begun.
+	// state is StateStopped, StateRestarting or StateFailed for a unit that does not run. It is StateClosed while the unit runs, or
+	// before its first start.
 	state atomic.Uint32
-	// shown is workflow, for Status.
+	// shown is a copy of workflow that Status can read without the lock.
 	shown atomic.Pointer[workflow]
-	// budget is that of its restarts.
+	// budget counts its restarts.
 	budget budget
 	// limiter is nil without a throttle.
 	limiter *rate.Limiter
@@ -116,7 +116,7 @@ func (a *Adapter) stopUnit(ctx context.Context, u *unit) error {
 	case <-l.finished:
 	case <-ctx.Done():
 	case <-l.run.receiving.Done():
-		return ErrStopping // all stop, with a time of their own
+		return ErrStopping // the whole adapter stops, with a deadline of its own
 	}
 	l.cancel(errWorkflowStopping)
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.options.Grace)

@@ -68,8 +68,8 @@ func KeepVariables(text string) string {
 	})
 }
 
-// setting is a value of the engine's own with its variables replaced. What is inside of a mapping or a list is looked at when that is
-// read, by the components if it is theirs.
+// setting returns a scalar of the engine's own with its variables replaced. Mappings and lists are left as they are: their values are
+// replaced when they are read, by the engine or by the components.
 func (r *reader) setting(n *yaml.Node, path string) *yaml.Node {
 	if n.Kind != yaml.ScalarNode || !strings.Contains(n.Value, "${") {
 		return n

@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 )
 
-// A message that only waits does not hold up a stop, as long as whoever leads next does with it just what this node would do.
+// A message that only waits does not hold up a stop, as long as the next master does with it just what this node would do.
 func TestStopLeavesWhatOnlyWaits(t *testing.T) {
 	const retry = "retry: {max: 3, delay: 10m, max-delay: 10m, steps: all}"
 	down := errors.New("down")

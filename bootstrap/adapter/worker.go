@@ -18,26 +18,27 @@ type worker struct {
 	loop *loop
 	// pauses are the pauses after messages that failed.
 	pauses *backoff.ExponentialBackOff
-	// ctx is what the steps of its message run under. It ends with the loop's, or when an operator drops the message; then
-	// the next message gets a new one. So nobody pays for a context of each message.
+	// ctx is what the steps of its message run under. It ends with the loop's, or when an operator drops the message; only then is a
+	// new one made, which saves a context for each message.
 	ctx    context.Context
 	cancel context.CancelFunc
-	// leaveCtx is ctx for a produce that need not wait for a connection when the workflow stops.
+	// leaveCtx is ctx for a produce that may stop waiting for a connection when the workflow stops, see Stopping.
 	leaveCtx context.Context
-	// scope is by which log lines know the message; nil if nobody has asked for that.
+	// scope gives log lines the id of the message; nil if no agent has asked for that.
 	scope *profiler.LogScope
-	// random is where ids come from: the system is asked for those of many messages at once.
+	// random is where ids come from. It is buffered, to save a system call for each id.
 	random *bufio.Reader
-	// spare is a message that nobody has any more, nil without.
+	// spare is a finished message whose memory is used again; nil without.
 	spare *message
-	// jobs is where its work comes from; nil if operators alone have any. next was taken ahead, nil without.
+	// jobs is where its work comes from; nil for a worker outside of the pool. next is the job that lookAhead has taken, or nil.
 	jobs <-chan job
 	next *job
-	// hasSlot: it has a place in the loop's row.
+	// hasSlot says that the worker has one of the loop's gatherSlots.
 	hasSlot bool
-	// pendingRetry is why the step that has its message has not finished; nil if nothing has failed.
+	// pendingRetry is why the current step has not finished; nil if nothing has failed.
 	pendingRetry atomic.Pointer[pendingRetry]
-	// entering: it waits for a flight, which what is taken ahead could have.
+	// entering is set while the worker waits for a message's id to be free. It must not look ahead then: the job that it took could
+	// enter that very flight.
 	entering bool
 }
 
@@ -48,7 +49,7 @@ func (l *loop) newWorker() *worker {
 	return w
 }
 
-// renew gives the next messages a context that nobody has ended.
+// renew gives the next messages a new context.
 func (w *worker) renew() {
 	w.ctx, w.cancel = context.WithCancel(context.WithValue(w.loop.ctx, workerKey{}, w))
 	if w.loop.slots != nil {
@@ -57,14 +58,14 @@ func (w *worker) renew() {
 	w.leaveCtx = context.WithValue(w.ctx, stoppingKey{}, w.loop.waiting)
 }
 
-// end is the last call.
+// end releases what the worker has. It is its last call.
 func (w *worker) end() {
 	w.releaseSlot()
 	w.cancel()
 	w.scope.Leave()
 }
 
-// message returns an empty one.
+// message returns an empty message.
 func (w *worker) message() *message {
 	m := w.spare
 	if w.spare = nil; m == nil {
@@ -77,7 +78,7 @@ func (w *worker) message() *message {
 	return m
 }
 
-// deliver makes the message that of a delivery.
+// deliver gives the message the id and the settlement of a delivery.
 func (w *worker) deliver(m *message, d *Delivery) {
 	if d.MessageID == "" {
 		d.MessageID = w.newID()
@@ -90,8 +91,9 @@ func (w *worker) newID() string {
 	return uuid.Must(uuid.NewRandomFromReader(w.random)).String() // crypto/rand never fails
 }
 
-// enter waits until a delivered message's id is free, and carries it; false if receiving ended first, or somebody else goes on with it. An operator's
-// message waits for a worker with its flight taken, and may be the very one: so it is carried meanwhile.
+// enter waits until the id of a delivered message is free, and enters its flight. It returns false if receiving ended first, or the
+// message was left for the workflow's next start. Meanwhile it handles injected jobs: they wait for a worker with their flights
+// entered, and one of them may have this very id.
 func (w *worker) enter(m *message) bool {
 	for {
 		ended := w.loop.run.flights.tryCarry(m.id, m, w.cancel)
@@ -115,7 +117,7 @@ func (w *worker) enter(m *message) bool {
 	}
 }
 
-// done is called when the worker has let a message go, and nobody can interrupt it any more for that one's sake.
+// done is called when the worker has finished a message, and no drop of that message can interrupt the worker any more.
 func (w *worker) done(m *message) {
 	w.scope.Set("", "")
 	if m.drop.Load() != nil {
@@ -127,17 +129,17 @@ func (w *worker) done(m *message) {
 	}
 }
 
-// progress is what others may know of a message that a worker has, at any time.
+// progress is the part of a message that other goroutines may use at any time.
 type progress struct {
-	// current is the step that works on it now, step the last service that has finished; nil for none.
+	// current is the step that works on the message now, lastStep the last service that has finished; nil for none.
 	current, lastStep atomic.Pointer[string]
-	// produces: a produce is under way, or was.
+	// produces says that a produce is under way, or was.
 	produces atomic.Bool
 	// since is when it came in, in Unix nanoseconds; 0 before that is known.
 	since atomic.Int64
-	// drop is that of an operator who wants it gone; nil without.
+	// drop is the order to drop the message; nil without.
 	drop atomic.Pointer[dropOrder]
-	// producedElsewhere: another node was producing it, as has turned up since.
+	// producedElsewhere is set when it turns out that another node was producing the message.
 	producedElsewhere atomic.Bool
 }
 
@@ -169,20 +171,20 @@ func (l *loop) mayGoOn(m *message) error {
 	return nil
 }
 
-// mayLeaveWaiting says whether a message that only waits may be left when receiving has ended, because whoever goes on with it does what
-// this node would have done.
+// mayLeaveWaiting reports whether messages that only wait may be left once receiving has ended. That is so if the next start or the
+// next master does with them what this loop would have done.
 func (l *loop) mayLeaveWaiting() bool {
 	return l.run.receiving.Err() == nil || // this workflow stops alone, and this node keeps its messages
 		l.workflow.cfg.OnTakeover == TakeoverReplay && l.run.shared != nil && l.run.shared()
 }
 
-// mayLeave says whether that holds for this message: not if a part of it is with a receiver, or somebody waits for its answer, or it is
-// on its way to an on-error, of which the mirror does not know.
+// mayLeave reports whether this message may be left while it waits. It may not if a receiver has a part of it, its sender waits for the
+// answer, or it is on its way to an on-error (cause), of which the mirror does not know.
 func (l *loop) mayLeave(m *message, cause *stepError) bool {
 	return cause == nil && m.state.isMirrored() && m.isWhole() && !m.mirrorBehind && (m.settle == nil || !l.workflow.senderWaits)
 }
 
-// pauseRetry waits before a step is tried again. Its error is why that will not be; failure is what on-error is told.
+// pauseRetry waits before a step is tried again, and returns an error if it will not be. For cause see produce.
 func (l *loop) pauseRetry(m *message, d time.Duration, cause *stepError) error {
 	m.stepWatch.fresh = false
 	t := time.NewTimer(d)
@@ -200,7 +202,7 @@ func (l *loop) pauseRetry(m *message, d time.Duration, cause *stepError) error {
 	return l.interrupted(m)
 }
 
-// interrupted is why a message that waited goes no further.
+// interrupted returns why a message that waited goes no further.
 func (l *loop) interrupted(m *message) error {
 	if err := l.mayGoOn(m); err != nil {
 		return err
@@ -208,7 +210,7 @@ func (l *loop) interrupted(m *message) error {
 	return l.stopping()
 }
 
-// sleepWith returns false if receiving ended first, or the message is to be dropped.
+// sleepWith waits with a message. It returns false if receiving ended first, or the message is to be dropped.
 func (l *loop) sleepWith(m *message, d time.Duration) bool {
 	m.stepWatch.fresh = false
 	t := time.NewTimer(d)

@@ -20,63 +20,64 @@ type workflow struct {
 	joinpoint joinpoint
 	log       *slog.Logger
 	consumer  Consumer
-	// awaitsSource: what is in flight at a takeover is delivered again by the source.
+	// awaitsSource says that the source delivers again what was in flight at a takeover.
 	awaitsSource bool
-	// earlyAck: the source is acknowledged before the work, not after it. forgets: nobody but the mirror may have a message that was
-	// handed over once, whatever is delivered again.
+	// earlyAck says that the source is acknowledged before the work, not after it. sourceForgets says that the mirror may have the only
+	// copy of a message, even if the source has delivered it a second time.
 	earlyAck, sourceForgets bool
-	// senderWaits: the sender of a message is told how it ends. replies: and gets its answer, or wants to know the result, so must not take the
-	// silence of one that failed for it.
+	// senderWaits says that the sender of a message waits to hear how it ends. senderWantsResult says that it also expects an answer or
+	// the result: it must hear of a failure, even if an on-error or the store has taken the message.
 	senderWaits, senderWantsResult bool
-	// transient: the engine alone has what the consumer has handed over.
+	// transient and gathers are the Traits of the consumer and of the producer.
 	transient bool
-	// gathers is that of the producer's Traits.
-	gathers int
-	// rewinds: a message may have to go back to where it was before a step, see mayRewind.
+	gathers   int
+	// rewinds says that a message may have to go back to where it was before a step, see mayRewind.
 	rewinds  bool
 	services []serviceStep
 	// stepIndex finds a service by its id, as mirrored entries name it.
 	stepIndex   map[string]int
 	producer    *producerStep
 	errorPolicy errorPolicy
-	// counters go on through all restarts.
+	// counters belong to the unit, and so survive restarts.
 	counters *counters
-	// ended is when the input had come to its end, and all of it was worked off, in nanoseconds since the epoch; 0: it has not.
+	// ended is when the input had ended and all of its messages were finished, in Unix nanoseconds; 0 before that.
 	ended atomic.Int64
 }
 
-// loop is a workflow at work in one run. One goroutine receives, as many as the pool is large carry messages.
+// loop is a workflow at work in one run. One goroutine receives, and a pool of workers carries the messages.
 type loop struct {
 	run      *run
 	unit     *unit
 	workflow *workflow
-	// ctx and receiving are the run's, and end earlier if only this workflow is stopped.
+	// ctx and receiving derive from those of the run. They end earlier if only this workflow is stopped.
 	ctx           context.Context
 	cancel        context.CancelCauseFunc
 	receiving     context.Context
 	stopReceiving context.CancelFunc
-	// waiting is for messages that only wait. It ends with receiving, if others go on with them, and else with ctx.
+	// waiting is the context of messages that only wait, for a retry or a connection. It ends with receiving if such messages may be
+	// left (mayLeaveWaiting), and else with ctx.
 	waiting context.Context
 	// broken is why the workflow has to be restarted.
 	broken atomic.Pointer[error]
-	// slots is nil unless the producer gathers messages.
+	// slots is nil unless the producer gathers messages into batches.
 	slots *gatherSlots
-	// leavesRest: a workflow with a pool of one has left a message to its next start or the next master. To keep the order it leaves all that come
-	// after it, too.
+	// leavesRest is set when a workflow with a pool of one has left a message to its next start or the next master. To keep the order
+	// it leaves all later messages, too.
 	leavesRest atomic.Bool
-	// leftDelivery: no worker has taken a delivery, because the workflow stops. It is used by the goroutine that receives.
+	// leftDelivery is set when no worker has taken a delivery, because the workflow stops. Only the receiving goroutine uses it.
 	leftDelivery bool
 	// produceFailures counts the messages in a row that the producer has not taken.
 	produceFailures atomic.Int64
-	// replays go on from the mirror, before any new input.
+	// replays are entries of the mirror that the workers get before any new input.
 	replays []Entry
-	// injected are messages that an operator has sent.
+	// injected has jobs that do not come from the consumer: retries and releases of operators, and late replays.
 	injected chan job
-	// lastReleased is closed when a worker has the message that was released last; nil if none was. Guarded by releasing.
+	// lastReleased keeps released messages in order: it is closed when a worker has the latest one; nil if none was released. Guarded
+	// by releasing.
 	releasing    sync.Mutex
 	lastReleased <-chan struct{}
-	// fed is closed when nothing will be received any more, and all that was has been worked off. endOfInput, which
-	// is set before, says whether that is the consumer's word.
+	// fed is closed when receiving has ended and all received messages are finished. endOfInput, which is set before, says whether the
+	// consumer has reported the end of its input.
 	fed        chan struct{}
 	endOfInput bool
 	// finished is closed when no goroutine of the loop is left.
@@ -94,7 +95,7 @@ func (l *loop) halted() error {
 	return nil
 }
 
-// stopping returns why receiving has ended, as an errLeft, for what must not wait any longer.
+// stopping returns why receiving has ended, as an errLeft. It is the error of a message that stops waiting.
 func (l *loop) stopping() error {
 	if err := l.halted(); err != nil {
 		return err
@@ -109,8 +110,9 @@ func (l *loop) write(ctx context.Context, id, change string, op func(context.Con
 	return write(ctx, l.halted, l.workflow.log, id, change, op)
 }
 
-// writeFirstOrLast is write for the first and the last that the mirror hears of a message. Without a mirror somebody counts the messages there, and
-// the gate is asked by what comes next; but what has ended must not count as done, since its source delivers it again.
+// writeFirstOrLast is write for the reception and the end of a message. Without a mirror these calls only count messages, so they skip
+// the gate, which the next step asks. A cancelled loop still goes through write: its message must not count as done, since the source
+// delivers it again.
 func (l *loop) writeFirstOrLast(id, change string, op func(context.Context) error) error {
 	if l.run.unmirrored && l.ctx.Err() == nil {
 		return op(l.ctx)
@@ -118,7 +120,7 @@ func (l *loop) writeFirstOrLast(id, change string, op func(context.Context) erro
 	return l.write(l.ctx, id, change, op)
 }
 
-// hasEnded says whether the input has come to its end, and all of it has been worked off.
+// hasEnded reports whether the input has ended, and all of its messages are finished.
 func (l *loop) hasEnded() bool {
 	select {
 	case <-l.fed:
@@ -135,17 +137,17 @@ func (l *loop) requestRestart(err error) {
 	}
 }
 
-// job is work for one worker: a delivery, or a mirrored entry that nobody delivers, or one that is tried again.
+// job is work for one worker: a delivery, an entry of the mirror to replay, or an entry that an operator sends again.
 type job struct {
 	delivery *Delivery
 	entry    Entry
 	retry    *retry
-	// begun is the message of a delivery that the mirror was told of ahead, and whose flight has been entered; nil if not.
+	// begun is the delivery's message if lookAhead has introduced it to the mirror and entered its flight; else nil.
 	begun *message
 }
 
 func (l *loop) work() {
-	// Where several work, the next message lies ready: who is done with one need not wait until the next is received.
+	// With several workers one job is buffered, so that a worker that finishes a message need not wait for the consumer.
 	jobs := make(chan job, min(1, l.workflow.cfg.Pool-1))
 	var workers sync.WaitGroup
 	for range l.workflow.cfg.Pool + l.workflow.gathers {
@@ -200,7 +202,7 @@ func (l *loop) replayNow(entries []Entry) {
 	}
 }
 
-// serveOperators is for what operators send when the input has ended.
+// serveOperators handles the messages that operators send again after the input has ended.
 func (l *loop) serveOperators() {
 	w := l.newWorker()
 	defer w.end()
@@ -214,11 +216,11 @@ func (l *loop) serveOperators() {
 	}
 }
 
-// maxReceivePause bounds the pause after a consumer that has failed to receive. A source that is back has work that waits, so it is short.
+// maxReceivePause bounds the pause after a consumer has failed to receive. It is short, because work waits at a source that is back.
 const maxReceivePause = 5 * time.Second
 
-// feed hands out the replays, then what the consumer gives. It returns true at the end of input. Nothing waits but the job in
-// hand and the one that lies ready; each worker may hold the next one while it ends the one before, see lookAhead.
+// feed hands the replays to the workers, then the consumer's deliveries. It returns true at the end of input. At most two jobs wait
+// here, one in hand and one in the buffer; besides, each worker may have taken its next job, see lookAhead.
 func (l *loop) feed(jobs chan<- job) (endOfInput bool) {
 	for i, e := range l.replays {
 		select {
@@ -270,7 +272,8 @@ func (l *loop) feed(jobs chan<- job) (endOfInput bool) {
 	}
 }
 
-// handOut waits for a worker that takes the job, and is false if the loop ends first, or others can go on with what only this node has.
+// handOut waits until a worker takes the job. It returns false if the loop ends first or, with a transient consumer, as soon as waiting
+// messages may be left.
 func (l *loop) handOut(jobs chan<- job, j job) bool {
 	ends := l.ctx
 	if l.workflow.transient {
@@ -289,7 +292,7 @@ func (l *loop) handOut(jobs chan<- job, j job) bool {
 	}
 }
 
-// leaveDelivery ends a delivery that no worker has taken.
+// leaveDelivery ends a delivery that no worker has taken. If its source cannot deliver it again, the mirror gets it first.
 func (l *loop) leaveDelivery(d *Delivery) {
 	w := l.newWorker()
 	defer w.end()
@@ -310,7 +313,8 @@ func (l *loop) leaveDelivery(d *Delivery) {
 	l.giveBack(m, why)
 }
 
-// mirrorAtStop has the mirror take a message that only this node has, though its workflow stops, so that somebody can go on with it.
+// mirrorAtStop puts a message that only this node has into the mirror although its workflow stops, so that the next start or the next
+// master can continue with it.
 func (l *loop) mirrorAtStop(m *message, entry Entry) {
 	ctx, cancel := context.WithTimeout(l.run.ctx, l.run.options.Grace/2) // the workflow's stop waits for it
 	defer cancel()
@@ -344,14 +348,14 @@ func (l *loop) receive(ctx context.Context) (d *Delivery, err error) {
 	return d, err
 }
 
-// handle brings one job to its end.
+// handle runs one job to its end.
 func (l *loop) handle(j job, w *worker) {
 	c := l.workflow.counters
 	m := j.begun
 	if m == nil {
 		m = w.message()
 	}
-	defer w.done(m) // last of all, when nobody can interrupt it any more
+	defer w.done(m) // last of all, when no drop can interrupt the message any more
 	if j.retry != nil {
 		defer func() { j.retry.result <- m.outcome }() // when nothing of it is under way any more
 	}
@@ -382,12 +386,12 @@ func (l *loop) handle(j job, w *worker) {
 	} else {
 		w.deliver(m, j.delivery)
 		if !w.enter(m) {
-			m.noRedelivery = false // another worker has the message with this id, and brings it to its end
+			m.noRedelivery = false // another worker has the message with this id, and finishes it
 			l.giveBack(m, l.stopping())
 			return
 		}
 	}
-	m.ctx, m.leaveCtx = w.ctx, w.leaveCtx // another one if a message was dropped meanwhile
+	m.ctx, m.leaveCtx = w.ctx, w.leaveCtx // the worker has new contexts if a message was dropped meanwhile
 	if m.scope != nil {
 		m.scope.Set(m.id, parentOf(m.id, j.delivery.Batch))
 	}
@@ -478,13 +482,13 @@ func (l *loop) accept(m *message, batch Batch) {
 	l.runToEnd(m)
 }
 
-// acknowledgesEarly says whether the source may forget a message that the mirror has. Unless the file says so, it may not
-// while this node alone has it.
+// acknowledgesEarly reports whether the source may be acknowledged as soon as the mirror has a message. By default that needs another
+// node in sync; acknowledge: early does not.
 func (l *loop) acknowledgesEarly() bool {
 	return l.workflow.earlyAck && (l.workflow.cfg.Acknowledge == AcknowledgeEarly || l.run.shared != nil && l.run.shared())
 }
 
-// initMessage makes the message of a delivery, and what the mirror is told of it.
+// initMessage fills m from the batch of a delivery, and returns its entry for the mirror.
 func (l *loop) initMessage(m *message, batch Batch) (entry Entry, err error) {
 	defer recovered("reading of the delivery", &err)
 	if batch == nil {
@@ -498,7 +502,7 @@ func (l *loop) initMessage(m *message, batch Batch) (entry Entry, err error) {
 	if m.saved, err = l.takeSnapshot(m); err != nil {
 		return Entry{}, fmt.Errorf("encode for the mirror: %w", err)
 	}
-	if m.parts == 0 { // else it was introduced before, in vain
+	if m.parts == 0 { // else lookAhead has counted them, and its introduction failed
 		l.workflow.counters.parts.enter(m, batch.Parts())
 	}
 	m.original, m.arrived = m.saved, m.received()

@@ -14,7 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// gate that services wait at, and that says who is there.
+// gate that services wait at, and that says which messages are there.
 type turnstile struct {
 	arrived chan string
 	open    chan struct{}
