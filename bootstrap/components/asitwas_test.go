@@ -199,7 +199,7 @@ func (s *trial) Process(ctx context.Context, batch adapter.Batch) ([]adapter.Bat
 		s.next = 0
 	}
 	if fails && s.how == "late" {
-		_, err = message.From(batch) // whoever goes on has taken his messages before
+		_, err = message.From(batch) // an output that continues has taken its messages before
 		must(s.t, err)
 		go func() { _, _ = s.does.Process(ctx, batch) }()
 		return nil, errPlanned

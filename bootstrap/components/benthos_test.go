@@ -381,7 +381,7 @@ func TestParallelIsInterrupted(t *testing.T) {
 	}
 }
 
-// A panic in there would end the node, and each one that goes on with the message.
+// A panic in there would end the node, and each node that takes the message over.
 func TestParallelOutlivesAPanic(t *testing.T) {
 	s := processor(t, factory(t, components.Options{}), `parallel: {processors: [{mapping: 'root = if content() == "b" { boom() }'}]}`)
 	out, err := s.Process(t.Context(), batch("a", "b"))
@@ -391,7 +391,7 @@ func TestParallelOutlivesAPanic(t *testing.T) {
 	}
 }
 
-// Benthos runs these mappings in goroutines of its own, where a panic would end the node, and each one that goes on with the message.
+// Benthos runs these mappings in goroutines of its own, where a panic would end the node, and each node that takes the message over.
 func TestMappingsOfGoroutinesDoNotPanic(t *testing.T) {
 	made, poison := factory(t, components.Options{}), `{"n":-1}`
 	s := processor(t, made, `workflow: {branches: {a: {request_map: root = bytes(this.n), processors: [{noop: {}}], result_map: root.a = content()}}}`)

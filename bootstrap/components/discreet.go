@@ -33,7 +33,7 @@ func (c *discreetConsumer) Unconnected() error {
 	return c.secrets.Error(adapter.MissingConnection(c.Consumer))
 }
 
-// discreetRescanner is one that can tell when it has offered everything.
+// discreetRescanner is a discreet consumer that can tell when it has offered everything.
 type discreetRescanner struct {
 	*discreetConsumer
 	adapter.Rescanner

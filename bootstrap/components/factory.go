@@ -79,7 +79,7 @@ type Factory struct {
 	secrets *secrets.Secrets
 
 	mu sync.Mutex
-	// paths are the shapes of those on the shared server that were checked or made, with who has them; guarded by mu.
+	// paths are the shapes of those on the shared server that were checked or made, with their owners; guarded by mu.
 	paths map[string]pathOwner
 	// digests are those of the files that components read, by name; guarded by mu.
 	digests map[string]string
@@ -134,7 +134,7 @@ func New(options Options) (*Factory, error) {
 	return factory, nil
 }
 
-// readHTTP reads the settings of the shared server. One that goes on over a reload is the one of the factory before.
+// readHTTP reads the settings of the shared server. A server that a reload leaves unchanged is taken from the previous factory.
 func (f *Factory) readHTTP(after *Factory) []error {
 	if f.options.HTTP == nil {
 		return nil
@@ -193,7 +193,7 @@ func (f *Factory) checkPaths(spec adapter.Spec, node *yaml.Node) []error {
 			continue
 		}
 		shape := path.Shape()
-		// One that is built again may have another line, after a reload.
+		// A component that is built again may have another line, after a reload.
 		if owner, taken := f.paths[shape]; taken && (owner.component != spec.Path || mine[shape]) {
 			faults = append(faults, f.source(spec.File).Fault(path.Line,
 				"%s http_server: path %s belongs to %s (line %d) already; want one of its own, or an address", spec.Kind, path.Text, owner.component, owner.line))

@@ -98,7 +98,7 @@ func TestSharedPaths(t *testing.T) {
 	}
 }
 
-// Whoever sends to a workflow that is stopped, or has not begun, is told to try again; a wider path does not take what is not its own.
+// A sender to a workflow that is stopped, or has not begun, is told to try again; a wider path does not take what is not its own.
 func TestPathOfAStoppedWorkflow(t *testing.T) {
 	address := nobody(t)
 	made := factory(t, components.Options{HTTP: parse(t, "address: "+address)})

@@ -201,8 +201,8 @@ func (f *Factory) listeners(http *yaml.Node, file string, specs iter.Seq[adapter
 	return found
 }
 
-// SurveyReload looks for what would keep the workflows of cfg, this factory's file, from starting on a node that works by another
-// one: folders that are missing or closed, addresses that somebody else has. What both files have alike is not looked at.
+// SurveyReload looks for what would keep the workflows of cfg, this factory's file, from starting on a node that works by another one:
+// folders that are missing or closed, addresses that are taken. What both files have alike is not looked at.
 func (f *Factory) SurveyReload(before, cfg *adapter.Config) []error {
 	known := map[string]string{}
 	for spec := range before.Specs {
@@ -234,8 +234,8 @@ func (f *Factory) SurveyReload(before, cfg *adapter.Config) []error {
 	return faults
 }
 
-// Listenable tries a TCP address for a moment. One that this user may not have is a fault; one that is taken may be so by the very
-// node that is asked about, while it runs.
+// Listenable tries a TCP address for a moment. An address that this user may not have is a fault; a taken address may belong to the
+// very node that is asked about, while it runs.
 func Listenable(address string) (fault, warning error) {
 	listener, err := net.Listen("tcp", address)
 	switch {

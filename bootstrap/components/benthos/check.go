@@ -29,7 +29,7 @@ const (
 func (r *Runtime) Names(kind Kind) []string {
 	var names []string
 	add := func(name string, view *service.ConfigView) {
-		if !view.IsDeprecated() && name != "inproc" { // see refused
+		if !view.IsDeprecated() && name != "inproc" { // see unusable
 			names = append(names, name)
 		}
 	}
@@ -62,7 +62,7 @@ func (r *Runtime) view(kind Kind, name string) (view *service.ConfigView, known 
 	return nil, false
 }
 
-// fieldNames are the names of all fields of a type, those of inner objects included.
+// fieldNames returns the names of all fields of a type, those of inner objects included.
 func fieldNames(view *service.ConfigView) []string {
 	data, err := view.TemplateData()
 	if err != nil {
@@ -77,8 +77,8 @@ func fieldNames(view *service.ConfigView) []string {
 	return slices.Compact(names)
 }
 
-// Check reports what is wrong with a resolved component. what is its kind in messages, names the types that are
-// offered when its type is unknown. Resources that it names are not looked for: they show when it is built.
+// Check reports what is wrong with a resolved component. what names its kind in the faults. names are the types that are suggested when
+// its type is unknown.
 func (r *Runtime) Check(
 	source document.Source, kind Kind, what, name string, node *yaml.Node, names []string,
 ) []error {
@@ -172,15 +172,15 @@ func lintFaults(source document.Source, what string, lints []service.Lint, text 
 	return faults
 }
 
-// standaloneTypes are the component types of this product that Benthos does not know, each with what to take in their place inside of a component of
-// Benthos.
+// standaloneTypes are the component types of this product that Benthos does not know, each with advice on what to use inside of a
+// component of Benthos.
 var standaloneTypes = map[string]string{
 	"fs":        "; or take file, which is Benthos's own",
 	"jetstream": "",
 	"cron":      "; or take generate, which is Benthos's own, with the schedule as interval",
 }
 
-// standaloneFault is what is wrong if the type that Benthos does not know is one of ours; "" if it is none.
+// standaloneFault returns a better reason if the type that Benthos does not know is one of standaloneTypes; else "".
 func standaloneFault(reason string) string {
 	for _, word := range strings.Fields(strings.NewReplacer("[", " ", "]", " ").Replace(reason)) {
 		if instead, ours := standaloneTypes[word]; ours {
@@ -191,7 +191,7 @@ func standaloneFault(reason string) string {
 	return ""
 }
 
-// bloblangFault is what is wrong with a text in Bloblang. On further lines the parser has what comes after the fault.
+// bloblangFault returns the first line of an error of the Bloblang parser. The further lines only quote the text after the fault.
 func bloblangFault(text string) string {
 	first, _, _ := strings.Cut(text, "\n")
 	return strings.TrimRight(first, ": ")
@@ -244,13 +244,13 @@ const (
 		"(jetstream) between them, or make them one workflow"
 )
 
-// durations are the options that Benthos reads as one only when it builds the component: when the node leads.
+// durations are the options that Benthos parses as durations only when it builds the component, which is when the node leads.
 var durations = []string{
 	"back_pressure", "compaction_interval", "default_ttl", "idle_timeout", "initial_interval", "max_elapsed_time", "max_interval",
 	"max_retry_backoff", "period", "retry_period", "timeout",
 }
 
-// unusable are the faults of components that can lose a message, or could not be built.
+// unusable returns the faults of components that can lose a message, or could not be built.
 func unusable(source document.Source, what string, node *yaml.Node) (faults []error) {
 	for key, value := range within(node) {
 		if slices.Contains(durations, key.Value) && value.Kind == yaml.ScalarNode && value.Value != "" {
@@ -275,8 +275,8 @@ func unusable(source document.Source, what string, node *yaml.Node) (faults []er
 	return faults
 }
 
-// lacksComponent reports whether an option that has components in it, as that of a broker, lacks one. Benthos notices that when it builds the input or
-// the output: when the node leads.
+// lacksComponent reports whether an option that takes components, as the outputs of a broker do, lacks one. Benthos notices that only
+// when it builds the input or the output, which is when the node leads.
 func lacksComponent(key, value *yaml.Node) bool {
 	empty := func(n *yaml.Node) bool { return n.Kind == yaml.MappingNode && len(n.Content) == 0 }
 	switch key.Value {

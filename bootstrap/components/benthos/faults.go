@@ -16,8 +16,8 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 )
 
-// The engine repeats a step only if that can help. Benthos does not say what a failure is about, so this does, from the type of the
-// component and from what the error is or says.
+// The engine repeats a step only if that can help. Benthos does not say what a failure is about, so this file decides it from the type
+// of the component and from the type or the text of the error.
 
 // externalProcessors are the processors whose failures may lie outside of the message: in a server, a cache, a program.
 var externalProcessors = []string{"cache", "cached", "command", "dedupe", "http", "rate_limit", "resource", "subprocess"}
@@ -34,7 +34,7 @@ const (
 	reachAll
 )
 
-// processorReach is that of a processor.
+// processorReach returns the reach of a processor.
 func (r *Runtime) processorReach(node *yaml.Node) reach {
 	if slices.Contains(externalProcessors, onlyKey(node)) && onlyKey(node) != "resource" {
 		return reachAll
@@ -45,7 +45,7 @@ func (r *Runtime) processorReach(node *yaml.Node) reach {
 	return reachNothing
 }
 
-// outputReach is that of an output.
+// outputReach returns the reach of an output.
 func (r *Runtime) outputReach(node *yaml.Node) reach {
 	if r.Has(node, "reject") || r.Has(node, "reject_errored") || r.Has(node, "processors") {
 		return reachSome
@@ -53,13 +53,13 @@ func (r *Runtime) outputReach(node *yaml.Node) reach {
 	return reachAll
 }
 
-// statusInError finds an HTTP status in the text of Benthos's errors. Its type is not exported; TestFaults would notice a change.
+// statusInError finds an HTTP status in the text of Benthos's errors, whose type is not exported. TestFaults would notice a change.
 var statusInError = regexp.MustCompile(`unexpected response code \(([0-9]{3})\)`)
 
-// contentStatus are those by which a receiver says that it will never take this content.
+// contentStatus are the HTTP statuses by which a receiver says that it will never take this content.
 var contentStatus = []string{"400", "413", "415", "422"}
 
-// contentErrorTexts are in the errors of what reads the message before anything is sent.
+// contentErrorTexts occur in the errors of mappings and interpolations that fail before anything is sent.
 var contentErrorTexts = []string{"failed assignment", "interpolation error", "rejecting due to failed processing"}
 
 // classify marks a failure that lies in the content of the message.
@@ -84,7 +84,7 @@ func (r reach) isContentFault(err error) bool {
 	return r == reachSome && !isExternal(err)
 }
 
-// isExternal reports whether an error is about a connection, a file or the time.
+// isExternal reports whether an error is about a connection, a file or a deadline.
 func isExternal(err error) bool {
 	var network net.Error
 	var path *fs.PathError
@@ -93,7 +93,8 @@ func isExternal(err error) bool {
 		errors.Is(err, service.ErrKeyNotFound)
 }
 
-// partErrors says which parts of a batch an output has refused, if it says so itself. index is that of the batch as it was written.
+// partErrors returns which parts of a batch an output has refused, if the output says so. index was taken from the batch before the
+// write.
 func partErrors(err error, index *service.Indexer, parts int, classify func(error) error) error {
 	batch, is := errors.AsType[*service.BatchError](err)
 	if !is || index == nil || batch.IndexedErrors() == 0 {
@@ -110,14 +111,14 @@ func partErrors(err error, index *service.Indexer, parts int, classify func(erro
 		return classify(err)
 	}
 	for i := range parts {
-		if !seen[i] { // nothing is known of it
+		if !seen[i] { // the output says nothing of this part
 			failed[i] = classify(err)
 		}
 	}
 	return &adapter.PartErrors{Failed: failed}
 }
 
-// asBatchError makes the failures of some parts one of all.
+// asBatchError turns the failures of single parts into one failure of the whole batch.
 func asBatchError(err error) error {
 	some, is := errors.AsType[*adapter.PartErrors](err)
 	if !is {
@@ -140,7 +141,7 @@ func (r *Runtime) Catches(node *yaml.Node) bool {
 	return r.uses(node, "", map[string]bool{}, func(key string) bool { return slices.Contains(catching, key) }) || asksForErrors(node)
 }
 
-// asksForErrors looks for the functions of Bloblang that do so.
+// asksForErrors reports whether a node uses the Bloblang functions that read the error of a part.
 func asksForErrors(node *yaml.Node) bool {
 	if node == nil {
 		return false

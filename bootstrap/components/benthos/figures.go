@@ -31,23 +31,24 @@ const (
 	FigureTimer   = "timer"
 )
 
-// figures are what the metric processors of a file count. They go on through all reloads. As a metrics exporter they stand in every stream.
+// figures are the values that the metric processors of a file keep. They survive reloads. Every stream has them as its metrics
+// exporter.
 type figures struct {
 	mu    sync.Mutex
 	known map[string]*figure // by name and labels; guarded by mu
 }
 
-// figure is one value. It can be set from several goroutines. A nil one keeps nothing.
+// figure is one value. It can be set from several goroutines. A nil figure ignores all changes.
 type figure struct {
 	Figure
 	bits  atomic.Uint64 // of the value
 	count atomic.Uint64
 }
 
-// maxFigures bounds what is kept: labels may come from messages.
+// maxFigures bounds how many figures are kept: labels may come from messages.
 const maxFigures = 1000
 
-// builtinFigures are those that Benthos's components keep of themselves (v4.60.0). The node has others in their place.
+// builtinFigures are the metrics that Benthos's components keep about themselves (v4.60.0). They are ignored: the node has its own.
 var builtinFigures = []string{
 	"batch_created", "buffer_batch_received", "buffer_batch_sent", "buffer_latency_ns", "buffer_received", "buffer_sent", "cache_duplicate",
 	"cache_error", "cache_latency_ns", "cache_not_found", "cache_success", "input_connection_failed", "input_connection_lost",
@@ -57,7 +58,7 @@ var builtinFigures = []string{
 	"rate_limit_triggered",
 }
 
-// maker returns what makes the figures of a name, for one list of label values after the other.
+// maker returns a function that finds or makes the figure of this name for a list of label values.
 func (f *figures) maker(kind string, name string, keys []string) func(values ...string) *figure {
 	if slices.Contains(builtinFigures, name) {
 		return func(...string) *figure { return nil }
@@ -65,7 +66,7 @@ func (f *figures) maker(kind string, name string, keys []string) func(values ...
 	return func(values ...string) *figure {
 		labels := map[string]string{}
 		for i, key := range keys {
-			if i < len(values) && key != "path" && (key != "label" || values[i] != "") { // the path is that in a stream of ours
+			if i < len(values) && key != "path" && (key != "label" || values[i] != "") { // path is a place in our stream, which means nothing to users
 				labels[key] = values[i]
 			}
 		}
@@ -115,7 +116,7 @@ func (f *figure) add(value float64) {
 // Incr counts up.
 func (f *figure) Incr(by int64) { f.add(float64(by)) }
 
-// IncrFloat64 counts up by a part.
+// IncrFloat64 counts up by a fraction.
 func (f *figure) IncrFloat64(by float64) { f.add(by) }
 
 // Timing adds a time in nanoseconds.

@@ -18,18 +18,19 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
-// Gatherer puts the messages of a workflow into batches by the batching policy of its output, as Benthos does, and gives these to a Producer
-// without one. Benthos's own batching does not say when it has taken a message, and sends the rest only when it closes.
+// Gatherer puts the messages of a workflow into batches by the batching policy of its output, and gives the batches to a Producer
+// without that policy. Benthos's own batching cannot be used: it does not say when it has taken a message, and sends the rest only when
+// it closes.
 type Gatherer struct {
 	adapter.Producer
 	path    string
 	batcher *service.Batcher
 	release func(context.Context) error
 
-	// sending lets one batch after the other go, in their order.
+	// sending keeps the batches in order: one is sent at a time.
 	sending sync.Mutex
 	mu      sync.Mutex
-	waiting []*gathered // what batcher has; guarded by mu
+	waiting []*gathered // the messages in batcher; guarded by mu
 	timer   *time.Timer // guarded by mu
 }
 
@@ -45,7 +46,8 @@ var _ adapter.Connector = (*Gatherer)(nil)
 // maxGathered bounds how many messages wait for each other if the policy does not say.
 const maxGathered = 1024
 
-// Batching returns the batching policy of an output and the output without it; nil if it has none, or is not alone.
+// Batching returns the batching policy of an output, and the output without it. policy is nil if the output has none, or has other keys
+// beside its type.
 func Batching(output *yaml.Node) (policy, rest *yaml.Node) {
 	if onlyKey(output) == "" || output.Content[1].Kind != yaml.MappingNode {
 		return nil, output
@@ -63,7 +65,7 @@ func Batching(output *yaml.Node) (policy, rest *yaml.Node) {
 	return nil, output
 }
 
-// Gathers is how many messages an output may let wait for each other.
+// Gathers returns how many messages may have to wait in an output for their batch.
 func Gathers(output *yaml.Node) int {
 	if policy, _ := Batching(output); policy != nil {
 		return gathers(policy)
@@ -83,7 +85,7 @@ func gathers(policy *yaml.Node) (most int) {
 	return most
 }
 
-// NewGatherer takes a policy that Batching has returned, and a producer for the output that it returned with it.
+// NewGatherer takes the policy that Batching has returned, and a producer for the rest of the output.
 func NewGatherer(runtime *Runtime, path string, policy *yaml.Node, to adapter.Producer) (*Gatherer, error) {
 	batcher, release, err := runtime.batcher(path, policy)
 	if err != nil {
@@ -148,7 +150,7 @@ func (g *Gatherer) Produce(ctx context.Context, batch adapter.Batch) error {
 	}
 }
 
-// add reports whether the batch is full.
+// add puts a message into the batcher, and reports whether the batch is full.
 func (g *Gatherer) add(messages service.MessageBatch, own *gathered) (full bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -198,7 +200,7 @@ func (g *Gatherer) flush() {
 	}
 	at := 0
 	for _, w := range waiting {
-		if named && len(batch) == total { // each part is still what it was
+		if named && len(batch) == total { // the batcher's processors have kept the number of parts
 			w.result <- errorOfMessage(parts, at, w.parts)
 		} else {
 			w.result <- err
@@ -222,7 +224,7 @@ func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
 	return ctx.Err()
 }
 
-// errorOfMessage is what the failures of a batch say of one message in it.
+// errorOfMessage picks the failures of one message out of those of its batch. from is the index of the message's first part.
 func errorOfMessage(all *adapter.PartErrors, from, parts int) error {
 	failed := map[int]error{}
 	for i := range parts {
@@ -263,7 +265,7 @@ func jointContext(waiting []*gathered) (context.Context, context.CancelFunc) {
 // Unconnected returns why the output has no connection, nil if it has one.
 func (g *Gatherer) Unconnected() error { return adapter.MissingConnection(g.Producer) }
 
-// Idempotent is false: what comes again may come in another batch.
+// Idempotent is false: a repeated message may come in another batch.
 func (g *Gatherer) Idempotent() bool { return false }
 
 // Close closes the output.

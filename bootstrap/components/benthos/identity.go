@@ -16,8 +16,8 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
-// Identity names the messages of an input by an expression in Bloblang, which is asked about the first part of each. It
-// is an expression, and not a text with ${! }, because there what is missing reads "null": all such messages would be one.
+// Identity names the messages of an input by a Bloblang expression about the first part of each. It is an expression, not a text with
+// ${! }, because in such a text a missing value reads "null": all messages without an id would count as one.
 type Identity struct {
 	query *bloblang.Executor
 }
@@ -34,7 +34,7 @@ func ParseIdentity(source document.Source, node *yaml.Node) (*Identity, error) {
 	return nil, source.Fault(node.Line, "message-id: %q: %s", node.Value, bloblangFault(err.Error()))
 }
 
-// of is the id of a batch.
+// of returns the id of a batch.
 func (i *Identity) of(batch *message.Batch) (string, error) {
 	messages, err := message.Lend(batch, message.WritesInside) // copies, because the expression may write to what it reads
 	if err != nil {

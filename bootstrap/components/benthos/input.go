@@ -14,7 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
-// errNotOpen is returned by what is used before Open or after Close.
+// errNotOpen is returned when a component is used before Open or after Close.
 var errNotOpen = errors.New("not open")
 
 // Consumer is a Benthos input, in a stream of its own. An input reads from the moment it is built, so that happens in Open.
@@ -22,9 +22,9 @@ type Consumer struct {
 	runtime *Runtime
 	path    string
 	config  *streamConfig
-	// answers: the sender of a message waits for its result.
+	// answers says that the sender of a message waits for its result.
 	answers bool
-	// pushed: it gets messages from a sender that hears nothing of them. What the input forgets is lost.
+	// pushed says that a sender pushes the messages and gets no acknowledgement. A message that the input drops is lost.
 	pushed bool
 
 	mu    sync.Mutex
@@ -58,8 +58,8 @@ func (c *Consumer) Open(context.Context) error {
 	return nil
 }
 
-// Receive waits for the next batch. Its message id is empty: Benthos inputs name no messages, and one that
-// comes again after it was given back is not told from a new one.
+// Receive waits for the next batch. Its message id is empty: Benthos inputs name no messages, so a message that comes again after it
+// was given back looks like a new one.
 func (c *Consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
 	c.mu.Lock()
 	input := c.input
@@ -106,7 +106,7 @@ func (c *Consumer) Close(ctx context.Context) error {
 	defer input.giveBack(ctx)()
 	timeout := closeTimeout
 	if c.answers {
-		timeout = time.Hour // as ctx says
+		timeout = time.Hour // ctx bounds it
 	}
 	if err := input.stop(ctx, timeout); err != nil {
 		return fmt.Errorf("%s: close: %w (a delivery that was never settled keeps an input open)", c.path, err)
@@ -114,7 +114,7 @@ func (c *Consumer) Close(ctx context.Context) error {
 	return nil
 }
 
-// stopDelay is far more than an input takes to hear that it is to end.
+// stopDelay is far longer than an input takes to notice that it has to stop.
 const stopDelay = 10 * time.Millisecond
 
 // giveBack gives back what an input has read ahead, until end is called.

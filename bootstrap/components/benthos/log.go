@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// componentsPath is where, in Benthos's view, processors stand: below a field of our input.
+// componentsPath is Benthos's path of the processors in the host stream: below a field of our input.
 const componentsPath = sectionInput + "." + plugin + "." + componentsField
 
-// logHandler turns Benthos's path fields, which pile up and are of the stream that a component runs in, into one field with the component's
-// path in the adapter. What the rest of the stream says of itself is dropped.
+// logHandler replaces Benthos's path fields, which pile up and name places in our streams, by one field with the component's path in
+// the adapter. It drops the lines of the rest of the stream.
 type logHandler struct {
 	next slog.Handler
 	// own is where the component stands in the stream; key and name are the field that it has in our log.
@@ -21,12 +21,13 @@ type logHandler struct {
 	recent         *recentLines // nil for the lines of a log component, which are the user's
 }
 
-// newLogHandler is that of a component. Without a name those of several stand below own.
+// newLogHandler returns the handler for a component. With an empty name there are several components below own, and each line is named
+// by its path.
 func newLogHandler(logger *slog.Logger, own, key, name string) *logHandler {
 	return &logHandler{next: logger.Handler(), own: "root." + own, key: key, name: name, recent: &recentLines{last: map[string]logLine{}}}
 }
 
-// recentLines has the last line of each component, so that one which cannot connect does not say so every second.
+// recentLines has the last line of each component, so that a component that cannot connect does not log that every second.
 type recentLines struct {
 	mu   sync.Mutex
 	last map[string]logLine // by path; guarded by mu
@@ -37,7 +38,7 @@ type logLine struct {
 	at   time.Time
 }
 
-// repeatAfter is how long a component has to say something else before the same is news again.
+// repeatAfter is how long a repeated line of a component is logged at debug level only.
 const repeatAfter = time.Minute
 
 func (s *recentLines) repeats(path string, r *slog.Record) bool {

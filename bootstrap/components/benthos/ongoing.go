@@ -14,11 +14,11 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 )
 
-// A broker that fans out repeats by itself what one of its outputs refuses, until all of them have the message, and so does the output retry.
-// They go on with that when the time of a produce is over (retry.timeout). To give them the message again would write it to all of the outputs
-// once more. So the next attempt waits for the write that is under way.
+// A broker that fans out, and the output retry, repeat a refused write by themselves until every output has the message. They continue
+// after the produce has timed out (retry.timeout). A second write of the message would reach all outputs once more. So the next attempt
+// waits for the write that is under way.
 
-// retriesItself says whether an output is one of these.
+// retriesItself reports whether an output is of this kind.
 func retriesItself(node *yaml.Node) bool {
 	for key, value := range document.Pairs(node) {
 		switch key.Value {
@@ -45,8 +45,8 @@ type ongoing struct {
 // fingerprint is the same for a batch that is written again, and for no other.
 type fingerprint [sha256.Size]byte
 
-// maxOngoing is how many writes are kept before those that are over are forgotten: their messages may have gone to an on-error, and never
-// ask for them.
+// maxOngoing is how many writes are kept before the finished ones are forgotten: their messages may have gone to an on-error, and never
+// ask for the result.
 const maxOngoing = 10_000
 
 // reset forgets the writes of an output that was closed.
@@ -87,7 +87,8 @@ func (o *ongoing) keep(id fingerprint, result <-chan error) {
 	o.results[id] = result
 }
 
-// fingerprintOf is made of the ids and contents of the parts: a message that an operator sends again may have become another one.
+// fingerprintOf hashes the ids and the contents of the parts: a message that an operator sends again may have the same id and another
+// content.
 func fingerprintOf(batch service.MessageBatch) (id fingerprint, err error) {
 	hash := sha256.New()
 	add := func(data []byte) {

@@ -22,26 +22,27 @@ type Producer struct {
 	runtime *Runtime
 	path    string
 	config  *streamConfig
-	// withdrawable: nothing of a message has been sent as long as the output has no connection.
+	// withdrawable says that nothing of a message has been sent as long as the output has no connection, see withdraw.go.
 	withdrawable bool
-	// sequential: what it says of single parts is that of one output, and those after it have none of them.
+	// sequential says that it writes to several outputs in turn. Its errors for single parts then come from one output, and the later
+	// outputs have none of the parts.
 	sequential bool
-	// stopsOnCancel: it ends a write when the time for that is over, and says which parts the receiver has.
+	// stopsOnCancel says that it ends a write when the produce is cancelled, and reports which parts the receiver has.
 	stopsOnCancel bool
-	// retriesItself: it repeats by itself what one of its outputs refuses, see ongoing.
+	// retriesItself says that it repeats refused writes by itself, see ongoing.
 	retriesItself bool
 	ongoing       ongoing
 	writes        message.Writes
 	reach         reach
 
-	// writing is the number of produces under way, leaving how many of them end if there is no connection.
+	// writing is the number of produces under way. leaving is how many of them want to withdraw their message.
 	writing, leaving atomic.Int64
 	mu               sync.Mutex
 	output           *stream // guarded by mu; nil when not open
 }
 
-// noStore is in the error of sync_response for a message that does not come from a request, or whose way back is lost
-// because it was replayed. Benthos does not export the error itself; a test holds it to the words.
+// noStore occurs in the error of sync_response for a message that does not come from a request, or was replayed and so has lost its
+// request. Benthos does not export the error; a test checks the text.
 const noStore = "result store not found"
 
 var (
@@ -57,16 +58,17 @@ func NewProducer(runtime *Runtime, path string, node *yaml.Node) (*Producer, err
 	}, err
 }
 
-// constructible are the outputs that do nothing before somebody writes to them: what is wrong with one shows when it is built.
+// constructible are the outputs that do nothing before the first write, so they can be built as a check.
 var constructible = []string{"cache", "file", "http_client", "socket", "websocket"}
 
-// Construct builds these outputs in a resolved node, and returns why one cannot be. A node that leads finds out too late.
+// Construct builds the constructible outputs in a resolved node, and returns their faults. Otherwise these would show only when the
+// node leads.
 func (r *Runtime) Construct(path string, node *yaml.Node) (faults []error) {
 	for key, value := range document.Pairs(node) {
 		switch {
 		case slices.Contains(constructible, key.Value) && value.Kind == yaml.MappingNode:
 			one := &yaml.Node{Kind: yaml.MappingNode, Line: key.Line, Content: []*yaml.Node{key, value}}
-			if r.Has(one, "processors") { // they may do something
+			if r.Has(one, "processors") { // they may have an effect
 				continue
 			}
 			if err := r.construct(path, one); err != nil {
@@ -103,7 +105,7 @@ func (p *Producer) Open(context.Context) error {
 // Produce waits until the output has delivered the batch. When ctx ends first, it gives up; the batch may have
 // been handed over already, and may be delivered still.
 func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
-	// A copy, because an output that was given up may go on reading while the caller goes on changing.
+	// The output gets a copy, because it may still read it after the produce was given up, while the caller changes the batch.
 	messages, err := message.Lend(batch, p.writes)
 	if err != nil {
 		return fmt.Errorf("%s: %w", p.path, err)
@@ -157,10 +159,11 @@ func (p *Producer) writeParts(ctx context.Context, output *stream, messages serv
 	return err
 }
 
-// partReportTimeout is how long an output may take to say which parts are delivered, when the time of a produce is over. It needs next to none.
+// partReportTimeout is how long an output may take to report the delivered parts after a produce was cancelled. It needs next to no
+// time.
 const partReportTimeout = 5 * time.Second
 
-// outlasting returns a context that ends later than ctx.
+// outlasting returns a context that ends a while after ctx.
 func outlasting(ctx context.Context, by time.Duration) (context.Context, context.CancelFunc) {
 	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(by, cancel) })
@@ -170,7 +173,8 @@ func outlasting(ctx context.Context, by time.Duration) (context.Context, context
 	}
 }
 
-// stopsOnCancel says whether an output is the http_client, or a broker that gives each message to one, and does not repeat it.
+// stopsOnCancel reports whether an output is an http_client, or a broker that gives each message to one http_client and does not repeat
+// it.
 func stopsOnCancel(node *yaml.Node) bool {
 	switch onlyKey(node) {
 	case "http_client":
@@ -192,12 +196,12 @@ func stopsOnCancel(node *yaml.Node) bool {
 	return false
 }
 
-// isSequential says whether an output gives a message to several, one after the other, and ends with the first failure.
+// isSequential reports whether an output gives a message to several outputs, one after the other, and stops at the first failure.
 func isSequential(node *yaml.Node) bool {
 	return node.Value == "fan_out_sequential_fail_fast" || slices.ContainsFunc(node.Content, isSequential)
 }
 
-// Close closes the output. What was given up before and is still in there is not delivered any more if the receiver is away.
+// Close closes the output. A write that was given up and still waits in it for its receiver is not delivered any more.
 func (p *Producer) Close(ctx context.Context) error {
 	p.mu.Lock()
 	output := p.output

@@ -41,8 +41,8 @@ func (p Path) Shape() string {
 // defaultPaths are what http_server components are served at if they do not say.
 var defaultPaths = map[Kind]string{KindInput: "/post", KindOutput: "/get"}
 
-// Paths are those of the http_server components without an address in a resolved node. Defaults of the further paths, for
-// websockets and streams, are left out: they are the same for all, and few use them.
+// Paths returns the paths of the http_server components without an address in a resolved node. The default paths for websockets and
+// streams are left out: they are the same for all components, and seldom used.
 func Paths(kind Kind, node *yaml.Node) (paths []Path) {
 	for key, value := range within(node) {
 		if key.Value != "http_server" || value.Kind != yaml.MappingNode || hasText(value, "address") {
@@ -68,7 +68,7 @@ type Listener struct {
 	Line             int
 }
 
-// Listeners are those of the http_server and socket_server components in a resolved node.
+// Listeners returns the addresses of the http_server and socket_server components in a resolved node.
 func Listeners(node *yaml.Node) (found []Listener) {
 	for key, value := range within(node) {
 		if key.Value != "http_server" && key.Value != "socket_server" {

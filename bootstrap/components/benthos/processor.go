@@ -18,10 +18,10 @@ type Service struct {
 	processor *service.OwnedProcessor
 	release   func(context.Context) error
 	writes    message.Writes
-	// maps: it makes new messages and leaves the old ones.
+	// maps says that the processor makes new messages and leaves the old ones unchanged.
 	maps bool
 	pure bool
-	// ignoresCancel: it may not hear that its time is over.
+	// ignoresCancel says that the processor may not return when its context ends.
 	ignoresCancel bool
 	merges        bool
 	reach         reach
@@ -72,7 +72,7 @@ func (s *Service) Process(ctx context.Context, batch adapter.Batch) ([]adapter.B
 	return batches, nil
 }
 
-// process runs the processor, and has its failures name texts in odd encodings.
+// process runs the processor, and adds a hint to failures that an unexpected encoding may have caused.
 func (s *Service) process(ctx context.Context, messages service.MessageBatch) ([]service.MessageBatch, error) {
 	unparsed := message.Unparsed(messages)
 	results, err := s.processor.ProcessBatch(ctx, messages)
@@ -95,7 +95,7 @@ func (s *Service) run(ctx context.Context, batch *message.Batch) ([]service.Mess
 		err     error
 	}
 	ended := make(chan outcome, 1)
-	own := messages.Copy() // it may go on with them when nobody waits any more
+	own := messages.Copy() // the processor may still use them after this call has returned
 	go func() {
 		defer func() {
 			if r := recover(); r != nil {

@@ -10,11 +10,11 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 )
 
-// Benthos looks for the resources that a component names when it builds it, which for inputs and outputs is when the
-// node is promoted; and resources that name each other in a circle overflow its stack, which ends the process. So both
-// are looked for in the file.
+// Benthos looks for the resources that a component names when it builds the component, which for inputs and outputs is when the node is
+// promoted. Resources that name each other in a circle overflow its stack, which ends the process. So both faults are looked for in the
+// file.
 
-// resourceKinds are the lists of resources, and how their names are written where they are used.
+// resourceKinds are the keys of the lists of resources.
 var resourceKinds = []string{kindCache, kindRateLimit, kindProcessor, kindInput, kindOutput}
 
 const (
@@ -58,7 +58,7 @@ func (r *Runtime) resources() []resource {
 	return found
 }
 
-// needed are the resources that a component names, and those that they name, each after what it needs itself.
+// needed returns the resources that a component names, directly or through other resources, each after those that it needs.
 func (r *Runtime) needed(node *yaml.Node) (found []resource) {
 	resources := r.resources()
 	seen := map[int]bool{}
@@ -131,7 +131,7 @@ func referenceAt(key, in string, value *yaml.Node) (kind string, names []*yaml.N
 	return "", nil
 }
 
-// branchesElsewhere are those in the order of a workflow processor that it does not have itself.
+// branchesElsewhere returns the names in the order of a workflow processor that are not its own branches, and so are resources.
 func branchesElsewhere(workflow, order *yaml.Node) (names []*yaml.Node) {
 	own := map[string]bool{}
 	for key, value := range document.Pairs(workflow) {
@@ -197,11 +197,11 @@ func (r *Runtime) checkReferences() []error {
 	return append(faults, c.faults...)
 }
 
-// circles walks along the references, in depth.
+// circles finds circular references by a depth-first search.
 type circles struct {
 	resources []resource
 	source    document.Source
-	// state is 1 for resources on the way, 2 for those that were looked at.
+	// state is 1 for resources on the current way, 2 for finished ones.
 	state  map[int]int
 	way    []int
 	faults []error

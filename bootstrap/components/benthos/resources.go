@@ -14,8 +14,8 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 )
 
-// Each stream of Benthos has resources of its own, but those of an adapter file are for all of its components. So each resource runs in a
-// stream that has nothing else, and every other stream has a stand-in with the same label, which passes each call on to it.
+// Each stream of Benthos has resources of its own, but the resources of an adapter file are for all of its components. So each resource
+// runs in a stream of its own, and every other stream has a stand-in with the same label, which passes each call on to it.
 
 // resourceKey names a resource of the file.
 type resourceKey struct{ kind, label string }
@@ -33,17 +33,17 @@ type runningResource struct {
 	// source is the configuration that it was made from, as text.
 	source string
 	stream *stream
-	// One of these is set, but for an input or an output, which is the stream's.
+	// One of these is set, unless the resource is an input or an output: those are used through stream.
 	cache     service.Cache
 	limit     service.RateLimit
 	processor *service.ResourceProcessor
 }
 
-// sharedResources are the resources of an adapter file, through all of its reloads. A resource that a reload has not changed stays, with all
-// that it holds. One that has changed is made anew in ChangeOver, when no component uses the old one any more.
+// sharedResources are the resources of an adapter file, through all of its reloads. A resource that a reload has not changed stays,
+// with all that it holds. A changed resource is made anew in ChangeOver, when no component uses the old one any more.
 type sharedResources struct {
 	mu sync.Mutex
-	// files is how many Runtimes are not closed; current is the one whose resources count. Guarded by mu, as all below.
+	// files is how many Runtimes are open, and current is the Runtime whose resources are in use. Guarded by mu, as all below.
 	files   int
 	current *Runtime
 	slots   map[resourceKey]*slot
@@ -52,7 +52,7 @@ type sharedResources struct {
 	figures *figures
 }
 
-// slotsLocked are the slots of resources.
+// slotsLocked returns the slots of resources, and makes those that are missing.
 func (l *sharedResources) slotsLocked(resources []resource) map[resourceKey]*slot {
 	slots := map[resourceKey]*slot{}
 	for _, res := range resources {
@@ -83,7 +83,8 @@ func (l *sharedResources) provideOneLocked(r *Runtime, res resource) error {
 	case before != nil && before.source == from:
 		return nil
 	case before != nil && l.current != r:
-		// Others use the old one until r takes its place. That it can be made shows now, while nothing has been changed.
+		// Components use the old resource until r changes over. A trial build shows now, before anything has changed, that the new one
+		// can be made.
 		next, err := l.makeLocked(r, res)
 		if err != nil {
 			return err
@@ -148,7 +149,7 @@ func (l *sharedResources) discardLocked(ctx context.Context, at resourceKey) err
 	return nil
 }
 
-// sweepLocked closes the resources that the current file does not have, or has otherwise.
+// sweepLocked closes the resources that the current file does not have, or defines differently.
 func (l *sharedResources) sweepLocked(ctx context.Context) error {
 	wanted := map[resourceKey]string{}
 	if !l.ended {
@@ -175,8 +176,8 @@ func (r *Runtime) ChangeOver(ctx context.Context) error {
 	return errors.Join(r.shared.sweepLocked(ctx), r.shared.provideLocked(r, r.eagerResources())) //nolint:contextcheck // what is made outlives the reload
 }
 
-// eagerResources are the resources that are made with the first component, on a standby, too: not the outputs, which connect, and not
-// the inputs, which read. Each comes after those that it needs.
+// eagerResources returns the resources that are made with the first component, on a standby, too: all but outputs, which connect, and
+// inputs, which read. Each comes after those that it needs.
 func (r *Runtime) eagerResources() []resource {
 	var found []resource
 	for _, res := range r.resources() {
@@ -192,12 +193,12 @@ func (r *Runtime) eagerResources() []resource {
 	return found
 }
 
-// madeFrom is the same text for resources that are the same.
+// madeFrom returns a text that is equal for equal resources.
 func (r *Runtime) madeFrom(res resource) string {
 	return adapter.Canonical(res.node) + r.Uses(res.node)
 }
 
-// Uses is what a component is made from beside its own configuration: the resources that it names, and those that they name.
+// Uses returns, as text, the resources that a component names, directly or through other resources.
 func (r *Runtime) Uses(node *yaml.Node) (text string) {
 	for _, res := range r.needed(node) {
 		text += res.kind + " " + adapter.Canonical(res.node)

@@ -41,8 +41,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Dir is where relative paths begin; "" is the working directory.
 	Dir string
-	// Mux has the paths of inputs and outputs without an address of their own. Served: somebody serves them; else such an input is a
-	// fault.
+	// Mux has the paths of inputs and outputs without an address of their own. Served says that the adapter has a shared server for
+	// them; without one such a component is a fault.
 	Mux    *httpserver.Mux
 	Served bool
 	// Extend puts components of ours in the place of Benthos's, wherever a file has them; relative paths begin in files. nil: none.
@@ -52,20 +52,20 @@ type Config struct {
 // Runtime builds the components of one version of a file. It is safe for concurrent use.
 type Runtime struct {
 	config Config
-	// plain is the environment that adapter files can use; that of the streams has our own components as well.
+	// plain is the environment that adapter files can use. running is that of the streams, which has our own plugins as well.
 	plain, running *service.Environment
 	shared         *sharedResources
-	// host is the stream in which processors are built; nil before the first one and after the last. users is how many need it, and one more
-	// until Close. Guarded by shared.mu, as closed: Close was called.
+	// host is the stream in which processors are built; nil before the first processor and after the last. users counts the processors,
+	// plus one until Close. closed says that Close was called. All are guarded by shared.mu.
 	host   *stream
 	users  int
 	closed bool
-	// prepared: the lasting resources are there. Guarded by shared.mu.
+	// prepared says that the eager resources have been made. Guarded by shared.mu.
 	prepared bool
 }
 
-// NewRuntime returns a Runtime; nothing is started. After a reload before is the one of the file before, whose resources go
-// on; nil for the first.
+// NewRuntime returns a Runtime; nothing is started. In a reload, before is the Runtime of the previous file, whose resources are taken
+// over; else it is nil.
 func NewRuntime(config Config, before *Runtime) *Runtime {
 	r := &Runtime{config: config, plain: service.NewEnvironment(), users: 1}
 	formats.Register(r.plain)
@@ -96,7 +96,7 @@ func NewRuntime(config Config, before *Runtime) *Runtime {
 	return r
 }
 
-// errClosed is returned by whatever is built after Close.
+// errClosed is returned when a component is built, or a resource used, after Close.
 var errClosed = errors.New("the components are closed")
 
 // Processor builds a processor. release is called when it has been closed.
@@ -113,7 +113,7 @@ func (r *Runtime) Processor(path string, node *yaml.Node) (processor *service.Ow
 	return processor, r.useLocked(), nil
 }
 
-// construct builds an output that does nothing yet, and returns why it cannot be.
+// construct builds an output as a check, and returns its fault.
 func (r *Runtime) construct(path string, node *yaml.Node) error {
 	r.shared.mu.Lock()
 	defer r.shared.mu.Unlock()
@@ -140,8 +140,8 @@ func build[T any](r *Runtime, path string, node *yaml.Node, from func(*service.P
 	return component, nil
 }
 
-// prepareLocked makes the resources that a component needs, and, with the first one, all that need not connect, so that it shows early if one
-// cannot be made.
+// prepareLocked makes the resources that a component needs. The first call also makes all eager resources, so that their faults show
+// early.
 func (r *Runtime) prepareLocked(needs []resource) error {
 	if r.shared.ended {
 		return errClosed
@@ -219,8 +219,8 @@ func (r *Runtime) open(path string, d *streamConfig) (*stream, error) {
 	return s, nil
 }
 
-// Close says that r makes no more components, after those that it has made have been closed, or belong to a file that has
-// taken its place. With the last file the resources are closed. Safe twice, and without a component ever built.
+// Close says that r makes no more components. Those that it has made must be closed, or belong to a file that has taken its place. The
+// resources are closed with the last Runtime. Safe twice, and without a component ever built.
 func (r *Runtime) Close(ctx context.Context) error {
 	l := r.shared
 	l.mu.Lock()
@@ -231,6 +231,6 @@ func (r *Runtime) Close(ctx context.Context) error {
 	r.closed = true
 	l.files--
 	l.ended = l.files == 0
-	// Without a file after it all resources go, else what was made for a file that has not been taken.
+	// After the last file all resources are closed; else those that were made for a file that was not put into use.
 	return errors.Join(r.releaseLocked(ctx), l.sweepLocked(ctx))
 }

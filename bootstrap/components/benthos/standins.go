@@ -11,12 +11,12 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// A stand-in has the name of a resource in the streams that use it, and passes on what it is asked to do, see resources.go.
+// A stand-in has the label of a resource in the streams that use it, and passes each call on to the resource, see resources.go.
 
-// plugin is the name of our components in the streams: the input of those whose output is the user's, and the stand-ins.
+// plugin is the type of our own components in the streams: the input that feeds a user's output, and the stand-ins.
 const plugin = "understudy"
 
-// addPlugins lets streams have our components.
+// addPlugins registers our own components.
 func addPlugins(environment *service.Environment, figures *figures) error {
 	spec := service.NewConfigSpec().Fields(service.NewAnyField(componentsField).Default(map[string]any{}), service.NewStringField(resourceField).Default(""))
 	none := service.NewConfigSpec()
@@ -52,7 +52,7 @@ func streamOf(in *service.Resources) *stream {
 	return s.(*stream)
 }
 
-// resource returns what is at the place now.
+// resource returns the resource that is in the slot now.
 func (s *slot) resource() (*runningResource, error) {
 	if now := s.current.Load(); now != nil {
 		return now, nil
@@ -94,7 +94,7 @@ func (c cacheStandIn) Delete(ctx context.Context, key string) error {
 	return now.cache.Delete(ctx, key)
 }
 
-// Close leaves the cache open, as the stand-ins of the others do.
+// Close leaves the cache open: no stand-in closes its resource.
 func (cacheStandIn) Close(context.Context) error { return nil }
 
 type limitStandIn struct{ *slot }
@@ -148,8 +148,8 @@ func (outputStandIn) Close(context.Context) error { return nil }
 // resourceField is the option of our input that names a resource.
 const resourceField = "resource"
 
-// standInForInputs returns a component with our input in the place of Benthos's resource. That one is closed while others have messages that
-// it has passed on, and some would be lost (input_resource.go and input_inproc.go, v4.60.0).
+// standInForInputs returns a component with our input in the place of Benthos's input resource. Benthos closes its own while messages
+// that it has passed on are under way, and some would be lost (input_resource.go and input_inproc.go, v4.60.0).
 func standInForInputs(node *yaml.Node, needs []resource) *yaml.Node {
 	result := *node
 	result.Content = make([]*yaml.Node, len(node.Content))

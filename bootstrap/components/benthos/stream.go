@@ -26,17 +26,17 @@ type stream struct {
 	parsed *service.ParsedConfig
 	// out is where the messages of the user's input come out.
 	out *service.ResourceInput
-	// in is where those for the user's output go in.
+	// in takes the batches for the user's output.
 	in chan job
 	// abandoned ends when the stream has to end at once.
 	abandoned context.Context //nolint:containedctx // it is the stream's life
 	abandon   context.CancelFunc
-	// leave ends the wait for a component that does not end.
+	// leave ends the wait for a component that does not stop.
 	leave  context.CancelFunc
 	ending sync.Once
-	// lastActivity is when a message of the user's input was read or settled last, in nanoseconds since the epoch.
+	// lastActivity is when a message of the user's input was last read or settled, in Unix nanoseconds.
 	lastActivity atomic.Int64
-	// drainBegan is when readRest was called first, likewise.
+	// drainBegan is when drain was first called, in Unix nanoseconds.
 	drainBegan atomic.Int64
 	// ended is closed when the stream has ended.
 	ended chan struct{}
@@ -47,7 +47,7 @@ type stream struct {
 	mu      sync.Mutex
 	// ready is Benthos's answer to /ready, which has the states of all connections. Guarded by mu, as ownReady.
 	ready http.HandlerFunc
-	// ownReady: the next to register /ready is the user's component.
+	// ownReady says that the user's component has a path /ready of its own, and has not registered it yet.
 	ownReady bool
 }
 
@@ -94,7 +94,7 @@ func (d *streamConfig) start(slots map[resourceKey]*slot) (*stream, error) {
 	}
 }
 
-// instantiate makes a resource. Benthos would do so at the first use, and if there are several at one time each would make its own.
+// instantiate makes a resource. Benthos would do so at the first use, and concurrent first uses would each make their own.
 func instantiate(in *service.Resources, at resourceKey) error {
 	ctx := context.Background()
 	switch at.kind {
@@ -113,8 +113,8 @@ func instantiate(in *service.Resources, at resourceKey) error {
 // readyPath is where a stream of Benthos says whether its components are connected. It registers that when all of them have been made.
 const readyPath = "/ready"
 
-// HandleFunc registers a path, for the components that are being made. An http_server registers its path again when it has closed, for an
-// answer that says so; by then the next one may have it.
+// HandleFunc registers a path while the components are being made, and ignores later calls. An http_server registers its path again
+// when it has closed, to answer with an error; by then its successor may have the path.
 func (s *stream) HandleFunc(path string, handler func(http.ResponseWriter, *http.Request)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -173,11 +173,11 @@ func (a *responseBuffer) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// closeTimeout is how long a component may close politely if no sender waits for its answers. A component without a connection never would,
-// and workflows close one after the other.
+// closeTimeout is how long a component may take to close by itself if no sender waits for its answers. It is short, because a component
+// without a connection never closes by itself, and workflows close one after the other.
 const closeTimeout = 250 * time.Millisecond
 
-// stop lets the stream end by itself while patience lasts, and then has it end at once. An error says that it has not ended with ctx.
+// stop lets the stream end by itself within timeout, and then ends it at once. An error says that it had not ended when ctx did.
 func (s *stream) stop(ctx context.Context, timeout time.Duration) error {
 	s.awaitQuiet()
 	polite, done := context.WithTimeout(ctx, timeout)
@@ -190,7 +190,7 @@ func (s *stream) stop(ctx context.Context, timeout time.Duration) error {
 	case <-polite.Done():
 	}
 	s.abandon()
-	const pauses = 25 // and not one, which would be over at once if the whole process was held up
+	const pauses = 25 // a single pause would be over at once if the whole process was held up
 	for range pauses {
 		select {
 		case <-s.ended:
@@ -204,16 +204,16 @@ func (s *stream) stop(ctx context.Context, timeout time.Duration) error {
 	return nil
 }
 
-// An input that is told to end forgets what it reads in this moment, or has in its hand (AsyncReader.loop, v4.60.0). So it is told when it
+// An input that is told to stop drops the message that it is reading or has in hand (AsyncReader.loop, v4.60.0). So it is told while it
 // waits for its source.
 const (
-	// sourceSilence is far more than a message takes from the source to us.
+	// sourceSilence is far longer than a message takes from the source to us.
 	sourceSilence = 20 * time.Millisecond
-	// maxDrain is when an input is told all the same, because its source always has more.
+	// maxDrain is when an input is stopped all the same, because its source always has more.
 	maxDrain = 250 * time.Millisecond
 )
 
-// drain is read for a workflow that stops: it returns what the source has sent, and then has the stream end.
+// drain is read for a workflow that stops: it returns what the source has sent, and stops the stream when the source is silent.
 func (s *stream) drain(ctx context.Context) (service.MessageBatch, service.AckFunc, error) {
 	s.drainBegan.CompareAndSwap(0, time.Now().UnixNano())
 	if time.Since(time.Unix(0, s.drainBegan.Load())) < maxDrain {
@@ -250,7 +250,7 @@ func (s *stream) read(ctx context.Context) (service.MessageBatch, service.AckFun
 	}, nil
 }
 
-// quietPeriod is far more than an input takes to wait again after it has read or settled a message.
+// quietPeriod is far longer than an input takes to wait again after it has read or settled a message.
 const quietPeriod = 2 * time.Millisecond
 
 // awaitQuiet waits until the input waits for its source. An input that is told to end just when it begins to wait can miss that (Shift in
@@ -271,7 +271,7 @@ func (s *stream) write(ctx context.Context, batch service.MessageBatch) error {
 	return err
 }
 
-// begin hands a batch to the user's output, which says in result how that has ended.
+// begin hands a batch to the user's output. result gets the outcome of the write.
 func (s *stream) begin(ctx context.Context, batch service.MessageBatch) (result <-chan error, err error) {
 	j := job{batch, make(chan error, 1)}
 	select {
@@ -284,7 +284,7 @@ func (s *stream) begin(ctx context.Context, batch service.MessageBatch) (result 
 	}
 }
 
-// await waits for the result of a write. It is over unless ctx has ended first.
+// await waits for the result of a write. over is false if ctx ended first, and the write continues.
 func (s *stream) await(ctx context.Context, result <-chan error) (over bool, err error) {
 	select {
 	case err := <-result:

@@ -11,15 +11,15 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 )
 
-// The sections of a stream's configuration, which are also the first word of the places of components in it.
+// The sections of a stream's configuration. They are also the first segment of the paths of its components.
 const (
 	sectionInput  = "input"
 	sectionOutput = "output"
-	// sectionNone is said of a stream without a component.
+	// sectionNone stands for a stream without a component of the user's.
 	sectionNone = ""
 )
 
-// pipe is the name of the way out of a stream whose input is the user's.
+// pipe names the inproc pipe by which messages leave a stream whose input is the user's.
 const pipe = "understudy"
 
 // streamConfig is the configuration of a stream that has one component of the user's. Each start makes a new stream of it.

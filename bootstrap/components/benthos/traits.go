@@ -8,11 +8,12 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 )
 
-// forgettingInputs are the inputs whose source hears how its message has ended, and has nothing left of it then.
+// forgettingInputs are the inputs whose sender hears how its message has ended, and does not send it again after a success.
 var forgettingInputs = []string{"http_server"}
 
-// transientInputs are all others: their source hears nothing. Benthos keeps what was given back to them in memory, as long as they are
-// open. The last messages of a file are not even safe there. What inputs a dynamic one will have is not known.
+// transientInputs are all other inputs: their source gets no acknowledgement. Benthos keeps a message that was given back in memory, as
+// long as the input is open, and the last messages of a file are not even safe there. dynamic is listed because its inputs are not
+// known.
 var transientInputs = []string{
 	"csv", "dynamic", "file", "generate", "http_client", "socket", "socket_server", "stdin", "subprocess", "websocket",
 }
@@ -30,7 +31,8 @@ var pushedInputs = []string{"dynamic", "http_client", "socket", "socket_server",
 // rereadingInputs are the inputs that begin at the top whenever they are opened.
 var rereadingInputs = []string{"csv", "file", "subprocess"}
 
-// Rereads returns the type of an input, or of an input inside of it, that gives the same again at each start; "" if there is none.
+// Rereads returns the type of an input, or of an input inside of it, that gives the same messages again at each start; "" if there is
+// none.
 func (r *Runtime) Rereads(node *yaml.Node) string {
 	for _, name := range rereadingInputs {
 		if r.reads(node, []string{name}) {
@@ -66,8 +68,8 @@ func (r *Runtime) Has(node *yaml.Node, name string) bool {
 	return r.uses(node, "", map[string]bool{}, func(key string) bool { return key == name })
 }
 
-// uses looks for a type of component in a resolved node, but not below the key but, and in the resources that it names. seen
-// are those that were looked at.
+// uses reports whether a resolved node, or a resource that it names, has a key for which is returns true. It does not look below the
+// key except. seen has the resources that were visited.
 func (r *Runtime) uses(node *yaml.Node, except string, seen map[string]bool, is func(key string) bool) bool {
 	for key, value := range document.Pairs(node) {
 		switch {

@@ -11,22 +11,23 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 )
 
-// An output such as socket takes a message, and waits with it for its receiver. When the workflow stops, the next master may as
-// well wait with the message, if it is sure that this output has not sent it and never will.
+// An output such as socket takes a message, and waits with it for its receiver. When the workflow stops, the next master can do that
+// waiting, provided that this output has not sent the message and never will.
 
-// withdrawableOutputs are the outputs of which that is known: as long as they have no connection, nothing of the message in their hands has
-// been sent (AsyncWriter, v4.60.0). Of other outputs that is not known.
+// withdrawableOutputs are the outputs for which that is known: as long as they have no connection, nothing of their current message has
+// been sent (AsyncWriter, v4.60.0).
 var withdrawableOutputs = []string{"socket", "websocket"}
 
-// isWithdrawable says whether an output is one of these, with nothing around it.
+// isWithdrawable reports whether an output is one of these, and not inside of another output.
 func isWithdrawable(node *yaml.Node) bool {
 	return node.Kind == yaml.MappingNode && len(node.Content) == 2 && slices.Contains(withdrawableOutputs, node.Content[0].Value)
 }
 
-// pollInterval is the pause between two looks at a connection that a message waits for.
+// pollInterval is the pause between two checks of a connection that a message waits for.
 const pollInterval = 5 * time.Millisecond
 
-// writeOrWithdraw is stream.write for one part, but for an adapter.ErrNotSent if there is no connection when the workflow stops.
+// writeOrWithdraw is stream.write for one part, except that it returns adapter.ErrNotSent if there is no connection when the workflow
+// stops.
 func (p *Producer) writeOrWithdraw(ctx context.Context, output *stream, messages service.MessageBatch) error {
 	stopping := adapter.Stopping(ctx)
 	j := job{messages, make(chan error, 1)}
@@ -50,8 +51,8 @@ func (p *Producer) writeOrWithdraw(ctx context.Context, output *stream, messages
 	return p.withdraw(ctx, output, j)
 }
 
-// withdraw ends the output at once if it has no connection, and no other produce wants to wait for one. What it has not settled by its end has
-// not been sent.
+// withdraw ends the output at once if it has no connection, and no other produce wants to wait for one. A write that the output has not
+// settled by its end has not been sent.
 func (p *Producer) withdraw(ctx context.Context, output *stream, j job) error {
 	p.leaving.Add(1)
 	defer p.leaving.Add(-1)

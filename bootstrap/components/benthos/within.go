@@ -12,12 +12,12 @@ import (
 // freeKeys have mappings whose keys the user chooses.
 var freeKeys = []string{"headers", "fields", "metadata", "labels", "env", "tags", "extra_headers", "init_values", "pattern_definitions", "claims", "endpoint_params"}
 
-// within are the keys and values of a component, and of all components inside of it.
+// within yields the keys and values of a component, and of all components inside of it.
 func within(node *yaml.Node) iter.Seq2[*yaml.Node, *yaml.Node] {
 	return func(yield func(key, value *yaml.Node) bool) { walk(node, yield) }
 }
 
-// walk is false if yield does not want to see more.
+// walk returns false if yield has ended the iteration.
 func walk(node *yaml.Node, yield func(key, value *yaml.Node) bool) bool {
 	for key, value := range document.Pairs(node) {
 		if !yield(key, value) || !slices.Contains(freeKeys, key.Value) && !walk(value, yield) {

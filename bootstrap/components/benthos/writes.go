@@ -12,7 +12,7 @@ import (
 // mappings are the processors that do nothing but run Bloblang.
 var mappings = []string{"mapping", "mutation", "bloblang"}
 
-// processorWrites says to what a processor writes of what it reads.
+// processorWrites returns how a processor may change the content that it reads.
 func processorWrites(node *yaml.Node) message.Writes {
 	if !onlyMaps(node) {
 		return message.WritesAnywhere
@@ -26,7 +26,7 @@ func onlyMaps(node *yaml.Node) bool { return slices.Contains(mappings, onlyKey(n
 // isMapping says whether a processor is Benthos's mapping, which makes new messages (processor_mapping.go, v4.60.0).
 func isMapping(node *yaml.Node) bool { return onlyKey(node) == "mapping" }
 
-// onlyKey is the type of a component that has nothing beside it, no label, say; empty for any other.
+// onlyKey returns the type of a component that has no other key, such as a label; else "".
 func onlyKey(node *yaml.Node) string {
 	if node.Kind != yaml.MappingNode || len(node.Content) != 2 {
 		return ""
@@ -37,10 +37,11 @@ func onlyKey(node *yaml.Node) string {
 // processorKeys are the keys below which an output can have processors.
 var processorKeys = []string{"processors", "resource", "dynamic"}
 
-// mutatingWords are in each text of Bloblang that may write to what it reads, or may run another text that does.
+// mutatingWords occur in every Bloblang text that may change what it reads, or may run another text that does.
 var mutatingWords = []string{"merge", "assign", "bloblang", "import", "from"}
 
-// outputWrites is that of an output. Those of Benthos write what they are given to others only, but for their processors and expressions.
+// outputWrites returns how an output may change the content that it reads. Outputs of Benthos only do so through their processors and
+// expressions.
 func outputWrites(node *yaml.Node) message.Writes {
 	writes := message.WritesNowhere
 	switch {

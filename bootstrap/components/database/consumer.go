@@ -36,8 +36,8 @@ type poller struct {
 	all  bool
 
 	mu sync.Mutex
-	// rows are those that must not be taken from the table again yet, by their keys: until when, or, without a time, as long as somebody
-	// works on them. Guarded by mu, as the following.
+	// rows are those that must not be taken from the table again yet, by their keys: until when, or, without a time, as long as a
+	// worker has them. Guarded by mu, as the following.
 	rows map[string]time.Time
 	// settled are the rows that were marked while the table was read: the answer may have them still.
 	settled map[string]bool
@@ -162,7 +162,7 @@ func (p *poller) read(ctx context.Context) error {
 	return nil
 }
 
-// settle marks a row that is done, and lets one that has failed, or cannot be marked, come again after a while.
+// settle marks a row that is done, and lets a row that has failed, or cannot be marked, come again after a while.
 func (p *poller) settle(ctx context.Context, r row, failure error) error {
 	var unmarked error
 	if failure == nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
-// Each row is a message under the name of its key, until it is marked. One that has failed comes again.
+// Each row is a message under the name of its key, until it is marked. A row that has failed comes again.
 func TestRowsAreMessages(t *testing.T) {
 	each(t, func(t *testing.T, s *server, query func(string) string) {
 		query("drop table if exists inbox")

@@ -26,7 +26,7 @@ type dialect struct {
 	// placeholder is the i-th of a statement, from 1; placeholders counts them.
 	placeholder  func(i int) string
 	placeholders func(statement string) int
-	// value makes a value one that the driver takes for a column of any type.
+	// value converts a value so that the driver takes it for a column of any type.
 	value func(any) any
 	// idle is how long a connection may be idle: less than the server waits for one.
 	idle time.Duration
@@ -34,7 +34,8 @@ type dialect struct {
 	prepare bool
 	// tables makes the tables for fence and repeats.
 	tables []string
-	// The statements about them. readTerm keeps the term as it is until the transaction ends, holdTerm keeps everybody else from it.
+	// The statements about them. readTerm keeps the term as it is until the transaction ends, holdTerm locks it against all other
+	// transactions.
 	readTerm, holdTerm, addTerm, setTerm string
 	remember, forget                     string
 	// keep notes what a statement gave back for a message that is remembered, recall finds it.

@@ -98,7 +98,7 @@ func (f *fence) term(ctx context.Context, tx *sql.Tx, query string) (cluster.Ter
 	}
 	err := ask(ctx, f.adapterID()).Scan(&number, &node)
 	if errors.Is(err, sql.ErrNoRows) {
-		err = nil // somebody has removed it
+		err = nil // it was removed by hand
 	}
 	return cluster.Term{Number: uint64(number), Node: node}, err //nolint:gosec // as it was written
 }

@@ -14,7 +14,7 @@ import (
 type Producer struct {
 	config ProducerConfig
 
-	mu   sync.RWMutex // held for reading by each produce
+	mu   sync.RWMutex // locked for reading by each produce
 	open *writer      // guarded by mu; nil when not open
 }
 

@@ -80,7 +80,7 @@ func TestFence(t *testing.T) {
 	})
 }
 
-// A produce waits for a server that is away for a while, and leaves the message to whoever leads next if its workflow stops.
+// A produce waits for a server that is away for a while, and leaves the message to the next master if its workflow stops.
 func TestServerIsAway(t *testing.T) {
 	each(t, func(t *testing.T, s *server, query func(string) string) {
 		query("drop table if exists late")

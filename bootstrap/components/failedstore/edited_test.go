@@ -13,8 +13,8 @@ import (
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
-// Content and metadata that somebody mends come back right, whatever the editor saves them in. Content that was no plain text stays byte
-// for byte.
+// Content and metadata that an operator mends come back right, whatever the editor saves them in. Content that was no plain text stays
+// byte for byte.
 func TestFilesAsEditorsSaveThem(t *testing.T) {
 	wide := func(text string) string {
 		out := "\xff\xfe"

@@ -187,7 +187,7 @@ func sourceOf(meta []*mirrorv1.PayloadMeta) string {
 
 func isText(content []byte) bool { return utf8.Valid(content) && charset.Describe(content) == "" }
 
-// edited is a text that somebody may have saved in the encoding of an editor, as UTF-8.
+// edited is a text that an operator may have saved in the encoding of an editor, as UTF-8.
 func edited(content []byte) ([]byte, error) {
 	if isText(content) {
 		return content, nil
@@ -276,7 +276,7 @@ func (p *partRecord) part(content, text []byte) (*mirrorv1.PayloadPart, error) {
 	}
 	for _, m := range p.Meta {
 		if _, set := values[string(m.Key)]; set {
-			continue // somebody has written it into the file
+			continue // an operator has written it into the file
 		}
 		part.Meta = append(part.Meta, &mirrorv1.PayloadMeta{Key: m.Key, Kind: mirrorv1.PayloadMetaKind(m.Kind), Value: m.Value})
 	}

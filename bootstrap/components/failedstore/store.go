@@ -33,14 +33,14 @@ type Limits struct {
 // Store is an adapter.FailedStore in a folder. Only one process may have it open. It is safe for concurrent use.
 //
 // A message is written into a folder with a temporary name, each file made durable, and then given its name; so it is
-// there whole, or not at all. What lies in the folder is the truth: a message that somebody removes by hand is gone.
+// there whole, or not at all. What lies in the folder is the truth: a message that is removed by hand is gone.
 type Store struct {
 	dir string
 	// create opens a new file for writing; tests have disks that are full.
 	create func(path string) (writer, error)
 
 	mu sync.Mutex
-	// limits may be changed by who opens the store; sizes has each message folder's. Guarded by mu.
+	// limits may be changed by the owner of the store; sizes has each message folder's. Guarded by mu.
 	limits Limits
 	sizes  map[string]int64
 	total  int64
@@ -206,7 +206,7 @@ func (s *Store) Put(ctx context.Context, f adapter.Failed) error {
 		size += int64(len(c.content))
 	}
 	if s.fullLocked(size) {
-		s.measureLocked() // somebody may have removed some by hand
+		s.measureLocked() // an operator may have removed some by hand
 	}
 	switch {
 	case len(s.sizes) >= s.limits.MaxMessages:

@@ -12,9 +12,8 @@ import (
 	"github.com/understudy-ha/understudy/internal/durable"
 )
 
-// appendTo writes to the end of a file. What could not be written whole is taken back, as long as this process lives.
-// An old master is kept out by a look at its staging folder just before; one that falls asleep between the look and the
-// write is not.
+// appendTo writes to the end of a file. What could not be written whole is taken back, as long as this process lives. An old master is
+// kept out by a look at its staging folder just before; a master that is frozen between the look and the write is not.
 func (p *Producer) appendTo(ctx context.Context, w write, staging string) error {
 	p.appending.Lock()
 	defer p.appending.Unlock()

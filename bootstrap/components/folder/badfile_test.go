@@ -153,7 +153,7 @@ func TestConsumerOddNames(t *testing.T) {
 	expectNames(t, dir)
 }
 
-// Whoever mends a file that failed, where it lies, gets the time that every writer has.
+// An operator who mends a file that failed, where it lies, gets the time that every writer has.
 func TestConsumerWaitsForWhoeverMendsAFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()

@@ -32,9 +32,9 @@ func originalName(entry string) string {
 	return dir + base
 }
 
-// claimedName is the name that a file gets when it is claimed. number has 12 hexadecimal digits that no file had before. The mark goes where
-// the filter still takes the name, so that a node of an older build, which compares the name with the mark in it, takes the file up.
-// A name without room for a mark gets none; nor does one that the filter leaves no place for, while such nodes are there.
+// claimedName is the name that a file gets when it is claimed. number has 12 hexadecimal digits that no file had before. The mark goes
+// where the filter still takes the name, so that a node of an older build, which compares the name with the mark in it, takes the file
+// up. A name without room for a mark gets none; nor does a name that the filter leaves no place for, while such nodes are there.
 func claimedName(name, number string, filter *Filter, forms adapter.Forms) string {
 	dir, base := filepath.Split(name)
 	if len(base)+markSize+len(claimSuffix) > maxName {

@@ -7,7 +7,7 @@ import "sync"
 type Claims struct {
 	mu        sync.Mutex
 	owners    map[string]*scan   // guarded by mu; by the path of the claimed file
-	released  map[string]*scan   // guarded by mu: who let go of a file that any other consumer may have
+	released  map[string]*scan   // guarded by mu: the scan that released a file that any other consumer may have
 	consumers map[*scan]struct{} // guarded by mu
 }
 

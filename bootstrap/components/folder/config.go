@@ -32,7 +32,8 @@ type ConsumerConfig struct {
 	Poll time.Duration
 	// Quiet is how long a file must not have changed before it is claimed.
 	Quiet time.Duration
-	// Closed: where the system knows who writes, that counts in place of Quiet: a file is claimed when its writer has closed it.
+	// Closed: where the system knows which files are open for writing, that counts in place of Quiet: a file is claimed when its writer
+	// has closed it.
 	Closed bool
 	// MaxSize in bytes is the largest file that is taken.
 	MaxSize int64

@@ -18,7 +18,7 @@ type Consumer struct {
 
 	mu   sync.Mutex
 	scan *scan // guarded by mu; nil when not open
-	// rescanned is the last scan's, or one that is never closed.
+	// rescanned is the last scan's, or a channel that is never closed.
 	rescanned <-chan struct{} // guarded by mu
 	// awaited is that of Recognize, or nil; guarded by mu.
 	awaited func(messageID string) bool
@@ -79,7 +79,7 @@ func (c *Consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
 	return delivery, wrap(c.config.Path, err)
 }
 
-// Close leaves files that are not settled claimed, for whoever opens the folder next.
+// Close leaves files that are not settled claimed, for the next consumer of the folder.
 func (c *Consumer) Close(context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -108,10 +108,10 @@ func (c *Consumer) Unconnected() error {
 	return scan.trouble
 }
 
-// Redelivers is true for a folder that all nodes share: whoever leads next finds the files, under the same ids.
+// Redelivers is true for a folder that all nodes share: the next master finds the files, under the same ids.
 func (c *Consumer) Redelivers() bool { return c.config.Shared }
 
-// Rescanned is closed when every claimed file that was there at Open was delivered, or reported as one that cannot be.
+// Rescanned is closed when every claimed file that was there at Open was delivered, or reported as undeliverable.
 func (c *Consumer) Rescanned() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -149,7 +149,7 @@ func TestConsumerRecognizesFilesThatOlderBuildsGiveBack(t *testing.T) {
 	}
 }
 
-// What somebody puts into the folder is new, however much it looks like what was there before.
+// A file that is put into the folder is new, however much it looks like what was there before.
 func TestTheSameFileAgainIsANewMessage(t *testing.T) {
 	dir, elsewhere := t.TempDir(), t.TempDir()
 	consumer := openConsumer(t, consumerConfig(dir))

@@ -1,4 +1,4 @@
 package folder
 
-// KnowsWriters says whether the system tells who writes to files like this one.
+// KnowsWriters says whether the system tells if files like this one are open for writing.
 func KnowsWriters(path string) bool { return findWriter(path) != writerUnknown }

@@ -3,7 +3,7 @@
 //
 // # How a file becomes a message
 //
-// A file that somebody puts into the folder is a new message, whatever it looks like: the same price list may come each day with the same
+// A file that is put into the folder is a new message, whatever it looks like: the same price list may come each day with the same
 // time, as a copy or as a hard link. The consumer claims a file by renaming it, which only one node can do:
 //
 //	orders.csv  ->  orders.csv.wip
@@ -19,7 +19,7 @@
 // such a build takes the file up under the same id. If the mirror does not have the message yet, its fs_name has the number in it.
 // Where the filter has room for no number, there is none as long as such a build is in the cluster.
 //
-// A file stays claimed until its message is done or stored, also when it fails, and over a stop. Whoever opens the folder next takes up
+// A file stays claimed until its message is done or stored, also when it fails, and over a stop. The next consumer of the folder takes up
 // the claimed files first. Older builds claim orders.csv as orders.csv.wip, and give it its name back when they stop. So an unclaimed file is
 // claimed in that form if the mirror expects the id that it had then (see Consumer.Recognize).
 //
@@ -68,7 +68,7 @@ func Usable(dir string, create bool) error {
 	return nil
 }
 
-// thisUser names the user of this process: a folder often belongs to somebody else.
+// thisUser names the user of this process: a folder often belongs to another user.
 func thisUser() string {
 	if u, err := user.Current(); err == nil {
 		return "user " + u.Username
@@ -84,8 +84,8 @@ func absolute(base, path string) (string, error) {
 	return filepath.Abs(path)
 }
 
-// renameLinking is renameNew where the system has no such call. A hard link fails if the new name is taken;
-// where there are no links either, the look and the rename are two steps, and somebody may come in between.
+// renameLinking is renameNew where the system has no such call. A hard link fails if the new name is taken; where there are no links
+// either, the look and the rename are two steps, and another process may come in between.
 func renameLinking(from, to string) error {
 	err := os.Link(from, to)
 	if err == nil {

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// deny has the system refuse this goroutine changes in a folder, until the result is called. Root may write everywhere, so it
-// becomes somebody else for as long.
+// deny has the system refuse this goroutine changes in a folder, until the result is called. Root may write everywhere, so it becomes
+// another user for as long.
 func deny(t *testing.T, dir string) (allow func()) {
 	t.Helper()
 	must(t, errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o555))) // the upper one is the test's own

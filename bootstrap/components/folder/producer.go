@@ -25,7 +25,7 @@ import (
 type Producer struct {
 	config ProducerConfig
 
-	// mu is held for reading by each produce, for writing by Open and Close.
+	// mu is locked for reading by each produce, for writing by Open and Close.
 	mu      sync.RWMutex
 	fence   *fence   // guarded by mu; nil when not open
 	journal *journal // guarded by mu; nil if there is none
@@ -104,8 +104,7 @@ func (p *Producer) producePart(ctx context.Context, messages service.MessageBatc
 		messageID: meta(messages[i], adapter.MetaMessageID), term: meta(messages[i], adapter.MetaTerm),
 		name: name, content: content,
 	}
-	// A staging folder that is gone was taken away by a higher term, which the second attempt is told, or by
-	// somebody who has tidied up, and is made again.
+	// A staging folder that is gone was taken away by a higher term, which the second attempt is told, or by hand, and is made again.
 	err = p.write(ctx, w)
 	if errors.Is(err, errUnstaged) {
 		err = p.write(ctx, w)
@@ -217,7 +216,7 @@ func (p *Producer) syncFolder(path string) error {
 	return nil
 }
 
-// remove removes a temporary file; one that has gone with its folder is no error.
+// remove removes a temporary file; a file that has gone with its folder is no error.
 func remove(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -217,7 +217,7 @@ func TestFence(t *testing.T) {
 	must(t, next.Produce(t.Context(), outgoing("m4", "8:b", "x")))
 	must(t, old.Produce(t.Context(), outgoing("m5", "8:c", "x")))
 	must(t, old.Produce(t.Context(), outgoing("m6", "10:odd/node=1%é", "x")))
-	// The folder remembers after everybody has gone.
+	// The folder remembers after all producers have gone.
 	later := openProducer(t, producerConfig(dir))
 	if err := later.Produce(t.Context(), outgoing("m7", "9:z", "x")); !errors.Is(err, folder.ErrFenced) {
 		t.Errorf("after it was opened again: %v", err)
@@ -234,7 +234,7 @@ func TestFence(t *testing.T) {
 	if len(entries) != 1 {
 		t.Errorf("staging folders: %v", entries)
 	}
-	// Somebody tidies up.
+	// An operator tidies up.
 	must(t, os.RemoveAll(join(dir, ".understudy-term")))
 	must(t, old.Produce(t.Context(), outgoing("m9", "10:odd/node=1%é", "x")))
 }

@@ -85,7 +85,7 @@ type scan struct {
 	trouble error               // guarded by mu: what the last listing failed with
 }
 
-// stranger is a claimed file that may be somebody's, or nobody's.
+// stranger is a claimed file that may belong to another consumer, or be abandoned.
 type stranger struct {
 	seen  info
 	since time.Time
@@ -231,7 +231,7 @@ func (s *scan) sort(entries []string) (claimed, free []string) {
 		known := s.files[entry]
 		switch {
 		case isClaimed(entry) && known == nil && !s.takeUpLocked(entry):
-			continue // somebody else is working on it
+			continue // another consumer is working on it
 		case isClaimed(entry):
 			known = s.files[entry]
 			claimed = append(claimed, entry)
@@ -263,9 +263,9 @@ func (s *scan) end() {
 	s.doneLocked("")
 }
 
-// takeUpLocked makes a claimed file ours if it was left by a process that is no more: every one that lies there when the consumer is
-// opened, and later one that has not changed for long. It can still come then: from a master whose last step was to claim it, just after
-// the first pass of the next one.
+// takeUpLocked makes a claimed file ours if it was left by a process that is no more: every file that lies there when the consumer is
+// opened, and later a file that has not changed for long. It can still come then: from a master whose last step was to claim it, just
+// after the first pass of the next one.
 func (s *scan) takeUpLocked(entry string) bool {
 	path := s.path(entry)
 	switch _, first := s.waiting[""]; {
@@ -349,7 +349,7 @@ func (s *scan) known(entry string) file {
 	return file{}
 }
 
-// update changes what is remembered of a file, with mu held.
+// update changes what is remembered of a file, with mu locked.
 func (s *scan) update(entry string, change func(*file)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

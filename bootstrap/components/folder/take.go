@@ -27,7 +27,7 @@ const metaFileName = "fs_name"
 // metaCharset is the encoding that the text was in, if it was looked at.
 const metaCharset = "charset"
 
-// errChanged is a file that somebody writes to.
+// errChanged is the error for a file that is being written.
 var errChanged = errors.New("changed while it was read")
 
 // offer claims a file, or takes one that is claimed, and returns it as a delivery, or nil if it cannot be delivered now.
@@ -50,7 +50,7 @@ func (s *scan) offer(entry string) *adapter.Delivery {
 		s.forget(entry)
 		return s.offer(strings.TrimSuffix(entry, claimSuffix))
 	case errors.Is(err, fs.ErrNotExist):
-		s.forget(entry) // somebody else was faster
+		s.forget(entry) // another consumer was faster
 	case known.state == refused && known.seen == found: // was reported; found is empty if it cannot be looked at
 	case err != nil:
 		s.refuse(entry, found, err)
@@ -63,7 +63,7 @@ func (s *scan) offer(entry string) *adapter.Delivery {
 		s.refuse(entry, found,
 			fmt.Errorf("has %d bytes, max-size is %d: move it away, or raise max-size, or set too-large", found.size, s.config.MaxSize))
 	case claimed && known.failures > 0 && known.seen.identity != found.identity:
-		// Somebody mends it, and gets the time that every writer has.
+		// An operator mends it, and gets the time that every writer has.
 		back := s.giveBack(entry)
 		s.update(back, func(f *file) {
 			if f.failures = 0; back == entry {
@@ -129,7 +129,7 @@ func (s *scan) moveAway(entry string, found info) {
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, gone := look(path); gone != nil {
-			s.forget(entry) // somebody else was faster
+			s.forget(entry) // another consumer was faster
 			return
 		}
 	}

@@ -42,7 +42,7 @@ func (w *walk) close() {
 }
 
 // next returns the files among the next pieceSize entries, by their paths below the folder, sorted. whole is true with the last ones. A
-// sub-folder that cannot be listed is reported, and the others are looked at; one that has just gone is none.
+// sub-folder that cannot be listed is reported, and the others are looked at; a sub-folder that has just gone is skipped.
 func (w *walk) next() (files []string, whole bool, err error) {
 	for read := 0; read < pieceSize; {
 		if w.dir == nil && !w.descend() {

@@ -11,9 +11,8 @@ import (
 	"github.com/fsnotify/fsnotify"
 )
 
-// watch lets the system tell of new files (inotify, kqueue, ReadDirectoryChangesW). It only shortens the wait for the
-// next poll: network file systems tell nothing, and queues overflow, so the poll finds what was not told. A nil watch
-// is one that is told nothing.
+// watch lets the system tell of new files (inotify, kqueue, ReadDirectoryChangesW). It only shortens the wait for the next poll:
+// network file systems tell nothing, and queues overflow, so the poll finds what was not told. A nil watch reports nothing.
 type watch struct {
 	log     *slog.Logger
 	watcher *fsnotify.Watcher
@@ -64,7 +63,7 @@ func (w *watch) notify() {
 	}
 }
 
-// add watches a folder; one that is watched already costs a system call, and is watched again if it was replaced.
+// add watches a folder; a folder that is watched already costs a system call, and is watched again if it was replaced.
 func (w *watch) add(dir string) {
 	if w == nil {
 		return
@@ -84,7 +83,7 @@ func (w *watch) add(dir string) {
 	}
 }
 
-// changes is never ready on a nil watch.
+// changes returns the channel that signals new files. It is nil, and so never ready, for a nil watch.
 func (w *watch) changes() <-chan struct{} {
 	if w == nil {
 		return nil

@@ -2,7 +2,7 @@ package folder
 
 import "time"
 
-// writer says whether somebody has a file open for writing.
+// writer says whether a process has a file open for writing.
 type writer uint8
 
 const (

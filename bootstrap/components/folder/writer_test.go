@@ -8,7 +8,8 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/folder"
 )
 
-// Where the system knows who writes, a file is taken when it has been closed, and not before, however long its writer rests.
+// Where the system knows which files are open for writing, a file is taken when it has been closed, and not before, however long its
+// writer rests.
 func TestFileIsTakenWhenItIsClosed(t *testing.T) {
 	dir := t.TempDir()
 	write(t, join(dir, "probe"), "x")

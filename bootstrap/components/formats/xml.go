@@ -27,7 +27,7 @@ const (
 // deepest is how far elements may be nested: to go down costs stack, and nobody can recover when that is used up.
 const deepest = 1000
 
-// element is one that is being read.
+// element is an XML element that is being read.
 type element struct {
 	name     string
 	fields   map[string]any

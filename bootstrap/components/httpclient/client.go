@@ -34,7 +34,7 @@ type Client struct {
 	access func(ctx context.Context) error
 	// redirectIsAnswer: a 3xx is an answer like any other, as the service has it that does not follow redirects.
 	redirectIsAnswer bool
-	// wantsBody: the answer is used, so that one that breaks off is a failure.
+	// wantsBody: the answer is used, so an answer that breaks off is a failure.
 	wantsBody bool
 }
 
@@ -65,8 +65,8 @@ func newClient(c config, files fs.FS, log *slog.Logger) *Client {
 	return client
 }
 
-// checkRedirect follows a redirect only if the same request goes there. For 301, 302 and 303 net/http turns a POST into a GET
-// without a body, so that whoever answers 200 to it has not got the message.
+// checkRedirect follows a redirect only if the same request goes there. For 301, 302 and 303 net/http turns a POST into a GET without a
+// body, so that a server that answers 200 to it has not got the message.
 func (c *Client) checkRedirect(request *http.Request, before []*http.Request) error {
 	if !c.followRedirects || request.Method != before[0].Method {
 		return http.ErrUseLastResponse
@@ -104,7 +104,7 @@ type delivery struct {
 	// key is the Idempotency-Key; repeated says that the message may have been sent before.
 	key      string
 	repeated bool
-	// leave ends when somebody else may send the message as well, so that it need not wait here for its next attempt.
+	// leave ends when the next master may send the message as well, so that it need not wait here for its next attempt.
 	leave context.Context //nolint:containedctx // it lives as long as one call
 }
 

@@ -66,8 +66,8 @@ func (s *sender) deliver(ctx context.Context, messages service.MessageBatch) err
 	return &adapter.PartErrors{Failed: failed}
 }
 
-// deliverOne sends one request under a key. whole: it has all parts of the message, so that
-// whoever leads next may as well send it if the workflow stops between two attempts.
+// deliverOne sends one request under a key. whole: it has all parts of the message, so that the next master may as well send it if the
+// workflow stops between two attempts.
 func (s *sender) deliverOne(ctx context.Context, messages service.MessageBatch, key string, whole bool) error {
 	d := delivery{key: key}
 	if whole {
@@ -96,7 +96,7 @@ type Producer struct {
 	path string
 	make func() (*sender, error)
 
-	mu   sync.RWMutex // held for reading by each produce
+	mu   sync.RWMutex // locked for reading by each produce
 	open *sender      // guarded by mu; nil when not open
 }
 

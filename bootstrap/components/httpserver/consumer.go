@@ -68,7 +68,7 @@ func serve(ctx context.Context, e *Endpoint, shared Router) (*place, error) {
 	return p, p.server.Acquire(ctx)
 }
 
-// leave turns away whoever waits, and ends the serving.
+// leave turns away the waiting senders, and ends the serving.
 func (p *place) leave(ctx context.Context) error {
 	p.endpoint.end(ctx)
 	for _, remove := range p.remove {
@@ -168,7 +168,7 @@ func (c *Consumer) Close(ctx context.Context) error {
 	return nil
 }
 
-// Redelivers is false: whoever has sent a request may be gone.
+// Redelivers is false: the sender of a request may be gone.
 func (c *Consumer) Redelivers() bool { return false }
 
 // Route gives a path its meaning: /orders/{id} has a variable, and /all/ takes everything below it.
@@ -217,7 +217,7 @@ func (i *input) ReadBatch(ctx context.Context) (service.MessageBatch, service.Ac
 	}, nil
 }
 
-// Close turns away whoever waits.
+// Close turns away the waiting senders.
 func (i *input) Close(ctx context.Context) error {
 	i.mu.Lock()
 	served := i.served

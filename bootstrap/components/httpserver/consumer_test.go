@@ -144,7 +144,7 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-// Whoever wants certificates of senders must have one, or nobody would be asked.
+// A server that wants certificates of senders must have one itself, or no sender would be asked.
 func TestClientCertificatesNeedTLS(t *testing.T) {
 	_, err := httpserver.NewConsumer("here", "address: 127.0.0.1:0\nclient_ca_file: ca.pem", nil, false, slog.New(slog.DiscardHandler))
 	if err == nil || !strings.Contains(err.Error(), "client_ca_file: it needs an address with TLS") {
@@ -179,7 +179,7 @@ func TestTimeout(t *testing.T) {
 	}
 }
 
-// Whoever has sent half a message, half a head, or nothing yet does not hold up the close.
+// A sender that has sent half a message, half a head, or nothing yet does not hold up the close.
 func TestUnfinishedRequestsDoNotHoldUpTheClose(t *testing.T) {
 	consumer, address := open(t, "")
 	for _, text := range []string{"POST /orders HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 10\r\n\r\n", "POST /ord", ""} {
@@ -204,7 +204,8 @@ func TestUnfinishedRequestsDoNotHoldUpTheClose(t *testing.T) {
 	}
 }
 
-// Whoever stops in the middle of a message that was refused already, or does not read an answer, does not hold up the close either.
+// A sender that stops in the middle of a message that was refused already, or does not read an answer, does not hold up the close
+// either.
 func TestRefusedRequestsDoNotHoldUpTheClose(t *testing.T) {
 	consumer, address := open(t, "max_size: 20")
 	work(t, consumer, func(d *adapter.Delivery, _ string) error {

@@ -30,7 +30,7 @@ type Endpoint struct {
 	closing context.Context //nolint:containedctx // it is the life of the endpoint
 	close   context.CancelFunc
 
-	// entering is held while a request is added to serving, and while the endpoint begins to close: none is added afterwards.
+	// entering is locked while a request is added to serving, and while the endpoint begins to close: none is added afterwards.
 	entering sync.Mutex
 	serving  sync.WaitGroup
 }
@@ -70,7 +70,7 @@ func (x *exchange) settle(failure error) {
 	}
 }
 
-// end turns away all who wait for a worker or have not sent everything, and waits until all answers are written or ctx ends.
+// end turns away all senders that wait for a worker or have not sent everything, and waits until all answers are written or ctx ends.
 func (e *Endpoint) end(ctx context.Context) {
 	e.entering.Lock()
 	e.close()

@@ -117,7 +117,7 @@ func (e *ending) Close() error {
 	return nil
 }
 
-// The login of a sender is none of the message: the endpoint has asked for it, and whoever gets the message could use it.
+// The login of a sender is none of the message: the endpoint has asked for it, and the receiver of the message could use it.
 func TestLoginIsNoMetadata(t *testing.T) {
 	for _, test := range []struct{ options, want string }{
 		{"login: {bearer_token: abc}", ""},

@@ -152,8 +152,7 @@ func (s *Server) Address() net.Addr {
 	return s.addr
 }
 
-// Release ends the listening with the last one who has acquired it. Requests under way are finished until ctx ends, the
-// rest is cut off.
+// Release ends the listening when its last user releases it. Requests under way are finished until ctx ends, the rest is cut off.
 func (s *Server) Release(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

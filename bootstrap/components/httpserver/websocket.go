@@ -10,7 +10,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 )
 
-// serveSocket takes each text of a websocket as a message. One that fails is tried again until it has come to its end, or the
+// serveSocket takes each text of a websocket as a message. A message that fails is tried again until it has come to its end, or the
 // connection is gone.
 func (e *Endpoint) serveSocket(w http.ResponseWriter, request *http.Request) {
 	if !e.enter() {

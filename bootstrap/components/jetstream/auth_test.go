@@ -24,7 +24,7 @@ import (
 	"github.com/nats-io/nkeys"
 )
 
-// identities are the ways to say who we are: what the server asks for, and the options.
+// identities are the ways to log in: what the server asks for, and the options.
 func identities(t *testing.T) map[string]struct {
 	server  func(*server.Options)
 	options []string
@@ -81,7 +81,7 @@ func identities(t *testing.T) map[string]struct {
 	}
 }
 
-// Whoever says who he is gets an answer, and who does not gets none. Both see why.
+// A client that logs in gets an answer, and any other gets none. Both see why.
 func TestIdentities(t *testing.T) {
 	for name, test := range identities(t) {
 		t.Run(name, func(t *testing.T) {

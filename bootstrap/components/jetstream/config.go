@@ -52,7 +52,7 @@ type ConsumerConfig struct {
 	Deliver       jetstream.DeliverPolicy
 	AckWait       time.Duration
 	MaxAckPending int
-	// Prefetch is how many messages are fetched before anybody asks for them.
+	// Prefetch is how many messages are fetched before the workflow asks for them.
 	Prefetch int
 	// NakDelay is how long a failed message is not delivered again. It doubles each time, up to MaxNakDelay.
 	NakDelay, MaxNakDelay time.Duration

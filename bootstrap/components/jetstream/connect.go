@@ -28,7 +28,7 @@ type ConnectionConfig struct {
 	URLs []string
 	// Name is what the server lists the connection under.
 	Name string
-	// CredentialsFile, NKeyFile, Token, or User with Password say who we are; at most one of these.
+	// CredentialsFile, NKeyFile, Token, or User with Password are the login; at most one of these.
 	CredentialsFile, NKeyFile, Token, User, Password string
 	// CAFile replaces the system's certificate authorities. CertFile and KeyFile are our own certificate.
 	CAFile, CertFile, KeyFile string
@@ -265,7 +265,7 @@ func (c *connection) note(err error, connected bool) {
 	defer c.mu.Unlock()
 	c.last = err
 	if !connected {
-		c.drop() // whoever waits for an answer on it waits in vain
+		c.drop() // a request that waits for an answer on it waits in vain
 	} else if c.up.Err() != nil {
 		c.up, c.drop = context.WithCancel(context.Background())
 	}

@@ -53,7 +53,7 @@ func TestConsume(t *testing.T) {
 	}
 }
 
-// A message that failed comes again under its id, later each time; one that this node may not go on with at once.
+// A message that failed comes again under its id, later each time; a message that this node may not continue with comes at once.
 func TestGivenBack(t *testing.T) {
 	b := newBroker(t)
 	b.client(natsjs.StreamConfig{Name: "ORDERS"})
@@ -200,7 +200,7 @@ func TestStreamMadeAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the stream is there again", func() error {
-		// Whoever receives is told why nothing comes, and goes on.
+		// The caller of Receive is told why nothing comes, and goes on.
 		ctx, cancel := context.WithCancel(within(t))
 		cancel()
 		_, _ = c.Receive(ctx)
@@ -355,7 +355,7 @@ func TestOrderKept(t *testing.T) {
 	b.acknowledged()
 }
 
-// Somebody deletes the consumer while it is in use: it goes on where it was, not at the beginning of the stream, nor behind what has
+// An operator deletes the consumer while it is in use: it goes on where it was, not at the beginning of the stream, nor behind what has
 // come meanwhile.
 func TestConsumerMadeAgain(t *testing.T) {
 	t.Parallel()

@@ -90,8 +90,8 @@ func place(msg jetstream.Msg) string {
 	return msg.Subject()
 }
 
-// delay is how long a message that is given back is not to be delivered again. One that this node may not go on with
-// has not failed: the next master waits for it.
+// delay is how long a message that is given back is not to be delivered again. A message that this node may not continue with has not
+// failed: the next master waits for it.
 func (p *puller) delay(msg jetstream.Msg, failure error) time.Duration {
 	for _, left := range []error{adapter.ErrGateShut, adapter.ErrNotLeading, adapter.ErrStopping, adapter.ErrFenced} {
 		if errors.Is(failure, left) {

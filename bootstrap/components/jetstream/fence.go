@@ -37,8 +37,8 @@ const codeSequencePending jetstream.ErrorCode = 10164
 type fence struct {
 	subject string
 
-	mu sync.Mutex // held during a publish
-	// term is the one that was put there last by us, at sequence; "" before the first. Guarded by mu.
+	mu sync.Mutex // locked during a publish
+	// term is the term that this producer put there last, at sequence; "" before the first. Guarded by mu.
 	term     string
 	sequence uint64
 	// put is when that was, newest the newest sequence of the stream since then, and written how many bytes went there from here.
@@ -142,7 +142,7 @@ func (f *fence) enter(ctx context.Context, js jetstream.JetStream, stream jetstr
 			f.term, f.sequence, f.newest, f.put, f.written = text, ack.Sequence, ack.Sequence, time.Now(), 0
 			return nil
 		}
-		// Somebody was there before us, maybe we ourselves with an answer that was lost.
+		// Another write came first, maybe our own, whose answer was lost.
 		if !wrongSequence(err) || try == attempts {
 			return fmt.Errorf("put term %s there: %w", text, err)
 		}

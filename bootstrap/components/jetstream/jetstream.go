@@ -45,8 +45,8 @@ func (c *connection) bindStream(ctx context.Context, config StreamConfig, window
 	return stream, nil
 }
 
-// final says whether an error is an answer that will be the same if the question is asked again: what it is about has to be
-// put right by somebody.
+// final says whether an error is an answer that will be the same if the question is asked again: what it is about has to be put right
+// by an operator.
 func final(err error) bool {
 	if err == nil {
 		return false

@@ -40,7 +40,7 @@ type broker struct {
 	js natsjs.JetStream
 }
 
-// newBroker starts one that ends with the test.
+// newBroker starts a server that ends with the test.
 func newBroker(t testing.TB, change ...func(*server.Options)) *broker {
 	t.Helper()
 	b := &broker{t: t, options: server.Options{

@@ -21,11 +21,12 @@ import (
 type Producer struct {
 	config ProducerConfig
 
-	// mu is held for reading by each produce, for writing by Open and Close.
+	// mu is locked for reading by each produce, for writing by Open and Close.
 	mu   sync.RWMutex
 	open *publisher // guarded by mu; nil when not open
 
-	// warned are the metadata that could not become headers, which is said once, of so many.
+	// warned has the metadata keys that could not become headers, so that each is logged once. warnings counts them, as their number is
+	// bounded.
 	warned   sync.Map
 	warnings atomic.Int64
 	// remembers: the stream recognises repeats. False until that is known.
@@ -34,8 +35,8 @@ type Producer struct {
 
 var _ adapter.Producer = (*Producer)(nil)
 
-// maxTold bounds what is remembered of metadata that services can name as they like.
-const maxTold = 100
+// maxWarnings bounds what is remembered of metadata that services can name as they like.
+const maxWarnings = 100
 
 // NewProducer connects to nothing yet.
 func NewProducer(config ProducerConfig) *Producer {
@@ -133,7 +134,7 @@ func (p *Producer) message(messages service.MessageBatch, i int) (*nats.Msg, err
 		return nil, err
 	}
 	for _, key := range left {
-		if p.warnings.Load() >= maxTold {
+		if p.warnings.Load() >= maxWarnings {
 			break
 		}
 		if _, again := p.warned.LoadOrStore(key, true); !again {

@@ -72,7 +72,7 @@ func TestFenceOutlivesTheLimits(t *testing.T) {
 	}
 }
 
-// gate is one that is open, or shut.
+// gate is a fake gate, open or shut.
 type gate struct{ shut error }
 
 func (g gate) Check() error           { return g.shut }

@@ -33,7 +33,7 @@ type puller struct {
 	// exactly that many are asked for: nothing lies in the client's buffers, where nobody would vouch for it.
 	queue chan *unsettled
 	slots chan struct{}
-	// failures hands errors to whoever receives.
+	// failures hands errors to Receive.
 	failures chan error
 	// source is the consumer on the server, nil until it was found. Open uses it before the goroutine that fetches does.
 	source jetstream.Consumer
@@ -45,7 +45,7 @@ type puller struct {
 	patience atomic.Int64
 
 	mu sync.Mutex
-	// unsettled are the messages that are not settled; guarded by mu.
+	// unsettled are the fetched messages that are not settled yet; guarded by mu.
 	unsettled map[*unsettled]struct{}
 }
 
@@ -59,7 +59,7 @@ type progress struct {
 // lookAfter is how many messages may be fetched until the server is asked again how far the consumer is.
 const lookAfter = 1000
 
-// unsettled is a message that the server waits for a word about.
+// unsettled is a fetched message whose acknowledgement the server waits for.
 type unsettled struct {
 	msg  jetstream.Msg
 	once sync.Once
@@ -155,8 +155,8 @@ func (p *puller) create(ctx context.Context, stream jetstream.Stream) (jetstream
 	return source, nil
 }
 
-// goesOn says whether a consumer that has to be made was there before, in this stream: somebody has deleted it. A work queue has
-// nothing any more that was acknowledged, and lets nobody begin in its middle.
+// goesOn says whether a consumer that has to be made was there before, in this stream: then it was deleted. A work queue has nothing
+// any more that was acknowledged, and lets no consumer begin in its middle.
 func (p *puller) goesOn(stream *jetstream.StreamInfo) bool {
 	return p.reached.made.Equal(stream.Created) && p.reached.floor <= stream.State.LastSeq &&
 		stream.Config.Retention != jetstream.WorkQueuePolicy
@@ -235,7 +235,7 @@ func (p *puller) fetchAll() {
 	}
 }
 
-// report pauses, and lets whoever receives in the meantime know why nothing comes.
+// report pauses, and tells a Receive that is called in the meantime why nothing comes.
 func (p *puller) report(err error, pause time.Duration) {
 	failures := p.failures
 	timer := time.NewTimer(pause)
@@ -336,7 +336,7 @@ func (p *puller) keepAlive() {
 	for {
 		pause := time.Duration(p.patience.Load()) / 3
 		if pause <= 0 {
-			pause = 50 * time.Millisecond // not bound yet; nothing is held
+			pause = 50 * time.Millisecond // not bound yet; nothing is unsettled
 		}
 		select {
 		case <-p.ended.Done():
@@ -347,8 +347,8 @@ func (p *puller) keepAlive() {
 			continue
 		}
 		for _, h := range p.allUnsettled() {
-			// One that was settled in the meantime is refused by the client, one that the server has given away is
-			// ignored there.
+			// A message that was settled in the meantime is refused by the client; a message that the server has given away is ignored
+			// there.
 			_ = h.msg.InProgress()
 		}
 	}

@@ -14,10 +14,10 @@ import (
 // next one. It is used by one goroutine at a time.
 type Batch struct {
 	messages service.MessageBatch
-	// shared: another batch has the same messages, so they are copied before they are changed. parsed: another one has what has been
-	// parsed in them.
+	// shared says that another batch has the same messages, so they are copied before any change. sharesParsed says that the messages
+	// are this batch's own, but their parsed content is still shared.
 	shared, sharesParsed bool
-	// single is room for a list that has this batch alone.
+	// single is the backing array of the list that Become returns.
 	single [1]adapter.Batch
 }
 
@@ -29,7 +29,7 @@ func NewBatch(messages service.MessageBatch) *Batch { return &Batch{messages: me
 // Messages are the messages themselves, not copies. They may be changed.
 func (b *Batch) Messages() service.MessageBatch { return b.MessagesFor(WritesAnywhere) }
 
-// MessagesFor are Messages for a component of which it is known what it writes to.
+// MessagesFor is Messages for a component that changes no more than w says, which may save copies.
 func (b *Batch) MessagesFor(w Writes) service.MessageBatch {
 	if b.shared || b.sharesParsed {
 		b.messages, b.shared, b.sharesParsed = copied(b.messages, w), false, w != WritesAnywhere
@@ -37,18 +37,18 @@ func (b *Batch) MessagesFor(w Writes) service.MessageBatch {
 	return b.messages
 }
 
-// Map runs a component that makes new messages, and does nothing to the old ones but what w says, and to mark those of which it can make
-// nothing, which it passes on. So they need not be copied, as a rule.
+// Map runs a component that makes new messages. It may change the old ones only as w says, and put errors on those that it fails and
+// passes on. So the messages need not be copied, as a rule.
 func (b *Batch) Map(w Writes, run func(service.MessageBatch) ([]service.MessageBatch, error)) ([]service.MessageBatch, error) {
 	if !b.shared && !b.sharesParsed || !b.mayLend(w) {
 		return run(b.MessagesFor(w))
 	}
 	b.shared, b.sharesParsed = false, true
-	defer clearErrors(b.messages) // whatever run has come to; it may panic
+	defer clearErrors(b.messages) // also if run panics
 	results, err := run(b.messages)
 	for _, result := range results {
 		for i, m := range result {
-			if m.GetError() != nil { // a mark of this batch alone
+			if m.GetError() != nil { // the error must not show in the batches that share the message
 				result[i] = m.Copy()
 			}
 		}
@@ -64,10 +64,10 @@ func clearErrors(messages service.MessageBatch) {
 	}
 }
 
-// mayLend says whether whoever else has the messages sees nothing of it if a component works on them that writes as w says.
+// mayLend reports whether a component that writes as w says can work on the messages without changing the batches that share them.
 func (b *Batch) mayLend(w Writes) bool {
 	for _, m := range b.messages {
-		// What is not parsed yet would be parsed for all, and then written to.
+		// Content that is not parsed yet would be parsed for all batches, and then changed.
 		if m.GetError() != nil || w.reaches(m) || w != WritesNowhere && !m.HasStructured() {
 			return false
 		}
@@ -75,15 +75,15 @@ func (b *Batch) mayLend(w Writes) bool {
 	return true
 }
 
-// unshare sees to it that a change of metadata or failures is none of the copies of this batch.
+// unshare copies shared messages, so that a change of metadata or errors does not show in other batches.
 func (b *Batch) unshare() {
 	if b.shared {
 		b.messages, b.shared, b.sharesParsed = b.messages.Copy(), false, true
 	}
 }
 
-// Become replaces the messages by what a service has made of them, and returns a list of this batch alone. What was parsed in the
-// old ones may be in the new ones.
+// Become replaces the messages by a service's result, and returns a list with only this batch. The new messages may share parsed
+// content with the old ones.
 func (b *Batch) Become(messages service.MessageBatch) []adapter.Batch {
 	b.messages = messages
 	b.single[0] = b
@@ -147,13 +147,13 @@ func (b *Batch) ClearErr() {
 	clearErrors(b.messages)
 }
 
-// Copy returns a batch that has the same messages until either is changed. So one goroutine has both.
+// Copy returns a batch that shares the messages until either batch is changed. So both must stay with one goroutine.
 func (b *Batch) Copy() adapter.Batch {
 	b.shared = true
 	return &Batch{messages: b.messages, shared: true}
 }
 
-// Own returns a batch that these components have made as what it is.
+// Own returns an adapter.Batch as a *Batch, or an error if another package has made it.
 func Own(batch adapter.Batch) (*Batch, error) {
 	own, ok := batch.(*Batch)
 	if !ok {
@@ -171,8 +171,8 @@ func From(batch adapter.Batch) (service.MessageBatch, error) {
 	return own.Messages(), nil
 }
 
-// Lend returns copies of the messages for a component that writes as w says. They go on to be the same if the batch is changed
-// afterwards, and may be changed themselves.
+// Lend returns copies of the messages for a component that writes as w says. Later changes of the batch do not show in the copies, nor
+// the other way round.
 func Lend(batch adapter.Batch, w Writes) (service.MessageBatch, error) {
 	own, err := Own(batch)
 	if err != nil {

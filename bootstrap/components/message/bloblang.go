@@ -9,30 +9,31 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
-	_ "github.com/redpanda-data/benthos/v4/public/components/pure" // has one of those that are replaced
+	_ "github.com/redpanda-data/benthos/v4/public/components/pure" // defines one of the replaced methods
 )
 
-// replacement stands in for a function or method of Bloblang that panics, or takes all memory, for what a message may have in it.
+// replacement stands in for a function or method of Bloblang that panics, or takes all memory, for some content of a message.
 type replacement struct {
 	name string
 	// call is how the original is called, with the target, if it is a method, and the arguments in a list.
 	call string
 	spec *bloblang.PluginSpec
-	// resultSize is how much a call makes, in bytes, if its arguments say so. length is that of a method's target.
+	// resultSize returns the size of a call's result in bytes, if the arguments determine it. length is the length of a method's
+	// target.
 	resultSize func(length int, arguments []any) float64
 }
 
-// maxResultSize is how much a call may make, in bytes: the mirror takes no larger message.
+// maxResultSize bounds the result of a call, in bytes: the mirror takes no larger message.
 const maxResultSize = 64 << 20
 
-// init puts the replacements into each Bloblang of this process: texts with ${! } know none but the global one. Benthos runs mappings in
-// goroutines of its own, too, where nobody can recover: such a message would end this node, and then each one that takes over.
-// TestBloblangDoesNotPanic finds what is missing here.
+// init registers the replacements in the global Bloblang environment, because texts with ${! } know no other. Benthos also runs
+// mappings in goroutines of its own, where a panic cannot be recovered: such a message would crash this node, and then each node that
+// takes over. TestBloblangDoesNotPanic finds what is missing here.
 func init() {
 	number, text, spec := bloblang.NewInt64Param, bloblang.NewStringParam, bloblang.NewPluginSpec
 	length := func(_ int, a []any) float64 { return float(a[0]) }
 	originals := bloblang.NewEnvironment()                 // a copy
-	parse := func(call string) func() *bloblang.Executor { // when it is used: at the start of each command it would cost 8 ms
+	parse := func(call string) func() *bloblang.Executor { // lazily: at the start of each command it would cost 8 ms
 		return sync.OnceValue(func() *bloblang.Executor { return must(originals.Parse("root = " + call)) })
 	}
 	for _, r := range []replacement{
@@ -65,7 +66,7 @@ func init() {
 		{"decrypt_aes", "decrypt_aes(this.index(1), this.index(2), this.index(3))", aes(), nil},
 	} {
 		original := parse("this.index(0)." + r.call)
-		// It refuses wrong arguments, which shows before there is a message if they stand in the file.
+		// The probe refuses wrong arguments. If they stand in the file, that shows before the first message.
 		probe := parse("this.index(0)." + strings.Replace(r.call, "decrypt", "encrypt", 1))
 		must(0, bloblang.RegisterMethodV2(r.name, r.spec, func(args *bloblang.ParsedParams) (bloblang.Method, error) {
 			if _, err := r.run(probe(), 0, append([]any{""}, args.AsSlice()...)); err != nil {
@@ -83,7 +84,7 @@ func init() {
 	}
 }
 
-// must is for what only the texts above could do wrong.
+// must is for errors that only the constant texts above could cause.
 func must[T any](value T, err error) T {
 	if err != nil {
 		panic(err)

@@ -15,10 +15,9 @@ import (
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
-// Codec writes batches as understudy.mirror.v1.Payload. Equal batches give equal bytes. Content comes back with
-// the bytes and times that are in it; metadata as it was. What an
-// input hangs onto its messages besides content and metadata (the way back of a synchronous response) does not come back. It is safe for
-// concurrent use.
+// Codec writes batches as understudy.mirror.v1.Payload. Equal batches give equal bytes. Content and metadata are restored with their
+// types, bytes and times included. Anything else that an input attaches to its messages, such as the way back for a synchronous
+// response, is lost. It is safe for concurrent use.
 type Codec struct{}
 
 var _ adapter.Codec = Codec{}
@@ -55,7 +54,7 @@ func (Codec) Unmarshal(data []byte) ([]adapter.Batch, error) {
 	return batches, nil
 }
 
-// Forms are those that the payload was written with: they stand at its end.
+// Forms returns the forms that the payload was written with. They stand at its end.
 func (Codec) Forms(data []byte) (forms adapter.Forms) {
 	for len(data) > 0 {
 		number, kind, n := protowire.ConsumeTag(data)
@@ -83,7 +82,7 @@ func (Codec) Parts(data []byte) (n int) {
 	return n
 }
 
-// fields calls see with each field of a kind that has a length, up to the first fault.
+// fields calls see with the value of each length-delimited field with this number, up to the first fault.
 func fields(data []byte, number protowire.Number, see func([]byte)) {
 	for len(data) > 0 {
 		found, kind, n := protowire.ConsumeTag(data)

@@ -14,8 +14,9 @@ import (
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
-// The fields of understudy.mirror.v1.Payload and what is in it. A message is encoded after each service, so this is done by
-// hand: one allocation for the bytes, none for the tree that protobuf's own encoder wants. A test holds it to that one's bytes.
+// The field numbers of understudy.mirror.v1.Payload and its nested messages. A message is encoded after each service, so this is done
+// by hand: one allocation for the bytes, none for the tree that protobuf's own encoder needs. A test compares the bytes of both
+// encoders.
 const (
 	fieldBatches = 1 // Payload
 	fieldForms   = 2
@@ -34,7 +35,7 @@ const (
 	fieldValue = 3
 )
 
-// encoder gathers what there is to write, and how long it is, before it writes. Its slices are used again.
+// encoder collects the values and their sizes before it writes. Its slices are reused.
 type encoder struct {
 	batches []encodedBatch
 	parts   []encodedPart
@@ -62,7 +63,7 @@ type encodedMeta struct {
 
 var encoders = sync.Pool{New: func() any { return new(encoder) }}
 
-// release lets go of the message, and gives the encoder back.
+// release drops the references to the message, and returns the encoder to the pool.
 func (e *encoder) release() {
 	clear(e.parts)
 	clear(e.metas)
@@ -137,7 +138,7 @@ func (e *encoder) part(message *service.Message, forms adapter.Forms) (int, erro
 	return p.size, nil
 }
 
-// set is false for a value that JSON cannot hold, say a number that is none.
+// set returns false for a value that JSON cannot hold, say NaN.
 func (m *encodedMeta) set(value any) bool {
 	switch value := value.(type) {
 	case string:
@@ -207,7 +208,7 @@ func appendHeader(out []byte, field protowire.Number, size int) []byte {
 	return protowire.AppendVarint(protowire.AppendTag(out, field, protowire.BytesType), uint64(size))
 }
 
-// sizeOfBytes is that of a field with so many bytes, sizeOfOptional the same for one that is left out when it is empty.
+// sizeOfBytes returns the size of a field with n bytes. sizeOfOptional does the same for a field that is left out when it is empty.
 func sizeOfBytes(field protowire.Number, n int) int {
 	return protowire.SizeTag(field) + protowire.SizeBytes(n)
 }

@@ -12,7 +12,7 @@ import (
 // remedy is what helps against texts in other encodings.
 const remedy = "set charset on the consumer, or put the service charset before this one"
 
-// Unparsed has a bit for each of the first parts whose content has not been parsed yet, for ExplainTexts.
+// Unparsed returns a bit for each of the first 64 parts whose content has not been parsed yet, for ExplainTexts.
 func Unparsed(messages service.MessageBatch) (parts uint64) {
 	for i, m := range messages[:min(len(messages), 64)] {
 		if !m.HasStructured() {
@@ -22,9 +22,9 @@ func Unparsed(messages service.MessageBatch) (parts uint64) {
 	return parts
 }
 
-// ExplainTexts adds to the failures of a service what is odd about the encoding of the text that it was given. JSON in another encoding than
-// UTF-8 is a failure, too, though Benthos reads it: letters would come out as U+FFFD, and nobody would know. unparsed is of the time before
-// the service.
+// ExplainTexts adds to the failures of a service what is odd about the encoding of the text that it was given. JSON in another encoding
+// than UTF-8 becomes a failure, too, although Benthos reads it: letters would silently turn into U+FFFD. unparsed is the result of
+// Unparsed before the service ran.
 func ExplainTexts(given service.MessageBatch, unparsed uint64, results []service.MessageBatch) {
 	for i, m := range given {
 		garbled := i < 64 && unparsed&(1<<i) != 0 && m.HasStructured()

@@ -6,7 +6,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
-// Different ids are different to whoever reads the header, which loses spaces at the ends.
+// Different ids are different to the reader of the header, which loses spaces at the ends.
 func TestHeaderID(t *testing.T) {
 	for _, ascii := range []bool{true, false} {
 		known := map[string]string{}

@@ -8,12 +8,13 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 )
 
-// What the engine has to know of single parts stands in their contexts, which Benthos hands on to all that it makes of a part.
+// What the engine has to know about single parts is kept in their contexts, which Benthos passes on to everything that it makes of a
+// part.
 
-// originKey leads to the index of a part in the batch that a service was given.
+// originKey is the key of a part's index in the batch that a service was given.
 type originKey struct{}
 
-// placeKey leads to the place that a part had in its batch before others were taken out.
+// placeKey is the key of the place that a part had in its batch before other parts were taken out.
 type placeKey struct{}
 
 type place struct{ index, total int }
@@ -34,8 +35,8 @@ func Numbered(messages service.MessageBatch) service.MessageBatch {
 	return out
 }
 
-// Trace notes on each failed part of results where it came from, and has its failure sorted by classify. given is how many Numbered
-// parts there were.
+// Trace notes on each failed part of results which input part it came from, and passes its error through classify. given is how many
+// Numbered parts there were.
 func Trace(results []service.MessageBatch, given int, classify func(error) error) {
 	dropAmbiguousPlaces(results)
 	failed := false
@@ -69,8 +70,8 @@ func Trace(results []service.MessageBatch, given int, classify func(error) error
 	}
 }
 
-// dropAmbiguousPlaces takes the places away when a service has made several parts of one, or has kept only some places: two parts would be the
-// same one to a receiver.
+// dropAmbiguousPlaces removes all places if a service has made several parts of one, or has kept the places of only some parts: a
+// receiver would take two parts for the same.
 func dropAmbiguousPlaces(results []service.MessageBatch) {
 	var seen map[int]bool
 	twice, without := false, false
@@ -163,7 +164,7 @@ func (b *Batch) Replace(i int, by []adapter.Batch) {
 	b.messages = all
 }
 
-// Placed returns the messages with their places on them, for a batch in which those of other messages are, too.
+// Placed returns the messages with their places on them, so that they keep these in a batch with the parts of other messages.
 func Placed(messages service.MessageBatch) service.MessageBatch {
 	out := make(service.MessageBatch, len(messages))
 	for i, m := range messages {
@@ -173,7 +174,8 @@ func Placed(messages service.MessageBatch) service.MessageBatch {
 	return out
 }
 
-// PlaceOf says which part of how many a message is, by which receivers know it. It stays the same when the others have been produced.
+// PlaceOf returns which part of how many a message is. Receivers know the part by that, so it stays the same after other parts have
+// been produced.
 func PlaceOf(messages service.MessageBatch, i int) (index, of int) {
 	if p, ok := messages[i].Context().Value(placeKey{}).(place); ok {
 		return p.index, p.total

@@ -14,8 +14,8 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 )
 
-// types says where in parsed content there are values that JSON has no type for, and would give back as text: what content() or a
-// hash has put there, and times. A path has keys and, for lists, indexes.
+// types lists the paths in parsed content whose values JSON would turn into text: bytes, from content() or a hash, and times. A path
+// has keys and, for lists, indexes.
 type types struct {
 	Bytes [][]any `json:"bytes,omitempty"`
 	Times [][]any `json:"times,omitempty"`
@@ -23,7 +23,7 @@ type types struct {
 	Metadata *types `json:"metadata,omitempty"`
 }
 
-// typesOf is that of a message as JSON, nil if there is nothing to say.
+// typesOf returns the types of a message as JSON; nil if it has no such values.
 func typesOf(m *service.Message, forms adapter.Forms) []byte {
 	var t types
 	if forms >= adapter.PartForms { // older versions write a JSON text anew when they read the types of metadata
@@ -57,7 +57,7 @@ func typesOfMetadata(m *service.Message) *types {
 		t.find(value, []any{key})
 		return nil
 	})
-	if t != nil { // in an order of its own, so that equal messages have equal bytes
+	if t != nil { // sorted, so that equal messages have equal bytes
 		for _, paths := range [][][]any{t.Bytes, t.Times} {
 			slices.SortFunc(paths, func(a, b []any) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
 		}
@@ -98,7 +98,8 @@ func (t *types) find(v any, path []any) {
 	}
 }
 
-// restoreTypes does what typesOf says, where the content has still what that is about: a person may have mended it.
+// restoreTypes gives values the types that typesOf has listed. It skips paths that the content no longer has: an operator may have
+// edited it.
 func restoreTypes(m *service.Message, data []byte) error {
 	var t types
 	if err := json.Unmarshal(data, &t); err != nil {

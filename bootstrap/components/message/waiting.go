@@ -6,7 +6,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 )
 
-// waitingKey leads to the context of the produce that waits for a part.
+// waitingKey is the key of the context of the produce that waits for a part.
 type waitingKey struct{}
 
 // Awaited returns the messages with the context of the produce that waits for them. An output of ours that runs inside of Benthos finds it
@@ -19,8 +19,8 @@ func Awaited(ctx context.Context, messages service.MessageBatch) service.Message
 	return out
 }
 
-// WhileAwaited returns a context that also ends when nobody waits for the messages any more. If that is so already, somebody in between repeats
-// what was given up, and it stays as it is.
+// WhileAwaited returns a context that also ends when the produce stops waiting for the messages. If the produce has stopped already, an
+// output in between is repeating the write by itself, and ctx is returned unchanged.
 func WhileAwaited(ctx context.Context, messages service.MessageBatch) (context.Context, context.CancelFunc) {
 	waiting, known := messages[0].Context().Value(waitingKey{}).(context.Context)
 	if !known || waiting.Err() != nil {

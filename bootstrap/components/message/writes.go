@@ -6,17 +6,17 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 )
 
-// Writes says to what a component writes of the parsed content that it is only to read. Benthos's own copies of a message share that,
-// but not all that reads it leaves it as it is (v4.60.0).
+// Writes says how a component may change parsed content that it should only read. Benthos's own copies of a message share that content,
+// but not every reader leaves it unchanged (v4.60.0).
 type Writes uint8
 
 const (
-	// WritesAnywhere is what jq does, and all of which nothing is known.
+	// WritesAnywhere is true of jq, and is assumed of every unknown component.
 	WritesAnywhere Writes = iota
-	// WritesInside is the most that Bloblang does: its merge and assign write to lists and objects inside of an object, never to the
-	// outermost one. To a list they only append, which makes a new one of a list that is full.
+	// WritesInside is the most that Bloblang does: its merge and assign change lists and objects inside of an object, never the
+	// outermost object. They only append to a list, which copies a list that has no spare capacity.
 	WritesInside
-	// WritesNowhere is said of a component that leaves what it reads as it is.
+	// WritesNowhere is true of a component that changes nothing that it reads.
 	WritesNowhere
 )
 
@@ -41,7 +41,7 @@ func (w Writes) reaches(m *service.Message) bool {
 	return m.HasStructured() && (w == WritesAnywhere || hasNested(m)) || hasStructuredMeta(m)
 }
 
-// hasNested says whether there may be anything inside of the parsed content that such a component would write to.
+// hasNested reports whether the parsed content may have an inner value that such a component would change.
 func hasNested(m *service.Message) bool {
 	content, _ := m.AsStructured() // it has been parsed
 	object, ok := content.(map[string]any)

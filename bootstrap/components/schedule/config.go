@@ -1,5 +1,5 @@
-// Package schedule consumes the ticks of a clock: the consumer "cron" of an adapter file. Each tick is a message whose
-// id follows from the time it was due at, so that a cluster does it once, whoever leads.
+// Package schedule consumes the ticks of a clock: the consumer "cron" of an adapter file. Each tick is a message whose id follows from
+// the time it was due at, so that a cluster does it once, whichever node leads.
 package schedule
 
 import (

@@ -22,16 +22,16 @@ import (
 // lateness is by how much a tick may be late without being missed: timers are, and so is a worker that comes back.
 const lateness = time.Second
 
-// longestSleep bounds the wait for a tick, after which the clock is looked at again: somebody may have set it.
+// longestSleep bounds the wait for a tick, after which the clock is looked at again: it may have been set.
 const longestSleep = time.Minute
 
-// setBack is by how much a clock must have gone back to be one that was wrong before: its ticks are not waited for then.
+// setBack is by how much a clock must have gone back to count as having been wrong before: its ticks are not waited for then.
 const setBack = time.Hour
 
 // errNotOpen is returned by what is used before Open or after Close.
 var errNotOpen = errors.New("not open")
 
-// clock is the time of day alone. Without Round a clock that somebody has set meanwhile would compare as if it had gone on.
+// clock is the time of day alone. Without Round a clock that was set meanwhile would compare as if it had gone on.
 func clock() time.Time { return time.Now().Round(0) }
 
 // Consumer delivers a message at each tick of its schedule.
@@ -151,9 +151,9 @@ func (c *Consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
 	}
 }
 
-// next returns the tick that is to be delivered next, and how long it is until then. Those that were missed are passed
-// over, but for the last one if that is wanted. One that was slept for is not missed if a busy machine, or a clock that was set
-// forward, lets it be seen late.
+// next returns the tick that is to be delivered next, and how long it is until then. Those that were missed are passed over, but for
+// the last one if that is wanted. A tick that was waited for is not missed if a busy machine, or a clock that was set forward, lets it
+// be seen late.
 func (c *Consumer) next(t *ticks, now time.Time) (due time.Time, wait time.Duration) {
 	if t.after.After(now.Add(setBack)) {
 		c.config.Logger.Warn("the clock was set back: ticks are done by the new time", "now", now, "last", t.after)
@@ -212,7 +212,7 @@ func (c *Consumer) delivery(t *ticks, due time.Time) *adapter.Delivery {
 		Batch:     message.NewBatch(service.MessageBatch{part}),
 		Settle: func(ctx context.Context, failure error) error {
 			if failure != nil {
-				return nil //nolint:nilerr // whoever has the message goes on with it
+				return nil //nolint:nilerr // the next master continues with the message
 			}
 			return c.noteDone(ctx, t, due)
 		},
@@ -230,7 +230,7 @@ func (c *Consumer) noteSince(ctx context.Context, t *ticks) error {
 	return c.noteDone(ctx, t, t.after)
 }
 
-// noteDone remembers the last tick that was done: on this node, and for whoever leads next.
+// noteDone remembers the last tick that was done: on this node, and for the next master.
 func (c *Consumer) noteDone(ctx context.Context, t *ticks, due time.Time) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

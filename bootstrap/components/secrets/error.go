@@ -58,7 +58,7 @@ type handler struct {
 	secrets *Secrets
 }
 
-// Handler returns one that hides the secrets in what it passes on.
+// Handler returns a log handler that hides the secrets in what it passes on.
 func (s *Secrets) Handler(next slog.Handler) slog.Handler { return &handler{next, s} }
 
 // Handle writes a line.

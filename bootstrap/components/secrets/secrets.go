@@ -68,7 +68,7 @@ func (s *Secrets) Learn(node *yaml.Node) {
 	for _, secret := range found {
 		s.known = append(s.known, forms(secret)...)
 	}
-	// The longest first, so that nothing is left of one that another is a part of.
+	// The longest first, so that nothing is left of a secret that contains another.
 	slices.SortFunc(s.known, func(a, b string) int { return cmp.Or(cmp.Compare(len(b), len(a)), cmp.Compare(a, b)) })
 	s.known = slices.Compact(s.known)
 	pairs := make([]string, 0, 2*len(s.known))

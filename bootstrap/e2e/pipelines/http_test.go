@@ -91,7 +91,7 @@ type request struct {
 	Headers map[string]string `yaml:"headers"`
 }
 
-// send posts the requests one after another, as soon as somebody listens, and returns the answers, each on a line.
+// send posts the requests one after another, as soon as the server listens, and returns the answers, each on a line.
 func (p *pipeline) send(ctx context.Context, at place) (answers []string) {
 	for at.listen != "" && ctx.Err() == nil {
 		if connection, err := net.Dial("tcp", at.listen); err == nil {

@@ -95,8 +95,8 @@ func (p *pipeline) isEndless() bool {
 	return len(p.Requests) > 0 || p.StopAfter != "" || p.Understudy["consumer"] != nil
 }
 
-// workflowText is the adapter file of the pipeline, as somebody writes it who moves from Benthos: input, processors and output
-// become consumer, services and producer. Labels become ids, and processors beside an input or output become services.
+// workflowText is the adapter file of the pipeline, as a user who moves from Benthos writes it: input, processors and output become
+// consumer, services and producer. Labels become ids, and processors beside an input or output become services.
 func (p *pipeline) workflowText(t testing.TB) string {
 	t.Helper()
 	before, consumer := component(p.Config["input"])
