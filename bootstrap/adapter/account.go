@@ -95,7 +95,7 @@ func (r *run) countParts(u *unit, e *Entry) {
 	if e.parts > 0 || e.State == cluster.EntryHeld && isFailed(*e) {
 		return
 	}
-	e.parts = r.codec.Parts(e.Payload)
+	e.parts = r.adapter.codec.Parts(e.Payload)
 	u.counters.parts.received.Add(uint64(e.parts))
 }
 

@@ -139,7 +139,7 @@ func (a *Adapter) Start(ctx context.Context, with Run) error {
 	inFlight := r.takeMarks(with.InFlight)
 	units := a.units()
 	for _, u := range units {
-		if r.marks[u.cfg.ID] {
+		if r.stopMarks[u.cfg.ID] {
 			a.leaveStopped(ctx, u)
 			continue
 		}
@@ -165,9 +165,7 @@ func (a *Adapter) Start(ctx context.Context, with Run) error {
 			r.launch(u.loop)
 		}
 	}
-	if r.started = true; len(r.afterwards) > 0 {
-		r.background.Go(r.catchUp)
-	}
+	r.runStartupTasks()
 	return nil
 }
 

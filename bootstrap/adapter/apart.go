@@ -126,7 +126,7 @@ func (l *loop) markParents(part string) {
 			continue // the parent is finished, or waits for an operator: a change would end its hold
 		}
 		_ = l.write(l.ctx, parent, "producing", func(ctx context.Context) error { // without it a repeat lacks its mark
-			if err := l.run.mirror.Producing(ctx, parent); !errors.Is(err, ErrRefused) {
+			if err := l.run.Mirror.Producing(ctx, parent); !errors.Is(err, ErrRefused) {
 				return err
 			}
 			return nil
@@ -189,7 +189,7 @@ func (l *loop) leaveOutOfBatch(m *message, numbers, known []int) []int {
 // them.
 func (l *loop) concludeParts(m *message) {
 	for _, id := range m.diverted {
-		err := l.run.write(l.run.ctx, l.workflow.log, id, "done", func(ctx context.Context) error { return l.run.mirror.Done(ctx, id) })
+		err := l.run.write(l.run.ctx, l.workflow.log, id, "done", func(ctx context.Context) error { return l.run.Mirror.Done(ctx, id) })
 		if err != nil {
 			l.workflow.log.Info("a part of a message is with on-error, and the next master gives it there again", "message-id", id, "reason", err)
 		}

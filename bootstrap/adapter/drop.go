@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
@@ -90,7 +89,7 @@ func (a *Adapter) dropIdle(r *run, id string, with DropOrder) (Dropped, error) {
 	}
 	absent := false
 	err := r.write(r.ctx, a.log, id, "done", func(ctx context.Context) error {
-		err := r.mirror.Done(ctx, id)
+		err := r.Mirror.Done(ctx, id)
 		if absent = errors.Is(err, ErrRefused); absent {
 			return nil
 		}
@@ -114,11 +113,11 @@ func (a *Adapter) dropIdle(r *run, id string, with DropOrder) (Dropped, error) {
 	with.logDrop(a.log, id, out.PossibleDuplicate, "workflow", idle.Workflow, "step", idle.Step, "reason", idle.Reason)
 	ctx, cancel := extended(r.ctx, r.options.Grace)
 	defer cancel()
-	if settle := r.unpark(id); settle != nil {
+	if settle := r.parked.take(id); settle != nil {
 		err = settle(ctx, nil)
 	}
-	if idle.status == idleStored && r.failed != nil {
-		err = errors.Join(err, r.failed.Remove(ctx, id))
+	if idle.status == idleStored && r.options.Failed != nil {
+		err = errors.Join(err, r.options.Failed.Remove(ctx, id))
 	}
 	if err != nil {
 		// It is dropped all the same: the mirror knows that it is done.
@@ -130,7 +129,7 @@ func (a *Adapter) dropIdle(r *run, id string, with DropOrder) (Dropped, error) {
 // dropCarried drops a message in the hands of its worker. Its error is an errLeft.
 func (l *loop) dropCarried(m *message) error {
 	order := m.drop.Load()
-	err := l.write(l.ctx, m.id, "done", func(ctx context.Context) error { return l.run.mirror.Done(ctx, m.id) })
+	err := l.write(l.ctx, m.id, "done", func(ctx context.Context) error { return l.run.Mirror.Done(ctx, m.id) })
 	if err != nil {
 		return err
 	}
@@ -155,22 +154,6 @@ func (r *run) takeUncarried(id string) (idle idleMessage, putBack func(), found 
 		r.gauge(idle).Add(-1)
 		return idle, func() { r.putBack(idle) }, true
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, left := range []map[string][]Entry{r.leftovers, r.undecided} {
-		for workflow, entries := range left {
-			i := slices.IndexFunc(entries, func(e Entry) bool { return e.MessageID == id })
-			if i < 0 {
-				continue
-			}
-			idle = idleMessage{Entry: entries[i]}
-			left[workflow] = slices.Delete(entries, i, i+1)
-			return idle, func() {
-				r.mu.Lock()
-				defer r.mu.Unlock()
-				left[workflow] = append(left[workflow], idle.Entry)
-			}, true
-		}
-	}
-	return idleMessage{}, nil, false
+	e, putBack, found := r.backlog.take(id)
+	return idleMessage{Entry: e}, putBack, found
 }

@@ -21,10 +21,10 @@ const (
 
 // understood returns the newest forms that every node of the cluster understands.
 func (r *run) understood() Forms {
-	if r.forms == nil {
+	if r.Forms == nil {
 		return NewestForms
 	}
-	return min(r.forms(), NewestForms)
+	return min(r.Forms(), NewestForms)
 }
 
 type formsKey struct{}

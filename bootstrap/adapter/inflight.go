@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"time"
 
 	"github.com/understudy-ha/understudy/internal/cluster"
@@ -63,16 +62,10 @@ func (a *Adapter) Flights() map[string]Flight {
 		return nil
 	}
 	found := map[string]Flight{}
-	r.mu.Lock()
-	for _, left := range []map[string][]Entry{r.leftovers, r.undecided} {
-		for _, entries := range left {
-			for _, e := range entries {
-				found[e.MessageID] = e.flight(ActivityStopped)
-			}
-		}
+	for _, e := range r.backlog.all() {
+		found[e.MessageID] = e.flight(ActivityStopped)
 	}
-	loops := maps.Clone(r.loops)
-	r.mu.Unlock()
+	loops := r.loops.all()
 	for _, idle := range r.idle.all() {
 		found[idle.MessageID] = idle.flight()
 	}
@@ -148,7 +141,7 @@ func (a *Adapter) Release(ctx context.Context, id string, wait time.Duration, wh
 		r.flights.leave(id)
 		return Outcome{}, fmt.Errorf("message %s has failed, and is not on hold: bootstrap failed retry %s sends it again from the start", id, id)
 	}
-	l := r.loop(idle.Workflow)
+	l := r.loops.get(idle.Workflow)
 	j, err := r.retryJob(ctx, l, idle)
 	if err != nil {
 		r.putBack(idle)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/understudy-ha/understudy/internal/cluster"
@@ -25,8 +26,8 @@ func (l *loop) store(m *message, failure *stepError) error {
 	if err != nil {
 		return fmt.Errorf("the failed-message store cannot have it: %w", err)
 	}
-	l.run.noteStored(m.id)
-	if err := l.run.failed.Put(l.ctx, failed); err != nil {
+	l.run.storeScan.noteStored(m.id)
+	if err := l.run.options.Failed.Put(l.ctx, failed); err != nil {
 		if halted := l.halted(); halted != nil {
 			return halted
 		}
@@ -56,7 +57,7 @@ func (l *loop) store(m *message, failure *stepError) error {
 func (l *loop) failedRecord(m *message, failure *stepError) (f Failed, err error) {
 	f = Failed{
 		MessageID: m.id, Channel: l.workflow.channel, Workflow: l.workflow.cfg.ID, ErrorStep: failure.step,
-		Error: failure.err.Error(), Received: m.arrived, Failed: time.Now(), Attempts: 1, Term: l.run.gate.Term(),
+		Error: failure.err.Error(), Received: m.arrived, Failed: time.Now(), Attempts: 1, Term: l.run.Gate.Term(),
 		PossibleDuplicate: m.possibleDuplicate || m.state == stateProducing || m.delivered > 0 || l.run.splitParts.has(m.id),
 	}
 	if m.retry != nil {
@@ -76,7 +77,7 @@ func (l *loop) failedRecord(m *message, failure *stepError) (f Failed, err error
 // none: the entry is then released, and only the store has the message.
 func (l *loop) mirrorFailed(id, reason string) (mirrored bool, err error) {
 	err = l.write(l.ctx, id, "failed", func(ctx context.Context) error {
-		err := l.run.mirror.Hold(ctx, id, reason)
+		err := l.run.Mirror.Hold(ctx, id, reason)
 		if mirrored = err == nil; !errors.Is(err, ErrRefused) {
 			return err
 		}
@@ -135,31 +136,22 @@ func (r *run) adopt(u *unit, e Entry) {
 // storeAdopted copies a failed message from the mirror into this node's store, or updates its last failure there. The mirror keeps a
 // message that the store cannot take.
 func (r *run) storeAdopted(ctx context.Context, channel string, e Entry) {
-	if r.failed == nil {
+	if r.options.Failed == nil {
 		return
 	}
 	adopted := idleMessage{Entry: e, status: idleStored}.failedMessage().Failed
-	if known, err := r.failed.Get(ctx, e.MessageID); err == nil && known.Attempts >= adopted.Attempts {
+	if known, err := r.options.Failed.Get(ctx, e.MessageID); err == nil && known.Attempts >= adopted.Attempts {
 		r.idle.dropPayload(e.MessageID)
 		return
 	}
 	adopted.Channel = channel
-	err := r.failed.Put(ctx, adopted)
+	err := r.options.Failed.Put(ctx, adopted)
 	if err != nil {
 		r.adapter.log.Error("a failed message of another node could not be stored here, the mirror alone has it",
 			"workflow", e.Workflow, "message-id", e.MessageID, "error", err)
 		return
 	}
 	r.idle.dropPayload(e.MessageID)
-}
-
-// afterStart runs do once the workflows have started: a takeover must not wait for a disk.
-func (r *run) afterStart(do func()) {
-	if r.started {
-		r.background.Go(do)
-		return
-	}
-	r.afterwards = append(r.afterwards, do)
 }
 
 // withStored runs do with the flight of a message entered, if the message is still stored.
@@ -178,11 +170,11 @@ func (r *run) withStored(id string, do func(context.Context)) {
 // messages that another node has dealt with meanwhile, and gives the mirror those that it has lost. With a mirror this runs after the
 // workflows have started, because a disk takes longer to read thousands of messages than a takeover may take.
 func (a *Adapter) takeOverStored(r *run, entries map[string]Entry) (settle func()) {
-	succeeds := r.succeeds
-	if !r.unmirrored && a.options.RemoveFinished != nil {
+	succeeds := r.Succeeds
+	if !r.Unmirrored && a.options.RemoveFinished != nil {
 		succeeds = a.options.RemoveFinished(r.receiving) || succeeds
 	}
-	list, err := r.failed.List(r.receiving)
+	list, err := r.options.Failed.List(r.receiving)
 	if r.receiving.Err() != nil {
 		return func() {}
 	}
@@ -191,14 +183,14 @@ func (a *Adapter) takeOverStored(r *run, entries map[string]Entry) (settle func(
 	}
 	var rest []func()
 	for _, f := range list {
-		if r.hasStored(f.MessageID) {
+		if r.storeScan.hasStored(f.MessageID) {
 			continue // it failed just now, and is known
 		}
-		l := r.loop(f.Workflow)
+		l := r.loops.get(f.Workflow)
 		e, mirrored := entries[f.MessageID]
 		if !mirrored && succeeds {
 			f.PossibleDuplicate = true
-			r.noteUnproven(f.MessageID)
+			r.storeScan.noteUnproven(f.MessageID)
 		}
 		// It was tried again on another node, or its source has delivered it again before this node knew it.
 		if mirrored && e.State != cluster.EntryHeld || r.flights.tryEnter(f.MessageID) != nil {
@@ -215,7 +207,7 @@ func (a *Adapter) takeOverStored(r *run, entries map[string]Entry) (settle func(
 		r.putStored(idleMessage{Entry: f.entry(), status: idleStored, storeOnly: !mirrored})
 		r.flights.leave(f.MessageID)
 	}
-	close(r.listed)
+	close(r.storeScan.listed)
 	return func() {
 		for _, do := range rest {
 			if r.receiving.Err() != nil {
@@ -224,51 +216,6 @@ func (a *Adapter) takeOverStored(r *run, entries map[string]Entry) (settle func(
 			do()
 		}
 	}
-}
-
-func (r *run) noteUnproven(id string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.unproven == nil {
-		r.unproven = map[string]bool{}
-	}
-	r.unproven[id] = true
-}
-
-// unprovenWarning warns of waiting messages that another node may have finished; nil if there are none.
-func (r *run) unprovenWarning(waiting map[string]idleMessage) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	count, first := 0, ""
-	for id := range r.unproven {
-		if _, waits := waiting[id]; waits {
-			if count++; first == "" || id < first {
-				first = id
-			}
-		}
-	}
-	if count == 0 {
-		return nil
-	}
-	return fmt.Errorf("%d of them, %s for one, were on this node's disk only when it began to lead, and another node has led since they failed: that may "+
-		"have finished them, so ask their receivers before you retry them", count, first)
-}
-
-// noteStored is called before this run puts a message into the store, which may be read at the same time.
-func (r *run) noteStored(id string) {
-	select {
-	case <-r.listed:
-	default:
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.storedSince[id] = true
-	}
-}
-
-func (r *run) hasStored(id string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.storedSince[id]
 }
 
 // forgetUnlessStored waits for the end of a message that is under way, and then removes it from the store, unless it has failed again.
@@ -294,7 +241,7 @@ func (r *run) putStored(idle idleMessage) {
 }
 
 func (a *Adapter) forgetStored(ctx context.Context, r *run, id string) {
-	if err := r.failed.Remove(ctx, id); err != nil {
+	if err := r.options.Failed.Remove(ctx, id); err != nil {
 		a.log.Error("a message could not be removed from the failed-message store", "message-id", id, "error", err)
 	}
 }
@@ -310,7 +257,7 @@ func (f *Failed) entry() Entry {
 // remirror gives the mirror a message that only the store has, unless the mirror knows that it is done.
 func (a *Adapter) remirror(l *loop, f Failed) {
 	r := l.run
-	whole, err := r.failed.Get(r.ctx, f.MessageID)
+	whole, err := r.options.Failed.Get(r.ctx, f.MessageID)
 	if err != nil {
 		l.workflow.log.Error("a message of the failed-message store cannot be read", "message-id", f.MessageID, "error", err)
 		return
@@ -338,7 +285,7 @@ func (a *Adapter) remirror(l *loop, f Failed) {
 // intoMirror puts an entry into the mirror with its step and its marks. The changes travel together: a takeover in between must not
 // find half of the entry, which would go through services again, or lack the mark of a duplicate.
 func (l *loop) intoMirror(ctx context.Context, e Entry) (done bool, err error) {
-	mirror := l.run.mirror
+	mirror := l.run.Mirror
 	introducer, able := mirror.(Introducer)
 	first := e
 	first.State, first.Step = cluster.EntryReceived, ""
@@ -374,4 +321,60 @@ func (l *loop) intoMirror(ctx context.Context, e Entry) (done bool, err error) {
 		return changed
 	})
 	return done, err
+}
+
+// storeScan is the state of the first reading of the failed-message store in a run, which goes on beside the workflows. It is safe for
+// concurrent use.
+type storeScan struct {
+	// listed is closed when all messages of the store are idle messages of the run.
+	listed chan struct{}
+
+	mu sync.Mutex
+	// storedSince are the messages that this run has stored during the reading. Guarded by mu.
+	storedSince map[string]bool
+	// unproven are the messages that only this node's store had when the run began, although another node has led since they failed.
+	// That node may have finished them. Guarded by mu.
+	unproven map[string]bool
+}
+
+func (s *storeScan) noteUnproven(id string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unproven[id] = true
+}
+
+// unprovenWarning warns of waiting messages that another node may have finished; nil if there are none.
+func (s *storeScan) unprovenWarning(waiting map[string]idleMessage) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	count, first := 0, ""
+	for id := range s.unproven {
+		if _, waits := waiting[id]; waits {
+			if count++; first == "" || id < first {
+				first = id
+			}
+		}
+	}
+	if count == 0 {
+		return nil
+	}
+	return fmt.Errorf("%d of them, %s for one, were on this node's disk only when it began to lead, and another node has led since they failed: that may "+
+		"have finished them, so ask their receivers before you retry them", count, first)
+}
+
+// noteStored is called before this run puts a message into the store, which may be read at the same time.
+func (s *storeScan) noteStored(id string) {
+	select {
+	case <-s.listed:
+	default:
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.storedSince[id] = true
+	}
+}
+
+func (s *storeScan) hasStored(id string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.storedSince[id]
 }

@@ -40,8 +40,8 @@ func (w *worker) take() (j job, more bool) {
 
 // lookAhead takes the next job if there is one. It is called right before a message is recorded as done.
 func (w *worker) lookAhead() {
-	mirror, able := w.loop.run.mirror.(Introducer)
-	if !able || w.loop.slots != nil || w.jobs == nil || w.next != nil || w.entering || w.loop.run.unmirrored {
+	mirror, able := w.loop.run.Mirror.(Introducer)
+	if !able || w.loop.slots != nil || w.jobs == nil || w.next != nil || w.entering || w.loop.run.Unmirrored {
 		return
 	}
 	select {

@@ -49,8 +49,8 @@ func VacancyIn(ctx context.Context) Vacancy {
 // consumerContext adds to ctx what Consumer.Open can ask for: forms, vacancy and, with a mirror, the Memory.
 func (r *run) consumerContext(ctx context.Context) context.Context {
 	ctx = WithForms(ctx, r.understood)
-	ctx = WithVacancy(ctx, Vacancy{Since: r.vacantSince, Mirrored: !r.unmirrored})
-	if r.unmirrored {
+	ctx = WithVacancy(ctx, Vacancy{Since: r.VacantSince, Mirrored: !r.Unmirrored})
+	if r.Unmirrored {
 		return ctx
 	}
 	return context.WithValue(ctx, memoryKey{}, &r.memory)
@@ -67,7 +67,7 @@ func (m *Memory) Recall(path string) string {
 func (m *Memory) Remember(ctx context.Context, path, text string) error {
 	id := memoryPrefix + path
 	err := m.run.write(ctx, m.run.adapter.log, id, "remembered", func(ctx context.Context) error {
-		return WriteMark(ctx, m.run.mirror, id, text)
+		return WriteMark(ctx, m.run.Mirror, id, text)
 	})
 	if err == nil {
 		m.note(id, text)

@@ -191,7 +191,7 @@ const attemptsBeforeStore = 10
 // that has reached the producer is sound, and keeps waiting for the receiver.
 func (l *loop) setAside(m *message, failure error) error {
 	var failed *stepError
-	if l.run.failed == nil || !errors.As(failure, &failed) || failed.step == l.workflow.producer.id {
+	if l.run.options.Failed == nil || !errors.As(failure, &failed) || failed.step == l.workflow.producer.id {
 		return failure
 	}
 	if err := l.store(m, failed); isHandled(err) {
@@ -270,7 +270,7 @@ func (l *loop) mirrorStep(m *message, s *serviceStep, now []byte) error {
 	}
 	var refused error
 	err := l.write(l.ctx, m.id, "stepped", func(ctx context.Context) error {
-		err := l.run.mirror.Step(ctx, m.id, s.id, now, s.checkpoint)
+		err := l.run.Mirror.Step(ctx, m.id, s.id, now, s.checkpoint)
 		if errors.Is(err, ErrRefused) {
 			refused = err
 			return nil
@@ -293,7 +293,7 @@ func (l *loop) mirrorStep(m *message, s *serviceStep, now []byte) error {
 // finish records that the message is done: in the mirror first, then at the source.
 func (l *loop) finish(m *message) error {
 	m.worker.lookAhead()
-	m.stepWatch.fresh = m.stepWatch.fresh && l.run.unmirrored
+	m.stepWatch.fresh = m.stepWatch.fresh && l.run.Unmirrored
 	l.markParents(m.id)
 	err := l.writeFirstOrLast(m.id, "done", func(ctx context.Context) error { return l.run.done(ctx, m.id) })
 	// If only the workflow stops, the cancelled write may have been committed, so it is repeated.
@@ -316,5 +316,5 @@ func (l *loop) writeDoneAgain(id string) error {
 
 func (l *loop) marshal(batches []Batch, forms Forms) (payload []byte, err error) {
 	defer recovered("encoding for the mirror", &err)
-	return l.run.codec.Marshal(batches, forms)
+	return l.run.adapter.codec.Marshal(batches, forms)
 }

@@ -17,7 +17,7 @@ func (l *loop) acknowledge(m *message) bool {
 		return true
 	}
 	// Without a mirror and without redelivery no other node will ever have the message, so the gate need not be asked.
-	if !l.run.unmirrored || !m.noRedelivery || l.ctx.Err() != nil {
+	if !l.run.Unmirrored || !m.noRedelivery || l.ctx.Err() != nil {
 		if err := l.run.halted(); err != nil {
 			l.giveBack(m, err)
 			return false
@@ -50,7 +50,7 @@ func (l *loop) giveBack(m *message, why error) {
 		if m.noRedelivery && m.state.isMirrored() {
 			l.keepForOperator(m, idleHeld, why.Error()) // else the message would wait until the next takeover
 			if m.settle != nil {
-				l.run.park(m)
+				l.run.parked.add(m)
 			}
 			return
 		}
@@ -74,12 +74,12 @@ func (l *loop) leaveForNextStart(m *message, why error) {
 	case !m.state.isMirrored():
 		l.workflow.counters.parts.leave(m, partReturned, m.parts)
 	case m.noRedelivery, out && !l.workflow.awaitsSource:
-		l.run.leave(l.entryOf(m, state))
+		l.run.backlog.addLeftover(l.entryOf(m, state))
 	case out:
 		l.run.idle.add(l.entryOf(m, state), idleAwaited)
 	default:
 		err := l.run.write(l.run.ctx, l.workflow.log, m.id, "released", func(ctx context.Context) error {
-			return l.run.mirror.Release(ctx, m.id)
+			return l.run.Mirror.Release(ctx, m.id)
 		})
 		if err != nil {
 			l.workflow.log.Info("a message is left as it is", "message-id", m.id, "reason", err)
@@ -104,7 +104,7 @@ func (l *loop) returnRetry(m *message, why error) {
 	switch {
 	case m.settle == nil:
 	case l.run.halted() == nil:
-		l.run.park(m)
+		l.run.parked.add(m)
 	default:
 		l.settleFailed(m, why)
 	}
@@ -129,7 +129,7 @@ func (l *loop) rejectUnmirrorable(m *message, why error) {
 		return
 	}
 	err := errors.New("there is no failed-message store")
-	if l.run.failed != nil {
+	if l.run.options.Failed != nil {
 		err = l.store(m, failure)
 	}
 	switch {
@@ -165,7 +165,7 @@ func (l *loop) returnToSource(m *message, failure error) {
 		l.run.returned.add(m.id)
 	}
 	err := l.write(l.ctx, m.id, "released", func(ctx context.Context) error {
-		return l.run.mirror.Release(ctx, m.id)
+		return l.run.Mirror.Release(ctx, m.id)
 	})
 	if err != nil {
 		l.giveBack(m, err)
@@ -256,7 +256,7 @@ func (l *loop) handlers(m *message, failure *stepError) []*errorHandler {
 	if l.workflow.errorPolicy.untilSuccess && l.isWaitedFor(m) && !l.workflow.cfg.Retry.Explicit && !IsContent(failure.err) {
 		return nil // its sender is told, and sends it again
 	}
-	if l.run.failed == nil {
+	if l.run.options.Failed == nil {
 		return slices.DeleteFunc(slices.Clone(handlers), func(h *errorHandler) bool { return h.producer == nil })
 	}
 	if n := len(handlers); n > 0 && handlers[n-1].producer != nil || n == 0 && m.retry != nil && m.retry.stored {
@@ -280,7 +280,7 @@ var errHeld = errors.New("held for an operator")
 func (l *loop) hold(m *message, reason string) error {
 	l.workflow.log.Error("a message is held for an operator", "message-id", m.id, "reason", reason)
 	err := l.write(l.ctx, m.id, "held", func(ctx context.Context) error {
-		return l.run.mirror.Hold(ctx, m.id, reason)
+		return l.run.Mirror.Hold(ctx, m.id, reason)
 	})
 	if err != nil {
 		return err
@@ -294,7 +294,7 @@ func (l *loop) hold(m *message, reason string) error {
 	m.become(stateHeld)
 	m.outcome = Outcome{State: RetryFailedAgain, Error: reason}
 	if m.settle != nil {
-		l.run.park(m)
+		l.run.parked.add(m)
 	}
 	return errHeld
 }

@@ -104,7 +104,7 @@ func (l *loop) splitOff(m *message, part Batch, number int, failure *stepError) 
 		return cmp.Or(l.halted(), released)
 	}
 	if m.drop.Load() != nil {
-		if l.run.failed != nil { // the store may just have taken the part
+		if l.run.options.Failed != nil { // the store may just have taken the part
 			l.run.adapter.forgetStored(l.run.ctx, l.run, id)
 		}
 		return errDropped
@@ -155,7 +155,7 @@ func (l *loop) savedBatches(m *message) []Batch {
 	if m.saved.encoded == nil {
 		return nil
 	}
-	batches, err := l.run.codec.Unmarshal(m.saved.encoded)
+	batches, err := l.run.adapter.codec.Unmarshal(m.saved.encoded)
 	if err != nil {
 		return nil
 	}

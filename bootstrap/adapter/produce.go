@@ -25,9 +25,9 @@ func (l *loop) produce(m *message, p *producerStep, order int, cause *stepError)
 	// A produce to an on-error is always recorded. The next master may find the failed step mended, and send the message to the
 	// workflow's own receiver as well.
 	if (!m.isDeduplicatedBy(p) || cause != nil) && m.state == stateReceived {
-		if !l.run.unmirrored {
+		if !l.run.Unmirrored {
 			err := l.write(l.ctx, m.id, "producing", func(ctx context.Context) error {
-				return l.run.mirror.Producing(ctx, m.id)
+				return l.run.Mirror.Producing(ctx, m.id)
 			})
 			if err != nil {
 				return err

@@ -409,11 +409,7 @@ func (a *Adapter) holdLeftovers(ctx context.Context, removed []string) {
 		return
 	}
 	for _, id := range removed {
-		r.mu.Lock()
-		left := slices.Concat(r.leftovers[id], r.undecided[id])
-		delete(r.leftovers, id)
-		delete(r.undecided, id)
-		r.mu.Unlock()
+		left := slices.Concat(r.backlog.takeLeftovers(id), r.backlog.takeUndecided(id))
 		for _, waiting := range r.idle.awaited(id) { // no workflow reads its source any more
 			if e, found := r.idle.claim(waiting, id); found == idleAwaited {
 				left = append(left, e)
@@ -427,7 +423,7 @@ func (a *Adapter) holdLeftovers(ctx context.Context, removed []string) {
 			a.strays.Add(1)
 			r.idle.add(e, idleHeld)
 			err := r.write(ctx, a.log, e.MessageID, "held", func(ctx context.Context) error {
-				return r.mirror.Hold(ctx, e.MessageID, e.Reason)
+				return r.Mirror.Hold(ctx, e.MessageID, e.Reason)
 			})
 			a.log.Warn("a message is held for an operator", "message-id", e.MessageID, "reason", e.Reason, "error", err)
 		}

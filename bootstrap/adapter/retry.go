@@ -78,7 +78,7 @@ func (a *Adapter) FailedMessages(ctx context.Context) ([]FailedMessage, error) {
 	waiting := map[string]idleMessage{}
 	if r := a.current.Load(); r != nil {
 		waiting = r.idle.waiting()
-		err = errors.Join(err, r.unprovenWarning(waiting))
+		err = errors.Join(err, r.storeScan.unprovenWarning(waiting))
 	}
 	for _, f := range list {
 		idle, found := waiting[f.MessageID]
@@ -167,7 +167,7 @@ func (a *Adapter) notFailed(id string, err error) error {
 // reserve enters the flight of a message that waits for an operator, and removes it from the idle messages.
 func (r *run) reserve(ctx context.Context, id string) (idleMessage, error) {
 	select {
-	case <-r.listed:
+	case <-r.storeScan.listed:
 	case <-r.receiving.Done():
 	case <-ctx.Done():
 		return idleMessage{}, fmt.Errorf("the failed-message store is still being read: %w", ctx.Err())
@@ -209,7 +209,7 @@ func (r *run) putBack(idle idleMessage) {
 
 // inject gives a message to a worker of its workflow, and the flight with it.
 func (r *run) inject(ctx context.Context, idle idleMessage) (job, error) {
-	l := r.loop(idle.Workflow)
+	l := r.loops.get(idle.Workflow)
 	j, err := r.retryJob(ctx, l, idle)
 	if err != nil {
 		return job{}, err
@@ -238,8 +238,8 @@ func (r *run) retryJob(ctx context.Context, l *loop, idle idleMessage) (job, err
 		return job{}, fmt.Errorf("this adapter has no workflow %q: add it and try again, or drop the message", idle.Workflow)
 	}
 	j := job{entry: idle.Entry, retry: &retry{idle: idle, result: make(chan Outcome, 1)}}
-	if idle.status == idleStored && l.run.failed != nil {
-		f, err := l.run.failed.Get(ctx, idle.MessageID)
+	if idle.status == idleStored && l.run.options.Failed != nil {
+		f, err := l.run.options.Failed.Get(ctx, idle.MessageID)
 		switch {
 		case err == nil:
 			j.entry = f.entry()
@@ -265,7 +265,7 @@ func (r *run) retryJob(ctx context.Context, l *loop, idle idleMessage) (job, err
 // tryAgain carries a message that an operator has sent.
 func (l *loop) tryAgain(m *message, j job) {
 	m.retry = j.retry
-	m.settle = l.run.unpark(m.id)
+	m.settle = l.run.parked.take(m.id)
 	// A sender that was told that its message is safe, and repeated it all the same, may be gone by now.
 	m.noRedelivery = m.settle == nil || l.workflow.sourceForgets
 	m.outcome = Outcome{State: RetryDone}
@@ -308,7 +308,7 @@ func (l *loop) releaseHold(m *message, j job) bool {
 		if j.entry.Step == "" {
 			return nil
 		}
-		return l.run.mirror.Step(ctx, m.id, j.entry.Step, nil, true)
+		return l.run.Mirror.Step(ctx, m.id, j.entry.Step, nil, true)
 	})
 	if err != nil {
 		l.returnRetry(m, err)
@@ -323,7 +323,7 @@ func (l *loop) removeFromStore(m *message) {
 	if m.retry == nil || !m.retry.stored {
 		return
 	}
-	if err := l.run.failed.Remove(context.WithoutCancel(l.ctx), m.id); err != nil {
+	if err := l.run.options.Failed.Remove(context.WithoutCancel(l.ctx), m.id); err != nil {
 		l.workflow.counters.failure(err)
 		l.workflow.log.Error("a message that is done could not be removed from the failed-message store; do not try it again",
 			"message-id", m.id, "error", err)
@@ -350,11 +350,11 @@ func (a *Adapter) DropFailed(ctx context.Context, id string) error {
 	}
 	r.partsLeft(idle, partDropped)
 	a.log.Warn("a message was dropped, as somebody has asked for", "message-id", id, "workflow", idle.Workflow, "reason", idle.Reason)
-	if settle := r.unpark(id); settle != nil {
+	if settle := r.parked.take(id); settle != nil {
 		err = settle(ctx, nil)
 	}
-	if idle.status == idleStored && r.failed != nil {
-		err = errors.Join(err, r.failed.Remove(ctx, id))
+	if idle.status == idleStored && r.options.Failed != nil {
+		err = errors.Join(err, r.options.Failed.Remove(ctx, id))
 	}
 	return err
 }

@@ -87,7 +87,7 @@ func (l *loop) serve(m *message, s *serviceStep) error {
 	if err != nil {
 		return &stepError{step: s.id, err: err, needsRewind: true}
 	}
-	if !l.run.unmirrored {
+	if !l.run.Unmirrored {
 		if err := l.mirrorStep(m, s, now.encoded); err != nil {
 			return err
 		}

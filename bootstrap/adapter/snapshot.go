@@ -19,7 +19,7 @@ func (s *snapshot) none() bool { return s.encoded == nil && s.batches == nil }
 func (s *snapshot) size() int { return len(s.encoded) }
 
 // encodes says whether messages are encoded after each step: for the mirror, or for figures that have their size.
-func (l *loop) encodes() bool { return !l.run.unmirrored || l.workflow.cfg.Metrics.Slices > 0 }
+func (l *loop) encodes() bool { return !l.run.Unmirrored || l.workflow.cfg.Metrics.Slices > 0 }
 
 // needsSnapshot reports whether a message may have to go back to where it was before a step. A message that just returns to its source
 // when it fails does not.
@@ -98,7 +98,7 @@ func (l *loop) rewind(m *message) (err error) {
 		return nil
 	}
 	m.shared = false
-	m.batches, err = l.run.codec.Unmarshal(m.saved.encoded)
+	m.batches, err = l.run.adapter.codec.Unmarshal(m.saved.encoded)
 	switch {
 	case err != nil:
 		return fmt.Errorf("the mirrored message cannot be decoded: %w", err)

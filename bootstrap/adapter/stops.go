@@ -42,20 +42,20 @@ func StopMark(messageID string) (workflow string, ok bool) {
 // mark lets the mirror remember that a workflow is stopped.
 func (r *run) mark(ctx context.Context, u *unit) error {
 	id := stopPrefix + u.cfg.ID
-	if r.marks[u.cfg.ID] {
+	if r.stopMarks[u.cfg.ID] {
 		return nil
 	}
 	ctx, cancel := r.markContext(ctx)
 	defer cancel()
 	err := r.write(ctx, r.adapter.log, id, "stopped", func(ctx context.Context) error {
-		_, err := r.mirror.Receive(ctx, Entry{
+		_, err := r.Mirror.Receive(ctx, Entry{
 			MessageID: id, State: cluster.EntryReceived, Payload: []byte{}, Received: time.Now(),
 		})
 		if err != nil {
 			return err
 		}
 		// The hold lets operators see the mark. A mirror that refuses it has the mark all the same, or keeps nothing.
-		err = r.mirror.Hold(ctx, id, "an operator has stopped the workflow "+u.cfg.ID+"; bootstrap workflow start "+u.cfg.ID+" ends this")
+		err = r.Mirror.Hold(ctx, id, "an operator has stopped the workflow "+u.cfg.ID+"; bootstrap workflow start "+u.cfg.ID+" ends this")
 		if errors.Is(err, ErrRefused) {
 			return nil
 		}
@@ -64,13 +64,13 @@ func (r *run) mark(ctx context.Context, u *unit) error {
 	if err != nil {
 		return fmt.Errorf("workflow %s: the mirror could not be told that it is stopped, so the next master would start it: %w", u.cfg.ID, err)
 	}
-	r.marks[u.cfg.ID] = true
+	r.stopMarks[u.cfg.ID] = true
 	return nil
 }
 
 // unmark lets the mirror forget the stop of a workflow.
 func (r *run) unmark(ctx context.Context, workflow string) error {
-	if !r.marks[workflow] {
+	if !r.stopMarks[workflow] {
 		return nil
 	}
 	ctx, cancel := r.markContext(ctx)
@@ -80,7 +80,7 @@ func (r *run) unmark(ctx context.Context, workflow string) error {
 	if err != nil {
 		return fmt.Errorf("workflow %s: the mirror could not be told that it is started, so the next master would not start it: %w", workflow, err)
 	}
-	delete(r.marks, workflow)
+	delete(r.stopMarks, workflow)
 	return nil
 }
 
@@ -99,11 +99,11 @@ func (r *run) markContext(ctx context.Context) (context.Context, context.CancelF
 func (r *run) takeMarks(entries []Entry) (messages []Entry) {
 	for _, e := range entries {
 		if workflow, ok := StopMark(e.MessageID); ok {
-			r.marks[workflow] = true
+			r.stopMarks[workflow] = true
 			continue
 		}
 		if message, ok := strings.CutPrefix(e.MessageID, trialPrefix); ok {
-			r.trials[message] = string(e.Payload)
+			r.trials.unfinished[message] = string(e.Payload)
 			continue
 		}
 		if strings.HasPrefix(e.MessageID, memoryPrefix) {
@@ -136,19 +136,13 @@ func (r *run) postpone(u *unit, e Entry) {
 		u.counters.held.Add(1)
 		r.idle.add(e, idleHeld)
 	default:
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.undecided[e.Workflow] = append(r.undecided[e.Workflow], e)
+		r.backlog.addUndecided(e)
 	}
 }
 
 // decideAll decides about the messages that were in flight while the workflow was stopped, before anything new comes in.
 func (l *loop) decideAll() {
-	l.run.mu.Lock()
-	entries := l.run.undecided[l.workflow.cfg.ID]
-	delete(l.run.undecided, l.workflow.cfg.ID)
-	l.run.mu.Unlock()
-	for _, e := range entries {
+	for _, e := range l.run.backlog.takeUndecided(l.workflow.cfg.ID) {
 		if err := l.takeOver(l.ctx, e); err != nil {
 			l.workflow.log.Info("a message is left as it is", "message-id", e.MessageID, "reason", err)
 		}

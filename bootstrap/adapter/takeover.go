@@ -216,8 +216,8 @@ func (a *Adapter) takeOver(ctx context.Context, r *run, entries []Entry) error {
 		r.splitParts.add(e.MessageID)
 	}
 	switch {
-	case r.failed == nil:
-	case r.unmirrored: // only the store can recognize a stored message that its source delivers again, so it is read first
+	case r.options.Failed == nil:
+	case r.Unmirrored: // only the store can recognize a stored message that its source delivers again, so it is read first
 		settle := a.takeOverStored(r, byID)
 		r.afterStart(settle)
 	default:
@@ -236,7 +236,7 @@ func (a *Adapter) takeOver(ctx context.Context, r *run, entries []Entry) error {
 			}
 			continue
 		}
-		if l := r.loop(e.Workflow); l != nil {
+		if l := r.loops.get(e.Workflow); l != nil {
 			if err := l.takeOver(ctx, e); err != nil {
 				return err
 			}
@@ -264,7 +264,7 @@ func (a *Adapter) holdStray(ctx context.Context, r *run, e Entry) error {
 	r.idle.add(e, idleHeld)
 	a.log.Error("a message is held for an operator", "message-id", e.MessageID, "reason", e.Reason)
 	return r.write(ctx, a.log, e.MessageID, "held", func(ctx context.Context) error {
-		return r.mirror.Hold(ctx, e.MessageID, e.Reason)
+		return r.Mirror.Hold(ctx, e.MessageID, e.Reason)
 	})
 }
 
@@ -293,7 +293,7 @@ func (l *loop) decide(ctx context.Context, e Entry) (replay bool, err error) {
 		w.log.Warn("a message in flight is dropped, as on-takeover says", "message-id", e.MessageID, "step", e.Step)
 		w.counters.parts.left[partDropped].Add(uint64(e.parts))
 		return false, l.run.write(ctx, w.log, e.MessageID, "done", func(ctx context.Context) error {
-			return l.run.mirror.Done(ctx, e.MessageID)
+			return l.run.Mirror.Done(ctx, e.MessageID)
 		})
 	case w.cfg.OnTakeover == TakeoverHold && (!e.Released || e.State == cluster.EntryProducing): // an operator has decided, but not about a repeat
 		return false, l.holdEntry(ctx, e, "on-takeover is hold")
@@ -324,7 +324,7 @@ func isFailed(e Entry) bool {
 func (l *loop) holdEntry(ctx context.Context, e Entry, reason string) error {
 	l.workflow.log.Warn("a message in flight is held for an operator", "message-id", e.MessageID, "reason", reason)
 	err := l.write(ctx, e.MessageID, "held", func(ctx context.Context) error {
-		return l.run.mirror.Hold(ctx, e.MessageID, reason)
+		return l.run.Mirror.Hold(ctx, e.MessageID, reason)
 	})
 	if err != nil {
 		return err
@@ -339,7 +339,7 @@ func (l *loop) holdEntry(ctx context.Context, e Entry, reason string) error {
 func (l *loop) resume(m *message, e Entry) {
 	l.workflow.counters.resumed.Add(1)
 	m.saved, m.arrived, m.resumed = snapshot{encoded: e.Payload}, e.Received, true
-	m.forms = l.run.codec.Forms(e.Payload)
+	m.forms = l.run.adapter.codec.Forms(e.Payload)
 	m.become(stateReceived)
 	m.setArrival(e.Received)
 	if e.Step != "" {

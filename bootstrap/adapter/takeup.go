@@ -58,7 +58,7 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []Entry) error {
 				break // the others would fail alike
 			}
 		}
-		if l := r.loop(e.Workflow); l != nil && r.idle.statusOf(e.MessageID) == idleAwaited {
+		if l := r.loops.get(e.Workflow); l != nil && r.idle.statusOf(e.MessageID) == idleAwaited {
 			awaiting[l] = true
 		}
 	}
@@ -67,22 +67,8 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []Entry) error {
 
 // markDuplicate notes that a receiver may have a message, and reports whether this adapter has the message in any place.
 func (r *run) markDuplicate(id string) bool {
-	if r.idle.markDuplicate(id) || r.flights.markDuplicate(id) { // in the order in which a worker takes it
-		return true
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, left := range []map[string][]Entry{r.leftovers, r.undecided} {
-		for _, entries := range left {
-			for i := range entries {
-				if entries[i].MessageID == id {
-					entries[i].PossibleDuplicate = true
-					return true
-				}
-			}
-		}
-	}
-	return false
+	// The first two are in the order in which a worker takes a message, so that a message that moves is not missed.
+	return r.idle.markDuplicate(id) || r.flights.markDuplicate(id) || r.backlog.markDuplicate(id)
 }
 
 // doneSince reports whether a message has been finished since the mirror took it: its source may have delivered it again.
@@ -90,23 +76,23 @@ func doneSince(ctx context.Context, r *run, e Entry) bool {
 	if e.State == cluster.EntryHeld {
 		return false
 	}
-	done, err := r.mirror.Receive(ctx, e) // changes nothing for an id that is in flight
+	done, err := r.Mirror.Receive(ctx, e) // changes nothing for an id that is in flight
 	return done && err == nil
 }
 
 // ignoreMark removes the stop mark of a workflow that an operator stopped on a node which led alone. The stop does not count here.
 func (a *Adapter) ignoreMark(ctx context.Context, r *run, workflow string) {
-	if u := a.unit(workflow); u == nil || r.marks[workflow] {
+	if u := a.unit(workflow); u == nil || r.stopMarks[workflow] {
 		return
 	}
-	r.marks[workflow] = true
+	r.stopMarks[workflow] = true
 	err := r.unmark(ctx, workflow)
 	a.log.Warn("a workflow was stopped by an operator on a node that led alone; it is not stopped here", "workflow", workflow, "error", err)
 }
 
 // takeUp decides about one message. The caller has entered its flight, which takeUp leaves or hands to a worker.
 func (a *Adapter) takeUp(ctx context.Context, r *run, e Entry) error {
-	l := r.loop(e.Workflow)
+	l := r.loops.get(e.Workflow)
 	switch {
 	case e.FinishedElsewhere:
 		defer r.flights.leave(e.MessageID)
@@ -130,7 +116,7 @@ func (a *Adapter) takeUp(ctx context.Context, r *run, e Entry) error {
 		case l.injected <- job{entry: e}:
 		case <-l.receiving.Done():
 			r.flights.leave(e.MessageID)
-			r.leave(e)
+			r.backlog.addLeftover(e)
 		}
 	})
 	return nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/understudy-ha/understudy/internal/cluster"
@@ -30,6 +31,16 @@ const (
 	standbyWait = 30 * time.Second
 )
 
+// trials is the state of the trials in one run.
+type trials struct {
+	// turn is full while a message is on trial.
+	turn chan struct{}
+	// unfinished are the messages that the last master left on trial, each with the reason for holding it. Only Start uses them.
+	unfinished map[string]string
+	// noStandby says that a suspect has waited for a standby in vain.
+	noStandby atomic.Bool
+}
+
 // isSuspect reports whether a message may be poison: by the workflow's max-takeovers, or because it was held for that reason before.
 func (l *loop) isSuspect(e Entry) bool {
 	most := l.workflow.cfg.MaxTakeovers
@@ -40,7 +51,7 @@ func (l *loop) isSuspect(e Entry) bool {
 // crash this node while an innocent message is on trial.
 func (r *run) suspectAll(entries []Entry) {
 	suspected := slices.ContainsFunc(entries, func(e Entry) bool {
-		l := r.loop(e.Workflow)
+		l := r.loops.get(e.Workflow)
 		return l != nil && e.State != cluster.EntryHeld && l.isSuspect(e)
 	})
 	for i := range entries {
@@ -53,9 +64,9 @@ func (r *run) suspectAll(entries []Entry) {
 func (l *loop) awaitStandby(m *message) {
 	r := l.run
 	logged := false
-	for began := time.Now(); r.shared == nil || !r.shared(); {
-		if r.unattended.Load() || time.Since(began) >= standbyWait {
-			r.unattended.Store(true)
+	for began := time.Now(); !r.hasStandby(); {
+		if r.trials.noStandby.Load() || time.Since(began) >= standbyWait {
+			r.trials.noStandby.Store(true)
 			return
 		}
 		if !logged {
@@ -67,15 +78,15 @@ func (l *loop) awaitStandby(m *message) {
 			return
 		}
 	}
-	r.unattended.Store(false)
+	r.trials.noStandby.Store(false)
 }
 
 // beginTrial is called before a component works on a suspect, and before the gate is asked for that. Call end afterwards.
 func (l *loop) beginTrial(m *message, step string) (end func()) {
 	leave := func() {}
 	select {
-	case l.run.alone <- struct{}{}:
-		leave = sync.OnceFunc(func() { <-l.run.alone })
+	case l.run.trials.turn <- struct{}{}:
+		leave = sync.OnceFunc(func() { <-l.run.trials.turn })
 	case <-l.receiving.Done(): // a stop does not wait for the turn
 	case <-m.ctx.Done():
 	}
@@ -89,7 +100,7 @@ func (l *loop) beginTrial(m *message, step string) (end func()) {
 	// Without the mark the message continues like any other. If the mirror may not be written any more, the gate says so next.
 	_ = l.write(l.ctx, m.id, "on trial", func(ctx context.Context) error {
 		marked = true
-		_, err := l.run.mirror.Receive(ctx, mark)
+		_, err := l.run.Mirror.Receive(ctx, mark)
 		return err
 	})
 	return func() {
@@ -105,7 +116,7 @@ func (l *loop) beginTrial(m *message, step string) (end func()) {
 func (r *run) endTrial(working context.Context, mark string) {
 	ctx, cancel := outlasting(working, r.options.Grace/10)
 	defer cancel()
-	err := write(ctx, r.gate.Check, r.adapter.log, mark, "released", func(ctx context.Context) error { return r.release(ctx, mark) })
+	err := write(ctx, r.Gate.Check, r.adapter.log, mark, "released", func(ctx context.Context) error { return r.release(ctx, mark) })
 	if err != nil {
 		r.adapter.log.Warn("the mirror has not heard that a message was survived: whoever leads next will hold it, if it is in flight still",
 			"message-id", strings.TrimPrefix(mark, trialPrefix), "error", err)
@@ -116,19 +127,19 @@ func (r *run) endTrial(working context.Context, mark string) {
 func (a *Adapter) holdOnTrial(ctx context.Context, r *run, entries []Entry) error {
 	for i := range entries {
 		e := &entries[i]
-		reason, onTrial := r.trials[e.MessageID]
+		reason, onTrial := r.trials.unfinished[e.MessageID]
 		if !onTrial || e.State == cluster.EntryHeld || e.FinishedElsewhere {
 			continue
 		}
 		a.log.Error("a message is held for an operator", "workflow", e.Workflow, "message-id", e.MessageID, "reason", reason)
-		err := r.write(ctx, a.log, e.MessageID, "held", func(ctx context.Context) error { return r.mirror.Hold(ctx, e.MessageID, reason) })
+		err := r.write(ctx, a.log, e.MessageID, "held", func(ctx context.Context) error { return r.Mirror.Hold(ctx, e.MessageID, reason) })
 		if err != nil {
 			return err
 		}
 		e.PossibleDuplicate = e.PossibleDuplicate || e.State == cluster.EntryProducing
 		e.State, e.Reason = cluster.EntryHeld, reason
 	}
-	for message := range r.trials {
+	for message := range r.trials.unfinished {
 		r.endTrial(ctx, trialPrefix+message)
 	}
 	return nil

@@ -128,7 +128,7 @@ func (a *Adapter) stopUnit(ctx context.Context, u *unit) error {
 	}
 	ctx, release := extended(ctx, a.options.Grace)
 	defer release()
-	l.run.settleParked(ctx, u.cfg.ID, errWorkflowStopping)
+	l.run.parked.giveBack(ctx, u.cfg.ID, errWorkflowStopping)
 	l.run.withdraw(l)
 	u.loop = nil
 	return errors.Join(u.workflow.node.stop(ctx), u.workflow.node.close(ctx))

@@ -175,7 +175,7 @@ func (l *loop) mayGoOn(m *message) error {
 // next master does with them what this loop would have done.
 func (l *loop) mayLeaveWaiting() bool {
 	return l.run.receiving.Err() == nil || // this workflow stops alone, and this node keeps its messages
-		l.workflow.cfg.OnTakeover == TakeoverReplay && l.run.shared != nil && l.run.shared()
+		l.workflow.cfg.OnTakeover == TakeoverReplay && l.run.hasStandby()
 }
 
 // mayLeave reports whether this message may be left while it waits. It may not if a receiver has a part of it, its sender waits for the

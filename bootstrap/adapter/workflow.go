@@ -114,7 +114,7 @@ func (l *loop) write(ctx context.Context, id, change string, op func(context.Con
 // the gate, which the next step asks. A cancelled loop still goes through write: its message must not count as done, since the source
 // delivers it again.
 func (l *loop) writeFirstOrLast(id, change string, op func(context.Context) error) error {
-	if l.run.unmirrored && l.ctx.Err() == nil {
+	if l.run.Unmirrored && l.ctx.Err() == nil {
 		return op(l.ctx)
 	}
 	return l.write(l.ctx, id, change, op)
@@ -320,7 +320,7 @@ func (l *loop) mirrorAtStop(m *message, entry Entry) {
 	defer cancel()
 	done := false
 	err := l.run.write(ctx, l.workflow.log, m.id, "received", func(ctx context.Context) (err error) {
-		done, err = l.run.mirror.Receive(ctx, entry)
+		done, err = l.run.Mirror.Receive(ctx, entry)
 		return err
 	})
 	if err == nil && !done {
@@ -332,7 +332,7 @@ func (l *loop) mirrorAtStop(m *message, entry Entry) {
 func (l *loop) leaveReplays(entries []Entry) {
 	for _, e := range entries {
 		l.run.flights.leave(e.MessageID)
-		l.run.leave(e)
+		l.run.backlog.addLeftover(e)
 	}
 }
 
@@ -406,7 +406,7 @@ func (l *loop) handle(j job, w *worker) {
 	}
 	switch found {
 	case idleAwaited:
-		if entry.Payload == nil && l.run.unmirrored {
+		if entry.Payload == nil && l.run.Unmirrored {
 			m.possibleDuplicate = true // see loop.payload
 			m.parts = entry.parts
 			l.accept(m, j.delivery.Batch)
@@ -425,7 +425,7 @@ func (l *loop) handle(j job, w *worker) {
 			l.acknowledge(m)
 			return
 		}
-		l.run.park(m)
+		l.run.parked.add(m)
 	case idleElsewhere:
 		l.workflow.log.Info("a message was delivered that another workflow has begun with, and is given back for it", "message-id", m.id)
 		l.settleFailed(m, errOtherWorkflow)
@@ -447,7 +447,7 @@ func (l *loop) accept(m *message, batch Batch) {
 		}
 		var answer error
 		err = l.writeFirstOrLast(m.id, "received", func(ctx context.Context) error {
-			done, answer = l.run.mirror.Receive(ctx, entry)
+			done, answer = l.run.Mirror.Receive(ctx, entry)
 			return answer
 		})
 		switch {
@@ -472,7 +472,7 @@ func (l *loop) accept(m *message, batch Batch) {
 	if m.state == stateNew {
 		m.become(stateReceived)
 	}
-	m.stepWatch.fresh = m.workflowWatch.fresh && l.run.unmirrored // no time has passed since it came in
+	m.stepWatch.fresh = m.workflowWatch.fresh && l.run.Unmirrored // no time has passed since it came in
 	if l.acknowledgesEarly() {
 		if !l.acknowledge(m) {
 			return
@@ -485,7 +485,7 @@ func (l *loop) accept(m *message, batch Batch) {
 // acknowledgesEarly reports whether the source may be acknowledged as soon as the mirror has a message. By default that needs another
 // node in sync; acknowledge: early does not.
 func (l *loop) acknowledgesEarly() bool {
-	return l.workflow.earlyAck && (l.workflow.cfg.Acknowledge == AcknowledgeEarly || l.run.shared != nil && l.run.shared())
+	return l.workflow.earlyAck && (l.workflow.cfg.Acknowledge == AcknowledgeEarly || l.run.hasStandby())
 }
 
 // initMessage fills m from the batch of a delivery, and returns its entry for the mirror.
