@@ -4,13 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/cenkalti/backoff/v5"
 )
 
 // run is one mastership: what the workflows share while the adapter is started.
@@ -165,97 +162,6 @@ func (r *run) halted() error {
 		return left(ErrStopping)
 	}
 	return left(ErrGateShut)
-}
-
-// release takes an entry out of the mirror, which may not have it at all.
-func (r *run) release(ctx context.Context, id string) error {
-	if err := r.Mirror.Release(ctx, id); !errors.Is(err, ErrRefused) {
-		return err
-	}
-	return nil
-}
-
-// done records in the mirror that a message is finished. A refusal means that an earlier call has recorded it, and only its answer was
-// lost.
-func (r *run) done(ctx context.Context, id string) error {
-	if err := r.Mirror.Done(ctx, id); !errors.Is(err, ErrRefused) {
-		return err
-	}
-	return nil
-}
-
-// resume ends the hold of a message in the mirror, so that any master continues with it. It returns ErrRefused if the mirror is no
-// Resumer.
-func (r *run) resume(ctx context.Context, id string) error {
-	if resumer, able := r.Mirror.(Resumer); able {
-		return resumer.Resume(ctx, id)
-	}
-	return ErrRefused
-}
-
-// write changes the mirror on behalf of the run: the stop of a single workflow does not end it.
-func (r *run) write(ctx context.Context, log *slog.Logger, id, change string, op func(context.Context) error) error {
-	return write(ctx, r.halted, log, id, change, op)
-}
-
-// write changes the mirror, and repeats op until it succeeds. It returns an errLeft if the mirror refuses, or if halted ends the
-// attempts: the mirror of a term is written only while the gate of that term is open.
-func write(
-	ctx context.Context, halted func() error, log *slog.Logger, id, change string, op func(context.Context) error,
-) error {
-	for wait := newBackOff(); ; {
-		if err := halted(); err != nil {
-			return err
-		}
-		err := op(ctx)
-		switch {
-		case err == nil:
-			return nil
-		case errors.Is(err, ErrNotLeading):
-			return left(err)
-		case errors.Is(err, ErrRefused):
-			log.Error("the mirror refused a change", "message-id", id, "change", change, "error", err)
-			return left(err)
-		}
-		if err := halted(); err != nil {
-			return err
-		}
-		log.Warn("the mirror could not be written, trying again", "message-id", id, "change", change, "error", err)
-		if !sleep(ctx, wait.NextBackOff()) {
-			if err := halted(); err != nil {
-				return err
-			}
-			return left(context.Cause(ctx))
-		}
-	}
-}
-
-// backOff gives the pauses between the attempts of one step.
-func (r *Retry) backOff() *backoff.ExponentialBackOff {
-	return growing(r.Delay, r.Factor, r.MaxDelay)
-}
-
-// newBackOff gives the pauses after failures: from 100 ms doubling up to 30 s.
-func newBackOff() *backoff.ExponentialBackOff {
-	return growing(100*time.Millisecond, 2, 30*time.Second)
-}
-
-// growing returns pauses from first to longest, each factor times as long as the one before. Each is up to 50 % longer or shorter by
-// chance, so that nodes and workers do not keep in step.
-func growing(first time.Duration, factor float64, longest time.Duration) *backoff.ExponentialBackOff {
-	return &backoff.ExponentialBackOff{InitialInterval: first, Multiplier: factor, RandomizationFactor: 0.5, MaxInterval: longest}
-}
-
-// sleep returns false if ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // startupTasks is the work that a takeover puts off until the workflows run, because it must not wait for a disk. The adapter's

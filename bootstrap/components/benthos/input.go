@@ -150,5 +150,5 @@ func (c *Consumer) Unconnected() error {
 	return c.input.unconnected()
 }
 
-// Redelivers is false: without ids nobody can tell what comes again.
+// Redelivers is false: without ids a message that comes again cannot be recognized.
 func (c *Consumer) Redelivers() bool { return false }
