@@ -12,7 +12,7 @@ const (
 	// ReleasedForms are those of version b8ea75b, which tells no number.
 	ReleasedForms Forms = iota
 	// PartForms: a part that fails becomes a message of its own, called 1001!2.3; batch 2 of message 1001 is 1001!0.2 and no more 1001#2, its
-	// part 2 is the file 1001%2F2 and no more 1001-2; fs marks the name of a claimed file where its filter leaves no room for that; the
+	// part 2 is the file 1001!%2F2 and no more 1001-2; fs marks the name of a claimed file where its filter leaves no room for that; the
 	// mirror keeps the types of metadata.
 	PartForms
 	// NewestForms are all that this version understands.

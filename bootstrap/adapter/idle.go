@@ -156,6 +156,13 @@ func (s *idleMessages) statusOf(id string) idleStatus {
 	return s.entries[id].status
 }
 
+// payloadOf returns the payload of a message; nil for an unknown id, and for a message that the store has.
+func (s *idleMessages) payloadOf(id string) []byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.entries[id].Payload
+}
+
 // dropPayload frees the payload of a message that the failed-message store has.
 func (s *idleMessages) dropPayload(id string) {
 	s.mu.Lock()

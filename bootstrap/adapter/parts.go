@@ -15,8 +15,9 @@ import (
 // A part of a message that fails becomes a message of its own, while the others go on. Its id is made of the message's id and of
 // where the part was, so that it is the same if the message is taken over and fails again.
 
-// partLike matches ids that end like the id of a part, with or without the exclamation marks that sourceID adds.
-var partLike = regexp.MustCompile(`![0-9]+\.[0-9]+!*$`)
+// partLike matches ids that end like the name of a part, of a batch or of what an on-error gets, with or without the exclamation marks
+// that sourceID adds.
+var partLike = regexp.MustCompile(`!([0-9]+\.[0-9]+|/[0-9]+|error)!*$`)
 
 // partID names a part that a step has failed: the step's place among the steps of the workflow, and the part's number in the message,
 // both from 1.
@@ -39,13 +40,15 @@ func batchID(message string, number int, forms Forms) string {
 	return partID(message, 0, number)
 }
 
-// sourceID appends "!" to an id from a source that looks like the id of a part, so that the two cannot collide. A message that has
-// already begun under the unchanged id keeps it.
+// sourceID appends "!" to an id from a source that looks like the name of a part, so that the two cannot collide.
 func (l *loop) sourceID(id string) string {
-	if strings.Contains(id, "!") && partLike.MatchString(id) && l.run.understood() >= PartForms && l.run.idle.statusOf(id) == notIdle {
-		return id + "!"
+	if !strings.Contains(id, "!") || !partLike.MatchString(id) || l.run.understood() < PartForms {
+		return id
 	}
-	return id
+	if payload := l.run.idle.payloadOf(id); payload != nil && l.run.adapter.codec.Forms(payload) < PartForms {
+		return id // the message has begun under this id, beside nodes of version b8ea75b
+	}
+	return id + "!"
 }
 
 // errAlreadySplit says that a part is under way as a message of its own, or has been finished as such.

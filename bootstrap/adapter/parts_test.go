@@ -243,14 +243,34 @@ func TestPartsAfterTakeover(t *testing.T) {
 	}
 }
 
+// A message whose sender has chosen the id of a part in the store is not taken for a repeat of that part.
+func TestSourceNamesAStoredPart(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		w.failed = newFailedStore(w)
+		w.factory.services = map[string]serviceFunc{"check": markBad}
+		source := w.source()
+		a := w.start(t, workflowText("services: [{id: check, do: x}]"))
+		for _, m := range [][2]string{{"m", "a|bad"}, {"m!1.2", "other"}} {
+			d := source.delivery(m[0])
+			d.Batch = newBatch(m[1])
+			source.input <- d
+			synctest.Wait()
+		}
+		if !w.has("store put m!1.2") || !w.has("produce files/w/producer other as m!1.2!") {
+			t.Errorf("calls:\n\t%s", strings.Join(w.calls(), "\n\t"))
+		}
+		stop(t, a)
+	})
+}
+
 // No sender can choose an id that is that of a part of another message.
 func TestSourcesCannotNameParts(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
-		w.source().put("m!1.2", "m!1.2!", "m!", "m!1", "m")
+		w.source().put("m!1.2", "m!1.2!", "m!", "m!1", "m", "m/2", "m!/2", "m!error")
 		close(w.source().input)
 		a := w.start(t, workflowText())
 		<-a.Done()
-		for _, id := range []string{"m!1.2!", "m!1.2!!", "m!", "m!1", "m"} {
+		for _, id := range []string{"m!1.2!", "m!1.2!!", "m!", "m!1", "m", "m/2", "m!/2!", "m!error!"} {
 			if !w.done[id] {
 				t.Errorf("%s is not done: %v", id, w.done)
 			}

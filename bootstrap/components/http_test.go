@@ -152,7 +152,7 @@ func TestEachPartHasItsKey(t *testing.T) {
 			must(t, errors.Join(<-sent, <-sent))
 			mu.Lock()
 			defer mu.Unlock()
-			want := map[string]string{"a": "m", "b": "m/2"}
+			want := map[string]string{"a": "m", "b": "m!/2"}
 			if name == "gathered" {
 				want["c"] = "n"
 			}

@@ -74,7 +74,7 @@ func (p *Producer) parts(batch adapter.Batch) (parts []part, term string, err er
 		return nil, "", err
 	}
 	for i, m := range messages {
-		id := message.PartID(messages, i)
+		id := message.PartID(messages, i, adapter.NewestForms)
 		m.MetaSetMut(metaKey, id)
 		list, err := p.config.values.of(m, p.config.dialect)
 		if err != nil {

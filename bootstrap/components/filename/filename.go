@@ -27,13 +27,23 @@ func ForID(id string) string {
 // drawn are ids that consumers and the engine make: hashes and UUIDs, with what is added for messages that were split.
 var drawn = regexp.MustCompile(`^(?:[0-9a-f]{32}|[0-9a-f]{64}|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})(?:[#!][0-9.#!]*)?$`)
 
-// PartSuffix comes after the name of a message's id in that of its part n, from 1 on. After an id that users or their senders have chosen it
-// has a %, so that part 2 of message 1001 is not taken for message 1001-2.
-func PartSuffix(id string, n int, forms adapter.Forms) string {
+// PartSeparator stands between the id of a message and the number of one of its parts. After an id that a sender has chosen it begins
+// with "!", so that part 2 of message 1001 is not taken for message 1001/2. The engine changes chosen ids that end in this form.
+func PartSeparator(id string, forms adapter.Forms) string {
 	if forms < adapter.PartForms || drawn.MatchString(id) {
+		return "/"
+	}
+	return "!/"
+}
+
+// PartSuffix comes after the name of a message's id in the file name of its part n, from 1 on. After an id that a sender has chosen it
+// is the escaped PartSeparator, so that part 2 of message 1001 is not taken for message 1001-2 either.
+func PartSuffix(id string, n int, forms adapter.Forms) string {
+	separator := PartSeparator(id, forms)
+	if separator == "/" {
 		return "-" + strconv.Itoa(n)
 	}
-	return "%2F" + strconv.Itoa(n)
+	return escape(separator) + strconv.Itoa(n)
 }
 
 // Hash is a name without any likeness to the id, of 64 bytes.

@@ -114,7 +114,7 @@ func TestProducerSplitMessages(t *testing.T) {
 			must(t, producer.Produce(t.Context(), batch))
 		}
 	}
-	expectNames(t, dir, "id#2%2F1-a.txt", "id#2%2F2-a.txt", "id%2F1-a.txt", "id%2F2-a.txt")
+	expectNames(t, dir, "id!%2F1-a.txt", "id!%2F2-a.txt", "id#2!%2F1-a.txt", "id#2!%2F2-a.txt")
 }
 
 func named(t *testing.T, dir, name string, idempotent bool) *folder.Producer {
@@ -132,7 +132,7 @@ func TestProducerNames(t *testing.T) {
 	batch := outgoing("id", "7:a", "x", "y")
 	batch.SetMeta("kind", "order")
 	must(t, producer.Produce(t.Context(), batch))
-	expectNames(t, dir, "order-id%2F1.json", "order-id%2F2.json")
+	expectNames(t, dir, "order-id!%2F1.json", "order-id!%2F2.json")
 
 	// A name without the id cannot tell a repeat from another message, and nothing is written over.
 	dir = t.TempDir()
@@ -376,5 +376,5 @@ func TestNamesOfPartsMeetNoOtherMessage(t *testing.T) {
 	must(t, producer.Produce(t.Context(), outgoing("1001-2", "1:a", "another order")))
 	released := adapter.WithForms(t.Context(), func() adapter.Forms { return adapter.ReleasedForms })
 	must(t, producer.Produce(released, outgoing("1000", "1:a", "first", "second")))
-	expectNames(t, dir, "1000-1", "1000-2", "1001%2F1", "1001%2F2", "1001-2")
+	expectNames(t, dir, "1000-1", "1000-2", "1001!%2F1", "1001!%2F2", "1001-2")
 }

@@ -193,7 +193,7 @@ func TestParts(t *testing.T) {
 	if !is || len(some.Failed) != 1 || !adapter.IsContent(some.Failed[1]) {
 		t.Errorf("%v", some)
 	}
-	if len(to.seen) != 3 || to.seen[0].key != "m1" || to.seen[1].key != "m1/2" || to.seen[2].key != "m1/3" {
+	if len(to.seen) != 3 || to.seen[0].key != "m1" || to.seen[1].key != "m1!/2" || to.seen[2].key != "m1!/3" {
 		t.Errorf("%+v", to.seen)
 	}
 	// If nothing was taken, each part has its own reason all the same: one can be repeated, the other cannot.

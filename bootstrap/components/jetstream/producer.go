@@ -102,7 +102,7 @@ func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
 
 // produce publishes a part.
 func (p *Producer) produce(ctx context.Context, messages service.MessageBatch, i int) error {
-	msg, err := p.message(messages, i)
+	msg, err := p.message(messages, i, adapter.FormsIn(ctx)())
 	if err != nil {
 		return p.open.wrap("produce", "", err)
 	}
@@ -113,7 +113,7 @@ func (p *Producer) produce(ctx context.Context, messages service.MessageBatch, i
 }
 
 // message is a part as it is published.
-func (p *Producer) message(messages service.MessageBatch, i int) (*nats.Msg, error) {
+func (p *Producer) message(messages service.MessageBatch, i int, forms adapter.Forms) (*nats.Msg, error) {
 	part := messages[i]
 	subject := p.config.Static
 	if subject == "" {
@@ -145,7 +145,7 @@ func (p *Producer) message(messages service.MessageBatch, i int) (*nats.Msg, err
 	id := text(part, adapter.MetaMessageID)
 	if id != "" {
 		header.Set(HeaderMessageID, message.HeaderID(id, false))
-		header.Set(jetstream.MsgIDHeader, message.HeaderID(message.PartID(messages, i), false))
+		header.Set(jetstream.MsgIDHeader, message.HeaderID(message.PartID(messages, i, forms), false))
 	}
 	if term := text(part, adapter.MetaTerm); term != "" {
 		header.Set(HeaderTerm, term)

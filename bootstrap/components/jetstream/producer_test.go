@@ -93,7 +93,7 @@ func TestPartsAreNoRepeats(t *testing.T) {
 			t.Error("metadata became a header, and none was to")
 		}
 	}
-	if got := strings.Join(ids, " "); got != "id-1 id-1/2 id-1!error" {
+	if got := strings.Join(ids, " "); got != "id-1 id-1!/2 id-1!error" {
 		t.Errorf("published %s", got)
 	}
 }

@@ -3,6 +3,9 @@ package message_test
 import (
 	"testing"
 
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
@@ -19,6 +22,23 @@ func TestHeaderID(t *testing.T) {
 		}
 		if known["A"] != "A" || known["a b"] != "a b" || !ascii && known["ä"] != "ä" {
 			t.Errorf("what a header can hold has changed: %q", known)
+		}
+	}
+}
+
+// The name of a part is not the id that a sender would give to another message.
+func TestPartID(t *testing.T) {
+	const made = "01234567-89ab-cdef-0123-456789abcdef"
+	for _, test := range []struct {
+		id    string
+		forms adapter.Forms
+		want  string
+	}{{"1001", adapter.NewestForms, "1001!/2"}, {"1001", adapter.ReleasedForms, "1001/2"}, {made, adapter.NewestForms, made + "/2"}} {
+		batch := message.NewBatch(service.MessageBatch{service.NewMessage(nil), service.NewMessage(nil)})
+		batch.SetMeta(adapter.MetaMessageID, test.id)
+		first, second := message.PartID(batch.Messages(), 0, test.forms), message.PartID(batch.Messages(), 1, test.forms)
+		if first != test.id || second != test.want {
+			t.Errorf("%+v: %s and %s", test, first, second)
 		}
 	}
 }

@@ -96,7 +96,7 @@ func TestForms(t *testing.T) {
 		}
 		return nil
 	})
-	expect("last", "a\nbad", "last%2F1", "last!2.2")
+	expect("last", "a\nbad", "last!%2F1", "last!2.2")
 	if err := r.Stop(r.Within()); err != nil {
 		t.Error(err)
 	}
