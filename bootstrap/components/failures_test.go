@@ -6,9 +6,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 )
 
@@ -120,4 +122,30 @@ func TestServiceThatHangs(t *testing.T) {
 	}
 	close(end)
 	must(t, hanging.Close(within(t)))
+}
+
+// The answer of a server decides whether a step is repeated, also when the request is made inside of another component.
+func TestStatusInsideOfOtherComponents(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		status, _ := strconv.Atoi(strings.TrimPrefix(r.URL.Path, "/"))
+		w.WriteHeader(status)
+	}))
+	defer server.Close()
+	made := factory(t, components.Options{})
+	for status, content := range map[string]bool{"401": false, "503": false, "400": true, "422": true} {
+		options := "{url: '" + server.URL + "/" + status + "', retries: 0}"
+		for _, text := range []string{"branch: {processors: [{http: OPTIONS}]}", "try: [{mapping: root = 1}, {http: OPTIONS}]"} {
+			out, err := processor(t, made, strings.Replace(text, "OPTIONS", options, 1)).Process(within(t), batch("x"))
+			must(t, err)
+			if err := out[0].Err(); err == nil || adapter.IsContent(err) != content {
+				t.Errorf("%s: %v; a fault of the content: want %v", text, err, content)
+			}
+		}
+		output := producer(t, made, "reject_errored: {http_client: "+options+"}")
+		must(t, output.Open(t.Context()))
+		if err := output.Produce(within(t), batch("x")); err == nil || adapter.IsContent(err) != content {
+			t.Errorf("reject_errored: %v; a fault of the content: want %v", err, content)
+		}
+		must(t, output.Close(within(t)))
+	}
 }

@@ -6,7 +6,6 @@ import (
 	"io"
 	"io/fs"
 	"net"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -14,6 +13,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
 // The engine repeats a step only if that can help. Benthos does not say what a failure is about, so this file decides it from the type
@@ -53,12 +53,6 @@ func (r *Runtime) outputReach(node *yaml.Node) reach {
 	return reachAll
 }
 
-// statusInError finds an HTTP status in the text of Benthos's errors, whose type is not exported. TestFaults would notice a change.
-var statusInError = regexp.MustCompile(`unexpected response code \(([0-9]{3})\)`)
-
-// contentStatus are the HTTP statuses by which a receiver says that it will never take this content.
-var contentStatus = []string{"400", "413", "415", "422"}
-
 // contentErrorTexts occur in the errors of mappings and interpolations that fail before anything is sent.
 var contentErrorTexts = []string{"failed assignment", "interpolation error", "rejecting due to failed processing"}
 
@@ -75,20 +69,19 @@ func (r reach) isContentFault(err error) bool {
 		return !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded)
 	}
 	text := err.Error()
-	if status := statusInError.FindStringSubmatch(text); status != nil {
-		return slices.Contains(contentStatus, status[1])
-	}
 	if slices.ContainsFunc(contentErrorTexts, func(words string) bool { return strings.Contains(text, words) }) {
 		return true
 	}
 	return r == reachSome && !isExternal(err)
 }
 
-// isExternal reports whether an error is about a connection, a file or a deadline.
+// isExternal reports whether an error is about a server, a connection, a file or a deadline.
 func isExternal(err error) bool {
 	var network net.Error
 	var path *fs.PathError
-	return errors.As(err, &network) || errors.As(err, &path) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) ||
+	var external *message.ExternalError
+	return errors.As(err, &external) || errors.As(err, &network) || errors.As(err, &path) ||
+		errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) ||
 		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, service.ErrNotConnected) ||
 		errors.Is(err, service.ErrKeyNotFound)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
 // Client sends requests made from messages. It is safe for concurrent use.
@@ -119,8 +120,11 @@ func (c *Client) send(ctx context.Context, messages service.MessageBatch, d deli
 			}
 		}
 		got, err := c.once(ctx, messages, d)
-		if err == nil || attempt >= c.retries || adapter.IsContent(err) || ctx.Err() != nil {
+		if err == nil || adapter.IsContent(err) {
 			return got, err
+		}
+		if attempt >= c.retries || ctx.Err() != nil {
+			return nil, &message.ExternalError{Err: err}
 		}
 		d.repeated = true
 		pause := pauses.NextBackOff()
