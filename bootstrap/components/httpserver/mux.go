@@ -15,10 +15,13 @@ import (
 // Mux is an HTTP multiplexer for inputs and outputs without an address of their own, with paths as Benthos has them: /orders/{id}
 // has a variable, which becomes metadata, and /all/ is for everything below it, too. It is safe for concurrent use.
 type Mux struct {
-	mu       sync.Mutex
+	mu       sync.RWMutex
 	handlers map[string][]*handler // by path, the newest last; guarded by mu
-	expected []string              // guarded by mu
-	// router is made anew at each change, because a router in use cannot be changed.
+	expected map[string]bool       // guarded by mu
+	// routed are the paths that router has: those that are expected or have a handler. Guarded by mu.
+	routed map[string]bool
+	// router is made anew when these paths change, because a router in use cannot be changed. That compiles every path, so the router
+	// has no handlers in it: they change whenever a workflow starts or stops.
 	router atomic.Pointer[mux.Router]
 }
 
@@ -34,12 +37,12 @@ func (m *Mux) Handle(path string, serve http.Handler) (remove func()) {
 	}
 	added := &handler{serve}
 	m.handlers[path] = append(m.handlers[path], added)
-	m.routeLocked()
+	m.updateLocked(path)
 	return func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.handlers[path] = slices.DeleteFunc(m.handlers[path], func(h *handler) bool { return h == added })
-		m.routeLocked()
+		m.updateLocked(path)
 	}
 }
 
@@ -49,8 +52,14 @@ func (m *Mux) Handle(path string, serve http.Handler) (remove func()) {
 func (m *Mux) Expect(paths []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.expected = paths
-	m.routeLocked()
+	expected := make(map[string]bool, len(paths))
+	for _, path := range paths {
+		expected[path] = true
+	}
+	if !maps.Equal(expected, m.expected) {
+		m.expected = expected
+		m.routeLocked()
+	}
 }
 
 func notNow(w http.ResponseWriter, _ *http.Request) {
@@ -64,25 +73,40 @@ func (m *Mux) Forget(paths []string) {
 	defer m.mu.Unlock()
 	for _, path := range paths {
 		delete(m.handlers, path)
+		m.updateLocked(path)
 	}
-	m.routeLocked()
+}
+
+// updateLocked makes the router anew if it lacks a path that is wanted, or has a path that is not.
+func (m *Mux) updateLocked(path string) {
+	if wanted := m.expected[path] || len(m.handlers[path]) > 0; wanted != m.routed[path] {
+		m.routeLocked()
+	}
 }
 
 func (m *Mux) routeLocked() {
-	handlers := map[string]http.Handler{}
-	for _, path := range m.expected {
-		handlers[path] = http.HandlerFunc(notNow)
-	}
+	m.routed = map[string]bool{}
+	maps.Copy(m.routed, m.expected)
 	for path, registered := range m.handlers {
 		if len(registered) > 0 {
-			handlers[path] = registered[len(registered)-1]
+			m.routed[path] = true
 		}
 	}
 	router := mux.NewRouter()
-	for _, path := range slices.SortedFunc(maps.Keys(handlers), narrower) {
-		Route(router, path).Handler(handlers[path])
+	for _, path := range slices.SortedFunc(maps.Keys(m.routed), narrower) {
+		Route(router, path).HandlerFunc(func(w http.ResponseWriter, r *http.Request) { m.handlerOf(path).ServeHTTP(w, r) })
 	}
 	m.router.Store(router)
+}
+
+// handlerOf returns the newest handler of a routed path.
+func (m *Mux) handlerOf(path string) http.Handler {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if registered := m.handlers[path]; len(registered) > 0 {
+		return registered[len(registered)-1]
+	}
+	return http.HandlerFunc(notNow)
 }
 
 // narrower orders paths so that the first that fits a request is the right one: paths without variables, paths with variables,
