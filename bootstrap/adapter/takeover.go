@@ -1,10 +1,12 @@
 package adapter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/understudy-ha/understudy/internal/cluster"
@@ -32,28 +34,57 @@ func (a *Adapter) takeOver(ctx context.Context, r *run, entries []Entry) error {
 	}
 	r.suspectAll(entries)
 	slices.SortStableFunc(entries, func(x, y Entry) int { return x.Received.Compare(y.Received) })
+	writing := writeGroup{places: make(chan struct{}, takeoverWrites)}
 	for _, e := range entries {
-		if e.FinishedElsewhere {
-			if err := a.conclude(ctx, r, e); err != nil {
-				return err
-			}
-			continue
-		}
-		if l := r.loops.get(e.Workflow); l != nil {
+		l := r.loops.get(e.Workflow)
+		switch {
+		case e.FinishedElsewhere:
+			writing.start(func() error { return a.conclude(ctx, r, e) })
+		case l != nil && l.workflow.neverReplays(e):
+			writing.start(func() error { return l.takeOver(ctx, e) })
+		case l != nil: // replays keep their order
 			if err := l.takeOver(ctx, e); err != nil {
-				return err
+				return cmp.Or(writing.wait(), err)
 			}
-			continue
-		}
-		if u := a.unit(e.Workflow); u != nil {
-			r.postpone(u, e)
-			continue
-		}
-		if err := a.holdStray(ctx, r, e); err != nil {
-			return err
+		case a.unit(e.Workflow) != nil:
+			r.postpone(a.unit(e.Workflow), e)
+		default:
+			writing.start(func() error { return a.holdStray(ctx, r, e) })
 		}
 	}
-	return nil
+	return writing.wait()
+}
+
+// takeoverWrites is how many messages a takeover holds or drops at once. Their changes share the round trips to the standbys, which no
+// workflow starts before.
+const takeoverWrites = 256
+
+// writeGroup runs as many writes to the mirror at once as it has places, and keeps the first error.
+type writeGroup struct {
+	places  chan struct{}
+	running sync.WaitGroup
+	failed  sync.Once
+	err     error
+}
+
+func (g *writeGroup) start(write func() error) {
+	g.places <- struct{}{}
+	g.running.Go(func() {
+		defer func() { <-g.places }()
+		if err := write(); err != nil {
+			g.failed.Do(func() { g.err = err })
+		}
+	})
+}
+
+func (g *writeGroup) wait() error {
+	g.running.Wait()
+	return g.err
+}
+
+// neverReplays reports whether on-takeover will hold or drop a message, which is a write to the mirror.
+func (w *workflow) neverReplays(e Entry) bool {
+	return w.cfg.OnTakeover != TakeoverReplay && e.State != cluster.EntryHeld && !e.Released
 }
 
 // holdStray holds a message for an operator whose workflow is not in this adapter file.

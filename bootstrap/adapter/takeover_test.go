@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -341,6 +342,39 @@ func TestAnswerToNobody(t *testing.T) {
 		synctest.Wait()
 		if w.done["b"] || w.number("settle b failed") != 1 {
 			t.Error(w.calls())
+		}
+		stop(t, a)
+	})
+}
+
+// meeting is a mirror that answers no Hold before all that are expected have come.
+type meeting struct {
+	mirror
+	arrived *sync.WaitGroup
+}
+
+func (m meeting) Hold(ctx context.Context, id, reason string) error {
+	m.arrived.Done()
+	m.arrived.Wait()
+	return m.mirror.Hold(ctx, id, reason)
+}
+
+// A takeover does not wait for the standbys once for each message that it holds.
+func TestTakeoverHoldsMessagesTogether(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		var arrived sync.WaitGroup
+		var inFlight []adapter.Entry
+		for _, id := range []string{"a", "b", "c"} {
+			w.entries[id] = entry(id, cluster.EntryReceived, "", id)
+			inFlight = append(inFlight, w.entries[id])
+			arrived.Add(1)
+		}
+		a := w.build(t, workflowText("on-takeover: hold"))
+		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), adapter.Run{Gate: w, Mirror: meeting{mirror{w}, &arrived}, InFlight: inFlight})); err != nil {
+			t.Fatal(err)
+		}
+		if held := a.Status().Workflows[0].Held; held != 3 {
+			t.Errorf("%d are held, want 3", held)
 		}
 		stop(t, a)
 	})
