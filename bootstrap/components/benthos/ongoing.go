@@ -1,45 +1,34 @@
 package benthos
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"maps"
 	"sync"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
-	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
-// A broker that fans out, and the output retry, repeat a refused write by themselves until every output has the message. They continue
-// after the produce has timed out (retry.timeout). A second write of the message would reach all outputs once more. So the next attempt
-// waits for the write that is under way.
+// An output of Benthos cannot be told to give up one write. It continues after the produce has ended (retry.timeout, a drop): a socket
+// waits for its connection, and a broker that fans out repeats what one of its outputs refuses. A second write of the message would
+// reach the receivers once more. So the next attempt waits for the write that is under way.
 
-// retriesItself reports whether an output is of this kind.
-func retriesItself(node *yaml.Node) bool {
-	for key, value := range document.Pairs(node) {
-		switch key.Value {
-		case "retry":
-			return true
-		case "broker":
-			for option, pattern := range document.Pairs(value) {
-				if option.Value == "pattern" {
-					return pattern.Value == "fan_out" || pattern.Value == "fan_out_sequential"
-				}
-			}
-			return true // fan_out is the default
-		}
-	}
-	return false
+// ongoing has the writes that were not over when their produce ended.
+type ongoing struct {
+	mu     sync.Mutex
+	writes map[fingerprint]pendingWrite // guarded by mu
 }
 
-// ongoing has the writes of such an output that were not over when their produce ended.
-type ongoing struct {
-	mu      sync.Mutex
-	results map[fingerprint]<-chan error // guarded by mu
+// pendingWrite is a batch that an output has taken.
+type pendingWrite struct {
+	result <-chan error
+	// index tells which parts an error of the output is about; nil for a batch of one part.
+	index *service.Indexer
+	// receipts is nil unless the output keeps them.
+	receipts message.Receipts
 }
 
 // fingerprint is the same for a batch that is written again, and for no other.
@@ -53,49 +42,52 @@ const maxOngoing = 10_000
 func (o *ongoing) reset() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.results = map[fingerprint]<-chan error{}
+	o.writes = map[fingerprint]pendingWrite{}
 }
 
-// write is stream.write, but waits for an earlier write of the same batch if that is not over.
-func (o *ongoing) write(ctx context.Context, output *stream, batch service.MessageBatch) error {
-	id, err := fingerprintOf(batch)
-	if err != nil {
-		return err
-	}
-	o.mu.Lock()
-	result := o.results[id]
-	delete(o.results, id)
-	o.mu.Unlock()
-	if result == nil {
-		if result, err = output.begin(ctx, batch); err != nil {
-			return err
-		}
-	}
-	over, err := output.await(ctx, result)
-	if !over {
-		o.keep(id, result)
-	}
-	return err
-}
-
-func (o *ongoing) keep(id fingerprint, result <-chan error) {
+// take removes and returns the earlier write of a batch, if there is one.
+func (o *ongoing) take(batch adapter.Batch) (w pendingWrite, found bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if len(o.results) >= maxOngoing {
-		maps.DeleteFunc(o.results, func(_ fingerprint, result <-chan error) bool { return len(result) > 0 })
+	if len(o.writes) == 0 { // as a rule, so that no batch is hashed
+		return w, false
 	}
-	o.results[id] = result
+	id, err := fingerprintOf(batch)
+	if err != nil {
+		return w, false
+	}
+	w, found = o.writes[id]
+	delete(o.writes, id)
+	return w, found
+}
+
+// keep remembers the write of a batch for the next attempt.
+func (o *ongoing) keep(batch adapter.Batch, w pendingWrite) {
+	id, err := fingerprintOf(batch)
+	if err != nil {
+		return // no output can write a batch without content
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if len(o.writes) >= maxOngoing {
+		maps.DeleteFunc(o.writes, func(_ fingerprint, w pendingWrite) bool { return len(w.result) > 0 })
+	}
+	o.writes[id] = w
 }
 
 // fingerprintOf hashes the ids and the contents of the parts: a message that an operator sends again may have the same id and another
 // content.
-func fingerprintOf(batch service.MessageBatch) (id fingerprint, err error) {
+func fingerprintOf(batch adapter.Batch) (id fingerprint, err error) {
+	parts, err := message.Lend(batch, message.WritesNowhere)
+	if err != nil {
+		return id, err
+	}
 	hash := sha256.New()
 	add := func(data []byte) {
 		_ = binary.Write(hash, binary.BigEndian, uint64(len(data))) // a hash takes everything
 		hash.Write(data)
 	}
-	for _, part := range batch {
+	for _, part := range parts {
 		name, _ := part.MetaGet(adapter.MetaMessageID)
 		content, err := part.AsBytes()
 		if err != nil {

@@ -2,7 +2,9 @@ package benthos
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -22,18 +24,8 @@ type Producer struct {
 	runtime *Runtime
 	path    string
 	config  *streamConfig
-	// withdrawable says that nothing of a message has been sent as long as the output has no connection, see withdraw.go.
-	withdrawable bool
-	// sequential says that it writes to several outputs in turn. Its errors for single parts then come from one output, and the later
-	// outputs have none of the parts.
-	sequential bool
-	// stopsOnCancel says that it ends a write when the produce is cancelled, and reports which parts the receiver has.
-	stopsOnCancel bool
-	// retriesItself says that it repeats refused writes by itself, see ongoing.
-	retriesItself bool
-	ongoing       ongoing
-	writes        message.Writes
-	reach         reach
+	traits  outputTraits
+	ongoing ongoing
 
 	// writing is the number of produces under way. leaving is how many of them want to withdraw their message.
 	writing, leaving atomic.Int64
@@ -53,9 +45,7 @@ var (
 // NewProducer takes a resolved configuration that has been checked.
 func NewProducer(runtime *Runtime, path string, node *yaml.Node) (*Producer, error) {
 	d, err := runtime.component(sectionOutput, path, node)
-	return &Producer{
-		runtime: runtime, path: path, config: d, withdrawable: isWithdrawable(node), sequential: isSequential(node), stopsOnCancel: stopsOnCancel(node), retriesItself: retriesItself(node), writes: outputWrites(node), reach: runtime.outputReach(node),
-	}, err
+	return &Producer{runtime: runtime, path: path, config: d, traits: runtime.outputTraits(node)}, err
 }
 
 // constructible are the outputs that do nothing before the first write, so they can be built as a check.
@@ -105,19 +95,15 @@ func (p *Producer) Open(context.Context) error {
 // Produce waits until the output has delivered the batch. When ctx ends first, it gives up; the batch may have
 // been handed over already, and may be delivered still.
 func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
-	// The output gets a copy, because it may still read it after the produce was given up, while the caller changes the batch.
-	messages, err := message.Lend(batch, p.writes)
-	if err != nil {
-		return fmt.Errorf("%s: %w", p.path, err)
-	}
 	p.mu.Lock()
 	output := p.output
 	p.mu.Unlock()
-	if err = ctx.Err(); output == nil {
+	err := ctx.Err()
+	if output == nil {
 		err = errNotOpen
 	}
 	if err == nil {
-		err = p.write(ctx, output, messages)
+		err = p.write(ctx, output, batch)
 	}
 	if err == nil {
 		return nil
@@ -128,35 +114,86 @@ func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
 	return fmt.Errorf("%s: produce: %w", p.path, err)
 }
 
-// write hands a batch to the output, and says which parts of it have failed.
-func (p *Producer) write(ctx context.Context, output *stream, messages service.MessageBatch) error {
+// write hands a batch to the output, unless an earlier attempt has done so, and says which parts of it have failed.
+func (p *Producer) write(ctx context.Context, output *stream, batch adapter.Batch) error {
 	p.writing.Add(1)
 	defer p.writing.Add(-1)
-	if p.retriesItself {
-		return p.reach.classify(p.ongoing.write(ctx, output, messages))
+	w, found := p.ongoing.take(batch)
+	var err error
+	if !found {
+		if w, err = p.begin(ctx, output, batch); err != nil {
+			return err
+		}
 	}
-	if len(messages) > 1 {
-		return p.writeParts(ctx, output, messages)
-	}
-	if p.withdrawable {
-		return p.writeOrWithdraw(ctx, output, messages)
-	}
-	return p.reach.classify(output.write(ctx, messages))
-}
-
-func (p *Producer) writeParts(ctx context.Context, output *stream, messages service.MessageBatch) error {
-	if p.stopsOnCancel {
-		messages = message.Awaited(ctx, messages)
+	if p.traits.stopsOnCancel {
 		var cancel context.CancelFunc
 		ctx, cancel = outlasting(ctx, partReportTimeout)
 		defer cancel()
 	}
-	index := messages.Index()
-	err := partErrors(output.write(ctx, messages), index, len(messages), p.reach.classify)
-	if p.sequential {
+	var over bool
+	if p.mayWithdraw(batch) {
+		over, err = p.awaitOrWithdraw(ctx, output, w.result)
+	} else {
+		over, err = output.await(ctx, w.result)
+	}
+	switch {
+	case !over:
+		p.ongoing.keep(batch, w)
+		return err
+	case errors.Is(err, adapter.ErrNotSent):
+		return err
+	}
+	err = partErrors(err, w.index, batch.Parts(), p.traits.reach.classify)
+	if p.traits.sequential {
 		return asBatchError(err)
 	}
-	return err
+	return withRefusals(err, w.receipts)
+}
+
+// withRefusals adds to the result of a write the refusals that Benthos has not heard of. After a failure of the whole batch they stay
+// in the receipts, for the next attempt.
+func withRefusals(err error, receipts message.Receipts) error {
+	parts, named := errors.AsType[*adapter.PartErrors](err)
+	if len(receipts) == 0 || err != nil && !named {
+		return err
+	}
+	failed := receipts.TakeRefusals()
+	if named {
+		maps.Copy(failed, parts.Failed)
+	}
+	if len(failed) == 0 || len(receipts) == 1 {
+		return failed[0]
+	}
+	return &adapter.PartErrors{Failed: failed}
+}
+
+// begin hands a copy of the batch to the output. It needs a copy because it may still read it after the produce was given up, while the
+// caller changes the batch.
+func (p *Producer) begin(ctx context.Context, output *stream, batch adapter.Batch) (w pendingWrite, err error) {
+	var messages service.MessageBatch
+	if p.traits.receipts {
+		messages, w.receipts, err = message.LendWithReceipts(batch, p.traits.writes, p.traits.hideRefusals)
+	} else {
+		messages, err = message.Lend(batch, p.traits.writes)
+	}
+	if err != nil {
+		return w, err
+	}
+	if p.traits.stopsOnCancel {
+		messages = message.Awaited(ctx, messages)
+	}
+	if len(messages) > 1 {
+		if p.traits.keepsParts { // a switch makes smaller batches, in which a part would get the number and the key of another one
+			messages = message.Placed(messages) //nolint:contextcheck // parts have contexts of their own
+		}
+		w.index = messages.Index()
+	}
+	if p.mayWithdraw(batch) {
+		w.result, err = beginOrWithdraw(ctx, output, messages)
+	} else {
+		w.result, err = output.begin(ctx, messages)
+	}
+	return w, err
 }
 
 // partReportTimeout is how long an output may take to report the delivered parts after a produce was cancelled. It needs next to no
@@ -171,34 +208,6 @@ func outlasting(ctx context.Context, by time.Duration) (context.Context, context
 		stop()
 		cancel()
 	}
-}
-
-// stopsOnCancel reports whether an output is an http_client, or a broker that gives each message to one http_client and does not repeat
-// it.
-func stopsOnCancel(node *yaml.Node) bool {
-	switch onlyKey(node) {
-	case "http_client":
-		return true
-	case "broker":
-		toOne := false
-		for key, value := range document.Pairs(node.Content[1]) {
-			switch key.Value {
-			case "pattern":
-				toOne = value.Value == "greedy" || value.Value == "round_robin"
-			case "outputs":
-				if slices.ContainsFunc(value.Content, func(output *yaml.Node) bool { return !stopsOnCancel(output) }) {
-					return false
-				}
-			}
-		}
-		return toOne
-	}
-	return false
-}
-
-// isSequential reports whether an output gives a message to several outputs, one after the other, and stops at the first failure.
-func isSequential(node *yaml.Node) bool {
-	return node.Value == "fan_out_sequential_fail_fast" || slices.ContainsFunc(node.Content, isSequential)
 }
 
 // Close closes the output. A write that was given up and still waits in it for its receiver is not delivered any more.

@@ -78,6 +78,15 @@ func (r *Runtime) needed(node *yaml.Node) (found []resource) {
 	return found
 }
 
+// withResources returns a component and the resources that it needs.
+func (r *Runtime) withResources(node *yaml.Node) []*yaml.Node {
+	nodes := []*yaml.Node{node}
+	for _, res := range r.needed(node) {
+		nodes = append(nodes, res.node)
+	}
+	return nodes
+}
+
 // references finds the names of resources in a component. in is the key that node stands below.
 func references(node *yaml.Node, in string) []reference {
 	var found []reference

@@ -26,34 +26,41 @@ func isWithdrawable(node *yaml.Node) bool {
 // pollInterval is the pause between two checks of a connection that a message waits for.
 const pollInterval = 5 * time.Millisecond
 
-// writeOrWithdraw is stream.write for one part, except that it returns adapter.ErrNotSent if there is no connection when the workflow
-// stops.
-func (p *Producer) writeOrWithdraw(ctx context.Context, output *stream, messages service.MessageBatch) error {
-	stopping := adapter.Stopping(ctx)
+// mayWithdraw reports whether the batch can be taken back. Of several parts the output may have sent some before it lost its connection.
+func (p *Producer) mayWithdraw(batch adapter.Batch) bool {
+	return p.traits.withdrawable && batch.Parts() == 1
+}
+
+// beginOrWithdraw is stream.begin, except that it returns adapter.ErrNotSent if the workflow stops before the output takes the batch.
+func beginOrWithdraw(ctx context.Context, output *stream, messages service.MessageBatch) (result <-chan error, err error) {
 	j := job{messages, make(chan error, 1)}
 	select {
 	case output.in <- j:
+		return j.result, nil
 	case <-ctx.Done():
-		return ctx.Err()
-	case <-stopping.Done():
-		return adapter.ErrNotSent
+		return nil, ctx.Err()
+	case <-adapter.Stopping(ctx).Done():
 	case <-output.ended:
-		return adapter.ErrNotSent
 	}
+	return nil, adapter.ErrNotSent
+}
+
+// awaitOrWithdraw is stream.await, except that it returns adapter.ErrNotSent if there is no connection when the workflow stops.
+func (p *Producer) awaitOrWithdraw(ctx context.Context, output *stream, result <-chan error) (over bool, err error) {
 	select {
-	case err := <-j.result:
-		return err
+	case err := <-result:
+		return true, err
 	case <-ctx.Done():
-		return ctx.Err()
-	case <-stopping.Done():
+		return false, ctx.Err()
+	case <-adapter.Stopping(ctx).Done():
 	case <-output.ended:
 	}
-	return p.withdraw(ctx, output, j)
+	return p.withdraw(ctx, output, result)
 }
 
 // withdraw ends the output at once if it has no connection, and no other produce wants to wait for one. A write that the output has not
 // settled by its end has not been sent.
-func (p *Producer) withdraw(ctx context.Context, output *stream, j job) error {
+func (p *Producer) withdraw(ctx context.Context, output *stream, result <-chan error) (over bool, err error) {
 	p.leaving.Add(1)
 	defer p.leaving.Add(-1)
 	for {
@@ -61,19 +68,19 @@ func (p *Producer) withdraw(ctx context.Context, output *stream, j job) error {
 			_ = output.stop(ctx, 0)
 		}
 		select {
-		case err := <-j.result:
-			return err
+		case err := <-result:
+			return true, err
 		case <-ctx.Done():
-			return ctx.Err()
+			return false, ctx.Err()
 		case <-time.After(pollInterval):
 		}
 		select {
 		case <-output.ended:
 			select {
-			case err := <-j.result:
-				return err
+			case err := <-result:
+				return true, err
 			default:
-				return adapter.ErrNotSent
+				return true, adapter.ErrNotSent
 			}
 		default:
 		}

@@ -26,8 +26,16 @@ import (
 func Register(environment *service.Environment) error {
 	return environment.RegisterOutput("file", spec(), func(parsed *service.ParsedConfig, resources *service.Resources) (service.Output, int, error) {
 		made, err := newOutput(parsed, resources.FS())
-		return made, 1, err
+		return streamed{made}, 1, err
 	})
+}
+
+// streamed is the output inside of a stream, where it may be one of several.
+type streamed struct{ *output }
+
+// Write writes a part that this output does not have yet.
+func (s streamed) Write(ctx context.Context, m *service.Message) error {
+	return message.WriteOnce(s.output, m, func() error { return s.output.Write(ctx, m) })
 }
 
 func spec() *service.ConfigSpec {

@@ -45,12 +45,20 @@ func newSender(parsed *service.ParsedConfig, files fs.FS, log *slog.Logger) (*se
 
 // deliver returns nil when the receiver has all parts, an adapter.PartErrors if it has some of them.
 func (s *sender) deliver(ctx context.Context, messages service.MessageBatch) error {
-	if s.multipart || len(messages) == 1 {
+	if s.multipart {
 		return s.deliverOne(ctx, messages, message.PartID(messages, 0, adapter.NewestForms), true)
+	}
+	deliverPart := func(i int) error {
+		return message.WriteOnce(s, messages[i], func() error {
+			return s.deliverOne(ctx, messages[i:i+1:i+1], message.PartID(messages, i, adapter.NewestForms), len(messages) == 1)
+		})
+	}
+	if len(messages) == 1 {
+		return deliverPart(0)
 	}
 	failed := map[int]error{}
 	for i := range messages {
-		if err := s.deliverOne(ctx, messages[i:i+1:i+1], message.PartID(messages, i, adapter.NewestForms), false); err != nil {
+		if err := deliverPart(i); err != nil {
 			failed[i] = err
 		}
 		if ctx.Err() != nil { // there is no time for the others

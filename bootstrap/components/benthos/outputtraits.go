@@ -1,0 +1,92 @@
+package benthos
+
+import (
+	"slices"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/message"
+)
+
+// outputTraits are what the configuration of an output says about its writes.
+type outputTraits struct {
+	writes message.Writes
+	reach  reach
+	// withdrawable says that nothing of a message has been sent as long as the output has no connection, see withdraw.go.
+	withdrawable bool
+	// sequential says that it writes to several outputs in turn. Its errors for single parts then come from one output, and the later
+	// outputs have none of the parts.
+	sequential bool
+	// stopsOnCancel says that it ends a write when the produce is cancelled, and reports which parts the receiver has.
+	stopsOnCancel bool
+	// keepsParts says that no processor inside of it makes several parts of one, or one of several.
+	keepsParts bool
+	// receipts and hideRefusals are for message.LendWithReceipts. The second needs the first, which needs keepsParts.
+	receipts, hideRefusals bool
+}
+
+func (r *Runtime) outputTraits(node *yaml.Node) outputTraits {
+	t := outputTraits{
+		writes: outputWrites(node), reach: r.outputReach(node), withdrawable: isWithdrawable(node), sequential: isSequential(node),
+		stopsOnCancel: stopsOnCancel(node), keepsParts: !slices.ContainsFunc(r.withResources(node), changesParts),
+	}
+	// Two branches may lead to one resource, which then has to write the part twice.
+	t.receipts = t.keepsParts && !r.Has(node, "resource") && (r.Has(node, "broker") || r.Has(node, "switch") || r.Has(node, "retry"))
+	// A fallback and a drop_on act on a refusal, and outputs in turn must not get a part that the one before has refused.
+	t.hideRefusals = t.receipts && retriesForEver(node) && !r.Has(node, "fallback") && !r.Has(node, "drop_on") &&
+		!hasValue(node, "fan_out_sequential") && !t.sequential
+	return t
+}
+
+// changesParts reports whether a component may have other processors in it than mappings.
+func changesParts(node *yaml.Node) bool {
+	for key, value := range within(node) {
+		if key.Value == "dynamic" ||
+			key.Value == "processors" && slices.ContainsFunc(value.Content, func(p *yaml.Node) bool { return !onlyMaps(p) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// retriesForEver reports whether an output is, or contains, a retry or a broker that fans out.
+func retriesForEver(node *yaml.Node) bool {
+	for key, value := range within(node) {
+		if key.Value == "retry" || key.Value == "broker" && (!hasText(value, "pattern") || hasValue(value, "fan_out")) {
+			return true
+		}
+	}
+	return false
+}
+
+// stopsOnCancel reports whether an output is an http_client, or a broker that gives each message to one http_client and does not repeat
+// it.
+func stopsOnCancel(node *yaml.Node) bool {
+	switch onlyKey(node) {
+	case "http_client":
+		return true
+	case "broker":
+		toOne := false
+		for key, value := range document.Pairs(node.Content[1]) {
+			switch key.Value {
+			case "pattern":
+				toOne = value.Value == "greedy" || value.Value == "round_robin"
+			case "outputs":
+				if slices.ContainsFunc(value.Content, func(output *yaml.Node) bool { return !stopsOnCancel(output) }) {
+					return false
+				}
+			}
+		}
+		return toOne
+	}
+	return false
+}
+
+// isSequential reports whether an output gives a message to several outputs, one after the other, and stops at the first failure.
+func isSequential(node *yaml.Node) bool { return hasValue(node, "fan_out_sequential_fail_fast") }
+
+// hasValue reports whether a text stands anywhere in a node.
+func hasValue(node *yaml.Node, text string) bool {
+	return node.Value == text || slices.ContainsFunc(node.Content, func(child *yaml.Node) bool { return hasValue(child, text) })
+}

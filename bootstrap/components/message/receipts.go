@@ -1,0 +1,98 @@
+package message
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+)
+
+// When one of several outputs fails, Benthos gives the whole batch to that output again, and the workflow gives it to all of them again.
+// Receipts let our own outputs, file and http_client, skip the parts that they have written. They live as long as the message stays with
+// its worker: after a takeover every output gets it again, marked.
+
+// receipts records which outputs have dealt with one part. It is safe for concurrent use.
+type receipts struct {
+	mu sync.Mutex
+	// byOutput has nil for an output that has written the part, and the error of an output that has refused it. Guarded by mu.
+	byOutput map[any]error
+}
+
+// receiptsKey is the key of a part's receipts in the workflow's batch, where they outlast an attempt.
+type receiptsKey struct{}
+
+// writeKey is the key of a write in the copies that one producer gets. An on-error gets the same parts, and must not skip any.
+type writeKey struct{}
+
+type write struct {
+	receipts *receipts
+	// hideRefusals says that Benthos would repeat a refused part for ever, so it must not hear of the refusal.
+	hideRefusals bool
+}
+
+// Receipts are those of the parts of one batch, in their order.
+type Receipts []*receipts
+
+// LendWithReceipts is Lend for an output that gives each part, as one part, to several outputs. With hideRefusals these report a fault
+// of the content to Receipts.TakeRefusals, and success to Benthos.
+func LendWithReceipts(batch adapter.Batch, w Writes, hideRefusals bool) (service.MessageBatch, Receipts, error) {
+	own, err := Own(batch)
+	if err != nil {
+		return nil, nil, err
+	}
+	messages, all := slices.Clone(own.messages), make(Receipts, len(own.messages)) // the old list may be that of a snapshot
+	for i, m := range messages {
+		if all[i], _ = m.Context().Value(receiptsKey{}).(*receipts); all[i] == nil {
+			all[i] = &receipts{byOutput: map[any]error{}}
+			messages[i] = withValue(m, receiptsKey{}, all[i])
+		}
+	}
+	own.messages = messages
+	lent, err := Lend(batch, w)
+	for i, m := range lent {
+		lent[i] = withValue(m, writeKey{}, write{all[i], hideRefusals})
+	}
+	return lent, all, err
+}
+
+// WriteOnce calls do, which writes a part to an output, unless the part has a receipt of that output. output is any comparable value
+// that stands for it.
+func WriteOnce(output any, part *service.Message, do func() error) error {
+	w, found := part.Context().Value(writeKey{}).(write)
+	if !found {
+		return do()
+	}
+	w.receipts.mu.Lock()
+	_, done := w.receipts.byOutput[output]
+	w.receipts.mu.Unlock()
+	if done {
+		return nil
+	}
+	err := do()
+	if err != nil && (!w.hideRefusals || !adapter.IsContent(err)) {
+		return err
+	}
+	w.receipts.mu.Lock()
+	defer w.receipts.mu.Unlock()
+	w.receipts.byOutput[output] = err
+	return nil
+}
+
+// TakeRefusals returns the refusals that were hidden from Benthos, by the index of their parts. It removes their receipts, so that a
+// later attempt asks these outputs again.
+func (all Receipts) TakeRefusals() map[int]error {
+	refusals := map[int]error{}
+	for i, r := range all {
+		r.mu.Lock()
+		for output, refusal := range r.byOutput {
+			if refusal != nil {
+				refusals[i] = refusal
+				delete(r.byOutput, output)
+			}
+		}
+		r.mu.Unlock()
+	}
+	return refusals
+}

@@ -1,0 +1,135 @@
+package components_test
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components"
+)
+
+// fussy is a receiver that never takes "bad", and takes "slow" at the third request.
+type fussy struct {
+	url string
+
+	mu sync.Mutex
+	// taken are the bodies that it has accepted, keys those of all requests by their bodies. Guarded by mu.
+	taken []string
+	keys  map[string][]string
+}
+
+func newFussy(t *testing.T) *fussy {
+	f := &fussy{keys: map[string][]string{}}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		data, _ := io.ReadAll(r.Body)
+		body := string(data)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.keys[body] = append(f.keys[body], r.Header.Get("Idempotency-Key"))
+		switch {
+		case body == "bad":
+			w.WriteHeader(http.StatusUnprocessableEntity)
+		case body == "slow" && len(f.keys[body]) < 3:
+			w.WriteHeader(http.StatusServiceUnavailable)
+		default:
+			f.taken = append(f.taken, body)
+		}
+	}))
+	t.Cleanup(server.Close)
+	f.url = server.URL
+	return f
+}
+
+func (f *fussy) seen() (taken string, keys map[string][]string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return strings.Join(slices.Sorted(slices.Values(f.taken)), " "), f.keys
+}
+
+// A message goes to several targets, and one of them refuses a part. No target gets a part twice, each part has one key of its own, and a
+// part that is refused for good is stored.
+func TestOnlyWhatFailedIsWrittenAgain(t *testing.T) {
+	const file, web = "{file: {path: DIR/out, codec: lines}}", "{http_client: {url: 'URL', retries: 0}}"
+	for name, test := range map[string]struct {
+		producer, parts, lines, taken string
+		stored                        int
+	}{
+		"fan-out":   {"broker: {outputs: [FILE, WEB]}", "a,bad,b", "a bad b", "a b", 1},
+		"one-part":  {"broker: {outputs: [FILE, WEB]}", "bad", "bad", "", 1},
+		"retry":     {"retry: {backoff: {initial_interval: 1ms}, output: WEB}", "a,slow,bad", "", "a slow", 1},
+		"in-turn":   {"broker: {pattern: fan_out_sequential_fail_fast, outputs: [FILE, WEB]}", "a,slow", "a slow", "a slow", 0},
+		"continue":  {"switch: {cases: [{continue: true, output: FILE}, {output: WEB}]}", "a,slow,bad", "a slow bad", "a slow", 1},
+		"two-cases": {"switch: {cases: [{check: 'content() == \"a\"', output: WEB}, {output: WEB}]}", "a,slow", "", "a slow", 0},
+		"both-kinds": {
+			"switch: {cases: [{check: 'content() == \"bad\"', output: {broker: {outputs: [FILE, WEB]}}}, {output: WEB}]}",
+			"a,slow,bad", "bad", "a slow", 1,
+		},
+		"fallback": {"broker: {outputs: [{fallback: [WEB, FILE]}]}", "a,bad", "bad", "a", 0},
+		"pieces": {
+			"broker: {outputs: [{drop: {}}, {file: {path: DIR/out}, processors: [{unarchive: {format: 'csv:-'}}, {mapping: root = this.x}]}]}",
+			`x\n1\n2`, "1 2", "", 0,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			receiver := newFussy(t)
+			producer := strings.ReplaceAll(strings.NewReplacer("FILE", file, "WEB", web).Replace(test.producer), "URL", receiver.url)
+			w := run(t, workflow("retry: {max: 5, delay: 1ms}",
+				`consumer: {generate: {mapping: 'root = "`+test.parts+`".split(",")', count: 1, interval: ""}}`,
+				"services: [{unarchive: {format: json_array}}, {mapping: root = this}]", "producer: {"+producer+"}"))
+			w.eventually(t, "the end", func() bool { return w.Status().Workflows[0].State == adapter.StateEnded })
+			stored, err := w.store.List(t.Context())
+			must(t, err)
+			taken, keys := receiver.seen()
+			if lines := strings.Join(w.lines(), " "); lines != test.lines || taken != test.taken || len(stored) != test.stored {
+				t.Errorf("the file has %q, the receiver %q, the store %d\n%s", lines, taken, len(stored), w.log.String())
+			}
+			owners := map[string]string{}
+			for body, used := range keys {
+				if len(slices.Compact(slices.Clone(used))) > 1 || owners[used[0]] != "" {
+					t.Errorf("keys: %v", keys)
+				}
+				owners[used[0]] = body
+			}
+		})
+	}
+}
+
+// A message that times out again and again in an output without a connection comes out once when there is one.
+func TestTimedOutWriteComesOnce(t *testing.T) {
+	address := nobody(t)
+	output := producer(t, factory(t, components.Options{}), fmt.Sprintf("socket: {network: tcp, address: %q}", address))
+	must(t, output.Open(t.Context()))
+	for range 3 {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+		if err := output.Produce(ctx, batch("first")); !errors.Is(err, context.DeadlineExceeded) {
+			t.Error(err)
+		}
+		cancel()
+	}
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		t.Skip("another process has the port now:", err)
+	}
+	defer listener.Close()
+	connection, err := listener.Accept()
+	must(t, err)
+	must(t, errors.Join(output.Produce(within(t), batch("first")), output.Produce(within(t), batch("next"))))
+	lines := bufio.NewScanner(connection)
+	for _, want := range []string{"first", "next"} {
+		if lines.Scan(); lines.Text() != want {
+			t.Errorf("%q, want %q", lines.Text(), want)
+		}
+	}
+	must(t, errors.Join(output.Close(within(t)), connection.Close()))
+}
