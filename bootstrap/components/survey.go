@@ -45,6 +45,9 @@ func (f *Factory) Survey(specs iter.Seq[adapter.Spec]) (faults, warnings []error
 			continue
 		}
 		if spec.Kind == profiler.KindProducer {
+			if f.runtime.WaitsForEver(node) {
+				warnings = append(warnings, source.Fault(node.Content[0].Line, "%s: %s", spec.Kind, adviceOnBatching))
+			}
 			faults = append(faults, f.surveyFiles(source, node)...)
 			faults = append(faults, f.runtime.Construct(spec.Path, node)...)
 			continue
@@ -78,6 +81,9 @@ func (f *Factory) Build(ctx context.Context, specs iter.Seq[adapter.Spec]) (faul
 	}
 	return faults
 }
+
+const adviceOnBatching = "a batching inside of another output or in a resource gets no more messages than the workflow's pool at a time, and " +
+	"without a period it waits for ever for the rest; give it a period, or make it the batching of the producer itself"
 
 const adviceOnDedupe = "dedupe takes a message that comes to it again, after a failure or a takeover, for its own repeat, and drops it: it is lost. " +
 	"A message-id of the workflow knows repeats without that; fs has it by itself, and jetstream with message-id: header"

@@ -23,23 +23,28 @@ import (
 // it closes.
 type Gatherer struct {
 	adapter.Producer
-	path    string
-	batcher *service.Batcher
-	release func(context.Context) error
+	path string
+	// trigger says when a batch is full or due. It has no processors, so that it can be emptied when a message is taken out. batcher runs
+	// the policy's processors over a batch.
+	trigger, batcher *service.Batcher
+	release          func(context.Context) error
 
 	// sending keeps the batches in order: one is sent at a time.
 	sending sync.Mutex
 	mu      sync.Mutex
-	waiting []*gathered // the messages in batcher; guarded by mu
+	waiting []*gathered // the messages in trigger; guarded by mu
 	timer   *time.Timer // guarded by mu
 }
 
-// gathered is a message in the batcher.
+// gathered is a message that waits for its batch.
 type gathered struct {
 	ctx    context.Context //nolint:containedctx // that of its Produce, which waits for result
-	parts  int
+	parts  service.MessageBatch
 	result chan error
 }
+
+// isGivenUp reports whether its Produce has returned. Such a message is not sent: it has been dropped or stored, or comes again.
+func (w *gathered) isGivenUp() bool { return w.ctx.Err() != nil }
 
 var _ adapter.Connector = (*Gatherer)(nil)
 
@@ -65,6 +70,20 @@ func Batching(output *yaml.Node) (policy, rest *yaml.Node) {
 	return nil, output
 }
 
+// WaitsForEver reports whether an output has a batching policy without a period inside of it, or in a resource. The workflow cannot gather
+// messages for that, so it may wait for more than the workflow has in flight.
+func (r *Runtime) WaitsForEver(output *yaml.Node) bool {
+	_, rest := Batching(output)
+	return slices.ContainsFunc(r.withResources(rest), func(node *yaml.Node) bool {
+		for key, value := range within(node) {
+			if key.Value == "batching" && gathers(value) > 0 && !hasText(value, "period") {
+				return true
+			}
+		}
+		return false
+	})
+}
+
 // Gathers returns how many messages may have to wait in an output for their batch.
 func Gathers(output *yaml.Node) int {
 	if policy, _ := Batching(output); policy != nil {
@@ -87,39 +106,35 @@ func gathers(policy *yaml.Node) (most int) {
 
 // NewGatherer takes the policy that Batching has returned, and a producer for the rest of the output.
 func NewGatherer(runtime *Runtime, path string, policy *yaml.Node, to adapter.Producer) (*Gatherer, error) {
-	batcher, release, err := runtime.batcher(path, policy)
-	if err != nil {
-		return nil, err
-	}
-	return &Gatherer{Producer: to, path: path, batcher: batcher, release: release}, nil
-}
-
-// batcher makes a batcher. release is called when it has been closed.
-func (r *Runtime) batcher(path string, policy *yaml.Node) (batcher *service.Batcher, release func(context.Context) error, err error) {
-	fault := func(err error) error { return r.config.Source.Fault(policy.Line, "%s: batching: %v", path, err) }
+	fault := func(err error) error { return runtime.config.Source.Fault(policy.Line, "%s: batching: %v", path, err) }
 	text, err := yaml.Marshal(map[string]*yaml.Node{"batching": policy})
 	if err != nil {
-		return nil, nil, fault(err)
+		return nil, fault(err)
 	}
-	parsed, err := service.NewConfigSpec().Field(service.NewBatchPolicyField("batching")).ParseYAML(string(text), r.plain)
+	parsed, err := service.NewConfigSpec().Field(service.NewBatchPolicyField("batching")).ParseYAML(string(text), runtime.plain)
 	if err != nil {
-		return nil, nil, fault(err)
+		return nil, fault(err)
 	}
 	conf, err := parsed.FieldBatchPolicy("batching")
 	if err != nil {
-		return nil, nil, fault(err)
+		return nil, fault(err)
 	}
-	l := r.shared
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := r.hostLocked(); err != nil {
-		return nil, nil, err
+	runtime.shared.mu.Lock()
+	defer runtime.shared.mu.Unlock()
+	if err := runtime.hostLocked(); err != nil {
+		return nil, err
 	}
-	batcher, err = conf.NewBatcher(r.host.running.Resources())
-	if err != nil {
-		return nil, nil, fault(err)
+	g, resources := &Gatherer{Producer: to, path: path}, runtime.host.running.Resources()
+	limits := service.BatchPolicy{ByteSize: conf.ByteSize, Count: conf.Count, Check: conf.Check, Period: conf.Period}
+	if g.trigger, err = limits.NewBatcher(resources); err != nil {
+		return nil, fault(err)
 	}
-	return batcher, r.useLocked(), nil
+	conf.ByteSize, conf.Count, conf.Check, conf.Period = 0, 1, "", ""
+	if g.batcher, err = conf.NewBatcher(resources); err != nil {
+		return nil, fault(err)
+	}
+	g.release = runtime.useLocked()
+	return g, nil
 }
 
 // Produce returns when the batch that the message has come into is delivered, or has failed.
@@ -129,8 +144,8 @@ func (g *Gatherer) Produce(ctx context.Context, batch adapter.Batch) error {
 		return fmt.Errorf("%s: %w", g.path, err)
 	}
 	workflow := adapter.GatheringOf(ctx)
-	own := &gathered{ctx: ctx, parts: len(messages), result: make(chan error, 1)}
-	if g.add(message.Placed(messages), own) { //nolint:contextcheck // parts have contexts of their own
+	own := &gathered{ctx: ctx, parts: message.Placed(messages), result: make(chan error, 1)} //nolint:contextcheck // parts have contexts of their own
+	if g.add(own) {
 		g.flush() //nolint:contextcheck // it is for all that wait. The next message waits, too, and so the order stays
 	}
 	workflow.Taken()
@@ -150,22 +165,32 @@ func (g *Gatherer) Produce(ctx context.Context, batch adapter.Batch) error {
 	}
 }
 
-// add puts a message into the batcher, and reports whether the batch is full.
-func (g *Gatherer) add(messages service.MessageBatch, own *gathered) (full bool) {
+// add puts a message into the next batch, and reports whether that is full.
+func (g *Gatherer) add(own *gathered) (full bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if len(g.waiting) > 0 && !slices.ContainsFunc(g.waiting, func(w *gathered) bool { return w.ctx.Err() == nil }) {
-		_, _ = g.batcher.Flush(own.ctx) // they were given up, and come again if they have to
-		g.waiting = g.waiting[:0]
-	}
-	for _, m := range messages {
-		full = g.batcher.Add(m) || full
+	uncounted := len(g.waiting)
+	if slices.ContainsFunc(g.waiting, (*gathered).isGivenUp) {
+		g.waiting, uncounted = g.takeLocked(), 0
 	}
 	g.waiting = append(g.waiting, own)
-	if next, timed := g.batcher.UntilNext(); timed && g.timer == nil && !full {
+	for _, w := range g.waiting[uncounted:] {
+		for _, part := range w.parts {
+			full = g.trigger.Add(part) || full
+		}
+	}
+	if next, timed := g.trigger.UntilNext(); timed && g.timer == nil && !full {
 		g.timer = time.AfterFunc(next, g.flush)
 	}
 	return full
+}
+
+// takeLocked empties the trigger, and returns the messages that still wait.
+func (g *Gatherer) takeLocked() []*gathered {
+	_, _ = g.trigger.Flush(context.Background()) // only processors could fail
+	waiting := slices.DeleteFunc(g.waiting, (*gathered).isGivenUp)
+	g.waiting = nil
+	return waiting
 }
 
 // flush sends what has been gathered.
@@ -177,16 +202,24 @@ func (g *Gatherer) flush() {
 		g.timer.Stop()
 		g.timer = nil
 	}
-	waiting := slices.Clone(g.waiting)
-	g.waiting = g.waiting[:0]
+	var waiting []*gathered
+	if len(g.waiting) > 0 {
+		waiting = g.takeLocked()
+	}
+	g.mu.Unlock()
 	if len(waiting) == 0 {
-		g.mu.Unlock()
 		return
 	}
 	ctx, cancel := jointContext(waiting)
 	defer cancel()
+	total := 0
+	for _, w := range waiting {
+		for _, part := range w.parts {
+			g.batcher.Add(part)
+		}
+		total += len(w.parts)
+	}
 	batch, err := g.batcher.Flush(ctx)
-	g.mu.Unlock()
 	if err == nil && len(batch) > 0 {
 		err = g.send(ctx, batch)
 	}
@@ -194,34 +227,57 @@ func (g *Gatherer) flush() {
 		err = ctx.Err()
 	}
 	parts, named := errors.AsType[*adapter.PartErrors](err)
-	total := 0
-	for _, w := range waiting {
-		total += w.parts
-	}
 	at := 0
 	for _, w := range waiting {
 		if named && len(batch) == total { // the batcher's processors have kept the number of parts
-			w.result <- errorOfMessage(parts, at, w.parts)
+			w.result <- errorOfMessage(parts, at, len(w.parts))
 		} else {
-			w.result <- err
+			w.result <- asBatchError(err)
 		}
-		at += w.parts
+		at += len(w.parts)
 	}
 }
 
-// send produces a batch, and repeats that as the workflow says.
+// send produces a batch, and repeats the parts that the receiver lacks as the workflow says. It does so here, because messages that
+// came again by themselves would come in any order.
 func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
 	workflow := adapter.GatheringOf(ctx)
-	for try := 0; ctx.Err() == nil; try++ {
-		err := g.Producer.Produce(ctx, message.NewBatch(batch))
-		if _, named := errors.AsType[*adapter.PartErrors](err); err == nil || named || ctx.Err() != nil {
-			return err
-		}
-		if err := workflow.Repeat(ctx, err, try); err != nil {
-			return err
-		}
+	rest, failed := message.NewBatch(batch), map[int]error{}
+	indexes := make([]int, len(batch)) // those that the parts of rest have in batch
+	for i := range indexes {
+		indexes[i] = i
 	}
-	return ctx.Err()
+	for try := 0; ; try++ {
+		err := g.Producer.Produce(ctx, rest)
+		if parts, named := errors.AsType[*adapter.PartErrors](err); named {
+			messages, before := message.Placed(rest.Messages()), indexes //nolint:contextcheck // parts have contexts of their own
+			var again service.MessageBatch
+			indexes, err = nil, nil
+			for i, part := range messages {
+				if reason := parts.Failed[i]; adapter.IsContent(reason) {
+					failed[before[i]] = reason
+				} else if reason != nil {
+					again, indexes, err = append(again, part), append(indexes, before[i]), reason
+				}
+			}
+			rest = message.NewBatch(again)
+		}
+		if err != nil && ctx.Err() == nil {
+			if err = workflow.Repeat(ctx, err, try); err == nil {
+				rest.SetMeta(adapter.MetaPossibleDuplicate, "true")
+				continue
+			}
+		}
+		if err == nil && len(failed) == 0 || err != nil && len(indexes) == len(batch) {
+			return err
+		}
+		for _, i := range indexes {
+			if err != nil {
+				failed[i] = err
+			}
+		}
+		return &adapter.PartErrors{Failed: failed}
+	}
 }
 
 // errorOfMessage picks the failures of one message out of those of its batch. from is the index of the message's first part.
@@ -270,5 +326,5 @@ func (g *Gatherer) Idempotent() bool { return false }
 
 // Close closes the output.
 func (g *Gatherer) Close(ctx context.Context) error {
-	return errors.Join(g.Producer.Close(ctx), g.batcher.Close(ctx), g.release(ctx))
+	return errors.Join(g.Producer.Close(ctx), g.trigger.Close(ctx), g.batcher.Close(ctx), g.release(ctx))
 }

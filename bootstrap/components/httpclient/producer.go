@@ -43,6 +43,24 @@ func newSender(parsed *service.ParsedConfig, files fs.FS, log *slog.Logger) (*se
 	return s, nil
 }
 
+// enter takes a place in room. A stop ends the wait for one, but does not keep a message from a free place: the last batch of a
+// workflow comes only then.
+func (s *sender) enter(ctx context.Context) error {
+	select {
+	case s.room <- struct{}{}:
+		return nil
+	default:
+	}
+	select {
+	case s.room <- struct{}{}:
+		return nil
+	case <-adapter.Stopping(ctx).Done():
+		return adapter.ErrNotSent
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 // deliver returns nil when the receiver has all parts, an adapter.PartErrors if it has some of them.
 func (s *sender) deliver(ctx context.Context, messages service.MessageBatch) error {
 	if s.multipart {
@@ -149,14 +167,10 @@ func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", p.path, err)
 	}
-	select {
-	case p.open.room <- struct{}{}:
-		defer func() { <-p.open.room }()
-	case <-adapter.Stopping(ctx).Done():
-		return adapter.ErrNotSent
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := p.open.enter(ctx); err != nil {
+		return err
 	}
+	defer func() { <-p.open.room }()
 	if err := p.open.deliver(ctx, messages); err != nil {
 		return fmt.Errorf("%s: produce: %w", p.path, err)
 	}

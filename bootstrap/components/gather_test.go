@@ -1,0 +1,91 @@
+package components_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components"
+)
+
+// A message that was given up while it waited for its batch is not in that batch, and does not count towards it.
+func TestBatchLacksWhatWasGivenUp(t *testing.T) {
+	receiver := newFussy(t)
+	output := producer(t, factory(t, components.Options{}),
+		"http_client: {url: '"+receiver.url+"', batching: {count: 3, processors: [{archive: {format: concatenate}}]}}")
+	must(t, output.Open(t.Context()))
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	waits := &waitingContext{Context: within(t), waiting: make(chan struct{})}
+	first := make(chan error)
+	go func() { first <- output.Produce(waits, batch("a")) }()
+	<-waits.waiting
+	if err := output.Produce(ended, batch("x")); !errors.Is(err, context.Canceled) {
+		t.Error(err)
+	}
+	must(t, errors.Join(output.Produce(within(t), batch("b", "c")), <-first, output.Close(within(t))))
+	if taken, _ := receiver.seen(); taken != "abc" {
+		t.Errorf("the receiver has %q", taken)
+	}
+}
+
+// waitingContext tells when a call begins to wait for it.
+type waitingContext struct {
+	context.Context
+	waiting chan struct{}
+	once    sync.Once
+}
+
+func (c *waitingContext) Done() <-chan struct{} {
+	c.once.Do(func() { close(c.waiting) })
+	return c.Context.Done()
+}
+
+// The failed parts of a batch are repeated before the next batch is sent.
+func TestBatchIsRepeatedInItsPlace(t *testing.T) {
+	receiver := newFussy(t)
+	w := run(t, workflow("retry: {max: 5, delay: 1ms}",
+		`consumer: {generate: {mapping: 'root = ["a", "slow", "bad", "b", "c", "d"].index(counter() - 1)', count: 6, interval: ""}}`,
+		"producer: {http_client: {url: '"+receiver.url+"', retries: 0, batching: {count: 3}}}"))
+	<-w.Done()
+	receiver.mu.Lock()
+	defer receiver.mu.Unlock()
+	if got, account := strings.Join(receiver.taken, " "), w.Status().Workflows[0].Account; got != "a slow b c d" || account.Stored != 1 {
+		t.Errorf("the receiver has %q; %+v", got, account)
+	}
+}
+
+// A stop sends the rest of a batch, although the next master could.
+func TestRestOfABatchAtAStop(t *testing.T) {
+	for range 10 { // it used to be left to chance
+		receiver := newFussy(t)
+		w := run(t, workflow(`consumer: {generate: {mapping: 'root = "a"', interval: 1h}}`,
+			"producer: {http_client: {url: '"+receiver.url+"', batching: {count: 3}}}"))
+		w.eventually(t, "the message", func() bool { return w.Status().Workflows[0].Account == adapter.Account{Received: 1, InFlight: 1} })
+		must(t, w.Stop(within(t)))
+		if taken, _ := receiver.seen(); taken != "a" {
+			t.Fatalf("the receiver has %q\n%s", taken, w.log.String())
+		}
+	}
+}
+
+// A batching that the workflow cannot fill is warned of.
+func TestInnerBatchingIsWarnedOf(t *testing.T) {
+	const resources = "adapter:\n  resources:\n    output_resources: [{label: r, broker: {outputs: [{drop: {}}], batching: {count: 3}}}]\n"
+	for text, want := range map[string]bool{
+		"broker: {outputs: [{drop: {}}], batching: {count: 3}}":                           false,
+		"fallback: [{broker: {outputs: [{drop: {}}], batching: {count: 3}}}]":             true,
+		"fallback: [{broker: {outputs: [{drop: {}}], batching: {count: 3, period: 1s}}}]": false,
+		"resource: r": true,
+	} {
+		file := workflow("consumer: {generate: {mapping: root = 1}}", "producer: {"+text+"}")
+		cfg, made, err := configure(t, t.TempDir(), strings.Replace(file, "adapter:\n", resources, 1), components.Options{})
+		must(t, err)
+		if _, warnings := made.Survey(cfg.Specs); (len(warnings) == 1 && strings.Contains(warnings[0].Error(), "a batching inside")) != want {
+			t.Errorf("%s: warned of %v", text, warnings)
+		}
+	}
+}
