@@ -89,3 +89,35 @@ func TestInnerBatchingIsWarnedOf(t *testing.T) {
 		}
 	}
 }
+
+// After a takeover a message may be in a batch with others. A receiver that remembers keys must not take that for the batch of before.
+func TestKeyOfABatchHasAllItsMessages(t *testing.T) {
+	for _, options := range []string{"batching: {count: 2, processors: [{archive: {format: lines}}]}", "batch_as_multipart: true, batching: {count: 2}"} {
+		receiver := newFussy(t)
+		output := producer(t, factory(t, components.Options{}), "http_client: {url: '"+receiver.url+"', "+options+"}")
+		must(t, output.Open(t.Context()))
+		named := func(id string) adapter.Batch {
+			b := batch(id)
+			b.SetMeta(adapter.MetaMessageID, id)
+			return b
+		}
+		for _, second := range []string{"b", "c", "b"} {
+			waits := &waitingContext{Context: within(t), waiting: make(chan struct{})}
+			first := make(chan error)
+			go func() { first <- output.Produce(waits, named("a")) }()
+			<-waits.waiting
+			must(t, errors.Join(output.Produce(within(t), named(second)), <-first))
+		}
+		must(t, output.Close(within(t)))
+		different := map[string]bool{}
+		_, keys := receiver.seen()
+		for _, used := range keys {
+			for _, key := range used {
+				different[key] = true
+			}
+		}
+		if len(different) != 2 {
+			t.Errorf("%s: keys %v, want two", options, different)
+		}
+	}
+}

@@ -212,14 +212,18 @@ func (g *Gatherer) flush() {
 	}
 	ctx, cancel := jointContext(waiting)
 	defer cancel()
-	total := 0
+	var all service.MessageBatch
 	for _, w := range waiting {
-		for _, part := range w.parts {
-			g.batcher.Add(part)
-		}
-		total += len(w.parts)
+		all = append(all, w.parts...)
+	}
+	members := message.Members(all) // now, because the processors may change the parts
+	for _, part := range all {
+		g.batcher.Add(part)
 	}
 	batch, err := g.batcher.Flush(ctx)
+	if len(batch) != len(all) {
+		batch = message.Joined(batch, members)
+	}
 	if err == nil && len(batch) > 0 {
 		err = g.send(ctx, batch)
 	}
@@ -229,7 +233,7 @@ func (g *Gatherer) flush() {
 	parts, named := errors.AsType[*adapter.PartErrors](err)
 	at := 0
 	for _, w := range waiting {
-		if named && len(batch) == total { // the batcher's processors have kept the number of parts
+		if named && len(batch) == len(all) { // the batcher's processors have kept the number of parts
 			w.result <- errorOfMessage(parts, at, len(w.parts))
 		} else {
 			w.result <- asBatchError(err)

@@ -64,7 +64,7 @@ func (s *sender) enter(ctx context.Context) error {
 // deliver returns nil when the receiver has all parts, an adapter.PartErrors if it has some of them.
 func (s *sender) deliver(ctx context.Context, messages service.MessageBatch) error {
 	if s.multipart {
-		return s.deliverOne(ctx, messages, message.PartID(messages, 0, adapter.NewestForms), true)
+		return s.deliverOne(ctx, messages, message.PartID(messages, 0, adapter.NewestForms)+message.Members(messages), true)
 	}
 	deliverPart := func(i int) error {
 		return message.WriteOnce(s, messages[i], func() error {

@@ -3,6 +3,7 @@ package message
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -25,10 +26,41 @@ func PartID(messages service.MessageBatch, i int, forms adapter.Forms) string {
 	if place, _ := PlaceOf(messages, i); place > 0 {
 		id += filename.PartSeparator(id, forms) + strconv.Itoa(place+1)
 	}
+	if members, joined := messages[i].Context().Value(joinedKey{}).(string); joined {
+		id += members
+	}
 	if MetaText(messages[i], adapter.MetaErrorStep) != "" {
 		id += "!error"
 	}
 	return id
+}
+
+// joinedKey is the key of Members in a part that was made of several messages.
+type joinedKey struct{}
+
+// Members returns a suffix that tells these parts from any other set of parts, or "" if all belong to one message. What is made of
+// several messages needs it behind the id of the first: after a takeover that message may be in a batch with others.
+func Members(parts service.MessageBatch) string {
+	several := slices.ContainsFunc(parts, func(part *service.Message) bool {
+		return MetaText(part, adapter.MetaMessageID) != MetaText(parts[0], adapter.MetaMessageID)
+	})
+	if !several {
+		return ""
+	}
+	hash := sha256.New()
+	for i := range parts {
+		hash.Write([]byte(strconv.Quote(PartID(parts, i, adapter.NewestForms))))
+	}
+	return "+" + hex.EncodeToString(hash.Sum(nil)[:16])
+}
+
+// Joined returns the parts that processors have made of a batch, with the Members of that batch in their PartID.
+func Joined(made service.MessageBatch, members string) service.MessageBatch {
+	out := make(service.MessageBatch, len(made))
+	for i, m := range made {
+		out[i] = withValue(m, joinedKey{}, members)
+	}
+	return out
 }
 
 // MetaText is a metadata value of a part as text, "" if there is none.
