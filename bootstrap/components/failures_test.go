@@ -12,6 +12,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/profiler"
 )
 
 // What is there for failed messages is warned of where none comes, and only there.
@@ -147,5 +148,20 @@ func TestStatusInsideOfOtherComponents(t *testing.T) {
 			t.Errorf("reject_errored: %v; a fault of the content: want %v", err, content)
 		}
 		must(t, output.Close(within(t)))
+	}
+}
+
+// A component that looks at failures gets them, also when a resource does the looking.
+func TestResourcesThatLookAtFailures(t *testing.T) {
+	made := factory(t, components.Options{Resources: parse(t, `{
+  processor_resources: [{label: mend, mapping: 'root = if errored() { 0 }'}, {label: where, mapping: root = error_source_path()}, {label: plain, noop: {}}],
+  output_resources: [{label: sort, switch: {cases: [{check: errored(), output: {drop: {}}}, {output: {drop: {}}}]}}]}`)})
+	for name, want := range map[string]bool{"mend": true, "where": true, "plain": false} {
+		if got := made.Traits(spec(t, profiler.KindService, "resource: "+name)).Catches; got != want {
+			t.Errorf("%s: %v, want %v", name, got, want)
+		}
+	}
+	if !made.Traits(spec(t, profiler.KindProducer, "resource: sort")).Catches {
+		t.Error("the switch on errored() gets no failed parts")
 	}
 }

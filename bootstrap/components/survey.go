@@ -93,8 +93,8 @@ const adviceOnDedupe = "dedupe takes a message that comes to it again, after a f
 func (f *Factory) inVain(spec adapter.Spec, node *yaml.Node) string {
 	switch {
 	case spec.Kind == profiler.KindService && spec.Type == "catch":
-		return "catch never runs as a service of its own: a message that a service before it has failed does not come here; make them one " +
-			"service, processors: [..., {catch: [...]}], or give the workflow an on-error"
+		return "catch never runs as a service of its own: a message that a service before it has failed goes to the on-error, and does not come " +
+			"here; set on-error: pass for this workflow, or make them one service, processors: [..., {catch: [...]}]"
 	case spec.Kind == profiler.KindProducer && f.runtime.Has(node, "reject_errored") && !f.runtime.Has(node, "processors"):
 		return "reject_errored rejects nothing here: a message that a service has failed does not come to the producer but to the on-error, " +
 			"without Benthos's mark; leave it out"

@@ -131,15 +131,19 @@ var catching = []string{"catch", "reject_errored"}
 
 // Catches reports whether a processor or an output, or a component inside of it, looks at such failures.
 func (r *Runtime) Catches(node *yaml.Node) bool {
-	return r.uses(node, "", map[string]bool{}, func(key string) bool { return slices.Contains(catching, key) }) || asksForErrors(node)
+	return r.uses(node, "", map[string]bool{}, func(key string) bool { return slices.Contains(catching, key) }) ||
+		slices.ContainsFunc(r.withResources(node), asksForErrors)
 }
 
-// asksForErrors reports whether a node uses the Bloblang functions that read the error of a part.
+// errorFunctions are the Bloblang functions that read the error of a part.
+var errorFunctions = []string{"errored()", "error()", "error_source_name()", "error_source_label()", "error_source_path()"}
+
+// asksForErrors reports whether a node uses one of them.
 func asksForErrors(node *yaml.Node) bool {
 	if node == nil {
 		return false
 	}
-	if node.Kind == yaml.ScalarNode && (strings.Contains(node.Value, "errored()") || strings.Contains(node.Value, "error()")) {
+	if node.Kind == yaml.ScalarNode && slices.ContainsFunc(errorFunctions, func(call string) bool { return strings.Contains(node.Value, call) }) {
 		return true
 	}
 	return slices.ContainsFunc(node.Content, asksForErrors)
