@@ -73,13 +73,22 @@ func (f *Factory) Build(ctx context.Context, specs iter.Seq[adapter.Spec]) (faul
 			component, err = f.Producer(spec) //nolint:contextcheck // as above
 		}
 		if err == nil {
-			err = component.Close(ctx)
+			err = errors.Join(component.Close(ctx), f.rehearse(ctx, spec))
 		}
 		if err != nil {
 			faults = append(faults, err)
 		}
 	}
 	return faults
+}
+
+// rehearse builds an input or an output of Benthos, which a start does only when it opens them.
+func (f *Factory) rehearse(ctx context.Context, spec adapter.Spec) error {
+	if spec.Kind == profiler.KindService || slices.Contains(kinds[spec.Kind].own, spec.Type) {
+		return nil
+	}
+	node, _ := f.resolve(spec)
+	return f.secrets.Error(f.runtime.Rehearse(ctx, kinds[spec.Kind].benthos, spec.Path, node))
 }
 
 const adviceOnBatching = "a batching inside of another output or in a resource gets no more messages than the workflow's pool at a time, and " +

@@ -49,7 +49,7 @@ func NewProducer(runtime *Runtime, path string, node *yaml.Node) (*Producer, err
 }
 
 // constructible are the outputs that do nothing before the first write, so they can be built as a check.
-var constructible = []string{"cache", "file", "http_client", "socket", "websocket"}
+var constructible = []string{"cache", "file", "http_client", "socket", "stdout", "websocket"}
 
 // Construct builds the constructible outputs in a resolved node, and returns their faults. Otherwise these would show only when the
 // node leads.

@@ -168,6 +168,7 @@ func (p *pipeline) startWork(t testing.TB, text string) (worker, error) {
 	if err = errors.Join(err, adapter.Check(cfg, w.made)); err != nil {
 		return nil, errors.Join(err, w.made.Close(t.Context()))
 	}
+	must(t, errors.Join(w.made.Build(t.Context(), cfg.Specs)...)) // as -configcheck does: it refuses no pipeline that runs, and changes no result
 	w.store, err = failedstore.Open(filepath.Join(dir, "failed"), failedstore.Limits{MaxMessages: 1000, MaxBytes: 1 << 30})
 	must(t, err)
 	w.adapter, err = adapter.New(cfg, w.made, nil, logger, adapter.Options{Failed: w.store})
