@@ -98,6 +98,7 @@ func TestKeyOfABatchHasAllItsMessages(t *testing.T) {
 		must(t, output.Open(t.Context()))
 		named := func(id string) adapter.Batch {
 			b := batch(id)
+			b.SetMeta(adapter.MetaPossibleDuplicate, "true")
 			b.SetMeta(adapter.MetaMessageID, id)
 			return b
 		}

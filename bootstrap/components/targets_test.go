@@ -37,6 +37,9 @@ func newFussy(t *testing.T) *fussy {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		f.keys[body] = append(f.keys[body], r.Header.Get("Idempotency-Key"))
+		if len(f.keys[body]) > 1 && r.Header.Get("Possible-Duplicate") != "true" {
+			t.Errorf("%q comes again without the mark", body)
+		}
 		switch {
 		case body == "bad":
 			w.WriteHeader(http.StatusUnprocessableEntity)

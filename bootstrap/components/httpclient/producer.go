@@ -64,11 +64,11 @@ func (s *sender) enter(ctx context.Context) error {
 // deliver returns nil when the receiver has all parts, an adapter.PartErrors if it has some of them.
 func (s *sender) deliver(ctx context.Context, messages service.MessageBatch) error {
 	if s.multipart {
-		return s.deliverOne(ctx, messages, message.PartID(messages, 0, adapter.NewestForms)+message.Members(messages), true)
+		return s.deliverOne(ctx, messages, delivery{key: message.PartID(messages, 0, adapter.NewestForms) + message.Members(messages)}, true)
 	}
 	deliverPart := func(i int) error {
-		return message.WriteOnce(s, messages[i], func() error {
-			return s.deliverOne(ctx, messages[i:i+1:i+1], message.PartID(messages, i, adapter.NewestForms), len(messages) == 1)
+		return message.WriteOnce(s, messages[i], func(again bool) error {
+			return s.deliverOne(ctx, messages[i:i+1:i+1], delivery{key: message.PartID(messages, i, adapter.NewestForms), repeated: again}, len(messages) == 1)
 		})
 	}
 	if len(messages) == 1 {
@@ -92,17 +92,16 @@ func (s *sender) deliver(ctx context.Context, messages service.MessageBatch) err
 	return &adapter.PartErrors{Failed: failed}
 }
 
-// deliverOne sends one request under a key. whole: it has all parts of the message, so that the next master may as well send it if the
+// deliverOne sends one request. whole: it has all parts of the message, so that the next master may as well send it if the
 // workflow stops between two attempts.
-func (s *sender) deliverOne(ctx context.Context, messages service.MessageBatch, key string, whole bool) error {
-	d := delivery{key: key}
+func (s *sender) deliverOne(ctx context.Context, messages service.MessageBatch, d delivery, whole bool) error {
 	if whole {
 		d.leave = adapter.Stopping(ctx)
 	}
 	if d.key == "" {
 		d.key = uuid.NewString()
 	}
-	d.repeated = message.MetaText(messages[0], adapter.MetaPossibleDuplicate) == "true"
+	d.repeated = d.repeated || message.MetaText(messages[0], adapter.MetaPossibleDuplicate) == "true"
 	got, err := s.send(ctx, messages, d)
 	if err != nil || !s.propagate {
 		return err

@@ -18,6 +18,8 @@ type receipts struct {
 	mu sync.Mutex
 	// byOutput has nil for an output that has written the part, and the error of an output that has refused it. Guarded by mu.
 	byOutput map[any]error
+	// tried are the outputs that have been given the part. Guarded by mu.
+	tried map[any]bool
 }
 
 // receiptsKey is the key of a part's receipts in the workflow's batch, where they outlast an attempt.
@@ -45,7 +47,7 @@ func LendWithReceipts(batch adapter.Batch, w Writes, hideRefusals bool) (service
 	messages, all := slices.Clone(own.messages), make(Receipts, len(own.messages)) // the old list may be that of a snapshot
 	for i, m := range messages {
 		if all[i], _ = m.Context().Value(receiptsKey{}).(*receipts); all[i] == nil {
-			all[i] = &receipts{byOutput: map[any]error{}}
+			all[i] = &receipts{byOutput: map[any]error{}, tried: map[any]bool{}}
 			messages[i] = withValue(m, receiptsKey{}, all[i])
 		}
 	}
@@ -58,19 +60,21 @@ func LendWithReceipts(batch adapter.Batch, w Writes, hideRefusals bool) (service
 }
 
 // WriteOnce calls do, which writes a part to an output, unless the part has a receipt of that output. output is any comparable value
-// that stands for it.
-func WriteOnce(output any, part *service.Message, do func() error) error {
+// that stands for it. again tells do that an earlier write has failed.
+func WriteOnce(output any, part *service.Message, do func(again bool) error) error {
 	w, found := part.Context().Value(writeKey{}).(write)
 	if !found {
-		return do()
+		return do(false)
 	}
 	w.receipts.mu.Lock()
 	_, done := w.receipts.byOutput[output]
+	again := w.receipts.tried[output]
+	w.receipts.tried[output] = true
 	w.receipts.mu.Unlock()
 	if done {
 		return nil
 	}
-	err := do()
+	err := do(again)
 	if err != nil && (!w.hideRefusals || !adapter.IsContent(err)) {
 		return err
 	}
