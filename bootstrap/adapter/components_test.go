@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -51,13 +50,18 @@ func (b *batch) Part(i int) adapter.Batch {
 // gone is the text of a batch without parts.
 const gone = "-"
 
-func (b *batch) Replace(i int, with []adapter.Batch) {
+func (b *batch) Replace(with map[int][]adapter.Batch) {
 	var texts []string
-	for _, w := range with {
-		texts = append(texts, w.(*batch).Text)
+	for i, text := range b.texts() {
+		others, replaced := with[i]
+		if !replaced {
+			texts = append(texts, text)
+		}
+		for _, other := range others {
+			texts = append(texts, other.(*batch).Text)
+		}
 	}
-	b.bad = nil
-	if texts = slices.Replace(b.texts(), i, i+1, texts...); len(texts) == 0 {
+	if b.bad = nil; len(texts) == 0 {
 		texts = []string{gone}
 	}
 	b.Text = strings.Join(texts, "|")

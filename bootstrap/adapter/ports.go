@@ -29,8 +29,9 @@ type Batch interface {
 	ClearErr()
 	// Part returns a part as a batch of its own, which can be changed without changing this one.
 	Part(i int) Batch
-	// Replace puts all parts of other batches in the place of part i. Without batches it removes the part.
-	Replace(i int, with []Batch)
+	// Replace changes the parts whose indexes are the keys of with: all parts of the batches there take the place of each, and without
+	// batches it is removed. It costs as much as the batch has parts, so one call is for all changes.
+	Replace(with map[int][]Batch)
 	// Copy returns a batch that can be changed without changing this one.
 	Copy() Batch
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/cenkalti/backoff/v5"
 )
@@ -212,6 +211,7 @@ func (l *loop) splitRefused(m *message, numbers *[]int, failure *stepError) (*st
 	batch := m.batches[m.delivered]
 	stays := &PartErrors{Failed: map[int]error{}}
 	var rest []int
+	removed := map[int][]Batch{}
 	for i, reason := range reasons {
 		switch {
 		case reason == nil:
@@ -223,13 +223,11 @@ func (l *loop) splitRefused(m *message, numbers *[]int, failure *stepError) (*st
 		default:
 			stays.Failed[len(rest)] = reason
 			rest = append(rest, (*numbers)[i])
+			continue
 		}
+		removed[i] = nil
 	}
-	for i, reason := range slices.Backward(reasons) {
-		if reason == nil || IsContent(reason) {
-			batch.Replace(i, nil)
-		}
-	}
+	batch.Replace(removed)
 	if *numbers = rest; len(rest) == 0 {
 		return nil, nil
 	}

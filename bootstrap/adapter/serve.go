@@ -190,12 +190,28 @@ func process(ctx context.Context, s *serviceStep, batches []Batch, shared bool) 
 	return r
 }
 
+// replacements collects the arguments of Batch.Replace, by the index of the batch.
+type replacements map[int]map[int][]Batch
+
+func (r replacements) add(batch, part int, with []Batch) {
+	if r[batch] == nil {
+		r[batch] = map[int][]Batch{}
+	}
+	r[batch][part] = with
+}
+
+func (r replacements) apply(batches []Batch) {
+	for i, with := range r {
+		batches[i].Replace(with)
+	}
+}
+
 // separateFailed takes the failed parts out of a service's result. A part for which a retry succeeds returns to its place. The others
 // become messages of their own.
 func (l *loop) separateFailed(m *message, s *serviceStep, made *result) error {
 	given := l.savedBatches(m)
-	results := make([][]Batch, len(made.failed))
-	for i, f := range made.failed {
+	changes := replacements{}
+	for _, f := range made.failed {
 		part := made.batches[f.batch].Part(f.Part)
 		before := partsOf(given) + partsOf(made.batches[:f.batch]) + f.Part // a position that no input part has
 		if part.ClearErr(); f.From >= 0 && f.given < len(given) && f.From < given[f.given].Parts() {
@@ -212,11 +228,9 @@ func (l *loop) separateFailed(m *message, s *serviceStep, made *result) error {
 			}
 			m.original = snapshot{} // the part is in there, too, and would come twice if an operator tried both again
 		}
-		results[i] = again
+		changes.add(f.batch, f.Part, again)
 	}
-	for i, f := range slices.Backward(made.failed) {
-		made.batches[f.batch].Replace(f.Part, results[i])
-	}
+	changes.apply(made.batches)
 	made.batches = slices.DeleteFunc(made.batches, func(b Batch) bool { return b.Parts() == 0 })
 	return nil
 }

@@ -134,8 +134,9 @@ func (l *loop) markParents(part string) {
 	}
 }
 
-// leaveOut takes the parts with these numbers out of a service's result.
+// leaveOut takes the parts with these numbers, the highest first, out of a service's result.
 func (l *loop) leaveOut(m *message, made *result, numbers []int) {
+	changes := replacements{}
 	for _, number := range numbers {
 		batch, part := 0, number-1
 		for batch < len(made.batches) && part >= made.batches[batch].Parts() {
@@ -145,7 +146,7 @@ func (l *loop) leaveOut(m *message, made *result, numbers []int) {
 		if batch == len(made.batches) {
 			continue // the service has made less of it this time
 		}
-		made.batches[batch].Replace(part, nil)
+		changes.add(batch, part, nil)
 		made.failed = slices.DeleteFunc(made.failed, func(f failedPart) bool { return f.batch == batch && f.Part == part })
 		for i := range made.failed {
 			if f := &made.failed[i]; f.batch == batch && f.Part > part {
@@ -155,6 +156,7 @@ func (l *loop) leaveOut(m *message, made *result, numbers []int) {
 		l.workflow.counters.parts.leave(m, partRepeated, 1)
 		m.original = snapshot{} // the part is in there, too
 	}
+	changes.apply(made.batches)
 	for batch, b := range slices.Backward(made.batches) {
 		if b.Parts() > 0 {
 			continue
@@ -171,18 +173,26 @@ func (l *loop) leaveOut(m *message, made *result, numbers []int) {
 // leaveOutOfBatch takes the known split-off parts out of the batch that is produced next. numbers are the numbers of the batch's parts;
 // it returns those that remain.
 func (l *loop) leaveOutOfBatch(m *message, numbers, known []int) []int {
+	removed := map[int][]Batch{}
 	for _, number := range known {
-		i := slices.Index(numbers, number)
-		if i < 0 {
-			continue
+		if i, found := slices.BinarySearch(numbers, number); found {
+			removed[i] = nil
 		}
-		m.unshare()
-		m.partly = true
-		m.batches[m.delivered].Replace(i, nil)
-		numbers = slices.Delete(numbers, i, i+1)
-		l.workflow.counters.parts.leave(m, partRepeated, 1)
 	}
-	return numbers
+	if len(removed) == 0 {
+		return numbers
+	}
+	m.unshare()
+	m.partly = true
+	m.batches[m.delivered].Replace(removed)
+	l.workflow.counters.parts.leave(m, partRepeated, len(removed))
+	var rest []int
+	for i, number := range numbers {
+		if _, gone := removed[i]; !gone {
+			rest = append(rest, number)
+		}
+	}
+	return rest
 }
 
 // concludeParts records the parts that an on-error has taken as done. It must not be called before the mirror has the parent without

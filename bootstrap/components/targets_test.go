@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -135,4 +136,22 @@ func TestTimedOutWriteComesOnce(t *testing.T) {
 		}
 	}
 	must(t, errors.Join(output.Close(within(t)), connection.Close()))
+}
+
+// What one refused part costs does not grow with the square of the parts: 8,000 lines took two gigabytes.
+func TestOneRefusedPartOfMany(t *testing.T) {
+	const parts = 3000
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	w := run(t, workflow(fmt.Sprintf(`consumer: {generate: {mapping: 'root = range(0, %d)', count: 1, interval: ""}}`, parts),
+		"services: [{unarchive: {format: json_array}}]",
+		"producer: {switch: {cases: [{check: this == 7, output: {reject: never}}, {output: {drop: {}}}]}}"))
+	<-w.Done()
+	runtime.ReadMemStats(&after)
+	if account := w.Status().Workflows[0].Account; account.Produced != parts-1 || account.Stored != 1 {
+		t.Errorf("%+v", account)
+	}
+	if each := (after.Mallocs - before.Mallocs) / parts; each > 1000 {
+		t.Errorf("%d allocations for each part", each)
+	}
 }

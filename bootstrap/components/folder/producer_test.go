@@ -168,7 +168,7 @@ func TestProducerSaysWhichPartsAreMissing(t *testing.T) {
 	}
 	must(t, os.Remove(join(dir, "c")))
 	for _, i := range []int{2, 1, 0} {
-		batch.Replace(i, nil)
+		batch.Replace(map[int][]adapter.Batch{i: nil})
 	}
 	must(t, producer.Produce(t.Context(), batch))
 	expectNames(t, dir, "a", "b", "c", "d")

@@ -135,30 +135,36 @@ func (b *Batch) Part(i int) adapter.Batch {
 	return &Batch{messages: service.MessageBatch{withValue(b.messages[i], placeKey{}, nil)}, shared: true}
 }
 
-// Replace puts all parts of other batches in the place of part i; without any it removes that. The others keep their places for PlaceOf,
-// unless one part has become several: then all are counted anew.
-func (b *Batch) Replace(i int, by []adapter.Batch) {
-	var parts service.MessageBatch
-	for _, other := range by {
-		if own, ok := other.(*Batch); ok {
-			parts = append(parts, own.messages...)
-			b.shared = b.shared || own.shared
+// Replace implements adapter.Batch. The other parts keep their places for PlaceOf, and a single new part gets that of the old one. If one
+// part has become several, all are counted anew.
+func (b *Batch) Replace(with map[int][]adapter.Batch) {
+	parts, removes, splits := map[int]service.MessageBatch{}, false, false
+	for i, others := range with {
+		for _, other := range others {
+			if own, ok := other.(*Batch); ok {
+				parts[i] = append(parts[i], own.messages...)
+				b.shared = b.shared || own.shared
+			}
 		}
+		removes, splits = removes || len(parts[i]) == 0, splits || len(parts[i]) > 1
 	}
-	all := make(service.MessageBatch, 0, len(b.messages)+len(parts))
-	for k, m := range b.messages {
-		switch {
-		case k == i && len(parts) == 1:
-			all = append(all, withValue(parts[0], placeKey{}, m.Context().Value(placeKey{})))
-		case k == i:
-			all = append(all, parts...)
-		case len(parts) > 1:
-			all = append(all, withValue(m, placeKey{}, nil))
-		case len(parts) == 0:
-			index, of := PlaceOf(b.messages, k)
-			all = append(all, withValue(m, placeKey{}, place{index, of}))
-		default:
-			all = append(all, m)
+	all := make(service.MessageBatch, 0, len(b.messages))
+	for i, m := range b.messages {
+		at := m.Context().Value(placeKey{})
+		if splits {
+			at = nil
+		} else if removes && at == nil {
+			at = place{i, len(b.messages)}
+		}
+		now := b.messages[i : i+1]
+		if _, replaced := with[i]; replaced {
+			now = parts[i]
+		}
+		for _, part := range now {
+			if part.Context().Value(placeKey{}) != at {
+				part = withValue(part, placeKey{}, at)
+			}
+			all = append(all, part)
 		}
 	}
 	b.messages = all

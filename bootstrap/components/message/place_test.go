@@ -19,7 +19,7 @@ func TestPlacesOutliveTheMirror(t *testing.T) {
 		messages = append(messages, service.NewMessage([]byte(content)))
 	}
 	batch := message.NewBatch(messages)
-	batch.Replace(1, nil)
+	batch.Replace(map[int][]adapter.Batch{1: nil})
 	data, err := message.Codec{}.Marshal([]adapter.Batch{batch}, adapter.NewestForms)
 	if err != nil {
 		t.Fatal(err)
@@ -61,12 +61,12 @@ func TestPlacesOfPartsThatCameBack(t *testing.T) {
 			batch := message.NewBatch(service.MessageBatch{
 				service.NewMessage([]byte("a")), service.NewMessage([]byte("b")), service.NewMessage([]byte("c")), service.NewMessage([]byte("d")),
 			})
-			batch.Replace(3, nil)
+			batch.Replace(map[int][]adapter.Batch{3: nil})
 			var back service.MessageBatch
 			for _, text := range test.back {
 				back = append(back, service.NewMessage([]byte(text)))
 			}
-			batch.Replace(1, []adapter.Batch{message.NewBatch(back)})
+			batch.Replace(map[int][]adapter.Batch{1: {message.NewBatch(back)}})
 			var got []int
 			for i := range batch.Messages() {
 				index, of := message.PlaceOf(batch.Messages(), i)
@@ -87,7 +87,7 @@ func TestPlacesThatAServiceForgets(t *testing.T) {
 	batch := message.NewBatch(service.MessageBatch{
 		service.NewMessage([]byte("a")), service.NewMessage([]byte("b")), service.NewMessage([]byte("c")), service.NewMessage([]byte("d")),
 	})
-	batch.Replace(1, nil)
+	batch.Replace(map[int][]adapter.Batch{1: nil})
 	made := batch.Messages()
 	made[2] = service.NewMessage([]byte("D"))
 	message.Trace([]service.MessageBatch{made}, 3, func(err error) error { return err })

@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"gopkg.in/yaml.v3"
@@ -173,13 +172,11 @@ func (s *steps) run(ctx context.Context, batches []adapter.Batch) ([]adapter.Bat
 
 // takeFailed takes the failed parts out of a batch.
 func takeFailed(batch adapter.Batch) (failed []adapter.Batch) {
-	failures := batch.Failures()
-	for _, failure := range failures {
-		failed = append(failed, batch.Part(failure.Part))
+	removed := map[int][]adapter.Batch{}
+	for _, failure := range batch.Failures() {
+		failed, removed[failure.Part] = append(failed, batch.Part(failure.Part)), nil
 	}
-	for _, failure := range slices.Backward(failures) {
-		batch.Replace(failure.Part, nil)
-	}
+	batch.Replace(removed)
 	return failed
 }
 
