@@ -127,16 +127,14 @@ type Producer struct {
 
 var _ adapter.Producer = (*Producer)(nil)
 
-// NewProducer takes the options as YAML. They are read again by each Open, which finds renewed certificates.
+// NewProducer takes the options as YAML. They are parsed once, so that a takeover need not, but each Open finds renewed certificates.
 func NewProducer(path, options string, files fs.FS, log *slog.Logger) (*Producer, error) {
-	p := &Producer{path: path, make: func() (*sender, error) {
-		parsed, err := producerSpec().ParseYAML(options, nil)
-		if err != nil {
-			return nil, err
-		}
-		return newSender(parsed, files, log.With("component", path))
-	}}
-	_, err := p.make()
+	parsed, err := producerSpec().ParseYAML(options, nil)
+	if err != nil {
+		return nil, err
+	}
+	p := &Producer{path: path, make: func() (*sender, error) { return newSender(parsed, files, log.With("component", path)) }}
+	_, err = p.make()
 	return p, err
 }
 

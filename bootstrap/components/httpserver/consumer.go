@@ -82,10 +82,11 @@ func (p *place) leave(ctx context.Context) error {
 
 // Consumer takes requests as messages. It is safe for concurrent use.
 type Consumer struct {
-	path    string
-	options string
-	shared  Router
-	log     *slog.Logger
+	path string
+	// config is read once, so that a takeover need not parse it.
+	config endpointConfig
+	shared Router
+	log    *slog.Logger
 	// named: the sender's Idempotency-Key is the name of the message.
 	named bool
 
@@ -97,8 +98,8 @@ var _ adapter.Consumer = (*Consumer)(nil)
 
 // NewConsumer takes the options as YAML. named: a message is called by the Idempotency-Key of its request.
 func NewConsumer(path, options string, shared Router, named bool, log *slog.Logger) (*Consumer, error) {
-	_, err := parseOptions(options)
-	return &Consumer{path: path, options: options, shared: shared, named: named, log: log.With("component", path)}, err
+	config, err := parseOptions(options)
+	return &Consumer{path: path, config: config, shared: shared, named: named, log: log.With("component", path)}, err
 }
 
 func parseOptions(options string) (endpointConfig, error) {
@@ -116,11 +117,7 @@ func (c *Consumer) Open(ctx context.Context) error {
 	if c.open != nil {
 		return fmt.Errorf("%s: already open", c.path)
 	}
-	config, err := parseOptions(c.options)
-	if err != nil {
-		return fmt.Errorf("%s: %w", c.path, err)
-	}
-	opened, err := serve(ctx, newEndpoint(config, c.log), c.shared)
+	opened, err := serve(ctx, newEndpoint(c.config, c.log), c.shared)
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.path, err)
 	}
