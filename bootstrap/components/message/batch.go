@@ -118,7 +118,7 @@ func (b *Batch) SetMeta(key, value string) {
 func (b *Batch) Err() error {
 	var failures []error
 	for _, part := range b.messages {
-		if err := part.GetError(); err != nil {
+		if err := failureOf(part); err != nil {
 			failures = append(failures, err)
 		}
 	}

@@ -17,6 +17,22 @@ type originKey struct{}
 // placeKey is the key of the place that a part had in its batch before other parts were taken out.
 type placeKey struct{}
 
+// classifyKey is the key of the function that says what kind of failure a part has. The error on the part stays as Benthos has made it:
+// error_source_name() and its like see through no wrapper.
+type classifyKey struct{}
+
+// failureOf returns the error of a part as the engine gets it; nil if it has none.
+func failureOf(m *service.Message) error {
+	err := m.GetError()
+	if err == nil {
+		return nil
+	}
+	if classify, traced := m.Context().Value(classifyKey{}).(func(error) error); traced {
+		return classify(err)
+	}
+	return err
+}
+
 type place struct{ index, total int }
 
 func withValue(m *service.Message, key, value any) *service.Message {
@@ -35,8 +51,8 @@ func Numbered(messages service.MessageBatch) service.MessageBatch {
 	return out
 }
 
-// Trace notes on each failed part of results which input part it came from, and passes its error through classify. given is how many
-// Numbered parts there were.
+// Trace notes on each failed part of results which input part it came from, and that Failures passes its error through classify. given
+// is how many Numbered parts there were.
 func Trace(results []service.MessageBatch, given int, classify func(error) error) {
 	dropAmbiguousPlaces(results)
 	failed := false
@@ -56,16 +72,14 @@ func Trace(results []service.MessageBatch, given int, classify func(error) error
 	}
 	for _, batch := range results {
 		for i, m := range batch {
-			err := m.GetError()
-			if err == nil {
+			if m.GetError() == nil {
 				continue
 			}
 			from := origin(m, given)
 			if made[from] > 1 {
 				from = -1
 			}
-			batch[i] = withValue(m, originKey{}, from)
-			batch[i].SetError(classify(err))
+			batch[i] = withValue(withValue(m, originKey{}, from), classifyKey{}, classify)
 		}
 	}
 }
@@ -118,7 +132,7 @@ func IndexOf(m *service.Message) int {
 // Failures are those that services have left on the parts.
 func (b *Batch) Failures() (all []adapter.PartFailure) {
 	for i, m := range b.messages {
-		if err := m.GetError(); err != nil {
+		if err := failureOf(m); err != nil {
 			from, traced := m.Context().Value(originKey{}).(int)
 			if !traced {
 				from = -1
