@@ -145,7 +145,7 @@ func (g *Gatherer) Produce(ctx context.Context, batch adapter.Batch) error {
 	}
 	workflow := adapter.GatheringOf(ctx)
 	own := &gathered{ctx: ctx, parts: message.Placed(messages), result: make(chan error, 1)} //nolint:contextcheck // parts have contexts of their own
-	if g.add(own) { //nolint:contextcheck // the trigger does nothing that could be cancelled
+	if g.add(own) {                                                                          //nolint:contextcheck // the trigger does nothing that could be cancelled
 		g.flush() //nolint:contextcheck // it is for all that wait. The next message waits, too, and so the order stays
 	}
 	workflow.Taken()

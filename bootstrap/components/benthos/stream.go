@@ -89,6 +89,9 @@ func (d *streamConfig) start(slots map[resourceKey]*slot) (*stream, error) {
 	case <-s.started:
 		return s, s.fault
 	case err := <-failed:
+		if err == nil { // it has started, and its input has ended already
+			return s, s.fault
+		}
 		s.abandon()
 		return nil, err
 	}
