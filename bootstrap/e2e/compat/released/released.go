@@ -178,6 +178,9 @@ func repository() (string, error) {
 
 // lock waits until no other test program builds.
 func lock(path string) (unlock func(), err error) {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return nil, err
+	}
 	l := flock.New(path)
 	if err := l.Lock(); err != nil {
 		return nil, fmt.Errorf("lock %s: %w", path, err)
