@@ -6,8 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
@@ -34,53 +35,31 @@ func (a *Adapter) takeOver(ctx context.Context, r *run, entries []Entry) error {
 	}
 	r.suspectAll(entries)
 	slices.SortStableFunc(entries, func(x, y Entry) int { return x.Received.Compare(y.Received) })
-	writing := writeGroup{places: make(chan struct{}, takeoverWrites)}
+	var writing errgroup.Group
+	writing.SetLimit(takeoverWrites)
 	for _, e := range entries {
 		l := r.loops.get(e.Workflow)
 		switch {
 		case e.FinishedElsewhere:
-			writing.start(func() error { return a.conclude(ctx, r, e) })
+			writing.Go(func() error { return a.conclude(ctx, r, e) })
 		case l != nil && l.workflow.neverReplays(e):
-			writing.start(func() error { return l.takeOver(ctx, e) })
+			writing.Go(func() error { return l.takeOver(ctx, e) })
 		case l != nil: // replays keep their order
 			if err := l.takeOver(ctx, e); err != nil {
-				return cmp.Or(writing.wait(), err)
+				return cmp.Or(writing.Wait(), err)
 			}
 		case a.unit(e.Workflow) != nil:
 			r.postpone(a.unit(e.Workflow), e)
 		default:
-			writing.start(func() error { return a.holdStray(ctx, r, e) })
+			writing.Go(func() error { return a.holdStray(ctx, r, e) })
 		}
 	}
-	return writing.wait()
+	return writing.Wait()
 }
 
 // takeoverWrites is how many messages a takeover holds or drops at once. Their changes share the round trips to the standbys, which no
 // workflow starts before.
 const takeoverWrites = 256
-
-// writeGroup runs as many writes to the mirror at once as it has places, and keeps the first error.
-type writeGroup struct {
-	places  chan struct{}
-	running sync.WaitGroup
-	failed  sync.Once
-	err     error
-}
-
-func (g *writeGroup) start(write func() error) {
-	g.places <- struct{}{}
-	g.running.Go(func() {
-		defer func() { <-g.places }()
-		if err := write(); err != nil {
-			g.failed.Do(func() { g.err = err })
-		}
-	})
-}
-
-func (g *writeGroup) wait() error {
-	g.running.Wait()
-	return g.err
-}
 
 // neverReplays reports whether on-takeover will hold or drop a message, which is a write to the mirror.
 func (w *workflow) neverReplays(e Entry) bool {
