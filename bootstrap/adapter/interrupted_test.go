@@ -115,6 +115,30 @@ func TestStopWhileASenderWaits(t *testing.T) {
 	})
 }
 
+// A message that still waits for a worker when the stop cuts the work off is in no mirror. Its sender has to hear that it must send it again.
+func TestStopWhileASenderWaitsForAWorker(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		w.factory.traits = map[string]adapter.Traits{consumerPath: {Forgets: true}}
+		w.fail["produce files/w/producer first as first"] = []error{errors.New("no answer")}
+		w.fail["produce files/w/producer first as first possible-duplicate=true"] = always(errors.New("no answer"))
+		var answer error
+		second := w.source().delivery("second")
+		second.Settle = func(_ context.Context, failure error) error { answer = failure; return nil }
+		w.source().input <- w.source().delivery("first")
+		w.source().input <- second
+		a := w.start(t, workflowText("on-takeover: hold", "retry: {max: 999, delay: 10ms, max-delay: 10ms}"))
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := a.Close(ctx); err != nil {
+			t.Fatal(err)
+		}
+		if _, mirrored := w.entries["second"]; mirrored || !errors.Is(answer, adapter.ErrNotTaken) {
+			t.Errorf("the sender hears %v: %q", answer, w.calls())
+		}
+	})
+}
+
 // What an operator has tried again may be with its receiver when the workflow stops, and waits for the operator again.
 func TestStopDuringARetry(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {

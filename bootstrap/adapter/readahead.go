@@ -3,6 +3,7 @@ package adapter
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 )
 
@@ -11,6 +12,9 @@ import (
 
 // ErrNotTaken is what a source is told of a message that it has handed over and no workflow has received.
 var ErrNotTaken = errors.New("this workflow is closing here: nothing was done with the message; send it again")
+
+// notTaken is why, for a delivery that the mirror has never been offered: its sender can safely send it again.
+func notTaken(why error) error { return fmt.Errorf("%w (%w)", ErrNotTaken, why) }
 
 // ErrMirrored is wrapped in the failure that a consumer gets for a message that the next master, or this node later, continues with
 // from the mirror. A transient consumer need not deliver it again. A sender that waits is told that the outcome is not known yet.

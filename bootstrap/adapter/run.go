@@ -145,8 +145,8 @@ func stuck(grace time.Duration, workflows []string) error {
 		grace, strings.Join(workflows, ", "))
 }
 
-// errLeft marks that a message stays in the mirror as it is, for the next master or the next start of its workflow.
-var errLeft = errors.New("left in the mirror")
+// errLeft marks that a message is left as it is, in the mirror or with its source, for the next master or the next start of its workflow.
+var errLeft = errors.New("not finished here")
 
 func left(cause error) error { return fmt.Errorf("%w: %w", errLeft, cause) }
 

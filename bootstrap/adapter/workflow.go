@@ -305,10 +305,10 @@ func (l *loop) leaveDelivery(d *Delivery) {
 		m.noRedelivery = m.noRedelivery && !l.leftBefore(m.id)
 	}
 	why := l.stopping()
-	if m.noRedelivery {
-		if entry, err := l.initMessage(m, d.Batch); err == nil {
-			l.mirrorAtStop(m, entry)
-		}
+	if !m.noRedelivery {
+		why = notTaken(why)
+	} else if entry, err := l.initMessage(m, d.Batch); err == nil {
+		l.mirrorAtStop(m, entry)
 	}
 	l.giveBack(m, why)
 }
@@ -446,7 +446,9 @@ func (l *loop) accept(m *message, batch Batch) {
 			return
 		}
 		var answer error
+		offered := m.introduced != nil
 		err = l.writeFirstOrLast(m.id, "received", func(ctx context.Context) error {
+			offered = true
 			done, answer = l.run.Mirror.Receive(ctx, entry)
 			return answer
 		})
@@ -457,6 +459,8 @@ func (l *loop) accept(m *message, batch Batch) {
 		case err != nil:
 			if m.noRedelivery {
 				l.mirrorAtStop(m, entry)
+			} else if !offered {
+				err = notTaken(err)
 			}
 			l.giveBack(m, err)
 			return
