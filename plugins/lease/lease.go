@@ -129,7 +129,7 @@ type Machine struct {
 	// unsure: the key has to be read before anything is written. retry is when the server may be asked again after a failure.
 	unsure bool
 	retry  time.Duration
-	// away: the server did not answer last time; back is since when it does. gap: the key has not been seen since it was away.
+	// away: the server did not answer last time. gap: the key has not been read since it was away; back is when the last gap ended.
 	away, gap bool
 	back      time.Duration
 
@@ -213,8 +213,7 @@ func (m *Machine) vacant() time.Duration {
 		if m.dead() {
 			return m.seen + m.lastWord() + start
 		}
-		// A holder that the server did not answer either has time to renew first.
-		return max(m.since+m.ttl(), m.back+m.timing.TTL/2) + start
+		return max(m.since, m.back) + m.ttl() + start
 	}
 	switch {
 	case m.record.Successor == m.node:
@@ -299,9 +298,6 @@ func (m *Machine) Failed(now time.Duration) {
 func (m *Machine) Lost() { m.away, m.gap, m.unsure = true, true, true }
 
 func (m *Machine) answered(now time.Duration) {
-	if m.away || m.back == 0 {
-		m.back = now
-	}
 	m.away, m.took = false, now-m.asked
 }
 
@@ -327,6 +323,9 @@ func (m *Machine) Found(now time.Duration, revision uint64, r Record) {
 	}
 	m.unsure = false
 	m.see(now, revision, r)
+	if m.gap { // The key may look as before only because the servers have forgotten a claim.
+		m.gap, m.back, m.followed = false, now, false
+	}
 }
 
 // see takes the state of the key.
@@ -335,11 +334,11 @@ func (m *Machine) see(now time.Duration, revision uint64, r Record) {
 	if changed := !m.looked || revision != m.revision || r.word() != m.record.word(); changed {
 		m.seen = now
 		if !ordered || r.Session == "" || r.word() != m.record.word() {
-			m.since, m.followed = now, ordered && !m.gap
+			m.since, m.followed = now, ordered
 		}
 	}
 	r = m.remembered(r)
-	m.looked, m.revision, m.record, m.older, m.gap = true, revision, r, 0, false
+	m.looked, m.revision, m.record, m.older = true, revision, r, 0
 	term := r.term(revision)
 	m.highest = max(m.highest, term)
 	if m.pausing != nil && m.pausing.On == r.Pause.On {

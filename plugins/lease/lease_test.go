@@ -100,6 +100,32 @@ func TestResignation(t *testing.T) {
 	}
 }
 
+// TestForgottenClaim: while a node has no connection another one takes the role, and the servers forget that write. The key looks as before, but
+// the node waits until the forgotten lease has ended.
+func TestForgottenClaim(t *testing.T) {
+	process := cluster.Liveness{Address: "10.0.0.1:4711", Process: 7}
+	held := lease.Record{Node: "x", Session: "session of x", Claim: 5, Write: 1, Liveness: process}
+	for _, vacancy := range []string{"resignation", "death", "silence"} {
+		now, m, last := start, fit("a"), held
+		last.Write, last.Released = 2, vacancy == "resignation"
+		m.Found(now, 7, held)
+		m.Watched(now, 8, last)
+		switch vacancy {
+		case "death":
+			m.Gone(now, cluster.Term{Number: 5, Node: "x"}, process)
+		case "silence":
+			now += timing.TTL
+		}
+		m.Lost()
+		now += timing.Beat
+		m.Hear(lease.Host{At: now, Fit: true})
+		m.Found(now, 8, last)
+		if s := m.Next(now); s.Action != lease.Wait || s.For != timing.TTL {
+			t.Errorf("after a %s: %+v, want to wait for the time to live", vacancy, s)
+		}
+	}
+}
+
 // TestEvidence: the holder of whom there is evidence that its process is gone is asked for its last word first.
 func TestEvidence(t *testing.T) {
 	process := cluster.Liveness{Address: "10.0.0.1:4711", Process: 7}
