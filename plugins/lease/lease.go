@@ -311,15 +311,17 @@ func (m *Machine) Watched(now time.Duration, revision uint64, r Record) {
 // Found takes what a read has found: revision 0 if there is no key.
 func (m *Machine) Found(now time.Duration, revision uint64, r Record) {
 	m.answered(now)
-	if m.looked && revision < m.revision && r.Session != m.session {
+	held := m.term != 0 && r.Session == m.session && r.term(revision) == m.term
+	if m.looked && revision < m.revision && !held {
 		// A replica that lags behind, or a server that has come back with old data: only time tells.
 		if m.older == 0 {
 			m.older = now
 		}
-		if m.term != 0 || now-m.older < m.timing.Beat {
+		if lag := now - m.older; lag < m.timing.Beat || m.term != 0 && lag < 3*m.timing.TTL {
 			m.unsure, m.retry = true, now+m.timing.step()
 			return
 		}
+		m.lose("the servers have come back with old data")
 	}
 	m.unsure = false
 	m.see(now, revision, r)

@@ -222,6 +222,35 @@ func TestDeletedKey(t *testing.T) {
 	}
 }
 
+// TestOldDataDuringPause: a master keeps its role during a pause, but not on servers that have forgotten its term. It could never end the pause.
+func TestOldDataDuringPause(t *testing.T) {
+	now := start
+	m := fit("a")
+	m.Found(now, 0, lease.Record{})
+	now += timing.TTL
+	m.Hear(lease.Host{At: now, Fit: true})
+	m.Next(now)
+	m.Wrote(now, 10)
+	m.SetPause(true)
+	m.Next(now)
+	m.Wrote(now, 11)
+
+	m.Lost()
+	m.SetPause(false)
+	for end := now + time.Minute; now < end; now += timing.Beat {
+		switch s := m.Next(now); s.Action {
+		case lease.Read:
+			m.Found(now, 0, lease.Record{})
+		case lease.Write:
+			if s.Expect != 0 || s.Record.Pause.On || m.State(now).Term != 0 {
+				t.Errorf("%+v in term %d, want a standby that ends the pause", s, m.State(now).Term)
+			}
+			return
+		}
+	}
+	t.Error("the node only reads")
+}
+
 // FuzzDecode: whatever somebody writes to the key, a node waits for the time to live, and then takes the role.
 func FuzzDecode(f *testing.F) {
 	f.Add([]byte(`{"node":"a","session":"s","claim":3,"offset":1,"write":7}`), uint64(9))
