@@ -165,6 +165,21 @@ func TestFaults(t *testing.T) {
 	contracttest.Await(t, patience, all)
 }
 
+// TestWatchRefused: a node that lacks the right to watch Leases leads all the same.
+func TestWatchRefused(t *testing.T) {
+	api := newFakeAPI(t)
+	api.set(func(f *fakeAPI) {
+		f.refuse = func(w http.ResponseWriter, verb string) bool {
+			if verb == "watch" {
+				answer(w, http.StatusForbidden, "cannot watch resource leases")
+			}
+			return verb == "watch"
+		}
+	})
+	a, _ := start(t, "a", "kubernetes.kubeconfig="+api.kubeconfig, "failover.delay=200")
+	contracttest.Await(t, patience, []*contracttest.Candidate{a})
+}
+
 // TestElection is what every election has to pass.
 func TestElection(t *testing.T) {
 	if testing.Short() {

@@ -190,7 +190,10 @@ func (l *leases) Watch(ctx context.Context, prefix string, quiet time.Duration, 
 	if cause := context.Cause(ctx); cause != nil {
 		return cause
 	}
-	l.node.Lost() // What has happened since is unknown.
+	// A refusal is no lost connection. It comes again at each attempt, and a standby that lost the servers so often would never claim the role.
+	if kubeapi.Refused(err) == 0 {
+		l.node.Lost()
+	}
 	return fmt.Errorf("watch leases: %w", err)
 }
 

@@ -300,6 +300,7 @@ func (c *campaign) seen(e Entry) {
 func (c *campaign) introduce(ctx context.Context) {
 	key := c.prefix + "node." + keyOf(c.node)
 	var mute failures
+	failedBefore := false
 	for ctx.Err() == nil {
 		c.mu.Lock()
 		own := c.ownLocked()
@@ -316,9 +317,11 @@ func (c *campaign) introduce(ctx context.Context) {
 		cancel()
 		if ctx.Err() == nil {
 			c.count(&mute, err != nil, "the others do not hear this node, nor its mirror: it cannot write its own key", err)
-			if err != nil && mute < 2 { // Later the servers answer everything else.
+			// Only the first failure of a series: each loss makes a standby wait anew, and the servers may refuse nothing but this key.
+			if err != nil && !failedBefore {
 				c.lost()
 			}
+			failedBefore = err != nil
 		}
 		select {
 		case <-time.After(max(c.timing.Beat-(c.clock()-began), c.timing.Beat/10)):

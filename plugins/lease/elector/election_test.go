@@ -288,6 +288,19 @@ func TestMissingRights(t *testing.T) {
 	}
 }
 
+// TestOwnKeyRefused: a node that may not write its own key claims the role again after a claim has failed.
+func TestOwnKeyRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMemory()
+		a := startNode(t, m, "a", 1)
+		defer a.Stop()
+		m.link(a).set(func(l *link) { l.refused = []string{"Put", "Replace"} })
+		time.Sleep(20 * time.Second)
+		m.link(a).set(func(l *link) { l.refused = []string{"Put"} })
+		contracttest.Await(t, 20*time.Second, []*contracttest.Candidate{a})
+	})
+}
+
 // TestTwins: two nodes have one id, after a copy of the data folder. One works, and the log of each says so. A node that was started again has no
 // twin.
 func TestTwins(t *testing.T) {

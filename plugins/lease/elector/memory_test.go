@@ -168,6 +168,9 @@ func (l *link) Read(ctx context.Context, key string) (value []byte, revision uin
 
 func (l *link) Replace(ctx context.Context, key string, value []byte, revision uint64) (next uint64, err error) {
 	err = l.ask(ctx, func(m *memory) error {
+		if slices.Contains(l.refused, "Replace") {
+			return errRefused
+		}
 		if e := m.keys[key]; e.Revision != revision && (revision != 0 || !e.Deleted) {
 			return ErrConflict
 		}
