@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,7 +102,7 @@ func (s *server) ask(ctx context.Context, question func(context.Context, jetstre
 	defer func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if errors.Is(err, context.DeadlineExceeded) && s.refused != refused {
+		if unanswered := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, elector.ErrQuiet); unanswered && s.refused != refused {
 			err = fmt.Errorf("the login lacks a right: %w", s.refused)
 		}
 	}()
@@ -231,14 +232,17 @@ func (s *server) Remove(ctx context.Context, key string) error {
 }
 
 func (s *server) Watch(ctx context.Context, prefix string, quiet time.Duration, seen func(elector.Entry)) error {
+	// The timer covers the start of the watch too: servers that elect a leader, or refuse the request, never answer it.
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	timer := time.AfterFunc(quiet, func() { cancel(elector.ErrQuiet) })
+	defer timer.Stop()
 	return s.ask(ctx, func(ctx context.Context, kv jetstream.KeyValue) error {
 		watcher, err := kv.Watch(ctx, prefix+">")
 		if err != nil {
-			return err
+			return cmp.Or(context.Cause(ctx), err)
 		}
 		defer func() { _ = watcher.Stop() }()
-		timer := time.NewTimer(quiet)
-		defer timer.Stop()
 		for initial := true; ; {
 			select {
 			case update, open := <-watcher.Updates():
@@ -254,8 +258,6 @@ func (s *server) Watch(ctx context.Context, prefix string, quiet time.Duration, 
 					Key: update.Key(), Value: update.Value(), Revision: update.Revision(),
 					Deleted: update.Operation() != jetstream.KeyValuePut, Initial: initial,
 				})
-			case <-timer.C:
-				return elector.ErrQuiet
 			case <-ctx.Done():
 				return context.Cause(ctx)
 			}

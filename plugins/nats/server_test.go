@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	natsserver "github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"go.uber.org/goleak"
@@ -23,6 +24,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 	"github.com/understudy-ha/understudy/plugins/contract/contracttest"
 	"github.com/understudy-ha/understudy/plugins/lease/elector"
+	"github.com/understudy-ha/understudy/plugins/nats/connection"
 	"github.com/understudy-ha/understudy/plugins/nats/natstest"
 )
 
@@ -186,6 +188,28 @@ func TestServersChangeTheirLeader(t *testing.T) {
 	})
 	works, took := contracttest.Await(t, patience, all)
 	t.Logf("%s works in term %s %s after that, before %s in term %s", works.ID, works.Role().Term, took, master.ID, term)
+}
+
+// TestUnansweredWatch: a watch whose start gets no answer ends, so that the election can begin another.
+func TestUnansweredWatch(t *testing.T) {
+	b := natstest.Start(t, func(o *natsserver.Options) {
+		denied := &natsserver.SubjectPermission{Deny: []string{"$JS.API.CONSUMER.>"}}
+		o.Users = []*natsserver.User{{Username: "node", Password: "secret", Permissions: &natsserver.Permissions{Publish: denied}}}
+	})
+	servers := connection.Config{URLs: []string{strings.Replace(b.URL(), "//", "//node:secret@", 1)}}
+	bucket, err := connect(config{connection: servers, bucket: "understudy", replicas: 1}, elector.Node{Beat: time.Second, Log: quietly(), Lost: func() {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer bucket.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	if err := bucket.Put(ctx, "orders.key", nil); err != nil {
+		t.Fatal(err)
+	}
+	if err := bucket.Watch(ctx, "orders.", 100*time.Millisecond, func(elector.Entry) {}); err == nil || ctx.Err() != nil {
+		t.Errorf("the watch has not ended by itself: %v", err)
+	}
 }
 
 // within polls until try has nothing to complain about.
