@@ -25,12 +25,19 @@ type Reader struct {
 	// whole: whoever reads the stream from the sequence from on gets this table.
 	whole bool
 	from  uint64
-	// before is the table from before Anew, as long as it is ahead of the stream; nil if it is not. beforeWhole is what whole was then.
-	before      *ledger.Table
-	beforeWhole bool
+	// fallback is the table from before Anew, as long as the stream is behind it; nil otherwise.
+	fallback *fallback
 	// checkpoint is the one that is being read; nil if there is none.
 	checkpoint *checkpoint
 	extent     extent
+}
+
+// fallback is a table that takes the place of the stream's when the servers have lost data.
+type fallback struct {
+	table *ledger.Table
+	// complete: the table lacks nothing. stored is the position up to which the servers have had it; a master's table may be ahead of that.
+	complete bool
+	stored   cluster.Position
 }
 
 // checkpoint is a table that comes in parts.
@@ -52,8 +59,8 @@ func NewReader(limits ledger.Limits) *Reader {
 
 // Table is what the frames have made so far, or that of before Anew while it is ahead of the stream. It belongs to the reader.
 func (r *Reader) Table() *ledger.Table {
-	if r.before != nil {
-		return r.before
+	if r.fallback != nil {
+		return r.fallback.table
 	}
 	return r.table
 }
@@ -63,24 +70,25 @@ func (r *Reader) Last() uint64 { return r.last }
 
 // Complete reports whether the table has all that is known to have been in the stream.
 func (r *Reader) Complete() bool {
-	if r.before != nil {
-		return r.beforeWhole
+	if r.fallback != nil {
+		return r.fallback.complete
 	}
 	return r.whole
 }
 
 // Whole reports whether a node that begins to read the stream, whose first message has a sequence, would find the same table. If not, the next
 // master has to write a checkpoint first.
-func (r *Reader) Whole(first uint64) bool { return r.whole && r.before == nil && first <= r.from }
+func (r *Reader) Whole(first uint64) bool { return r.whole && r.fallback == nil && first <= r.from }
 
 // Anew has the stream be read from its beginning: it is not the one that was read so far, because somebody has deleted or restored it. The table is
 // kept until the stream has a later one.
 func (r *Reader) Anew() {
-	before, whole := r.Table(), r.Complete()
-	*r = *NewReader(r.limits)
-	if before.Position().Index > 0 {
-		r.before, r.beforeWhole = before, whole
+	kept := r.fallback
+	if at := r.table.Position(); kept == nil && at.Index > 0 {
+		kept = &fallback{table: r.table, complete: r.whole, stored: at}
 	}
+	*r = *NewReader(r.limits)
+	r.fallback = kept
 }
 
 // Begins says that the stream has no message before a sequence, so that none has to be waited for.
@@ -126,8 +134,8 @@ func (r *Reader) Take(sequence uint64, f *Frame) error {
 	default:
 		err = r.lack(errors.New("it is neither changes nor a checkpoint"))
 	}
-	if r.before != nil && !r.table.Position().Less(r.before.Position()) {
-		r.before = nil
+	if r.fallback != nil && !r.table.Position().Less(r.fallback.stored) {
+		r.fallback = nil
 	}
 	if err != nil {
 		return fmt.Errorf("message %d of the stream, of term %v: %w", sequence, f.Term, err)
@@ -170,9 +178,9 @@ func (r *Reader) apply(e *ledger.LogEntry) error {
 		r.table, r.whole, r.from = ledger.New(r.limits), true, r.begun
 	}
 	err := r.table.Apply(e)
-	if err != nil && r.before != nil && r.before.Apply(e) == nil {
+	if err != nil && r.fallback != nil && r.fallback.table.Apply(e) == nil {
 		// The next master was ahead of the stream, too, and goes on from there.
-		r.table, r.before, r.whole = r.before, nil, false
+		r.table, r.fallback, r.whole = r.fallback.table, nil, false
 		return nil
 	}
 	if err != nil {

@@ -82,6 +82,29 @@ func TestForgottenEnd(t *testing.T) {
 	}
 }
 
+// TestMasterOutlivesServers: a master loses its role with a change unconfirmed, because the servers are away, and leads again when they are back.
+// It has the confirmed messages also if the servers have lost them.
+func TestMasterOutlivesServers(t *testing.T) {
+	for _, wiped := range []bool{false, true} {
+		s := &servers{first: 1}
+		master := s.lead(t, streamlog.NewReader(limits), 1)
+		s.write(t, master, "a", "b")
+		if _, err := master.Write(&cluster.Op{Kind: cluster.OpReceived, MessageID: "unconfirmed", WorkflowID: "w", Time: time.UnixMilli(1e12)}); err != nil {
+			t.Fatal(err)
+		}
+		standby, want := master.End(), 2
+		if wiped {
+			s, want = &servers{first: 1}, 3
+			standby.Anew()
+		}
+		s.lead(t, standby, 2)
+		fresh := streamlog.NewReader(limits)
+		if s.feed(t, fresh); fresh.Table().Len() != want || !fresh.Whole(s.first) {
+			t.Errorf("the servers were wiped: %v; the next node finds %d messages, want %d", wiped, fresh.Table().Len(), want)
+		}
+	}
+}
+
 // TestEmptied: somebody has taken all messages out of the stream, but its sequences go on.
 func TestEmptied(t *testing.T) {
 	for _, knows := range []bool{false, true} {

@@ -51,9 +51,9 @@ type Writer struct {
 // NewWriter returns the writer of a term whose fence the reader has just read. It takes the reader's table over. first is the sequence of the
 // stream's first message. limit bounds the body of a frame, and room the stream, in bytes; 0: it has no bound.
 func NewWriter(r *Reader, first uint64, limit int, room int64) *Writer {
-	at := r.table.Position()
+	at := r.Table().Position()
 	w := &Writer{
-		term: at.Term, table: r.table, limit: limit, room: room, last: r.last, stored: r.last, committed: at.Index, needed: r.from,
+		term: at.Term, table: r.Table(), limit: limit, room: room, last: r.last, stored: r.last, committed: at.Index, needed: r.from,
 		extent: r.extent, limits: r.limits,
 	}
 	if !r.Whole(first) {
@@ -258,14 +258,13 @@ func (w *Writer) Restart(after uint64) {
 	w.begin()
 }
 
-// End returns a reader that goes on where the writer has ended. If the fate of a change is unknown it begins to read anew.
+// End returns a reader that goes on where the writer has ended. If the fate of a change is unknown it begins to read anew, and keeps the
+// table in case the servers have lost what they had confirmed.
 func (w *Writer) End() *Reader {
-	if w.Pending() > 0 && !w.alone {
-		return NewReader(w.limits)
+	if w.Pending() == 0 && !w.alone {
+		return &Reader{limits: w.limits, table: w.table, last: w.stored, whole: true, from: w.needed, extent: w.extent}
 	}
-	r := &Reader{limits: w.limits, table: w.table, last: w.stored, whole: true, from: w.needed, extent: w.extent}
-	if w.alone {
-		r.Anew() // The stream may have nothing but a part of a checkpoint. Then this table is the best there is.
-	}
+	r := NewReader(w.limits)
+	r.fallback = &fallback{table: w.table, complete: true, stored: cluster.Position{Term: w.term, Index: w.committed}}
 	return r
 }
