@@ -139,7 +139,7 @@ func (k *keeper) mend(writer *streamlog.Writer, failures int) bool {
 	return true
 }
 
-// discard drops what a checkpoint has replaced. What is left for any reason goes with the next one.
+// discard drops what a checkpoint has replaced. After a failure mend finds the messages still there, and has them dropped again.
 func (k *keeper) discard(before uint64) {
 	ctx, cancel := context.WithTimeout(k.life, patience)
 	defer cancel()

@@ -55,3 +55,43 @@ func fillRoom(t *testing.T, ids, payload int, busy bool) {
 		}
 	}
 }
+
+// TestFailedDiscard: what a checkpoint has replaced is dropped later if that has failed, also by the next master. A stream of limited size has no
+// room for another checkpoint until then.
+func TestFailedDiscard(t *testing.T) {
+	s := &servers{first: 1}
+	w := s.lead(t, streamlog.NewReader(limits), 1)
+	var obsolete uint64
+	for i := 0; obsolete == 0; i++ {
+		if _, err := w.Write(&cluster.Op{Kind: cluster.OpReceived, MessageID: fmt.Sprint(i), WorkflowID: "w", Time: time.UnixMilli(1e12)}); err != nil {
+			t.Fatal(err)
+		}
+		for f := w.Next(); f != nil; f = w.Next() {
+			s.store(f)
+			w.Stored(f.Sequence())
+		}
+		obsolete = w.Obsolete()
+	}
+	if !w.Resume(s.end) || w.Obsolete() != obsolete {
+		t.Errorf("the master does not drop the messages before %d when it finds them", obsolete)
+	}
+	r := streamlog.NewReader(limits)
+	s.feed(t, r)
+	s.store(r.Fence(cluster.Term{Number: 2, Node: "n"}, time.UnixMilli(1e12)))
+	s.feed(t, r)
+	if got := streamlog.NewWriter(r, s.first, 200, 0).Obsolete(); got != obsolete {
+		t.Errorf("the next master drops the messages before %d, want %d", got, obsolete)
+	}
+}
+
+// TestNothingToDiscard: a checkpoint at the start of a new stream replaces nothing. NATS 2.9 would take sequence 1 for all messages.
+func TestNothingToDiscard(t *testing.T) {
+	w := (&servers{first: 1}).lead(t, streamlog.NewReader(limits), 1)
+	w.Restart(0)
+	for f := w.Next(); f != nil; f = w.Next() {
+		w.Stored(f.Sequence())
+	}
+	if before := w.Obsolete(); before != 0 {
+		t.Errorf("the messages before %d are to be dropped", before)
+	}
+}

@@ -41,7 +41,8 @@ type Writer struct {
 	// last is the sequence of the last frame that was made, stored that of the last one that is known to be stored.
 	last, stored uint64
 	committed    uint64
-	obsolete     uint64
+	// first is the sequence of the stream's first message, as far as the writer knows. A complete checkpoint has replaced all before obsolete.
+	first, obsolete uint64
 	// needed is the sequence from which on the stream has to be there.
 	needed uint64
 	extent extent
@@ -54,7 +55,7 @@ func NewWriter(r *Reader, first uint64, limit int, room int64) *Writer {
 	at := r.Table().Position()
 	w := &Writer{
 		term: at.Term, table: r.Table(), limit: limit, room: room, last: r.last, stored: r.last, committed: at.Index, needed: r.from,
-		extent: r.extent, limits: r.limits,
+		first: first, obsolete: r.from, extent: r.extent, limits: r.limits,
 	}
 	if !r.Whole(first) {
 		w.Restart(r.last)
@@ -223,16 +224,20 @@ func (w *Writer) Stored(sequence uint64) {
 	w.underWay = false
 }
 
-// Obsolete returns the sequence before which the stream may be dropped, once for each checkpoint; 0 if there is nothing new.
+// Obsolete returns the sequence before which the stream should be dropped; 0 if there is nothing to drop. It returns a sequence again only after
+// Resume has found the messages still there. It never returns 1, for which NATS 2.9 drops all messages.
 func (w *Writer) Obsolete() uint64 {
-	before := w.obsolete
-	w.obsolete = 0
-	return before
+	if w.obsolete <= max(w.first, 1) {
+		return 0
+	}
+	w.first = w.obsolete
+	return w.obsolete
 }
 
 // Resume goes on after a frame or its answer was lost: the stream ends at a place. It returns false if that cannot be, because somebody else
 // has written, or something that is needed is gone; Restart goes on all the same then.
 func (w *Writer) Resume(end Place) bool {
+	w.first = end.First
 	switch {
 	case end.First > w.needed:
 		return false
@@ -253,7 +258,8 @@ func (w *Writer) Stale(end Place) bool { return end.Sequence < w.stored }
 func (w *Writer) Restart(after uint64) {
 	w.frames, w.frameBytes, w.underWay = nil, 0, false
 	w.gathered, w.gatheredBytes = nil, 0
-	w.last, w.stored, w.obsolete, w.needed, w.alone = after, after, 0, after+1, true
+	w.last, w.stored, w.needed, w.alone = after, after, after+1, true
+	w.first, w.obsolete = 0, 0
 	w.restarts++ // What was sent before may still come to the servers, or be on some of them.
 	w.begin()
 }
