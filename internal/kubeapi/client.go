@@ -35,7 +35,7 @@ type Client struct {
 	mu sync.Mutex // guards the fields below
 	// transport was made with the certificates in made. Another one takes its place when they change.
 	transport *http.Transport
-	made      identity
+	identity  identity
 }
 
 // NewClient returns a client, which does not connect before it is asked something.
@@ -73,7 +73,7 @@ func (c *Client) Do(ctx context.Context, method, path string, body, answer any) 
 		}
 	}
 	for {
-		err := c.ask(ctx, method, path, text, func(from io.Reader) error {
+		err := c.request(ctx, method, path, text, func(from io.Reader) error {
 			all, err := io.ReadAll(from) // A connection whose answer was read to its end serves the next request, too.
 			return cmp.Or(err, json.Unmarshal(all, answer))
 		})
@@ -106,7 +106,7 @@ type Event struct {
 
 // Watch tells of changes until the server ends the watch, which is an error, or seen returns one. The path has the query watch=true.
 func (c *Client) Watch(ctx context.Context, path string, seen func(Event) error) error {
-	return c.ask(ctx, http.MethodGet, path, nil, func(from io.Reader) error {
+	return c.request(ctx, http.MethodGet, path, nil, func(from io.Reader) error {
 		for decoder := json.NewDecoder(from); ; c.received.Add(1) {
 			var e Event
 			if err := decoder.Decode(&e); errors.Is(err, io.EOF) {
@@ -131,8 +131,8 @@ func (c *Client) Watch(ctx context.Context, path string, seen func(Event) error)
 	})
 }
 
-// ask sends a request, and has the body of a good answer read.
-func (c *Client) ask(ctx context.Context, method, path string, body []byte, read func(io.Reader) error) error {
+// request sends a request, and has the body of a good answer read.
+func (c *Client) request(ctx context.Context, method, path string, body []byte, read func(io.Reader) error) error {
 	transport, token, err := c.connection()
 	if err != nil {
 		return err
@@ -189,7 +189,7 @@ func (c *Client) connection() (*http.Transport, string, error) {
 	now.token = ""
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.transport != nil && c.made == now {
+	if c.transport != nil && c.identity == now {
 		return c.transport, token, nil
 	}
 	settings := &tls.Config{ServerName: c.access.ServerName, MinVersion: tls.VersionTLS12}
@@ -209,7 +209,7 @@ func (c *Client) connection() (*http.Transport, string, error) {
 	if c.transport != nil {
 		c.transport.CloseIdleConnections()
 	}
-	c.made, c.transport = now, &http.Transport{
+	c.identity, c.transport = now, &http.Transport{
 		// A transport with settings of its own for TLS speaks HTTP/1.1.
 		TLSClientConfig: settings, TLSHandshakeTimeout: connectTime, DialContext: (&net.Dialer{Timeout: connectTime}).DialContext,
 		Proxy: http.ProxyURL(c.access.Proxy), MaxIdleConnsPerHost: 4, IdleConnTimeout: time.Minute,

@@ -124,13 +124,13 @@ type output struct {
 	text []byte
 }
 
-const kept = 16 << 10
+const outputLimit = 16 << 10
 
 func (o *output) Write(text []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.text = append(o.text, text...)
-	if over := len(o.text) - kept; over > 0 {
+	if over := len(o.text) - outputLimit; over > 0 {
 		o.text = bytes.Clone(o.text[over:])
 	}
 	return len(text), nil

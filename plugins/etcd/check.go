@@ -18,30 +18,30 @@ const oldest = "3.4"
 // longHistory is how many revisions an etcd that compacts its history has long begun to forget: three nodes write as many in seven hours.
 const longHistory = 100_000
 
-// answerTime is how long a server may take for its part of a check, so that all of it ends within plugin.start.timeout.
-const answerTime = 3 * time.Second
+// checkTimeout is how long a server may take for its part of a check, so that all of it ends within plugin.start.timeout.
+const checkTimeout = 3 * time.Second
 
-// found is what one of the servers is like, seen over a connection to it alone.
-type found struct {
+// probeResult is what one of the servers is like, seen over a connection to it alone.
+type probeResult struct {
 	url    string
 	status *clientv3.StatusResponse
-	// whole: it has all of its history, which is long.
-	whole bool
-	err   error
+	// uncompacted: it has all of its history, which is long.
+	uncompacted bool
+	err         error
 }
 
 // Check implements elector.Checker.
 func (s *store) Check(ctx context.Context) (warnings []string, err error) {
-	servers := make([]found, len(s.config.members))
+	servers := make([]probeResult, len(s.config.members))
 	var asking sync.WaitGroup
 	for i, url := range s.config.members {
-		asking.Go(func() { servers[i] = s.look(ctx, url) })
+		asking.Go(func() { servers[i] = s.probe(ctx, url) })
 	}
 	asking.Wait()
 
-	var faults, away []error
-	var first *found
-	whole, refused := false, false
+	var faults, unreachable []error
+	var first *probeResult
+	uncompacted, refused := false, false
 	for i, f := range servers {
 		switch {
 		case errors.Is(f.err, rpctypes.ErrAuthFailed), errors.Is(f.err, rpctypes.ErrUserEmpty):
@@ -51,13 +51,13 @@ func (s *store) Check(ctx context.Context) (warnings []string, err error) {
 			refused = true
 			continue
 		case f.err != nil:
-			away = append(away, fmt.Errorf("etcd.endpoints: %w", f.err))
+			unreachable = append(unreachable, fmt.Errorf("etcd.endpoints: %w", f.err))
 			continue
 		}
 		if first == nil {
 			first = &servers[i]
 		}
-		whole = whole || f.whole
+		uncompacted = uncompacted || f.uncompacted
 		if older(f.status.Version) {
 			faults = append(faults, fmt.Errorf("etcd.endpoints: %s has version %s; the election needs %s or a later one", f.url, f.status.Version, oldest))
 		}
@@ -69,40 +69,40 @@ func (s *store) Check(ctx context.Context) (warnings []string, err error) {
 		}
 	}
 	if first == nil && !refused {
-		faults = append(faults, away...)
+		faults = append(faults, unreachable...)
 	} else {
-		for _, err := range away {
+		for _, err := range unreachable {
 			warnings = append(warnings, err.Error())
 		}
 	}
-	if whole {
+	if uncompacted {
 		warnings = append(warnings, fmt.Sprintf("etcd.endpoints: the servers have never compacted their history of %d writes, and will run out of space: start them with "+
 			"--auto-compaction-retention=1h", first.status.Header.Revision))
 	}
 	return warnings, errors.Join(faults...)
 }
 
-// look asks one server alone.
-func (s *store) look(ctx context.Context, url string) found {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+// probe asks one server alone.
+func (s *store) probe(ctx context.Context, url string) probeResult {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	c, err := s.connect(ctx, url)
 	if err != nil {
-		return found{url: url, err: err}
+		return probeResult{url: url, err: err}
 	}
 	defer c.close()
-	f := found{url: url}
+	f := probeResult{url: url}
 	// Any key will do: the question is whether the servers still know the time before the first write.
-	_, past := c.Get(c.asking(ctx), s.config.prefix, clientv3.WithRev(1))
+	_, past := c.Get(c.requestContext(ctx), s.config.prefix, clientv3.WithRev(1))
 	if past != nil && !errors.Is(past, rpctypes.ErrCompacted) && !errors.Is(past, rpctypes.ErrPermissionDenied) {
 		f.err = s.explain(url, c.user, past)
 		return f
 	}
-	if f.status, err = c.Status(c.asking(ctx), url); err != nil {
+	if f.status, err = c.Status(c.requestContext(ctx), url); err != nil {
 		f.err = s.explain(url, c.user, err)
 		return f
 	}
-	f.whole = past == nil && f.status.Header.Revision > longHistory
+	f.uncompacted = past == nil && f.status.Header.Revision > longHistory
 	return f
 }
 

@@ -41,8 +41,8 @@ type store struct {
 	current *connection
 	member  int
 	// server is the URL of the last server that answered; away: it does not any more.
-	server string
-	away   bool
+	server      string
+	unreachable bool
 	// refused is why the last login was refused, and until is when to try again.
 	refused error
 	until   time.Time
@@ -54,17 +54,17 @@ type connection struct {
 	url string
 	// user has logged in, and token proves it; both are empty without a login.
 	user, token string
-	// left is why the connection was given up; it is guarded by the store's mutex.
-	left error
+	// closeReason is why the connection was given up; it is guarded by the store's mutex.
+	closeReason error
 }
 
 func newStore(c config, node elector.Node) *store {
-	return &store{config: c, log: node.Log, lost: node.Lost, connecting: make(chan struct{}, 1), away: true}
+	return &store{config: c, log: node.Log, lost: node.Lost, connecting: make(chan struct{}, 1), unreachable: true}
 }
 
-// loginPatience is how long a server may take to log a node in, and how long a node waits after a refusal: to check a password costs the server
+// loginTimeout is how long a server may take to log a node in, and how long a node waits after a refusal: to check a password costs the server
 // a tenth of a second of processor time.
-const loginPatience = 5 * time.Second
+const loginTimeout = 5 * time.Second
 
 // connected returns the connection, and makes one if there is none.
 func (s *store) connected(ctx context.Context) (*connection, error) {
@@ -89,7 +89,7 @@ func (s *store) connected(ctx context.Context) (*connection, error) {
 	defer s.mu.Unlock()
 	if s.refused = nil; err != nil {
 		if final(err) {
-			s.refused, s.until = err, time.Now().Add(loginPatience)
+			s.refused, s.until = err, time.Now().Add(loginTimeout)
 		}
 		s.member = (s.member + 1) % len(s.config.members)
 		return nil, err
@@ -109,12 +109,12 @@ func (s *store) connect(ctx context.Context, url string) (*connection, error) {
 	// The library is not told of the login: when one has expired, it logs in with the expired one, is refused, logs in, and so on for ever.
 	options.Username, options.Password = "", ""
 	options.Endpoints, options.Logger, options.MaxUnaryRetries = []string{url}, zap.NewNop(), 1
-	options.DialOptions = []grpc.DialOption{grpc.WithChainUnaryInterceptor(atOnce), grpc.WithChainStreamInterceptor(streamAtOnce)}
+	options.DialOptions = []grpc.DialOption{grpc.WithChainUnaryInterceptor(failFast), grpc.WithChainStreamInterceptor(failFastStream)}
 	if c.Client, err = clientv3.New(options); err != nil {
 		return nil, fmt.Errorf("%s: %w", url, err)
 	}
 	if c.user != "" {
-		ctx, cancel := context.WithTimeout(ctx, loginPatience)
+		ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 		defer cancel()
 		answer, err := c.Authenticate(ctx, c.user, password)
 		switch {
@@ -129,35 +129,35 @@ func (s *store) connect(ctx context.Context, url string) (*connection, error) {
 	return c, nil
 }
 
-// asking returns the context of a question: with the login, and for a server that has a leader.
-func (c *connection) asking(ctx context.Context) context.Context {
+// requestContext returns the context of a question: with the login, and for a server that has a leader.
+func (c *connection) requestContext(ctx context.Context) context.Context {
 	if c.token != "" {
 		ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, c.token)
 	}
 	return clientv3.WithRequireLeader(ctx)
 }
 
-// atOnce has a question fail with the reason when the server cannot be reached. The client's default is to wait for the server.
-func atOnce(ctx context.Context, method string, request, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+// failFast has a question fail with the reason when the server cannot be reached. The client's default is to wait for the server.
+func failFast(ctx context.Context, method string, request, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
 	return invoke(ctx, method, request, reply, cc, append(options, grpc.WaitForReady(false))...)
 }
 
-func streamAtOnce(
+func failFastStream(
 	ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
 	return open(ctx, desc, cc, method, append(options, grpc.WaitForReady(false))...)
 }
 
-// leave ends a connection, and returns the reason. When another question has ended it already, that had the reason, and this one only failed with
+// disconnect ends a connection, and returns the reason. When another question has ended it already, that had the reason, and this one only failed with
 // it. The next connection is to another server.
-func (s *store) leave(c *connection, why error) error {
+func (s *store) disconnect(c *connection, why error) error {
 	s.mu.Lock()
 	if s.current != c {
 		defer s.mu.Unlock()
-		return cmp.Or(c.left, why)
+		return cmp.Or(c.closeReason, why)
 	}
-	c.left = why
-	s.current, s.away = nil, true
+	c.closeReason = why
+	s.current, s.unreachable = nil, true
 	s.member = (s.member + 1) % len(s.config.members)
 	s.mu.Unlock()
 	s.log.Debug("an etcd server is left", "url", c.url, "error", why)
@@ -174,22 +174,22 @@ func (s *store) answered(c *connection) {
 	if s.server != "" && s.server != c.url {
 		s.log.Info("asking another etcd server", "url", c.url, "before", s.server)
 	}
-	s.server, s.away = c.url, false
+	s.server, s.unreachable = c.url, false
 }
 
 func (c *connection) close() {
 	_ = c.Close() // There is nothing to be done about it.
 }
 
-// ask puts a question to a server, and to the others if that one cannot answer. The error has the reason of each.
-func (s *store) ask(ctx context.Context, question func(context.Context, *connection) error) error {
+// request puts a question to a server, and to the others if that one cannot answer. The error has the reason of each.
+func (s *store) request(ctx context.Context, do func(context.Context, *connection) error) error {
 	var faults []error
 	// One more than there are servers, because the first may only have to log in again.
 	for range len(s.config.members) + 1 {
 		c, err := s.connected(ctx)
 		if err == nil {
 			s.sent.Add(1)
-			err = question(c.asking(ctx), c)
+			err = do(c.requestContext(ctx), c)
 			if err == nil || errors.Is(err, elector.ErrConflict) {
 				s.answered(c)
 				return err
@@ -197,7 +197,7 @@ func (s *store) ask(ctx context.Context, question func(context.Context, *connect
 			if final(err) {
 				return s.explain(c.url, c.user, err)
 			}
-			err = s.explain(c.url, c.user, s.leave(c, err))
+			err = s.explain(c.url, c.user, s.disconnect(c, err))
 		} else if final(err) {
 			return err
 		}
@@ -266,7 +266,7 @@ func (s *store) About() elector.About {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a := elector.About{Sent: s.sent.Load(), Received: s.received.Load(), Login: s.config.login != "" || s.config.cert != ""}
-	if a.Where = "etcd, not connected"; !s.away {
+	if a.Where = "etcd, not connected"; !s.unreachable {
 		a.Where = "etcd at " + s.server
 	}
 	a.Where += ", keys " + s.config.prefix

@@ -15,7 +15,7 @@ import (
 // A key's revision is its modification revision: the number that the whole store had with that write. It only grows.
 
 func (s *store) Read(ctx context.Context, key string) (value []byte, revision uint64, err error) {
-	err = s.ask(ctx, func(ctx context.Context, c *connection) error {
+	err = s.request(ctx, func(ctx context.Context, c *connection) error {
 		answer, err := c.Get(ctx, s.config.prefix+key) // which a majority of the servers has to confirm
 		if err == nil && len(answer.Kvs) > 0 {
 			value, revision = answer.Kvs[0].Value, uint64(answer.Kvs[0].ModRevision)
@@ -27,7 +27,7 @@ func (s *store) Read(ctx context.Context, key string) (value []byte, revision ui
 
 func (s *store) Replace(ctx context.Context, key string, value []byte, revision uint64) (next uint64, err error) {
 	key = s.config.prefix + key
-	err = s.ask(ctx, func(ctx context.Context, c *connection) error {
+	err = s.request(ctx, func(ctx context.Context, c *connection) error {
 		answer, err := c.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", int64(revision))).Then(clientv3.OpPut(key, string(value))).Commit()
 		switch {
 		case err != nil:
@@ -42,14 +42,14 @@ func (s *store) Replace(ctx context.Context, key string, value []byte, revision 
 }
 
 func (s *store) Put(ctx context.Context, key string, value []byte) error {
-	return s.ask(ctx, func(ctx context.Context, c *connection) error {
+	return s.request(ctx, func(ctx context.Context, c *connection) error {
 		_, err := c.Put(ctx, s.config.prefix+key, string(value))
 		return err
 	})
 }
 
 func (s *store) Remove(ctx context.Context, key string) error {
-	return s.ask(ctx, func(ctx context.Context, c *connection) error {
+	return s.request(ctx, func(ctx context.Context, c *connection) error {
 		_, err := c.Delete(ctx, s.config.prefix+key)
 		return err
 	})
@@ -63,9 +63,9 @@ func (s *store) Watch(ctx context.Context, prefix string, quiet time.Duration, s
 	}
 	// A server that has lost the others ends the watch. One that comes back with old data would tell nothing for long, and is found out by
 	// its silence.
-	err = s.follow(c.asking(ctx), c, s.config.prefix+prefix, quiet, seen)
+	err = s.follow(c.requestContext(ctx), c, s.config.prefix+prefix, quiet, seen)
 	if ctx.Err() == nil && !final(err) {
-		err = s.leave(c, err)
+		err = s.disconnect(c, err)
 	}
 	return err
 }

@@ -38,8 +38,8 @@ func newLeases(c config, node elector.Node) *leases {
 	return l
 }
 
-// took takes what the server says of a Lease that was asked for or written.
-func (l *leases) took(key string, o object) (elector.Entry, error) {
+// entryOf takes what the server says of a Lease that was asked for or written.
+func (l *leases) entryOf(key string, o object) (elector.Entry, error) {
 	if isRole(key) {
 		l.mu.Lock()
 		l.role = o.Spec
@@ -57,7 +57,7 @@ func (l *leases) Read(ctx context.Context, key string) (value []byte, revision u
 	} else if err != nil {
 		return nil, 0, fmt.Errorf("get the lease %s: %w", name, err)
 	}
-	e, err := l.took(key, found)
+	e, err := l.entryOf(key, found)
 	return e.Value, e.Revision, err
 }
 
@@ -81,7 +81,7 @@ func (l *leases) Replace(ctx context.Context, key string, value []byte, revision
 	case err != nil:
 		return 0, err
 	}
-	e, err := l.took(key, written)
+	e, err := l.entryOf(key, written)
 	return e.Revision, err
 }
 
@@ -103,7 +103,7 @@ func (l *leases) patch(ctx context.Context, o object) (written object, err error
 // object is the Lease that a value of the election makes.
 func (l *leases) object(key string, value []byte) (object, error) {
 	o := object{Metadata: metadata{
-		Name: nameOf(l.name, key), Labels: map[string]string{clusterLabel: l.name}, Annotations: map[string]string{keyNote: key, valueNote: string(value)},
+		Name: nameOf(l.name, key), Labels: map[string]string{clusterLabel: l.name}, Annotations: map[string]string{keyAnnotation: key, valueAnnotation: string(value)},
 	}}
 	// The Lease of a node says that the node is there, as that of a machine does in kube-node-lease. It is never taken from another one.
 	r := lease.Record{Node: l.node.ID, Claim: 1, TTL: uint64(4 * l.node.Beat.Milliseconds())}
@@ -118,7 +118,7 @@ func (l *leases) object(key string, value []byte) (object, error) {
 	}
 	o.Spec = specOf(r, time.Now(), before)
 	if renewed, err := o.Spec.RenewTime.MarshalText(); err == nil {
-		o.Metadata.Annotations[renewedNote] = string(renewed)
+		o.Metadata.Annotations[renewedAnnotation] = string(renewed)
 	}
 	return o, nil
 }
@@ -154,10 +154,10 @@ func (l *leases) Watch(ctx context.Context, prefix string, quiet time.Duration, 
 	defer cancel(nil)
 	timer := time.AfterFunc(quiet, func() { cancel(elector.ErrQuiet) })
 	defer timer.Stop()
-	tell := func(o object, deleted, initial bool) error {
+	report := func(o object, deleted, initial bool) error {
 		// A Lease that another program has made has no key, and is seen when it is read.
-		if key := o.Metadata.Annotations[keyNote]; strings.HasPrefix(key, prefix) {
-			e, err := l.took(key, o)
+		if key := o.Metadata.Annotations[keyAnnotation]; strings.HasPrefix(key, prefix) {
+			e, err := l.entryOf(key, o)
 			if err != nil {
 				return err
 			}
@@ -175,7 +175,7 @@ func (l *leases) Watch(ctx context.Context, prefix string, quiet time.Duration, 
 		return fmt.Errorf("list leases: %w", err)
 	}
 	for _, o := range all.Items {
-		if err := tell(o, false, true); err != nil {
+		if err := report(o, false, true); err != nil {
 			return err
 		}
 	}
@@ -185,7 +185,7 @@ func (l *leases) Watch(ctx context.Context, prefix string, quiet time.Duration, 
 		if err := json.Unmarshal(e.Object, &o); err != nil {
 			return err
 		}
-		return tell(o, e.Type == "DELETED", false)
+		return report(o, e.Type == "DELETED", false)
 	})
 	if cause := context.Cause(ctx); cause != nil {
 		return cause

@@ -47,10 +47,10 @@ func (t microTime) MarshalJSON() ([]byte, error) {
 // The election's own words are in annotations of the Lease, and a label finds all Leases of a cluster.
 const (
 	clusterLabel = "understudy/lease"
-	// keyNote is the election's key for the object, valueNote its value.
-	keyNote, valueNote = "understudy/key", "understudy/value"
-	// renewedNote repeats spec.renewTime. If the two differ, another program has taken the Lease since, and the value is an old one.
-	renewedNote = "understudy/renewed"
+	// keyAnnotation is the election's key for the object, valueAnnotation its value.
+	keyAnnotation, valueAnnotation = "understudy/key", "understudy/value"
+	// renewedAnnotation repeats spec.renewTime. If the two differ, another program has taken the Lease since, and the value is an old one.
+	renewedAnnotation = "understudy/renewed"
 )
 
 // revision is the object's resourceVersion, which is the revision of the whole store of the API server: it grows with every write to anything, so
@@ -67,13 +67,13 @@ func (o object) revision() (uint64, error) {
 // entry is the object as the election knows it.
 func (o object) entry() (elector.Entry, error) {
 	revision, err := o.revision()
-	return elector.Entry{Key: o.Metadata.Annotations[keyNote], Value: o.value(), Revision: revision}, err
+	return elector.Entry{Key: o.Metadata.Annotations[keyAnnotation], Value: o.value(), Revision: revision}, err
 }
 
 // value is what the election has written, or what says the same of another program that holds the Lease.
 func (o object) value() []byte {
-	value := []byte(o.Metadata.Annotations[valueNote])
-	renewed, err := time.Parse(time.RFC3339, o.Metadata.Annotations[renewedNote])
+	value := []byte(o.Metadata.Annotations[valueAnnotation])
+	renewed, err := time.Parse(time.RFC3339, o.Metadata.Annotations[renewedAnnotation])
 	if err == nil && o.Spec.RenewTime != nil && renewed.Equal(o.Spec.RenewTime.Time) {
 		return value
 	}

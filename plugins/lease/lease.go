@@ -34,19 +34,19 @@ func NewTiming(beat time.Duration, retries int, drift float64) Timing {
 	return Timing{Beat: beat, TTL: ttl, Valid: time.Duration(float64(ttl) * (1 - drift) / (1 + drift))}
 }
 
-// step is the head start that each node gives to a better one.
-func (t Timing) step() time.Duration { return t.Beat / 4 }
+// headStart is the head start that each node gives to a better one.
+func (t Timing) headStart() time.Duration { return t.Beat / 4 }
 
 // Host is what the node's host has said last.
 type Host struct {
 	// At is when it said so. A host that is silent for longer than two beats neither gets the role nor has it renewed.
 	At time.Duration
-	// Fit: the work could start here.
-	Fit bool
-	// Better is how many other nodes should lead rather than this one.
-	Better int
-	// Known is the number of the latest term that the host has heard of from anybody.
-	Known uint64
+	// CanLead: the work could start here.
+	CanLead bool
+	// Rank is how many other nodes should lead rather than this one.
+	Rank int
+	// LatestTerm is the number of the latest term that the host has heard of from anybody.
+	LatestTerm uint64
 	// Liveness is what the others can watch to notice that its process has ended; zero if there is nothing.
 	Liveness cluster.Liveness
 	// Set is the in-sync set that its mirror wants recorded while this node leads.
@@ -88,8 +88,8 @@ type State struct {
 	// Holder leads in HolderTerm; empty if nobody is known to.
 	Holder     string
 	HolderTerm uint64
-	// Looked: the key has been seen. Away: the server does not answer.
-	Looked, Away bool
+	// KeyRead: the key has been seen. Unreachable: the server does not answer.
+	KeyRead, Unreachable bool
 	// Recorded is the version of the last in-sync set of Term that the key has.
 	Recorded uint64
 	// Reason is for people.
@@ -142,7 +142,7 @@ type Machine struct {
 	kept time.Duration
 	// sent is the last write. tried is the last one in this node's own name, and begun when it was begun; writes counts them.
 	sent   Record
-	tried  word
+	tried  writeID
 	begun  time.Duration
 	writes uint64
 	// asked is when the last question to the server was begun, took how long the last answer took.
@@ -162,8 +162,8 @@ func New(timing Timing, node, session string) *Machine {
 	return &Machine{timing: timing, node: node, session: session, reason: "the key has not been read yet"}
 }
 
-// Hear takes what the host says.
-func (m *Machine) Hear(host Host) { m.host = host }
+// SetHost takes what the host says.
+func (m *Machine) SetHost(host Host) { m.host = host }
 
 // Next says what to do now.
 func (m *Machine) Next(now time.Duration) Step {
@@ -187,7 +187,7 @@ func (m *Machine) Next(now time.Duration) Step {
 		return Step{For: idle} // Its next word changes that.
 	case m.term != 0:
 		set := m.unrecorded()
-		if renew := m.begun + m.timing.Beat; now < renew && m.record.Doubter == "" && set.IsZero() {
+		if renew := m.begun + m.timing.Beat; now < renew && m.record.Challenger == "" && set.IsZero() {
 			return Step{For: renew - now}
 		}
 		r := m.copied()
@@ -195,10 +195,10 @@ func (m *Machine) Next(now time.Duration) Step {
 			r.Set = set
 		}
 		return m.write(now, r)
-	case !m.host.Fit || m.record.Pause.On:
+	case !m.host.CanLead || m.record.Pause.On:
 		return Step{For: idle}
-	case m.dead() && m.record.Doubter == "":
-		return m.doubt(now)
+	case m.holderDied() && m.record.Challenger == "":
+		return m.challenge(now)
 	}
 	if at := m.vacant(); now < at {
 		return Step{For: at - now}
@@ -208,10 +208,10 @@ func (m *Machine) Next(now time.Duration) Step {
 
 // vacant is when this node may take the role, if the key stays as it is.
 func (m *Machine) vacant() time.Duration {
-	start := time.Duration(min(m.host.Better, 4)) * m.timing.step()
+	start := time.Duration(min(m.host.Rank, 4)) * m.timing.headStart()
 	if !m.record.Released || !m.followed {
-		if m.dead() {
-			return m.seen + m.lastWord() + start
+		if m.holderDied() {
+			return m.seen + m.challengeTime() + start
 		}
 		return max(m.since, m.back) + m.ttl() + start
 	}
@@ -233,7 +233,7 @@ func (m *Machine) ttl() time.Duration {
 
 func (m *Machine) claim(now time.Duration) Step {
 	last := m.record.term(m.revision)
-	known := max(m.host.Known, m.highest)
+	known := max(m.host.LatestTerm, m.highest)
 	r := Record{Node: m.node, Session: m.session, Offset: m.record.Offset, Liveness: m.host.Liveness, Set: m.record.Set, Pause: m.record.Pause}
 	// The revision of this write is greater than that of the last one.
 	if known > m.revision+r.Offset {
@@ -248,7 +248,7 @@ func (m *Machine) claim(now time.Duration) Step {
 		if m.record.Node == m.node {
 			m.claiming.Cause = "this node had given the role up, and no other has taken it"
 		}
-	case m.dead():
+	case m.holderDied():
 		m.claiming.Cause, m.claiming.Detection = "the process of "+m.record.Node+" is gone", now-m.gone.at
 	default:
 		m.claiming.Cause = fmt.Sprintf("%s has not renewed its lease for %s", m.record.Node, m.claiming.Detection.Round(time.Millisecond))
@@ -259,8 +259,8 @@ func (m *Machine) claim(now time.Duration) Step {
 // write writes a word of this node's own.
 func (m *Machine) write(now time.Duration, r Record) Step {
 	m.writes++
-	r.Write, r.Doubter, r.TTL = m.writes, "", uint64(m.timing.TTL.Milliseconds())
-	m.tried, m.begun = r.word(), now
+	r.Write, r.Challenger, r.TTL = m.writes, "", uint64(m.timing.TTL.Milliseconds())
+	m.tried, m.begun = r.writeID(), now
 	return m.send(now, r)
 }
 
@@ -290,12 +290,12 @@ func (m *Machine) Refused(now time.Duration) {
 
 // Failed says that the last read or write had no answer in time, or an error. A write may have been done all the same.
 func (m *Machine) Failed(now time.Duration) {
-	m.Lost()
-	m.retry = now + m.timing.step()
+	m.Disconnected()
+	m.retry = now + m.timing.headStart()
 }
 
-// Lost says that the server does not answer, or that the connection was lost.
-func (m *Machine) Lost() { m.away, m.gap, m.unsure = true, true, true }
+// Disconnected says that the server does not answer, or that the connection was lost.
+func (m *Machine) Disconnected() { m.away, m.gap, m.unsure = true, true, true }
 
 func (m *Machine) answered(now time.Duration) {
 	m.away, m.took = false, now-m.asked
@@ -318,7 +318,7 @@ func (m *Machine) Found(now time.Duration, revision uint64, r Record) {
 			m.older = now
 		}
 		if lag := now - m.older; lag < m.timing.Beat || m.term != 0 && lag < 3*m.timing.TTL {
-			m.unsure, m.retry = true, now+m.timing.step()
+			m.unsure, m.retry = true, now+m.timing.headStart()
 			return
 		}
 		m.lose("the servers have come back with old data")
@@ -333,9 +333,9 @@ func (m *Machine) Found(now time.Duration, revision uint64, r Record) {
 // see takes the state of the key.
 func (m *Machine) see(now time.Duration, revision uint64, r Record) {
 	ordered := m.looked && revision > m.revision
-	if changed := !m.looked || revision != m.revision || r.word() != m.record.word(); changed {
+	if changed := !m.looked || revision != m.revision || r.writeID() != m.record.writeID(); changed {
 		m.seen = now
-		if !ordered || r.Session == "" || r.word() != m.record.word() {
+		if !ordered || r.Session == "" || r.writeID() != m.record.writeID() {
 			m.since, m.followed = now, ordered
 		}
 	}
@@ -371,7 +371,7 @@ func (m *Machine) hold(now time.Duration, term uint64) {
 		m.reason = m.claiming.Cause
 	}
 	m.term, m.kept = term, now
-	if m.record.word() == m.tried {
+	if m.record.writeID() == m.tried {
 		m.until = max(m.until, m.begun+m.timing.Valid)
 	}
 }
@@ -395,15 +395,15 @@ func (m *Machine) Resign(term uint64, successor string) {
 // LastHolder is the node that holds the role, or held it last.
 func (m *Machine) LastHolder() string { return m.record.Node }
 
-// Latest is the number of the latest term that the key has ever shown to this node.
-func (m *Machine) Latest() uint64 { return m.highest }
+// LatestTerm is the number of the latest term that the key has ever shown to this node.
+func (m *Machine) LatestTerm() uint64 { return m.highest }
 
-// Leaving reports whether the others still have to hear of a resignation.
-func (m *Machine) Leaving() bool { return m.leaving }
+// Resigning reports whether the others still have to hear of a resignation.
+func (m *Machine) Resigning() bool { return m.leaving }
 
 // State says who leads.
 func (m *Machine) State(now time.Duration) State {
-	s := State{Term: m.term, Until: m.until, Looked: m.looked, Away: m.away, Reason: m.reason, Takeover: m.takeover}
+	s := State{Term: m.term, Until: m.until, KeyRead: m.looked, Unreachable: m.away, Reason: m.reason, Takeover: m.takeover}
 	switch {
 	case m.term != 0:
 		s.Holder, s.HolderTerm = m.node, m.term

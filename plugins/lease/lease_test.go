@@ -14,10 +14,10 @@ var timing = lease.NewTiming(time.Second, 5, 0.05)
 // start is when a test begins, by the clock of its nodes.
 const start = time.Hour
 
-// fit is a machine whose host has just said that it can lead.
-func fit(node string) *lease.Machine {
+// candidate is a machine whose host has just said that it can lead.
+func candidate(node string) *lease.Machine {
 	m := lease.New(timing, node, "session of "+node)
-	m.Hear(lease.Host{At: start, Fit: true})
+	m.SetHost(lease.Host{At: start, CanLead: true})
 	return m
 }
 
@@ -30,7 +30,7 @@ func TestLeaseIsShorterThanItsTimeToLive(t *testing.T) {
 
 // TestClaim: a key that is not there is taken after the time to live, and the lease counts from the beginning of the write.
 func TestClaim(t *testing.T) {
-	m := fit("a")
+	m := candidate("a")
 	if s := m.Next(start); s.Action != lease.Read {
 		t.Fatalf("%+v, want to read first", s)
 	}
@@ -39,7 +39,7 @@ func TestClaim(t *testing.T) {
 		t.Fatalf("%+v, want to wait for the time to live", s)
 	}
 	now := start + timing.TTL
-	m.Hear(lease.Host{At: now, Fit: true, Known: 41})
+	m.SetHost(lease.Host{At: now, CanLead: true, LatestTerm: 41})
 	s := m.Next(now)
 	if s.Action != lease.Write || s.Expect != 0 || s.Record.Node != "a" {
 		t.Fatalf("%+v, want to take the role", s)
@@ -53,10 +53,10 @@ func TestClaim(t *testing.T) {
 // TestLostAnswer: a renewal that was done, and whose answer was lost, counts from its beginning when it is seen.
 func TestLostAnswer(t *testing.T) {
 	now := start
-	m := fit("a")
+	m := candidate("a")
 	m.Found(now, 0, lease.Record{})
 	now += timing.TTL
-	m.Hear(lease.Host{At: now, Fit: true})
+	m.SetHost(lease.Host{At: now, CanLead: true})
 	m.Next(now)
 	m.Wrote(now, 10)
 
@@ -67,7 +67,7 @@ func TestLostAnswer(t *testing.T) {
 	}
 	began := now
 	now += time.Second
-	m.Hear(lease.Host{At: now, Fit: true})
+	m.SetHost(lease.Host{At: now, CanLead: true})
 	m.Failed(now)
 	now += timing.Beat
 	if s := m.Next(now); s.Action != lease.Read {
@@ -88,7 +88,7 @@ func TestResignation(t *testing.T) {
 	held := lease.Record{Node: "x", Session: "session of x", Claim: 5}
 	free := held
 	free.Released = true
-	witness, stranger := fit("a"), fit("b")
+	witness, stranger := candidate("a"), candidate("b")
 	witness.Found(now, 7, held)
 	witness.Watched(now, 8, free)
 	stranger.Found(now, 8, free)
@@ -106,19 +106,19 @@ func TestForgottenClaim(t *testing.T) {
 	process := cluster.Liveness{Address: "10.0.0.1:4711", Process: 7}
 	held := lease.Record{Node: "x", Session: "session of x", Claim: 5, Write: 1, Liveness: process}
 	for _, vacancy := range []string{"resignation", "death", "silence"} {
-		now, m, last := start, fit("a"), held
+		now, m, last := start, candidate("a"), held
 		last.Write, last.Released = 2, vacancy == "resignation"
 		m.Found(now, 7, held)
 		m.Watched(now, 8, last)
 		switch vacancy {
 		case "death":
-			m.Gone(now, cluster.Term{Number: 5, Node: "x"}, process)
+			m.NoteDeath(now, cluster.Term{Number: 5, Node: "x"}, process)
 		case "silence":
 			now += timing.TTL
 		}
-		m.Lost()
+		m.Disconnected()
 		now += timing.Beat
-		m.Hear(lease.Host{At: now, Fit: true})
+		m.SetHost(lease.Host{At: now, CanLead: true})
 		m.Found(now, 8, last)
 		if s := m.Next(now); s.Action != lease.Wait || s.For != timing.TTL {
 			t.Errorf("after a %s: %+v, want to wait for the time to live", vacancy, s)
@@ -133,25 +133,25 @@ func TestEvidence(t *testing.T) {
 		return lease.Record{Node: "x", Session: "session of x", Claim: 5, Write: write, Liveness: process}
 	}
 	now := start
-	m := fit("a")
+	m := candidate("a")
 	m.Found(now, 7, held(1))
 	term, watched := m.HolderProcess()
 	if term != (cluster.Term{Number: 5, Node: "x"}) || watched != process {
 		t.Fatalf("%v, %v are watched", term, watched)
 	}
-	if m.Gone(now, term, process) {
+	if m.NoteDeath(now, term, process) {
 		t.Error("evidence counts for a node that has not seen the role held before")
 	}
 	now++
 	m.Watched(now, 8, held(2))
-	if m.Gone(now, cluster.Term{Number: 4, Node: "x"}, process) || m.Gone(now, term, cluster.Liveness{Address: process.Address, Process: 6}) {
+	if m.NoteDeath(now, cluster.Term{Number: 4, Node: "x"}, process) || m.NoteDeath(now, term, cluster.Liveness{Address: process.Address, Process: 6}) {
 		t.Error("evidence of another term, or process, counts")
 	}
-	if !m.Gone(now, term, process) || m.Gone(now, term, process) {
+	if !m.NoteDeath(now, term, process) || m.NoteDeath(now, term, process) {
 		t.Error("evidence does not count, or is news twice")
 	}
 	question := m.Next(now)
-	if r := question.Record; question.Action != lease.Write || question.Expect != 8 || r.Doubter != "a" || r.Session != "session of x" || r.Write != 2 {
+	if r := question.Record; question.Action != lease.Write || question.Expect != 8 || r.Challenger != "a" || r.Session != "session of x" || r.Write != 2 {
 		t.Fatalf("%+v, want to ask the holder", question)
 	}
 	m.Wrote(now, 9)
@@ -159,10 +159,10 @@ func TestEvidence(t *testing.T) {
 		t.Errorf("%+v, want to wait for its last word", s)
 	}
 
-	lives := fit("a")
+	lives := candidate("a")
 	lives.Found(now, 7, held(1))
 	lives.Watched(now, 8, held(2))
-	lives.Gone(now, term, process)
+	lives.NoteDeath(now, term, process)
 	lives.Next(now)
 	lives.Wrote(now, 9)
 	lives.Watched(now+1, 10, held(3))
@@ -171,7 +171,7 @@ func TestEvidence(t *testing.T) {
 	}
 
 	now += timing.Beat / 20
-	if s := m.Next(now); s.Action != lease.Write || s.Expect != 9 || s.Record.Node != "a" || s.Record.Doubter != "" {
+	if s := m.Next(now); s.Action != lease.Write || s.Expect != 9 || s.Record.Node != "a" || s.Record.Challenger != "" {
 		t.Errorf("%+v, want to take the role", s)
 	}
 }
@@ -180,19 +180,19 @@ func TestEvidence(t *testing.T) {
 func TestObjection(t *testing.T) {
 	for _, silent := range []bool{false, true} {
 		now := start
-		m := fit("a")
+		m := candidate("a")
 		m.Found(now, 0, lease.Record{})
 		now += timing.TTL
-		m.Hear(lease.Host{At: now, Fit: true})
+		m.SetHost(lease.Host{At: now, CanLead: true})
 		asked := m.Next(now).Record
 		m.Wrote(now, 10)
-		asked.Claim, asked.Doubter = 10, "b"
+		asked.Claim, asked.Challenger = 10, "b"
 		m.Watched(now+1, 11, asked)
 		if silent {
-			m.Hear(lease.Host{At: now - 3*timing.Beat, Fit: true})
+			m.SetHost(lease.Host{At: now - 3*timing.Beat, CanLead: true})
 		}
 		s := m.Next(now + 1)
-		if answers := s.Action == lease.Write && s.Expect == 11 && s.Record.Doubter == "" && s.Record.Claim == 10; answers == silent {
+		if answers := s.Action == lease.Write && s.Expect == 11 && s.Record.Challenger == "" && s.Record.Claim == 10; answers == silent {
 			t.Errorf("host silent: %v, %+v", silent, s)
 		}
 	}
@@ -201,22 +201,22 @@ func TestObjection(t *testing.T) {
 // TestDeletedKey: what the key said of mirrors and of a pause still counts when somebody has deleted it.
 func TestDeletedKey(t *testing.T) {
 	now := start
-	m := fit("a")
+	m := candidate("a")
 	set := cluster.InSyncSet{Term: cluster.Term{Number: 5, Node: "x"}, Version: 2, Members: []string{"x"}}
 	paused := lease.Pause{On: true, Node: "x"}
 	m.Found(now, 7, lease.Record{Node: "x", Session: "session of x", Claim: 5, Write: 1, Set: set, Pause: paused})
 	m.Watched(now, 8, lease.Record{})
-	if !reflect.DeepEqual(m.Set(), set) || m.Pause() != paused {
-		t.Errorf("%v, %v", m.Set(), m.Pause())
+	if !reflect.DeepEqual(m.InSyncSet(), set) || m.Pause() != paused {
+		t.Errorf("%v, %v", m.InSyncSet(), m.Pause())
 	}
 	now += 2 * timing.TTL
-	m.Hear(lease.Host{At: now, Fit: true})
+	m.SetHost(lease.Host{At: now, CanLead: true})
 	if s := m.Next(now); s.Action != lease.Wait {
 		t.Errorf("%+v during a pause", s)
 	}
 	m.Watched(now, 9, lease.Record{Pause: lease.Pause{Node: "b"}})
 	now += 2 * timing.TTL
-	m.Hear(lease.Host{At: now, Fit: true})
+	m.SetHost(lease.Host{At: now, CanLead: true})
 	if s := m.Next(now); s.Action != lease.Write || !reflect.DeepEqual(s.Record.Set, set) {
 		t.Errorf("%+v, want to take the role, with the set", s)
 	}
@@ -225,17 +225,17 @@ func TestDeletedKey(t *testing.T) {
 // TestOldDataDuringPause: a master keeps its role during a pause, but not on servers that have forgotten its term. It could never end the pause.
 func TestOldDataDuringPause(t *testing.T) {
 	now := start
-	m := fit("a")
+	m := candidate("a")
 	m.Found(now, 0, lease.Record{})
 	now += timing.TTL
-	m.Hear(lease.Host{At: now, Fit: true})
+	m.SetHost(lease.Host{At: now, CanLead: true})
 	m.Next(now)
 	m.Wrote(now, 10)
 	m.SetPause(true)
 	m.Next(now)
 	m.Wrote(now, 11)
 
-	m.Lost()
+	m.Disconnected()
 	m.SetPause(false)
 	for end := now + time.Minute; now < end; now += timing.Beat {
 		switch s := m.Next(now); s.Action {
@@ -259,7 +259,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte("node-1"), uint64(1))
 	f.Fuzz(func(t *testing.T, value []byte, revision uint64) {
 		now := start
-		m := fit("me")
+		m := candidate("me")
 		record, err := lease.Decode(value)
 		if err != nil && !reflect.DeepEqual(record, lease.Record{}) {
 			t.Errorf("%+v beside %v", record, err)
@@ -269,7 +269,7 @@ func FuzzDecode(f *testing.F) {
 			t.Errorf("%q: %+v at once", value, s)
 		}
 		now += 2 * timing.TTL
-		m.Hear(lease.Host{At: now, Fit: true})
+		m.SetHost(lease.Host{At: now, CanLead: true})
 		if s := m.Next(now); s.Action != lease.Write || s.Expect != revision {
 			t.Errorf("%q: %+v after the time to live", value, s)
 		}
@@ -279,7 +279,7 @@ func FuzzDecode(f *testing.F) {
 
 // TestLongerLease: a holder with other settings, or of another program, is waited for as long as it expects.
 func TestLongerLease(t *testing.T) {
-	m := fit("a")
+	m := candidate("a")
 	m.Found(start, 7, lease.Record{Node: "x", Session: "session of x", TTL: 60_000})
 	if s := m.Next(start); s.Action != lease.Wait || s.For != time.Minute {
 		t.Errorf("%+v, want to wait for a minute", s)

@@ -17,8 +17,8 @@ type Pause struct {
 // claim replaces the revision that its node has seen.
 func (m *Machine) SetPause(on bool) { m.pausing = &Pause{On: on, Node: m.node} }
 
-// UnsetPause takes back what SetPause was told, if the key does not say it yet.
-func (m *Machine) UnsetPause() { m.pausing = nil }
+// CancelPause takes back what SetPause was told, if the key does not say it yet.
+func (m *Machine) CancelPause() { m.pausing = nil }
 
 // Pausing reports whether the key still has to say what SetPause was told.
 func (m *Machine) Pausing() bool { return m.pausing != nil }
@@ -26,8 +26,8 @@ func (m *Machine) Pausing() bool { return m.pausing != nil }
 // Pause is what the key says.
 func (m *Machine) Pause() Pause { return m.record.Pause }
 
-// Set is the last in-sync set that was recorded.
-func (m *Machine) Set() cluster.InSyncSet { return m.record.Set }
+// InSyncSet is the last in-sync set that was recorded.
+func (m *Machine) InSyncSet() cluster.InSyncSet { return m.record.Set }
 
 // remembered is a record that was seen, with what this node knows better: a key that was deleted, a bucket that has come back with old data, and
 // a master of the first version say nothing of the last in-sync set, nor of a pause.

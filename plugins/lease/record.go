@@ -27,28 +27,28 @@ type Record struct {
 	Successor string `json:"successor,omitempty"`
 	// Liveness is the process of the holder's host, which the others watch; zero if they cannot.
 	Liveness cluster.Liveness `json:"liveness,omitzero"`
-	// Doubter is a node that has found this process gone, and asks whether the holder lives.
-	Doubter string `json:"doubter,omitempty"`
+	// Challenger is a node that has found this process gone, and asks whether the holder lives.
+	Challenger string `json:"doubter,omitempty"`
 	// Set is the last in-sync set that a master's mirror wanted recorded. It stays when the role changes hands, and says who may have it.
 	Set cluster.InSyncSet `json:"set,omitzero"`
 	// Pause is the last word on promotions.
 	Pause Pause `json:"pause,omitzero"`
 }
 
-// word is what tells the last write of the role's holder from an earlier one. Other nodes may add something to it.
-type word struct {
+// writeID is what tells the last write of the role's holder from an earlier one. Other nodes may add something to it.
+type writeID struct {
 	session  string
 	write    uint64
 	released bool
 }
 
-func (r Record) word() word { return word{r.Session, r.Write, r.Released} }
+func (r Record) writeID() writeID { return writeID{r.Session, r.Write, r.Released} }
 
-// highestTerm leaves room for all terms to come, whatever somebody has written to the key.
-const highestTerm = 1 << 62
+// maxTerm leaves room for all terms to come, whatever somebody has written to the key.
+const maxTerm = 1 << 62
 
-// longestTTL is the greatest number of milliseconds that anybody can wait for.
-const longestTTL = 1 << 42
+// maxTTL is the greatest number of milliseconds that anybody can wait for.
+const maxTTL = 1 << 42
 
 // Encode gives the value of the key.
 func (r Record) Encode() []byte {
@@ -66,10 +66,10 @@ func Decode(value []byte) (Record, error) {
 		return r, nil
 	}
 	err := json.Unmarshal(value, &r)
-	if err == nil && max(r.Claim, r.Offset, r.Set.Term.Number) > highestTerm/2 {
+	if err == nil && max(r.Claim, r.Offset, r.Set.Term.Number) > maxTerm/2 {
 		err = errors.New("no term has such a number")
 	}
-	if err == nil && r.TTL > longestTTL {
+	if err == nil && r.TTL > maxTTL {
 		err = errors.New("no lease lasts so long")
 	}
 	if err != nil {

@@ -16,55 +16,55 @@ import (
 // oldest is the first version of the servers that can do what the election needs.
 const oldest = "2.9"
 
-// answerTime is how long the servers may take for each part of a check, so that all of it ends within plugin.start.timeout.
-const answerTime = 3 * time.Second
+// checkTimeout is how long the servers may take for each part of a check, so that all of it ends within plugin.start.timeout.
+const checkTimeout = 3 * time.Second
 
-// found is what one of the servers is like, seen over a connection to it alone.
-type found struct {
+// probeResult is what one of the servers is like, seen over a connection to it alone.
+type probeResult struct {
 	// url has no password in it.
 	url string
 	// refused: it does not know the login. away is why it cannot be asked, refused or not.
 	refused bool
-	away    error
+	err     error
 	version string
-	// made is when the bucket was made that this server knows; zero if it knows none. asked: it has answered that.
-	made  time.Time
-	asked bool
+	// created is when the bucket was created that this server knows; zero if it knows none. asked: it has answered that.
+	created  time.Time
+	answered bool
 }
 
 // Check implements elector.Checker.
 func (s *server) Check(ctx context.Context) (warnings []string, err error) {
 	// The bucket has to be there before the servers are compared by it.
-	making, cancel := context.WithTimeout(ctx, answerTime)
+	making, cancel := context.WithTimeout(ctx, checkTimeout)
 	_, _, fault := s.Read(making, "check")
 	cancel()
-	servers := make([]found, len(s.config.connection.URLs))
+	servers := make([]probeResult, len(s.config.connection.URLs))
 	var asking sync.WaitGroup
 	for i, text := range s.config.connection.URLs {
-		asking.Go(func() { servers[i] = s.look(ctx, text) })
+		asking.Go(func() { servers[i] = s.probe(ctx, text) })
 	}
 	asking.Wait()
 
 	var faults []error
-	var away, reached []found
+	var unreachable, reached []probeResult
 	for _, f := range servers {
 		switch {
 		case f.refused:
-			faults = append(faults, fmt.Errorf("nats.url: %s refuses the login: %w; set nats.credentials.file, or write nats://USER:PASSWORD@HOST:PORT", f.url, f.away))
-		case f.away != nil:
-			away = append(away, f)
+			faults = append(faults, fmt.Errorf("nats.url: %s refuses the login: %w; set nats.credentials.file, or write nats://USER:PASSWORD@HOST:PORT", f.url, f.err))
+		case f.err != nil:
+			unreachable = append(unreachable, f)
 		default:
 			reached = append(reached, f)
 			if older(f.version) {
 				faults = append(faults, fmt.Errorf("nats.url: %s has version %s; the election needs %s or a later one", f.url, f.version, oldest))
 			}
-			if first := reached[0]; fault == nil && f.asked && first.asked && !f.made.Equal(first.made) {
+			if first := reached[0]; fault == nil && f.answered && first.answered && !f.created.Equal(first.created) {
 				faults = append(faults, fmt.Errorf("nats.url: %s and %s are not of one NATS cluster: each would have a bucket, and a master, of its own", first.url, f.url))
 			}
 		}
 	}
-	for _, f := range away {
-		text := fmt.Errorf("nats.url: %s cannot be reached: %w", f.url, f.away)
+	for _, f := range unreachable {
+		text := fmt.Errorf("nats.url: %s cannot be reached: %w", f.url, f.err)
 		if len(reached) > 0 {
 			warnings = append(warnings, text.Error())
 		} else {
@@ -80,11 +80,11 @@ func (s *server) Check(ctx context.Context) (warnings []string, err error) {
 	return append(warnings, s.replicas(ctx)...), nil
 }
 
-// look asks one server alone.
-func (s *server) look(ctx context.Context, text string) found {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+// probe asks one server alone.
+func (s *server) probe(ctx context.Context, text string) probeResult {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	f := found{url: text}
+	f := probeResult{url: text}
 	if parsed, err := url.Parse(text); err == nil {
 		f.url = parsed.Redacted()
 	}
@@ -93,7 +93,7 @@ func (s *server) look(ctx context.Context, text string) found {
 		err = errors.New("nothing listens there")
 	}
 	if err != nil {
-		f.away, f.refused = err, errors.Is(err, nats.ErrAuthorization) || errors.Is(err, nats.ErrAuthExpired) || errors.Is(err, nats.ErrAuthRevoked)
+		f.err, f.refused = err, errors.Is(err, nats.ErrAuthorization) || errors.Is(err, nats.ErrAuthExpired) || errors.Is(err, nats.ErrAuthRevoked)
 		return f
 	}
 	defer nc.Close()
@@ -104,15 +104,15 @@ func (s *server) look(ctx context.Context, text string) found {
 	}
 	info, err := js.Stream(ctx, "KV_"+s.config.bucket)
 	if err == nil {
-		f.made = info.CachedInfo().Created
+		f.created = info.CachedInfo().Created
 	}
-	f.asked = err == nil || errors.Is(err, jetstream.ErrStreamNotFound)
+	f.answered = err == nil || errors.Is(err, jetstream.ErrStreamNotFound)
 	return f
 }
 
 // replicas says which of the servers with the bucket lag behind or are gone.
 func (s *server) replicas(ctx context.Context) (warnings []string) {
-	err := s.ask(ctx, func(ctx context.Context, kv jetstream.KeyValue) error {
+	err := s.request(ctx, func(ctx context.Context, kv jetstream.KeyValue) error {
 		info, err := stream(ctx, kv)
 		if err != nil {
 			return err

@@ -45,20 +45,20 @@ func connect(c config, node elector.Node) (elector.Bucket, error) {
 	s.up, s.drop = context.WithCancel(context.Background())
 	var err error
 	s.nc, err = c.connection.Connect(node.Client, node.Beat,
-		nats.ConnectHandler(func(*nats.Conn) { s.note(nil) }),
+		nats.ConnectHandler(func(*nats.Conn) { s.setFault(nil) }),
 		nats.ReconnectHandler(func(nc *nats.Conn) {
 			log.Info("connected to NATS again", "url", nc.ConnectedUrlRedacted())
-			s.note(nil)
+			s.setFault(nil)
 		}),
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) {
 			if err != nil { // else we have closed it
 				log.Warn("the connection to NATS was lost, trying again", "error", err)
-				s.note(err)
+				s.setFault(err)
 				node.Lost()
 			}
 		}),
-		nats.ReconnectErrHandler(func(_ *nats.Conn, err error) { s.note(err) }),
-		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { s.complained(err) }),
+		nats.ReconnectErrHandler(func(_ *nats.Conn, err error) { s.setFault(err) }),
+		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { s.noteAsyncError(err) }),
 		nats.ClosedHandler(func(*nats.Conn) { close(s.closed) }),
 	)
 	if err != nil {
@@ -72,8 +72,8 @@ func connect(c config, node elector.Node) (elector.Bucket, error) {
 	return s, nil
 }
 
-// note takes down that there is a connection, or why there is none.
-func (s *server) note(fault error) {
+// setFault takes down that there is a connection, or why there is none.
+func (s *server) setFault(fault error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fault = fault
@@ -84,8 +84,8 @@ func (s *server) note(fault error) {
 	}
 }
 
-// complained takes an error that the servers send outside of any answer.
-func (s *server) complained(err error) {
+// noteAsyncError takes an error that the servers send outside of any answer.
+func (s *server) noteAsyncError(err error) {
 	s.log.Debug("NATS says", "error", err)
 	if errors.Is(err, nats.ErrPermissionViolation) {
 		s.mu.Lock()
@@ -94,8 +94,8 @@ func (s *server) complained(err error) {
 	}
 }
 
-// ask runs a question to the servers, which ends with the connection.
-func (s *server) ask(ctx context.Context, question func(context.Context, jetstream.KeyValue) error) (err error) {
+// request runs a question to the servers, which ends with the connection.
+func (s *server) request(ctx context.Context, do func(context.Context, jetstream.KeyValue) error) (err error) {
 	s.mu.Lock()
 	up, kv, fault, refused := s.up, s.kv, s.fault, s.refused
 	s.mu.Unlock()
@@ -127,7 +127,7 @@ func (s *server) ask(ctx context.Context, question func(context.Context, jetstre
 		s.kv = kv
 		s.mu.Unlock()
 	}
-	err = question(ctx, kv)
+	err = do(ctx, kv)
 	if errors.Is(err, jetstream.ErrStreamNotFound) || errors.Is(err, jetstream.ErrNoStreamResponse) || errors.Is(err, nats.ErrNoResponders) {
 		s.mu.Lock()
 		s.kv = nil // Somebody may have deleted the bucket.
@@ -192,7 +192,7 @@ func (c config) fewReplicas(info *jetstream.StreamInfo) string {
 }
 
 func (s *server) Read(ctx context.Context, key string) (value []byte, revision uint64, err error) {
-	err = s.ask(ctx, func(ctx context.Context, kv jetstream.KeyValue) error {
+	err = s.request(ctx, func(ctx context.Context, kv jetstream.KeyValue) error {
 		found, err := kv.Get(ctx, key)
 		if errors.Is(err, jetstream.ErrKeyNotFound) {
 			return nil
@@ -206,7 +206,7 @@ func (s *server) Read(ctx context.Context, key string) (value []byte, revision u
 }
 
 func (s *server) Replace(ctx context.Context, key string, value []byte, revision uint64) (next uint64, err error) {
-	err = s.ask(ctx, func(ctx context.Context, kv jetstream.KeyValue) error {
+	err = s.request(ctx, func(ctx context.Context, kv jetstream.KeyValue) error {
 		if revision == 0 { // which also replaces the mark of a key that was deleted
 			next, err = kv.Create(ctx, key, value)
 		} else {
@@ -221,14 +221,14 @@ func (s *server) Replace(ctx context.Context, key string, value []byte, revision
 }
 
 func (s *server) Put(ctx context.Context, key string, value []byte) error {
-	return s.ask(ctx, func(ctx context.Context, kv jetstream.KeyValue) error {
+	return s.request(ctx, func(ctx context.Context, kv jetstream.KeyValue) error {
 		_, err := kv.Put(ctx, key, value)
 		return err
 	})
 }
 
 func (s *server) Remove(ctx context.Context, key string) error {
-	return s.ask(ctx, func(ctx context.Context, kv jetstream.KeyValue) error { return kv.Purge(ctx, key) })
+	return s.request(ctx, func(ctx context.Context, kv jetstream.KeyValue) error { return kv.Purge(ctx, key) })
 }
 
 func (s *server) Watch(ctx context.Context, prefix string, quiet time.Duration, seen func(elector.Entry)) error {
@@ -237,7 +237,7 @@ func (s *server) Watch(ctx context.Context, prefix string, quiet time.Duration, 
 	defer cancel(nil)
 	timer := time.AfterFunc(quiet, func() { cancel(elector.ErrQuiet) })
 	defer timer.Stop()
-	return s.ask(ctx, func(ctx context.Context, kv jetstream.KeyValue) error {
+	return s.request(ctx, func(ctx context.Context, kv jetstream.KeyValue) error {
 		watcher, err := kv.Watch(ctx, prefix+">")
 		if err != nil {
 			return cmp.Or(context.Cause(ctx), err)

@@ -40,9 +40,9 @@ type campaign struct {
 
 	mu      sync.Mutex // guards the fields below
 	machine *lease.Machine
-	others  directory
+	peers   directory
 	twin    twin
-	forms   understood
+	forms   peerForms
 	// watched is the host that the watcher looks at.
 	watched election.Watch
 	// recorded is the last in-sync set that the key has shown, since recordedAt.
@@ -59,13 +59,13 @@ type campaign struct {
 	fault     string
 	unwritten bool
 	// shown is what was told last, since when, and changed is closed when it changes.
-	shown   shown
+	shown   summary
 	since   time.Duration
 	changed chan struct{}
 }
 
-// shown is what the host has to be told when it changes.
-type shown struct {
+// summary is what the host has to be told when it changes.
+type summary struct {
 	role             contract.Role
 	term, masterTerm uint64
 	master           string
@@ -79,7 +79,7 @@ func newCampaign(node, cluster, session, servers string, set settings, log *slog
 	return &campaign{
 		node: node, session: session, servers: servers, settings: set, log: log, clock: clock, prefix: keyOf(cluster) + ".",
 		kick: make(chan struct{}, 1), tell: make(chan struct{}, 1), changed: make(chan struct{}),
-		machine: lease.New(set.timing, node, session), others: directory{}, forms: understood{}, since: clock(),
+		machine: lease.New(set.timing, node, session), peers: directory{}, forms: peerForms{}, since: clock(),
 	}
 }
 
@@ -90,31 +90,31 @@ func wake(c chan<- struct{}) {
 	}
 }
 
-// patience is how long a question to the servers may take: a renewal that gets no answer leaves time for another.
-func (s settings) patience() time.Duration { return s.timing.TTL / 3 }
+// requestTimeout is how long a question to the servers may take: a renewal that gets no answer leaves time for another.
+func (s settings) requestTimeout() time.Duration { return s.timing.TTL / 3 }
 
 // run takes part until ctx ends.
 func (c *campaign) run(ctx context.Context) {
 	var parts sync.WaitGroup
-	parts.Go(func() { c.watch(ctx) })
-	parts.Go(func() { c.introduce(ctx) })
+	parts.Go(func() { c.watchKeys(ctx) })
+	parts.Go(func() { c.announce(ctx) })
 	if c.watcher != nil {
 		parts.Go(func() { c.watcher.Run(ctx) })
-		parts.Go(func() { c.heed(ctx) })
+		parts.Go(func() { c.collectEvidence(ctx) })
 	}
-	c.pursue(ctx)
+	c.runLease(ctx)
 	parts.Wait()
 }
 
-// pursue does what the lease needs, one thing at a time.
-func (c *campaign) pursue(ctx context.Context) {
+// runLease does what the lease needs, one thing at a time.
+func (c *campaign) runLease(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for ctx.Err() == nil {
 		c.mu.Lock()
-		c.hearLocked() // Whether this node may lead hangs on what the key shows now.
+		c.updateHostLocked() // Whether this node may lead hangs on what the key shows now.
 		step := c.machine.Next(c.clock())
-		c.noteLocked()
+		c.publishLocked()
 		c.mu.Unlock()
 		switch step.Action {
 		case lease.Read:
@@ -133,7 +133,7 @@ func (c *campaign) pursue(ctx context.Context) {
 }
 
 func (c *campaign) read(ctx context.Context) {
-	asking, cancel := context.WithTimeout(ctx, c.patience())
+	asking, cancel := context.WithTimeout(ctx, c.requestTimeout())
 	defer cancel()
 	value, revision, err := c.bucket.Read(asking, c.prefix+"role")
 	c.mu.Lock()
@@ -149,11 +149,11 @@ func (c *campaign) read(ctx context.Context) {
 	if holder := c.machine.State(now).Holder; !c.unwritten || holder != "" && holder != c.node {
 		c.answeredLocked(ctx, nil)
 	}
-	c.noteLocked()
+	c.publishLocked()
 }
 
 func (c *campaign) write(ctx context.Context, step lease.Step) {
-	asking, cancel := context.WithTimeout(ctx, c.patience())
+	asking, cancel := context.WithTimeout(ctx, c.requestTimeout())
 	defer cancel()
 	revision, err := c.bucket.Replace(asking, c.prefix+"role", step.Record.Encode(), step.Expect)
 	c.mu.Lock()
@@ -170,7 +170,7 @@ func (c *campaign) write(ctx context.Context, step lease.Step) {
 		c.unwritten = true
 		c.machine.Failed(now)
 	}
-	c.noteLocked()
+	c.publishLocked()
 }
 
 func (c *campaign) decode(value []byte) lease.Record {
@@ -191,7 +191,7 @@ func (c *campaign) answeredLocked(ctx context.Context, err error) {
 		}
 		c.fault, c.unwritten = "", false
 	default:
-		err = explained(err, c.patience())
+		err = explainTimeout(err, c.requestTimeout())
 		if c.fault == "" {
 			c.log.Warn("the election cannot use "+c.servers+", trying again", "error", err)
 		}
@@ -199,16 +199,16 @@ func (c *campaign) answeredLocked(ctx context.Context, err error) {
 	}
 }
 
-// lost says that the connection was lost.
-func (c *campaign) lost() {
+// disconnected says that the connection was disconnected.
+func (c *campaign) disconnected() {
 	c.mu.Lock()
-	c.machine.Lost()
+	c.machine.Disconnected()
 	c.mu.Unlock()
 	wake(c.kick)
 }
 
-// watch follows the keys of the cluster. What it misses is found by a read when it is needed.
-func (c *campaign) watch(ctx context.Context) {
+// watchKeys follows the keys of the cluster. What it misses is found by a read when it is needed.
+func (c *campaign) watchKeys(ctx context.Context) {
 	beat := c.timing.Beat
 	var deaf failures
 	for ctx.Err() == nil {
@@ -216,13 +216,13 @@ func (c *campaign) watch(ctx context.Context) {
 		// This node's own key changes once a beat.
 		err := c.bucket.Watch(ctx, c.prefix, 4*beat, func(e Entry) {
 			followed = followed || !e.Initial
-			c.seen(e)
+			c.keyChanged(e)
 		})
 		if ctx.Err() == nil {
 			c.log.Debug("the watch of the bucket has ended, and begins again", "error", err)
 			c.count(&deaf, !followed, "this node does not hear the others, nor do the mirrors: it cannot follow the keys", err)
 		}
-		rest(ctx, beat/4)
+		sleep(ctx, beat/4)
 	}
 }
 
@@ -243,15 +243,15 @@ func (c *campaign) count(f *failures, failed bool, what string, err error) {
 	}
 }
 
-func rest(ctx context.Context, d time.Duration) {
+func sleep(ctx context.Context, d time.Duration) {
 	select {
 	case <-time.After(d):
 	case <-ctx.Done():
 	}
 }
 
-// seen takes a change of a key.
-func (c *campaign) seen(e Entry) {
+// keyChanged takes a change of a key.
+func (c *campaign) keyChanged(e Entry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.clock()
@@ -263,8 +263,8 @@ func (c *campaign) seen(e Entry) {
 	case key == "role":
 		r := c.decode(e.Value)
 		c.machine.Watched(now, e.Revision, r)
-		if r.Doubter != "" && r.Node == c.node && c.machine.State(now).Term != 0 {
-			c.log.Warn("another node has found this one's process gone: does something between them end connections?", "node", r.Doubter)
+		if r.Challenger != "" && r.Node == c.node && c.machine.State(now).Term != 0 {
+			c.log.Warn("another node has found this one's process gone: does something between them end connections?", "node", r.Challenger)
 		}
 	case !isNode:
 		return
@@ -272,39 +272,39 @@ func (c *campaign) seen(e Entry) {
 		c.noteTwinLocked(now, e)
 		return
 	case e.Deleted:
-		for id := range c.others {
+		for id := range c.peers {
 			if keyOf(id) == node {
-				delete(c.others, id)
+				delete(c.peers, id)
 			}
 		}
 	default:
-		before := c.others.find(node)
-		if err := c.others.note(now, e); err != nil {
+		before := c.peers.find(node)
+		if err := c.peers.update(now, e); err != nil {
 			c.log.Warn(err.Error())
 		}
-		if p := c.others.find(node); !maps.Equal(before.Settings, p.Settings) {
+		if p := c.peers.find(node); !maps.Equal(before.Settings, p.Settings) {
 			for _, d := range p.differences(c.shared) {
 				c.log.Warn("another node has a setting that should be the same on all: make them equal", "peer", p.Node, "setting", d.Setting, "there", d.There, "here", d.Here)
 			}
 		}
-		for _, p := range c.others {
-			c.forms.note(p.member, p.heard)
+		for _, p := range c.peers {
+			c.forms.update(p.member, p.updated)
 		}
 	}
-	c.hearLocked()
-	c.noteLocked()
+	c.updateHostLocked()
+	c.publishLocked()
 	wake(c.kick)
 }
 
-// introduce keeps this node's own key, until ctx ends; then it removes it.
-func (c *campaign) introduce(ctx context.Context) {
+// announce keeps this node's own key, until ctx ends; then it removes it.
+func (c *campaign) announce(ctx context.Context) {
 	key := c.prefix + "node." + keyOf(c.node)
 	var mute failures
 	failedBefore := false
 	for ctx.Err() == nil {
 		c.mu.Lock()
-		own := c.ownLocked()
-		own.Hears = c.others.hears(c.clock())
+		own := c.memberLocked()
+		own.Hears = c.peers.ages(c.clock())
 		c.mu.Unlock()
 		value, err := json.Marshal(own)
 		if err != nil {
@@ -312,14 +312,14 @@ func (c *campaign) introduce(ctx context.Context) {
 			return
 		}
 		began := c.clock()
-		asking, cancel := context.WithTimeout(ctx, c.patience())
+		asking, cancel := context.WithTimeout(ctx, c.requestTimeout())
 		err = c.bucket.Put(asking, key, value)
 		cancel()
 		if ctx.Err() == nil {
 			c.count(&mute, err != nil, "the others do not hear this node, nor its mirror: it cannot write its own key", err)
 			// Only the first failure of a series: each loss makes a standby wait anew, and the servers may refuse nothing but this key.
 			if err != nil && !failedBefore {
-				c.lost()
+				c.disconnected()
 			}
 			failedBefore = err != nil
 		}
@@ -329,20 +329,20 @@ func (c *campaign) introduce(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
-	leaving, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(c.patience(), time.Second))
+	leaving, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(c.requestTimeout(), time.Second))
 	defer cancel()
 	if err := c.bucket.Remove(leaving, key); err != nil {
 		c.log.Debug("this node's key stays in the bucket", "error", err)
 	}
 }
 
-// ownLocked is what this node tells of itself.
-func (c *campaign) ownLocked() member {
+// memberLocked is what this node tells of itself.
+func (c *campaign) memberLocked() member {
 	s, mirror := c.machine.State(c.clock()), c.mirrorLocked()
 	return member{
-		Node: c.node, Session: c.session, Priority: c.priority, Role: roleOf(s), Term: s.Term, Master: s.Holder, Latest: c.machine.Latest(),
+		Node: c.node, Session: c.session, Priority: c.priority, Role: roleOf(s), Term: s.Term, Master: s.Holder, LatestTerm: c.machine.LatestTerm(),
 		Rules: rules, Holds: mirror.Holds, Lacks: mirror.Lacks,
-		Fit: c.report.CanLead && c.lack == "", Obstacle: c.obstacleLocked(), InSync: c.report.MirrorInSync || c.report.NoMirror, Mirror: c.report.Mirror,
+		CanLead: c.report.CanLead && c.lack == "", Obstacle: c.obstacleLocked(), InSync: c.report.MirrorInSync || c.report.NoMirror, Mirror: c.report.Mirror,
 		MirrorAddress: c.report.MirrorAddress, AdapterDigest: c.digest, Forms: c.report.Forms, Settings: c.shared,
 	}
 }
@@ -354,8 +354,8 @@ func (c *campaign) obstacleLocked() string {
 	return c.report.Reason
 }
 
-// hear takes a report of the host.
-func (c *campaign) hear(r contract.HostReport) {
+// takeReport takes a report of the host.
+func (c *campaign) takeReport(r contract.HostReport) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	told := r.CanLead != c.report.CanLead || r.Set.Stamp() != c.report.Set.Stamp() || r.MirrorInSync != c.report.MirrorInSync || r.MirrorAddress != c.report.MirrorAddress
@@ -368,8 +368,8 @@ func (c *campaign) hear(r contract.HostReport) {
 	if term := c.machine.State(c.reported).Term; term != 0 && r.AtRest && !r.GateOpen && !r.CanLead && r.Heard != nil && *r.Heard == c.termOf(term) {
 		c.machine.Resign(term, "")
 	}
-	c.hearLocked()
-	c.noteLocked()
+	c.updateHostLocked()
+	c.publishLocked()
 	wake(c.kick)
 	if told {
 		wake(c.tell)
@@ -381,16 +381,16 @@ func (c *campaign) hostLost() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.reported = c.clock() - 2*c.timing.Beat - 1
-	c.hearLocked()
+	c.updateHostLocked()
 }
 
-// hearLocked gives the machine what the host has said last, and this node's place among the others.
-func (c *campaign) hearLocked() {
+// updateHostLocked gives the machine what the host has said last, and this node's place among the others.
+func (c *campaign) updateHostLocked() {
 	r := c.report
-	c.lack = c.lackLocked()
-	c.machine.Hear(lease.Host{
-		At: c.reported, Fit: r.CanLead && c.lack == "", Set: c.wantedSetLocked(), Better: c.others.better(c.ownLocked(), c.machine.LastHolder(), c.clock(), 2*c.timing.Beat+c.timing.Beat/2),
-		Known: max(r.Later.Number, r.Mirror.Term.Number, r.Set.Term.Number, c.others.latestTerm()), Liveness: r.Liveness,
+	c.lack = c.barLocked()
+	c.machine.SetHost(lease.Host{
+		At: c.reported, CanLead: r.CanLead && c.lack == "", Set: c.wantedSetLocked(), Rank: c.peers.rank(c.memberLocked(), c.machine.LastHolder(), c.clock(), 2*c.timing.Beat+c.timing.Beat/2),
+		LatestTerm: max(r.Later.Number, r.Mirror.Term.Number, r.Set.Term.Number, c.peers.latestTerm()), Liveness: r.Liveness,
 	})
 }
 
@@ -405,21 +405,21 @@ func roleOf(s lease.State) contract.Role {
 	switch {
 	case s.Term != 0:
 		return contract.RoleMaster
-	case !s.Looked:
+	case !s.KeyRead:
 		return contract.RoleStarting
 	}
 	return contract.RoleStandby
 }
 
-// noteLocked wakes whoever waits for a change, if there is one.
-func (c *campaign) noteLocked() {
+// publishLocked wakes whoever waits for a change, if there is one.
+func (c *campaign) publishLocked() {
 	now := c.clock()
 	s := c.machine.State(now)
-	show := shown{
+	show := summary{
 		role: roleOf(s), term: s.Term, masterTerm: s.HolderTerm, master: s.Holder, leased: now < s.Until,
-		leaving: c.machine.Leaving(), pausing: c.machine.Pausing(), recorded: s.Recorded, mirrors: strings.Join(c.mirrorsLocked(now), " "),
+		leaving: c.machine.Resigning(), pausing: c.machine.Pausing(), recorded: s.Recorded, mirrors: strings.Join(c.mirrorsLocked(now), " "),
 	}
-	c.watchLocked()
+	c.watchHolderLocked()
 	if show == c.shown {
 		return
 	}
@@ -447,7 +447,7 @@ func (c *campaign) logRole(before uint64, s lease.State) {
 }
 
 func (c *campaign) mirrorsLocked(now time.Duration) []string {
-	return c.others.mirrors(now, 2*c.timing.TTL)
+	return c.peers.mirrorAddresses(now, 2*c.timing.TTL)
 }
 
 // role is what the host is told, and a channel that is closed when that changes.
@@ -458,7 +458,7 @@ func (c *campaign) role() (contract.RoleReport, <-chan struct{}) {
 	s := c.machine.State(now)
 	r := contract.RoleReport{
 		Role: roleOf(s), Term: c.termOf(s.Term), EchoClock: c.report.Clock, MasterID: s.Holder, Reason: c.reasonLocked(s),
-		Mirrors: c.mirrorsLocked(now), Forms: c.forms.byAll(c.report.Forms, now), Records: true, Recorded: s.Recorded,
+		Mirrors: c.mirrorsLocked(now), Forms: c.forms.common(c.report.Forms, now), Records: true, Recorded: s.Recorded,
 	}
 	if s.Holder != "" {
 		r.MasterTerm = contract.Term{Number: s.HolderTerm, Node: s.Holder}
@@ -474,7 +474,7 @@ func (c *campaign) role() (contract.RoleReport, <-chan struct{}) {
 }
 
 func (c *campaign) reasonLocked(s lease.State) string {
-	if (s.Away || c.unwritten) && c.fault != "" {
+	if (s.Unreachable || c.unwritten) && c.fault != "" {
 		return c.servers + " cannot be used: " + c.fault
 	}
 	if s.Term == 0 && s.Holder == "" && c.lack != "" {
@@ -498,10 +498,10 @@ func (c *campaign) resign(ctx context.Context, term contract.Term, successor str
 	}
 	c.mu.Lock()
 	c.machine.Resign(term.Number, successor)
-	c.noteLocked()
+	c.publishLocked()
 	c.mu.Unlock()
 	wake(c.kick)
-	return c.await(ctx, func() bool { return !c.machine.Leaving() })
+	return c.await(ctx, func() bool { return !c.machine.Resigning() })
 }
 
 // await returns when the servers have done what was asked. done is called with the lock held.
@@ -548,14 +548,14 @@ func (c *campaign) status() contract.ElectionStatus {
 	now := c.clock()
 	s := contract.ElectionStatus{
 		NodeID: c.node, Role: r.Role, Term: r.Term, MasterID: r.MasterID, Reason: r.Reason, Since: now - c.since, Takeover: r.Takeover,
-		Peers: c.others.peers(now, c.shared), Transport: about.Where, Sealed: about.Login, Sent: about.Sent, Received: about.Received,
+		Peers: c.peers.peers(now, c.shared), Transport: about.Where, Sealed: about.Login, Sent: about.Sent, Received: about.Received,
 		Priority: c.priority, Servers: c.servers, ServersFault: c.fault,
 	}
 	if r.Role != contract.RoleMaster {
 		s.Obstacle = c.obstacleLocked()
 	}
 	if p := c.machine.Pause(); p.On {
-		s.Paused, s.PausedBy, s.Unconfirmed = true, p.Node, c.olderLocked()
+		s.Paused, s.PausedBy, s.Unconfirmed = true, p.Node, c.outdatedPeersLocked()
 	}
 	if c.watcher != nil && !c.watched.Term.IsZero() {
 		s.Watched = contract.Watched{NodeID: c.watched.Term.Node, Address: c.watched.Liveness.Address, Connected: c.watcher.Connected(c.watched)}

@@ -44,7 +44,7 @@ func (p *plugin) Check(ctx context.Context, premain contract.Premain) (warnings 
 	}
 	prefix := keyOf(premain.Cluster) + "."
 	// No node has a key of this name, so that a check disturbs none that runs. Before its first start a node may have no id yet.
-	if err := try(ctx, bucket, set.patience(), prefix, prefix+"check."+keyOf(cmp.Or(premain.NodeID, "new"))); err != nil {
+	if err := try(ctx, bucket, set.requestTimeout(), prefix, prefix+"check."+keyOf(cmp.Or(premain.NodeID, "new"))); err != nil {
 		return warnings, fmt.Errorf("profiler.plugin.factory: %s: with %s the election cannot %w", p.engine.Name, p.engine.Servers, err)
 	}
 	if checker, ok := p.engine.Mirror.(MirrorChecker); ok {
@@ -54,7 +54,7 @@ func (p *plugin) Check(ctx context.Context, premain contract.Premain) (warnings 
 }
 
 // try does with a key what the election does with its own, each within the time that it would have for it.
-func try(ctx context.Context, bucket Bucket, patience time.Duration, prefix, key string) error {
+func try(ctx context.Context, bucket Bucket, timeout time.Duration, prefix, key string) error {
 	var revision uint64
 	for _, step := range []struct {
 		what string
@@ -75,7 +75,7 @@ func try(ctx context.Context, bucket Bucket, patience time.Duration, prefix, key
 			watching, cancel := context.WithCancel(ctx)
 			defer cancel()
 			seen := false
-			err := bucket.Watch(watching, prefix, patience, func(Entry) {
+			err := bucket.Watch(watching, prefix, timeout, func(Entry) {
 				seen = true
 				cancel()
 			})
@@ -86,20 +86,20 @@ func try(ctx context.Context, bucket Bucket, patience time.Duration, prefix, key
 		}},
 		{"remove a key", func(ctx context.Context) error { return bucket.Remove(ctx, key) }},
 	} {
-		asking, cancel := context.WithTimeout(ctx, patience)
+		asking, cancel := context.WithTimeout(ctx, timeout)
 		err := step.do(asking)
 		cancel()
 		if err != nil {
-			return fmt.Errorf("%s: %w", step.what, explained(err, patience))
+			return fmt.Errorf("%s: %w", step.what, explainTimeout(err, timeout))
 		}
 	}
 	return nil
 }
 
-// explained says in the election's words that an answer did not come in time.
-func explained(err error, patience time.Duration) error {
+// explainTimeout says in the election's words that an answer did not come in time.
+func explainTimeout(err error, timeout time.Duration) error {
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("no answer within %s; they answer only while a majority of them works", patience.Round(time.Millisecond))
+		return fmt.Errorf("no answer within %s; they answer only while a majority of them works", timeout.Round(time.Millisecond))
 	}
 	return err
 }

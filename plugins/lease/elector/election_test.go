@@ -486,7 +486,7 @@ func faults(t *testing.T, m *memory, random *rand.Rand, forgets bool) {
 		case 0:
 			m.link(n).set(func(l *link) { l.cut = true })
 		case 1:
-			m.link(n).set(func(l *link) { l.deaf = true })
+			m.link(n).set(func(l *link) { l.dropsAnswers = true })
 		case 2:
 			m.link(n).set(func(l *link) { l.delay = time.Duration(random.Int64N(int64(time.Second))) })
 		case 3:
@@ -522,7 +522,7 @@ func faults(t *testing.T, m *memory, random *rand.Rand, forgets bool) {
 		live(lasts)
 		if sound = random.IntN(3) > 0; sound { // else the next fault comes on top
 			for _, n := range all {
-				m.link(n).set(func(l *link) { l.cut, l.deaf, l.delay = false, false, time.Millisecond })
+				m.link(n).set(func(l *link) { l.cut, l.dropsAnswers, l.delay = false, false, time.Millisecond })
 				n.StandStill(false)
 			}
 			m.restart(nil)
@@ -530,7 +530,7 @@ func faults(t *testing.T, m *memory, random *rand.Rand, forgets bool) {
 		}
 	}
 	for _, n := range all {
-		m.link(n).set(func(l *link) { l.cut, l.deaf, l.delay = false, false, time.Millisecond })
+		m.link(n).set(func(l *link) { l.cut, l.dropsAnswers, l.delay = false, false, time.Millisecond })
 		n.StandStill(false)
 	}
 	m.restart(nil)

@@ -8,18 +8,18 @@ import (
 // The forms of data are those that all nodes understand; one that has left counts for an hour, one whose host has not reported does not count.
 func TestForms(t *testing.T) {
 	t.Parallel()
-	u := understood{}
+	u := peerForms{}
 	check := func(now time.Duration, want uint32) {
 		t.Helper()
-		if got := u.byAll(3, now); got != want {
+		if got := u.common(3, now); got != want {
 			t.Errorf("at %v: %d, want %d", now, got, want)
 		}
 	}
-	u.note(member{Node: "b"}, time.Minute)
+	u.update(member{Node: "b"}, time.Minute)
 	check(time.Minute, 3)
-	u.note(member{Node: "b", Forms: 2}, time.Minute)
-	u.note(member{Node: "c", Forms: 4}, time.Minute)
-	u.note(member{Node: "b"}, 2*time.Minute) // it starts again
+	u.update(member{Node: "b", Forms: 2}, time.Minute)
+	u.update(member{Node: "c", Forms: 4}, time.Minute)
+	u.update(member{Node: "b"}, 2*time.Minute) // it starts again
 	check(time.Hour, 2)
 	check(time.Hour+time.Minute, 3)
 }

@@ -18,8 +18,8 @@ func (c *campaign) watchHosts(cluster string, dial liveness.Dialer) {
 	c.watcher = liveness.New(liveness.Settings{Cluster: cluster, Delay: c.timing.Beat, Dial: dial, Clock: c.clock, Log: c.log, OrderlyEnd: true})
 }
 
-// watchLocked turns the watcher to the host of the node that holds the role.
-func (c *campaign) watchLocked() {
+// watchHolderLocked turns the watcher to the host of the node that holds the role.
+func (c *campaign) watchHolderLocked() {
 	term, process := c.machine.HolderProcess()
 	if now := (election.Watch{Term: term, Liveness: process}); c.watcher != nil && now != c.watched {
 		c.watched = now
@@ -27,15 +27,15 @@ func (c *campaign) watchLocked() {
 	}
 }
 
-// heed takes in the evidence of a master's death, until ctx ends.
-func (c *campaign) heed(ctx context.Context) {
+// collectEvidence takes in the evidence of a master's death, until ctx ends.
+func (c *campaign) collectEvidence(ctx context.Context) {
 	for {
 		select {
 		case gone := <-c.watcher.Gone():
 			c.mu.Lock()
-			if c.machine.Gone(gone.At, gone.Watch.Term, gone.Watch.Liveness) {
+			if c.machine.NoteDeath(gone.At, gone.Watch.Term, gone.Watch.Liveness) {
 				c.log.Info("the process of the master is gone: its port refuses connections", "node", gone.Watch.Term.Node, "term", gone.Watch.Term.String())
-				c.hearLocked()
+				c.updateHostLocked()
 			}
 			c.mu.Unlock()
 			wake(c.kick)

@@ -12,7 +12,7 @@ import (
 // another: what that held keeps nobody from leading after this term.
 func (c *campaign) wantedSetLocked() cluster.InSyncSet {
 	switch {
-	case c.report.NoMirror && len(c.machine.Set().Members) > 0:
+	case c.report.NoMirror && len(c.machine.InSyncSet().Members) > 0:
 		return cluster.InSyncSet{Term: c.termOf(c.machine.State(c.reported).Term), Version: 1}
 	case len(c.report.Set.Members) == 0:
 		return cluster.InSyncSet{}
@@ -26,7 +26,7 @@ func (c *campaign) mirrorLocked() insync.Mirror {
 	if c.report.Set.Has(c.node) {
 		m.Holds = c.report.Set.Stamp()
 	}
-	last := c.machine.Set().Stamp()
+	last := c.machine.InSyncSet().Stamp()
 	if last != c.recorded {
 		c.recorded, c.recordedAt = last, c.clock()
 	}
@@ -36,26 +36,26 @@ func (c *campaign) mirrorLocked() insync.Mirror {
 	return m
 }
 
-// lackLocked is why this node must not lead although its host could: its mirror lacks messages, or another node has its id. Empty if it may.
-func (c *campaign) lackLocked() string {
+// barLocked is why this node must not lead although its host could: its mirror lacks messages, or another node has its id. Empty if it may.
+func (c *campaign) barLocked() string {
 	if c.yieldsLocked() {
 		return twinAdvice
 	}
-	last := c.machine.Set()
+	last := c.machine.InSyncSet()
 	// A mirror that is in sync, and in no set, is kept by servers: it lacks nothing, whichever node asks them.
 	if c.unclean || last.IsZero() || c.report.MirrorInSync && c.report.Set.IsZero() {
 		return ""
 	}
 	own := c.mirrorLocked()
-	sets := insync.Sets{Last: last, Own: own, Others: c.others.told(c.clock(), c.timing.Beat*5/2)}
+	sets := insync.Sets{Last: last, Own: own, Others: c.peers.mirrorStates(c.clock(), c.timing.Beat*5/2)}
 	return sets.Explain(sets.Lacks(own), own)
 }
 
-// told is what the other nodes say of their mirrors, of those that have been heard within a time.
-func (d directory) told(now, within time.Duration) []insync.Mirror {
+// mirrorStates is what the other nodes say of their mirrors, of those that have been heard within a time.
+func (d directory) mirrorStates(now, within time.Duration) []insync.Mirror {
 	var mirrors []insync.Mirror
 	for _, p := range d {
-		if p.alive && now-p.heard <= within {
+		if p.active && now-p.updated <= within {
 			mirrors = append(mirrors, insync.Mirror{Node: p.Node, Holds: p.Holds, Lacks: p.Lacks})
 		}
 	}
@@ -64,5 +64,5 @@ func (d directory) told(now, within time.Duration) []insync.Mirror {
 
 // mayLack reports whether a node that has just been promoted may lack messages of the last master.
 func (c *campaign) mayLackLocked(r contract.HostReport) bool {
-	return !r.MirrorInSync && !r.NoMirror && (c.unclean || c.machine.Set().IsZero())
+	return !r.MirrorInSync && !r.NoMirror && (c.unclean || c.machine.InSyncSet().IsZero())
 }

@@ -23,10 +23,10 @@ type member struct {
 	Role   contract.Role `json:"role"`
 	Term   uint64        `json:"term,omitempty"`
 	Master string        `json:"master,omitempty"`
-	// Latest is the greatest number of a term that the node knows of. The servers may have forgotten it.
-	Latest uint64 `json:"latest,omitempty"`
-	// Fit: the work could start there; Obstacle is why not.
-	Fit      bool   `json:"fit"`
+	// LatestTerm is the greatest number of a term that the node knows of. The servers may have forgotten it.
+	LatestTerm uint64 `json:"latest,omitempty"`
+	// CanLead: the work could start there; Obstacle is why not.
+	CanLead  bool   `json:"fit"`
 	Obstacle string `json:"obstacle,omitempty"`
 	// InSync: its mirror lacks nothing, or it has none.
 	InSync bool              `json:"in_sync"`
@@ -46,8 +46,8 @@ type member struct {
 	Hears map[string]int64 `json:"hears,omitempty"`
 }
 
-// before reports whether m should lead rather than other, if both could.
-func (m member) before(other member) bool {
+// outranks reports whether m should lead rather than other, if both could.
+func (m member) outranks(other member) bool {
 	if m.InSync != other.InSync {
 		return m.InSync
 	}
@@ -68,16 +68,16 @@ func (m member) differences(own map[string]string) (all []contract.Difference) {
 type peer struct {
 	member
 	revision uint64
-	// heard is when its key changed last; alive: it has done so while this node watched.
-	heard time.Duration
-	alive bool
+	// updated is when its key changed last; alive: it has done so while this node watched.
+	updated time.Duration
+	active  bool
 }
 
 // directory is the other nodes, by their ids.
 type directory map[string]peer
 
-// note takes a change of a node's key.
-func (d directory) note(now time.Duration, e Entry) error {
+// update takes a change of a node's key.
+func (d directory) update(now time.Duration, e Entry) error {
 	var m member
 	if err := json.Unmarshal(e.Value, &m); err != nil || m.Node == "" {
 		return fmt.Errorf("the key %s makes no sense and is ignored: %q", e.Key, e.Value[:min(len(e.Value), 100)])
@@ -89,7 +89,7 @@ func (d directory) note(now time.Duration, e Entry) error {
 	if e.Revision == before.revision {
 		return nil
 	}
-	d[m.Node] = peer{member: m, revision: e.Revision, heard: now, alive: !e.Initial || known}
+	d[m.Node] = peer{member: m, revision: e.Revision, updated: now, active: !e.Initial || known}
 	return nil
 }
 
@@ -103,11 +103,11 @@ func (d directory) find(key string) peer {
 	return peer{}
 }
 
-// better counts the nodes that should lead rather than own if the holder of the role is gone, of those that have been heard within a time.
-func (d directory) better(own member, holder string, now, within time.Duration) int {
+// rank counts the nodes that should lead rather than own if the holder of the role is gone, of those that have been heard within a time.
+func (d directory) rank(own member, holder string, now, within time.Duration) int {
 	count := 0
 	for _, p := range d {
-		if p.alive && p.Node != holder && p.Fit && now-p.heard <= within && p.before(own) {
+		if p.active && p.Node != holder && p.CanLead && now-p.updated <= within && p.outranks(own) {
 			count++
 		}
 	}
@@ -117,7 +117,7 @@ func (d directory) better(own member, holder string, now, within time.Duration) 
 // latestTerm is the greatest number of a term that another node knows of.
 func (d directory) latestTerm() (latest uint64) {
 	for _, p := range d {
-		latest = max(latest, p.Term, p.Latest)
+		latest = max(latest, p.Term, p.LatestTerm)
 	}
 	return latest
 }
@@ -126,12 +126,12 @@ func (d directory) latestTerm() (latest uint64) {
 func (d directory) peers(now time.Duration, own map[string]string) []contract.ElectionPeer {
 	var alive []peer
 	for _, p := range d {
-		if p.alive {
+		if p.active {
 			alive = append(alive, p)
 		}
 	}
 	slices.SortFunc(alive, func(a, b peer) int {
-		if a.before(b.member) {
+		if a.outranks(b.member) {
 			return -1
 		}
 		return 1
@@ -139,7 +139,7 @@ func (d directory) peers(now time.Duration, own map[string]string) []contract.El
 	var peers []contract.ElectionPeer
 	for _, p := range alive {
 		listed := contract.ElectionPeer{
-			NodeID: p.Node, Role: p.Role, Age: now - p.heard, Priority: p.Priority, Mirror: p.Mirror, CanLead: p.Fit, Obstacle: p.Obstacle,
+			NodeID: p.Node, Role: p.Role, Age: now - p.updated, Priority: p.Priority, Mirror: p.Mirror, CanLead: p.CanLead, Obstacle: p.Obstacle,
 			MasterID: p.Master, AdapterDigest: p.AdapterDigest, InSync: p.InSync, Differences: p.differences(own),
 		}
 		for _, id := range slices.Sorted(maps.Keys(p.Hears)) {
@@ -153,22 +153,22 @@ func (d directory) peers(now time.Duration, own map[string]string) []contract.El
 	return peers
 }
 
-// hears is how many milliseconds ago each of the other nodes was heard.
-func (d directory) hears(now time.Duration) map[string]int64 {
+// ages is how many milliseconds ago each of the other nodes was heard.
+func (d directory) ages(now time.Duration) map[string]int64 {
 	heard := map[string]int64{}
 	for id, p := range d {
-		if p.alive {
-			heard[id] = (now - p.heard).Milliseconds()
+		if p.active {
+			heard[id] = (now - p.updated).Milliseconds()
 		}
 	}
 	return heard
 }
 
-// mirrors are the addresses of the other nodes' mirrors, sorted.
-func (d directory) mirrors(now, within time.Duration) []string {
+// mirrorAddresses are the addresses of the other nodes' mirrorAddresses, sorted.
+func (d directory) mirrorAddresses(now, within time.Duration) []string {
 	var addresses []string
 	for _, p := range d {
-		if p.MirrorAddress != "" && p.alive && now-p.heard <= within {
+		if p.MirrorAddress != "" && p.active && now-p.updated <= within {
 			addresses = append(addresses, p.MirrorAddress)
 		}
 	}

@@ -36,10 +36,10 @@ type link struct {
 	memory *memory
 	node   Node
 
-	// Guarded by memory.mu. cut: nothing arrives. deaf: what is written arrives, and no answer comes back. delay is that of a question, and of
+	// Guarded by memory.mu. cut: nothing arrives. dropsAnswers: what is written arrives, and no answer comes back. delay is that of a question, and of
 	// its answer.
-	cut, deaf bool
-	delay     time.Duration
+	cut, dropsAnswers bool
+	delay             time.Duration
 	// refused are the methods for which the node lacks the right.
 	refused  []string
 	watchers map[chan Entry]string
@@ -113,7 +113,7 @@ func (l *link) ask(ctx context.Context, question func(*memory) error) error {
 	l.memory.mu.Lock()
 	delay := l.delay
 	l.memory.mu.Unlock()
-	rest(ctx, delay)
+	sleep(ctx, delay)
 	l.memory.mu.Lock()
 	restarted := l.memory.restarted
 	if l.cut || l.memory.away {
@@ -122,9 +122,9 @@ func (l *link) ask(ctx context.Context, question func(*memory) error) error {
 	}
 	// A question that was given up on the way arrives all the same.
 	err := question(l.memory)
-	deaf := l.deaf
+	deaf := l.dropsAnswers
 	l.memory.mu.Unlock()
-	if rest(ctx, delay); deaf {
+	if sleep(ctx, delay); deaf {
 		return waitInVain(ctx, restarted)
 	}
 	if ctx.Err() != nil {

@@ -14,7 +14,7 @@ const rules = 1
 // later, when nobody expects it.
 func (c *campaign) pause(ctx context.Context, on bool) error {
 	c.mu.Lock()
-	if older := c.olderLocked(); on && len(older) > 0 {
+	if older := c.outdatedPeersLocked(); on && len(older) > 0 {
 		c.mu.Unlock()
 		return fmt.Errorf("%s is of an older version, which takes over all the same: upgrade it first", older[0].NodeID)
 	}
@@ -25,16 +25,16 @@ func (c *campaign) pause(ctx context.Context, on bool) error {
 	if err != nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.machine.UnsetPause()
+		c.machine.CancelPause()
 	}
 	return err
 }
 
-// olderLocked are the nodes that know no pause.
-func (c *campaign) olderLocked() []contract.HeardAge {
+// outdatedPeersLocked are the nodes that know no pause.
+func (c *campaign) outdatedPeersLocked() []contract.HeardAge {
 	var older []contract.HeardAge
-	for _, p := range c.others.peers(c.clock(), nil) {
-		if c.others[p.NodeID].Rules < rules && p.Age <= 2*c.timing.TTL {
+	for _, p := range c.peers.peers(c.clock(), nil) {
+		if c.peers[p.NodeID].Rules < rules && p.Age <= 2*c.timing.TTL {
 			older = append(older, contract.HeardAge{NodeID: p.NodeID, Age: p.Age})
 		}
 	}

@@ -49,7 +49,7 @@ func (p *plugin) Premain(ctx context.Context, premain contract.Premain) (contrac
 	campaign.digest = premain.AdapterDigest
 	campaign.watchHosts(premain.Cluster, p.engine.Dial)
 	node := nodeOf(premain, set)
-	node.Log, node.Lost = p.log, campaign.lost
+	node.Log, node.Lost = p.log, campaign.disconnected
 	campaign.bucket, err = connect(node)
 	if err != nil {
 		return contract.Manifest{}, err
@@ -135,7 +135,7 @@ func (p *plugin) Session(ctx context.Context, reports <-chan contract.HostReport
 			if !open {
 				return nil
 			}
-			c.hear(report)
+			c.takeReport(report)
 			reported = true
 		case <-changed:
 		}

@@ -23,7 +23,7 @@ const (
 
 // Ask implements contract.Courier.
 func (m *Mirror) Ask(ctx context.Context, nodeID string, question []byte) ([]byte, error) {
-	k, err := m.keeper()
+	k, err := m.configured()
 	if err != nil {
 		return nil, err
 	}
@@ -36,7 +36,7 @@ func (m *Mirror) Ask(ctx context.Context, nodeID string, question []byte) ([]byt
 
 // Questions implements contract.Courier.
 func (m *Mirror) Questions(ctx context.Context, answer contract.Answer) error {
-	k, err := m.keeper()
+	k, err := m.configured()
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ func (m *Mirror) Check(ctx context.Context, from contract.MirrorConfig) error {
 		return err
 	}
 	defer s.close()
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	found, err := s.end(ctx)
 	if err != nil {

@@ -72,7 +72,7 @@ func (l line) end(ctx context.Context) (end, error) {
 	if l.away {
 		return end{}, errLine
 	}
-	return end{Place: l.last, made: time.Unix(1, 0)}, nil
+	return end{Place: l.last, created: time.Unix(1, 0)}, nil
 }
 
 func (l line) store(ctx context.Context, f *streamlog.Frame) error {
@@ -287,12 +287,12 @@ func TestIdleMaster(t *testing.T) {
 		if err := (line{m}).discard(t.Context(), m.last.Sequence+1); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(lookInterval + time.Second)
+		time.Sleep(verifyInterval + time.Second)
 		for _, away := range []bool{true, false} {
 			m.mu.Lock()
 			m.away = away
 			m.mu.Unlock()
-			time.Sleep(lookInterval + time.Second)
+			time.Sleep(verifyInterval + time.Second)
 			if status, err := a.Status(t.Context()); err != nil || (status.Fault != "") != away {
 				t.Errorf("the servers are away: %v, and the status says %q, %v", away, status.Fault, err)
 			}
@@ -331,7 +331,7 @@ func TestLimitsChange(t *testing.T) {
 		}
 		fill("first")
 		set(100, 8*6000)
-		time.Sleep(lookInterval + time.Second)
+		time.Sleep(verifyInterval + time.Second)
 		a.commit(contract.OpReceived, "there is room again", nil)
 		a.leave()
 	})

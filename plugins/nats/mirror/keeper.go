@@ -15,14 +15,14 @@ import (
 )
 
 const (
-	// patience is how long the servers may take for an answer.
-	patience = 3 * time.Second
-	// retryMost bounds the pause between two attempts, which grows from retryFirst.
-	retryFirst, retryMost = 20 * time.Millisecond, time.Second
+	// requestTimeout is how long the servers may take for an answer.
+	requestTimeout = 3 * time.Second
+	// retryMax bounds the pause between two attempts, which grows from retryFirst.
+	retryFirst, retryMax = 20 * time.Millisecond, time.Second
 )
 
-// keeper has the table: as a standby it reads the stream, as the master of a term it writes it.
-type keeper struct {
+// replica has the table: as a standby it reads the stream, as the master of a term it writes it.
+type replica struct {
 	config config
 	log    *slog.Logger
 	stream stream
@@ -39,8 +39,8 @@ type keeper struct {
 	// One of reader and writer is there.
 	reader *streamlog.Reader
 	writer *streamlog.Writer
-	// made is when the stream was made that they know; zero if they know none.
-	made time.Time
+	// created is when the stream was created that they know; zero if they know none.
+	created time.Time
 	// ready: the reader had read all that was there when it was attached, and is attached.
 	ready bool
 	// follows: another change follows the last one at once, and is to be stored together with it.
@@ -52,8 +52,8 @@ type keeper struct {
 	full  bool
 	// refusedBy is a later term that was found in the stream.
 	refusedBy cluster.Term
-	// moved is closed at the next change of any kind, turned when the role or the readiness changes; nil if nobody waits.
-	moved, turned chan struct{}
+	// progressed is closed at the next change of any kind, roleChanged when the role or the readiness changes; nil if nobody waits.
+	progressed, roleChanged chan struct{}
 }
 
 // waiting is a change that is not settled yet.
@@ -63,23 +63,23 @@ type waiting struct {
 	quiet bool
 }
 
-func newKeeper(c config, log *slog.Logger) *keeper {
-	k := &keeper{config: c, log: log, written: make(chan struct{}, 1), reread: make(chan struct{}, 1), reader: streamlog.NewReader(c.limits)}
+func newReplica(c config, log *slog.Logger) *replica {
+	k := &replica{config: c, log: log, written: make(chan struct{}, 1), reread: make(chan struct{}, 1), reader: streamlog.NewReader(c.limits)}
 	k.life, k.stop = context.WithCancel(context.Background())
 	return k
 }
 
-func (k *keeper) begin() {
+func (k *replica) start() {
 	k.running.Go(k.read)
 	k.running.Go(k.write)
 }
 
-// end refuses what is open, and waits until nothing is left.
-func (k *keeper) end() {
+// close refuses what is open, and waits until nothing is left.
+func (k *replica) close() {
 	k.mu.Lock()
-	due := k.abdicateLocked(errors.New("the mirror has ended"))
+	due := k.becomeReaderLocked(errors.New("the mirror has ended"))
 	k.mu.Unlock()
-	give(due)
+	deliver(due)
 	k.stop()
 	k.running.Wait()
 	k.stream.close()
@@ -92,47 +92,47 @@ func wake(c chan<- struct{}) {
 	}
 }
 
-func pause(ctx context.Context, d time.Duration) {
+func sleep(ctx context.Context, d time.Duration) {
 	select {
 	case <-time.After(d):
 	case <-ctx.Done():
 	}
 }
 
-// movedLocked tells those who wait for a change.
-func (k *keeper) movedLocked() {
-	if k.moved != nil {
-		close(k.moved)
-		k.moved = nil
+// notifyProgressLocked tells those who wait for a change.
+func (k *replica) notifyProgressLocked() {
+	if k.progressed != nil {
+		close(k.progressed)
+		k.progressed = nil
 	}
 }
 
-// turnedLocked tells those who wait for a change of the role or of the readiness.
-func (k *keeper) turnedLocked() {
-	if k.turned != nil {
-		close(k.turned)
-		k.turned = nil
+// notifyRoleLocked tells those who wait for a change of the role or of the readiness.
+func (k *replica) notifyRoleLocked() {
+	if k.roleChanged != nil {
+		close(k.roleChanged)
+		k.roleChanged = nil
 	}
-	k.movedLocked()
+	k.notifyProgressLocked()
 }
 
-// nextLocked is closed at the next change.
-func (k *keeper) nextLocked() <-chan struct{} {
-	if k.moved == nil {
-		k.moved = make(chan struct{})
+// progressLocked is closed at the next change.
+func (k *replica) progressLocked() <-chan struct{} {
+	if k.progressed == nil {
+		k.progressed = make(chan struct{})
 	}
-	return k.moved
+	return k.progressed
 }
 
-func (k *keeper) tableLocked() *ledger.Table {
+func (k *replica) tableLocked() *ledger.Table {
 	if k.writer != nil {
 		return k.writer.Table()
 	}
 	return k.reader.Table()
 }
 
-// faultLocked notes why the servers cannot be used, or that they can; the log says both once.
-func (k *keeper) faultLocked(err error) {
+// setFaultLocked notes why the servers cannot be used, or that they can; the log says both once.
+func (k *replica) setFaultLocked(err error) {
 	switch {
 	case k.life.Err() != nil:
 	case err == nil:
@@ -142,7 +142,7 @@ func (k *keeper) faultLocked(err error) {
 		k.fault, k.full = "", false
 	default:
 		if errors.Is(err, context.DeadlineExceeded) {
-			err = fmt.Errorf("no answer within %s", patience)
+			err = fmt.Errorf("no answer within %s", requestTimeout)
 		}
 		if k.fault == "" {
 			k.log.Warn("the mirror's stream cannot be used, trying again", "stream", k.config.stream, "error", err)
@@ -152,17 +152,17 @@ func (k *keeper) faultLocked(err error) {
 }
 
 // read follows the stream as long as this node does not write it.
-func (k *keeper) read() {
+func (k *replica) read() {
 	for k.life.Err() == nil {
 		err := k.readOnce()
 		k.mu.Lock()
 		if k.ready {
 			k.ready = false
-			k.turnedLocked()
+			k.notifyRoleLocked()
 		}
 		reads := k.reader != nil
 		if reads && err != nil {
-			k.faultLocked(err)
+			k.setFaultLocked(err)
 		}
 		k.mu.Unlock()
 		if reads {
@@ -181,7 +181,7 @@ func (k *keeper) read() {
 }
 
 // readOnce reads until the stream is lost, or there is a reason to read it anew.
-func (k *keeper) readOnce() error {
+func (k *replica) readOnce() error {
 	ctx, cancel := context.WithCancel(k.life)
 	defer cancel()
 	found, err := k.findEnd(ctx)
@@ -194,13 +194,13 @@ func (k *keeper) readOnce() error {
 		k.mu.Unlock()
 		return nil
 	}
-	if !k.made.IsZero() && !k.made.Equal(found.made) || found.Sequence < reader.Last() {
+	if !k.created.IsZero() && !k.created.Equal(found.created) || found.Sequence < reader.Last() {
 		k.log.Warn("the mirror's stream is not the one of before; somebody has deleted or restored it", "stream", k.config.stream)
-		reader.Anew()
+		reader.Rewind()
 	}
-	k.made = found.made
+	k.created = found.created
 	resumes := reader.Last() > 0
-	reader.Begins(found.First)
+	reader.SkipTo(found.First)
 	after := reader.Last()
 	k.readyLocked(reader, found.Sequence)
 	k.mu.Unlock()
@@ -226,7 +226,7 @@ func (k *keeper) readOnce() error {
 		case err == nil:
 		case resumes || k.ready: // The servers may have gone back, and somebody else has written since.
 			k.log.Warn("the mirror's stream does not go on from what this node has read, and is read anew", "stream", k.config.stream, "error", err)
-			reader.Anew()
+			reader.Rewind()
 			lost = true
 			cancel()
 			return
@@ -234,7 +234,7 @@ func (k *keeper) readOnce() error {
 			k.log.Warn("the mirror's stream lacks something; the next master writes down what it has", "stream", k.config.stream, "error", err)
 		}
 		k.readyLocked(reader, found.Sequence)
-		k.movedLocked()
+		k.notifyProgressLocked()
 	})
 	if ctx.Err() != nil {
 		return nil
@@ -243,31 +243,31 @@ func (k *keeper) readOnce() error {
 }
 
 // readyLocked notes that the reader has read up to a sequence, if it has.
-func (k *keeper) readyLocked(reader *streamlog.Reader, sequence uint64) {
+func (k *replica) readyLocked(reader *streamlog.Reader, sequence uint64) {
 	if !k.ready && reader.Last() >= sequence {
 		k.ready = true
-		k.faultLocked(nil)
-		k.turnedLocked()
+		k.setFaultLocked(nil)
+		k.notifyRoleLocked()
 	}
 }
 
-func (k *keeper) findEnd(ctx context.Context) (end, error) {
-	asking, cancel := context.WithTimeout(ctx, patience)
+func (k *replica) findEnd(ctx context.Context) (end, error) {
+	asking, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	return k.stream.end(asking)
 }
 
 // state is what the host must know; moved is closed at the next change, turned at the next important one.
-func (k *keeper) state() (state cluster.MirrorState, moved, turned <-chan struct{}) {
+func (k *replica) state() (state cluster.MirrorState, progressed, roleChanged <-chan struct{}) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.turned == nil {
-		k.turned = make(chan struct{})
+	if k.roleChanged == nil {
+		k.roleChanged = make(chan struct{})
 	}
-	return k.stateLocked(), k.nextLocked(), k.turned
+	return k.stateLocked(), k.progressLocked(), k.roleChanged
 }
 
-func (k *keeper) stateLocked() cluster.MirrorState {
+func (k *replica) stateLocked() cluster.MirrorState {
 	s := cluster.MirrorState{Position: k.tableLocked().Position(), RefusedBy: k.refusedBy}
 	if k.writer != nil {
 		s.Leading, s.InSync = true, k.writer.Committed() == s.Position.Index
@@ -278,7 +278,7 @@ func (k *keeper) stateLocked() cluster.MirrorState {
 	return s
 }
 
-func (k *keeper) status() contract.MirrorStatus {
+func (k *replica) status() contract.MirrorStatus {
 	about := k.stream.about()
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -298,9 +298,9 @@ func (k *keeper) status() contract.MirrorStatus {
 }
 
 // masterLocked is the node that has written last.
-func (k *keeper) masterLocked() string { return k.tableLocked().Position().Term.Node }
+func (k *replica) masterLocked() string { return k.tableLocked().Position().Term.Node }
 
-func (k *keeper) entries(messageID string) contract.EntryList {
+func (k *replica) entries(messageID string) contract.EntryList {
 	k.mu.Lock()
 	list := contract.EntryList{State: k.stateLocked(), MasterID: k.masterLocked()}
 	var entries []cluster.Entry

@@ -39,7 +39,7 @@ type stream interface {
 // end is the end of the stream; made tells it from another one of the same name.
 type end struct {
 	streamlog.Place
-	made time.Time
+	created time.Time
 }
 
 // errFull: the servers have no room for more.
@@ -62,8 +62,8 @@ type Mirror struct {
 	log     *slog.Logger
 	open    opener
 
-	mu   sync.RWMutex // guards keeper
-	kept *keeper      // nil before Configure
+	mu      sync.RWMutex // guards keeper
+	replica *replica     // nil before Configure
 }
 
 var (
@@ -77,13 +77,13 @@ func New(version string, log *slog.Logger) *Mirror {
 	return &Mirror{version: version, log: log, open: connect}
 }
 
-func (m *Mirror) keeper() (*keeper, error) {
+func (m *Mirror) configured() (*replica, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if m.kept == nil {
+	if m.replica == nil {
 		return nil, errors.New("the mirror has not been configured: Configure comes first")
 	}
-	return m.kept, nil
+	return m.replica, nil
 }
 
 // Configure implements contract.CacheSync. That no server answers is no error.
@@ -94,24 +94,24 @@ func (m *Mirror) Configure(_ context.Context, from contract.MirrorConfig) (contr
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.kept != nil {
+	if m.replica != nil {
 		return contract.MirrorInfo{}, errors.New("the mirror has been configured before: Configure comes once")
 	}
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(max(1, runtime.NumCPU()/2)) // An election alone has one. The host needs processors, too.
 	}
-	k := newKeeper(c, m.log)
+	k := newReplica(c, m.log)
 	if k.stream, err = m.open(c, fmt.Sprintf("understudy mirror %s %s", from.Cluster, from.NodeID), m.log); err != nil {
 		return contract.MirrorInfo{}, err
 	}
-	k.begin()
-	m.kept = k
+	k.start()
+	m.replica = k
 	return contract.MirrorInfo{Name: "nats", Version: m.version, Address: k.stream.about().address}, nil
 }
 
 // Lead implements contract.CacheSync.
 func (m *Mirror) Lead(ctx context.Context, term contract.Term) (contract.Lead, error) {
-	k, err := m.keeper()
+	k, err := m.configured()
 	if err != nil {
 		return contract.Lead{}, err
 	}
@@ -124,7 +124,7 @@ func (m *Mirror) Lead(ctx context.Context, term contract.Term) (contract.Lead, e
 
 // Follow implements contract.CacheSync.
 func (m *Mirror) Follow(context.Context) (refusedBy contract.Term, err error) {
-	k, err := m.keeper()
+	k, err := m.configured()
 	if err != nil {
 		return contract.Term{}, err
 	}
@@ -133,7 +133,7 @@ func (m *Mirror) Follow(context.Context) (refusedBy contract.Term, err error) {
 
 // Commit implements contract.CacheSync.
 func (m *Mirror) Commit(ctx context.Context, term contract.Term, op contract.Op, quiet bool, settle func(contract.CommitResult, error)) {
-	k, err := m.keeper()
+	k, err := m.configured()
 	if err != nil {
 		if settle != nil {
 			settle(contract.NotLeading, err)
@@ -148,20 +148,20 @@ const progressInterval = 100 * time.Millisecond
 
 // Watch implements contract.CacheSync.
 func (m *Mirror) Watch(ctx context.Context, changed func(contract.MirrorState)) error {
-	k, err := m.keeper()
+	k, err := m.configured()
 	if err != nil {
 		return err
 	}
 	for {
-		state, moved, turned := k.state()
+		state, progressed, roleChanged := k.state()
 		changed(state)
 		select {
-		case <-moved:
+		case <-progressed:
 		case <-ctx.Done():
 			return nil
 		}
 		select {
-		case <-turned:
+		case <-roleChanged:
 		case <-time.After(progressInterval):
 		case <-ctx.Done():
 			return nil
@@ -171,7 +171,7 @@ func (m *Mirror) Watch(ctx context.Context, changed func(contract.MirrorState)) 
 
 // Status implements contract.CacheSync.
 func (m *Mirror) Status(context.Context) (contract.MirrorStatus, error) {
-	k, err := m.keeper()
+	k, err := m.configured()
 	if err != nil {
 		return contract.MirrorStatus{}, err
 	}
@@ -180,7 +180,7 @@ func (m *Mirror) Status(context.Context) (contract.MirrorStatus, error) {
 
 // Entries implements contract.Lister.
 func (m *Mirror) Entries(_ context.Context, messageID string) (contract.EntryList, error) {
-	k, err := m.keeper()
+	k, err := m.configured()
 	if err != nil {
 		return contract.EntryList{}, err
 	}
@@ -189,7 +189,7 @@ func (m *Mirror) Entries(_ context.Context, messageID string) (contract.EntryLis
 
 // Finished implements contract.Finisher.
 func (m *Mirror) Finished(_ context.Context, ids []string, before contract.HeldMessages) ([]string, contract.HeldMessages, error) {
-	k, err := m.keeper()
+	k, err := m.configured()
 	if err != nil {
 		return nil, contract.HeldMessages{}, err
 	}
@@ -202,10 +202,10 @@ func (m *Mirror) Finished(_ context.Context, ids []string, before contract.HeldM
 // Shutdown implements contract.CacheSync.
 func (m *Mirror) Shutdown(context.Context) error {
 	m.mu.RLock()
-	k := m.kept
+	k := m.replica
 	m.mu.RUnlock()
 	if k != nil {
-		k.end()
+		k.close()
 	}
 	return nil
 }
@@ -217,7 +217,7 @@ type settlement struct {
 	err    error
 }
 
-func give(due []settlement) {
+func deliver(due []settlement) {
 	for _, s := range due {
 		if s.settle != nil {
 			s.settle(s.result, s.err)

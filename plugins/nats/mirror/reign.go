@@ -20,17 +20,17 @@ func (e *refusedError) Error() string {
 }
 
 // lead makes this node the writer of a term, which is led once.
-func (k *keeper) lead(ctx context.Context, term cluster.Term) (cluster.Lead, error) {
+func (k *replica) lead(ctx context.Context, term cluster.Term) (cluster.Lead, error) {
 	k.leading.Lock()
 	defer k.leading.Unlock()
 	if term.IsZero() || term.Node != k.config.node {
 		return cluster.Lead{}, fmt.Errorf("that is no term of this node, which is %s (node.id)", k.config.node)
 	}
 	k.mu.Lock()
-	due := k.abdicateLocked(errNotLeading(term))
+	due := k.becomeReaderLocked(errNotLeading(term))
 	k.refusedBy = cluster.Term{}
 	k.mu.Unlock()
-	give(due)
+	deliver(due)
 	for fenced := false; ; {
 		lead, err := k.claim(ctx, term, &fenced)
 		var refused *refusedError
@@ -42,16 +42,16 @@ func (k *keeper) lead(ctx context.Context, term cluster.Term) (cluster.Lead, err
 		case errors.As(err, &refused):
 			k.mu.Lock()
 			k.refusedBy = refused.later
-			k.turnedLocked()
+			k.notifyRoleLocked()
 			k.mu.Unlock()
 			return cluster.Lead{}, err
 		case ctx.Err() != nil || k.life.Err() != nil:
 			return cluster.Lead{}, err
 		}
 		k.mu.Lock()
-		k.faultLocked(err)
+		k.setFaultLocked(err)
 		k.mu.Unlock()
-		pause(ctx, 2*retryFirst)
+		sleep(ctx, 2*retryFirst)
 	}
 }
 
@@ -63,7 +63,7 @@ var errConflict = errors.New("another message came in between")
 
 // claim reads the stream to its end and writes the fence. After an error that is neither errLed nor a *refusedError it may be tried again;
 // fenced says that the fence may be there already.
-func (k *keeper) claim(ctx context.Context, term cluster.Term, fenced *bool) (cluster.Lead, error) {
+func (k *replica) claim(ctx context.Context, term cluster.Term, fenced *bool) (cluster.Lead, error) {
 	found, err := k.findEnd(ctx)
 	if err != nil {
 		return cluster.Lead{}, err
@@ -92,7 +92,7 @@ func (k *keeper) claim(ctx context.Context, term cluster.Term, fenced *bool) (cl
 		fence := k.reader.Fence(term, time.Now())
 		k.mu.Unlock()
 		*fenced = true
-		storing, cancel := context.WithTimeout(ctx, patience)
+		storing, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 		if err := k.stream.store(storing, fence); err != nil {
 			return cluster.Lead{}, err // It may be there all the same; the next attempt finds it then.
@@ -108,17 +108,17 @@ func (k *keeper) claim(ctx context.Context, term cluster.Term, fenced *bool) (cl
 		}
 	}
 	defer k.mu.Unlock()
-	return k.ascendLocked(found), nil
+	return k.becomeWriterLocked(found), nil
 }
 
 // readUpTo waits until the reader has read a message of a stream.
-func (k *keeper) readUpTo(ctx context.Context, to end) error {
-	look := time.NewTicker(patience)
+func (k *replica) readUpTo(ctx context.Context, to end) error {
+	look := time.NewTicker(requestTimeout)
 	defer look.Stop()
 	for last := uint64(0); ; {
 		k.mu.Lock()
-		there := k.made.Equal(to.made)
-		now, next := k.reader.Last(), k.nextLocked()
+		there := k.created.Equal(to.created)
+		now, next := k.reader.Last(), k.progressLocked()
 		k.mu.Unlock()
 		if there && now >= to.Sequence {
 			return nil
@@ -140,18 +140,18 @@ func (k *keeper) readUpTo(ctx context.Context, to end) error {
 	}
 }
 
-// ascendLocked makes a writer of the reader that has read the fence of this node's term, in a stream that was found like this.
-func (k *keeper) ascendLocked(found end) cluster.Lead {
+// becomeWriterLocked makes a writer of the reader that has read the fence of this node's term, in a stream that was found like this.
+func (k *replica) becomeWriterLocked(found end) cluster.Lead {
 	if !k.reader.Whole(found.First) {
 		k.log.Warn("the mirror's stream did not have everything; this node writes down what it has, and messages may be missing", "stream", k.config.stream)
 	}
 	frame, room := k.stream.limits()
 	k.writer, k.reader = streamlog.NewWriter(k.reader, found.First, frame, room), nil
 	k.ready = false
-	k.faultLocked(nil)
+	k.setFaultLocked(nil)
 	wake(k.reread) // there is nothing to read any more
 	wake(k.written)
-	k.turnedLocked()
+	k.notifyRoleLocked()
 
 	table := k.writer.Table()
 	lead := cluster.Lead{Entries: table.Entries()}
@@ -167,17 +167,17 @@ func errNotLeading(term cluster.Term) error {
 }
 
 // follow ends the writing.
-func (k *keeper) follow() (refusedBy cluster.Term) {
+func (k *replica) follow() (refusedBy cluster.Term) {
 	k.mu.Lock()
-	due := k.abdicateLocked(errors.New("this node follows"))
+	due := k.becomeReaderLocked(errors.New("this node follows"))
 	refusedBy, k.refusedBy = k.refusedBy, cluster.Term{}
 	k.mu.Unlock()
-	give(due)
+	deliver(due)
 	return refusedBy
 }
 
-// abdicateLocked makes a reader of the writer, if there is one, and refuses what is open.
-func (k *keeper) abdicateLocked(why error) (due []settlement) {
+// becomeReaderLocked makes a reader of the writer, if there is one, and refuses what is open.
+func (k *replica) becomeReaderLocked(why error) (due []settlement) {
 	if k.writer == nil {
 		return nil
 	}
@@ -188,26 +188,26 @@ func (k *keeper) abdicateLocked(why error) (due []settlement) {
 	}
 	k.waiting = nil
 	wake(k.reread)
-	k.turnedLocked()
+	k.notifyRoleLocked()
 	return due
 }
 
 // commit queues one change.
-func (k *keeper) commit(ctx context.Context, term cluster.Term, op cluster.Op, quiet bool, settle func(cluster.CommitResult, error)) {
+func (k *replica) commit(ctx context.Context, term cluster.Term, op cluster.Op, quiet bool, settle func(cluster.CommitResult, error)) {
 	more := op.More
 	op.More = false // it is no part of the change
 	if op.Time.IsZero() {
 		op.Time = time.Now()
 	}
 	op.Time = op.Time.UTC().Truncate(time.Millisecond) // as the others read it
-	refuse := func(result cluster.CommitResult, err error) { give([]settlement{{settle, result, err}}) }
+	refuse := func(result cluster.CommitResult, err error) { deliver([]settlement{{settle, result, err}}) }
 	if op.Kind == cluster.OpElsewhere {
 		refuse(cluster.Invalid, errors.New("only the mirrors themselves write that a message was finished elsewhere"))
 		return
 	}
 	k.mu.Lock()
 	for k.writer != nil && k.writer.Term() == term && k.writer.Behind() {
-		next := k.nextLocked()
+		next := k.progressLocked()
 		k.mu.Unlock()
 		select {
 		case <-next:
@@ -244,11 +244,11 @@ func (k *keeper) commit(ctx context.Context, term cluster.Term, op cluster.Op, q
 	wake(k.written)
 	due := k.settledLocked()
 	k.mu.Unlock()
-	give(due)
+	deliver(due)
 }
 
 // settledLocked takes out the changes whose fate is known.
-func (k *keeper) settledLocked() (due []settlement) {
+func (k *replica) settledLocked() (due []settlement) {
 	n := 0
 	for ; n < len(k.waiting) && k.waiting[n].index <= k.writer.Committed(); n++ {
 		if w := &k.waiting[n]; !w.quiet || w.result != cluster.Committed { // A quiet change is answered only if it is refused.

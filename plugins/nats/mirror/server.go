@@ -60,15 +60,15 @@ func connect(c config, client string, log *slog.Logger) (stream, error) {
 	var err error
 	s.nc, err = c.connection.Connect(client, c.beat,
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { log.Debug("NATS says", "error", err) }),
-		nats.ConnectHandler(func(*nats.Conn) { s.note(nil) }),
-		nats.ReconnectHandler(func(*nats.Conn) { s.note(nil) }),
+		nats.ConnectHandler(func(*nats.Conn) { s.setFault(nil) }),
+		nats.ReconnectHandler(func(*nats.Conn) { s.setFault(nil) }),
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) {
 			if err != nil { // else we have closed it
 				log.Warn("the mirror has lost its connection to NATS, trying again", "error", err)
-				s.note(err)
+				s.setFault(err)
 			}
 		}),
-		nats.ReconnectErrHandler(func(_ *nats.Conn, err error) { s.note(err) }),
+		nats.ReconnectErrHandler(func(_ *nats.Conn, err error) { s.setFault(err) }),
 		nats.ClosedHandler(func(*nats.Conn) { close(s.closed) }),
 	)
 	if err != nil {
@@ -82,8 +82,8 @@ func connect(c config, client string, log *slog.Logger) (stream, error) {
 	return s, nil
 }
 
-// note takes down that there is a connection, or why there is none.
-func (s *server) note(fault error) {
+// setFault takes down that there is a connection, or why there is none.
+func (s *server) setFault(fault error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fault = fault
@@ -191,7 +191,7 @@ func (s *server) end(ctx context.Context) (end, error) {
 		return end{}, fmt.Errorf("stream %s: %w", s.config.stream, causeOf(ctx, err))
 	}
 	info := found.CachedInfo()
-	place := end{made: info.Created, Place: streamlog.Place{First: info.State.FirstSeq, Sequence: info.State.LastSeq}}
+	place := end{created: info.Created, Place: streamlog.Place{First: info.State.FirstSeq, Sequence: info.State.LastSeq}}
 	last, err := found.GetLastMsgForSubject(ctx, s.config.subject)
 	if errors.Is(err, jetstream.ErrMsgNotFound) {
 		return place, nil

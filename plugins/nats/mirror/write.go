@@ -11,13 +11,13 @@ import (
 // followTime is how long a change waits for the one that was to follow it at once.
 const followTime = 5 * time.Millisecond
 
-// lookInterval is how often a master that has nothing to write looks whether the servers still have what it has written.
-const lookInterval = 10 * time.Second
+// verifyInterval is how often a master that has nothing to write looks whether the servers still have what it has written.
+const verifyInterval = 10 * time.Second
 
 // write brings what this node writes as a master to the servers, one frame at a time. While one is under way the next changes gather.
-func (k *keeper) write() {
-	look := time.NewTicker(lookInterval)
-	defer look.Stop()
+func (k *replica) write() {
+	verify := time.NewTicker(verifyInterval)
+	defer verify.Stop()
 	for failures := 0; k.life.Err() == nil; {
 		k.mu.Lock()
 		if k.follows {
@@ -41,7 +41,7 @@ func (k *keeper) write() {
 		}
 		k.mu.Unlock()
 		if f != nil {
-			storing, cancel := context.WithTimeout(k.life, patience)
+			storing, cancel := context.WithTimeout(k.life, requestTimeout)
 			err := k.stream.store(storing, f)
 			cancel()
 			if err == nil {
@@ -51,7 +51,7 @@ func (k *keeper) write() {
 			}
 			k.mu.Lock()
 			if k.writer == writer {
-				k.faultLocked(err)
+				k.setFaultLocked(err)
 			}
 			k.mu.Unlock()
 		} else {
@@ -60,24 +60,24 @@ func (k *keeper) write() {
 				continue
 			case <-k.life.Done():
 				continue
-			case <-look.C:
+			case <-verify.C:
 				if writer == nil {
 					continue
 				}
 				failures = 0
 			}
 		}
-		for mended := false; !mended; failures++ {
+		for resynced := false; !resynced; failures++ {
 			if failures > 0 {
-				pause(k.life, min(retryFirst<<min(failures, 10), retryMost))
+				sleep(k.life, min(retryFirst<<min(failures, 10), retryMax))
 			}
-			mended = k.mend(writer, failures)
+			resynced = k.resync(writer, failures)
 		}
 	}
 }
 
 // settle notes what the servers have stored, if this node still writes that term, and answers those who wait for it.
-func (k *keeper) settle(writer *streamlog.Writer, note func()) {
+func (k *replica) settle(writer *streamlog.Writer, note func()) {
 	k.mu.Lock()
 	if k.writer != writer {
 		k.mu.Unlock()
@@ -85,22 +85,22 @@ func (k *keeper) settle(writer *streamlog.Writer, note func()) {
 	}
 	before := writer.Last()
 	if note(); writer.Last() != before || writer.Pending() == 0 {
-		k.faultLocked(nil)
+		k.setFaultLocked(nil)
 	}
 	if obsolete := writer.Obsolete(); obsolete > 0 {
 		k.running.Go(func() { k.discard(obsolete) })
 	}
 	due := k.settledLocked()
-	k.movedLocked()
+	k.notifyProgressLocked()
 	k.mu.Unlock()
-	give(due)
+	deliver(due)
 }
 
-// mostStale is how many times in a row a server may be behind what was confirmed before that counts as lost.
-const mostStale = 10
+// maxStale is how many times in a row a server may be behind what was confirmed before that counts as lost.
+const maxStale = 10
 
-// mend finds out what became of the stream, also of a frame that got no good answer, and reports whether the writing can go on, or is over.
-func (k *keeper) mend(writer *streamlog.Writer, failures int) bool {
+// resync finds out what became of the stream, also of a frame that got no good answer, and reports whether the writing can go on, or is over.
+func (k *replica) resync(writer *streamlog.Writer, failures int) bool {
 	found, err := k.findEnd(k.life)
 	k.mu.Lock()
 	if k.writer != writer || k.life.Err() != nil {
@@ -108,21 +108,21 @@ func (k *keeper) mend(writer *streamlog.Writer, failures int) bool {
 		return true
 	}
 	if err != nil {
-		k.faultLocked(err)
+		k.setFaultLocked(err)
 		k.mu.Unlock()
 		return false
 	}
 	if writer.Term().Less(found.Term) {
 		k.refusedBy = found.Term
 		k.log.Warn("a later term writes the mirror's stream, so this node has lost its role", "term", writer.Term().String(), "later", found.Term.String())
-		due := k.abdicateLocked(&refusedError{found.Term})
+		due := k.becomeReaderLocked(&refusedError{found.Term})
 		k.mu.Unlock()
-		give(due)
+		deliver(due)
 		return true
 	}
-	same := k.made.Equal(found.made)
-	if same && writer.Stale(found.Place) && failures < mostStale {
-		k.faultLocked(fmt.Errorf("its last message is %d, and was a later one before", found.Sequence))
+	same := k.created.Equal(found.created)
+	if same && writer.Stale(found.Place) && failures < maxStale {
+		k.setFaultLocked(fmt.Errorf("its last message is %d, and was a later one before", found.Sequence))
 		k.mu.Unlock()
 		return false
 	}
@@ -134,14 +134,14 @@ func (k *keeper) mend(writer *streamlog.Writer, failures int) bool {
 		}
 		k.log.Warn("the mirror's stream is not as this node has left it, or takes smaller messages; everything is written down anew", "stream", k.config.stream, "last", found.Sequence)
 		writer.Restart(found.Sequence)
-		k.made = found.made
+		k.created = found.created
 	})
 	return true
 }
 
 // discard drops what a checkpoint has replaced. After a failure mend finds the messages still there, and has them dropped again.
-func (k *keeper) discard(before uint64) {
-	ctx, cancel := context.WithTimeout(k.life, patience)
+func (k *replica) discard(before uint64) {
+	ctx, cancel := context.WithTimeout(k.life, requestTimeout)
 	defer cancel()
 	if err := k.stream.discard(ctx, before); err != nil {
 		k.log.Debug("what is obsolete in the mirror's stream is dropped later", "before", before, "error", err)

@@ -80,9 +80,9 @@ func (r *Reader) Complete() bool {
 // master has to write a checkpoint first.
 func (r *Reader) Whole(first uint64) bool { return r.whole && r.fallback == nil && first <= r.from }
 
-// Anew has the stream be read from its beginning: it is not the one that was read so far, because somebody has deleted or restored it. The table is
+// Rewind has the stream be read from its beginning: it is not the one that was read so far, because somebody has deleted or restored it. The table is
 // kept until the stream has a later one.
-func (r *Reader) Anew() {
+func (r *Reader) Rewind() {
 	kept := r.fallback
 	if at := r.table.Position(); kept == nil && at.Index > 0 {
 		kept = &fallback{table: r.table, complete: r.whole, stored: at}
@@ -91,8 +91,8 @@ func (r *Reader) Anew() {
 	r.fallback = kept
 }
 
-// Begins says that the stream has no message before a sequence, so that none has to be waited for.
-func (r *Reader) Begins(first uint64) { r.last = max(r.last, max(first, 1)-1) }
+// SkipTo says that the stream has no message before a sequence, so that none has to be waited for.
+func (r *Reader) SkipTo(first uint64) { r.last = max(r.last, max(first, 1)-1) }
 
 // Take takes the next frame. After an error the reader goes on; the error says that the stream lacks something, or has what makes no sense.
 func (r *Reader) Take(sequence uint64, f *Frame) error {
@@ -110,7 +110,7 @@ func (r *Reader) Take(sequence uint64, f *Frame) error {
 		r.part = nil // If there is one, its writer has not lived to end the record.
 	}
 	if f.Rest && r.part == nil {
-		return r.lack(fmt.Errorf("message %d of the stream goes on with what is not there", sequence))
+		return r.markIncomplete(fmt.Errorf("message %d of the stream goes on with what is not there", sequence))
 	}
 	body := f.Body
 	if f.Rest || f.More {
@@ -122,7 +122,7 @@ func (r *Reader) Take(sequence uint64, f *Frame) error {
 	}
 	record := &mirrorv1.ReplicateRequest{}
 	if err := record.UnmarshalVT(body); err != nil {
-		return r.lack(fmt.Errorf("message %d of the stream is no record: %w", sequence, err))
+		return r.markIncomplete(fmt.Errorf("message %d of the stream is no record: %w", sequence, err))
 	}
 	var err error
 	switch record := record.Body.(type) {
@@ -132,7 +132,7 @@ func (r *Reader) Take(sequence uint64, f *Frame) error {
 	case *mirrorv1.ReplicateRequest_Snapshot:
 		err = r.restore(record.Snapshot, f.Term, len(body))
 	default:
-		err = r.lack(errors.New("it is neither changes nor a checkpoint"))
+		err = r.markIncomplete(errors.New("it is neither changes nor a checkpoint"))
 	}
 	if r.fallback != nil && !r.table.Position().Less(r.fallback.stored) {
 		r.fallback = nil
@@ -143,8 +143,8 @@ func (r *Reader) Take(sequence uint64, f *Frame) error {
 	return nil
 }
 
-// lack notes that the stream lacks something, and returns the error the first time.
-func (r *Reader) lack(err error) error {
+// markIncomplete notes that the stream lacks something, and returns the error the first time.
+func (r *Reader) markIncomplete(err error) error {
 	if !r.whole {
 		return nil
 	}
@@ -184,7 +184,7 @@ func (r *Reader) apply(e *ledger.LogEntry) error {
 		return nil
 	}
 	if err != nil {
-		return r.lack(err)
+		return r.markIncomplete(err)
 	}
 	return nil
 }
@@ -206,7 +206,7 @@ func (r *Reader) restore(part *mirrorv1.SnapshotChunk, term cluster.Term, size i
 		table, err := c.restorer.Add(translate.ToChunk(part))
 		if err != nil {
 			r.checkpoint = nil
-			return r.lack(err)
+			return r.markIncomplete(err)
 		}
 		if table != nil {
 			r.table = table

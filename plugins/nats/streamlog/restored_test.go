@@ -64,7 +64,7 @@ func TestForgottenEnd(t *testing.T) {
 		s = &kept
 
 		want := 25
-		standby.Anew()
+		standby.Rewind()
 		if s.feed(t, standby); standby.Table().Len() != want || !standby.Complete() {
 			t.Fatalf("the standby has %d messages, complete: %v", standby.Table().Len(), standby.Complete())
 		}
@@ -95,7 +95,7 @@ func TestMasterOutlivesServers(t *testing.T) {
 		standby, want := master.End(), 2
 		if wiped {
 			s, want = &servers{first: 1}, 3
-			standby.Anew()
+			standby.Rewind()
 		}
 		s.lead(t, standby, 2)
 		fresh := streamlog.NewReader(limits)
@@ -114,7 +114,7 @@ func TestEmptied(t *testing.T) {
 			s.feed(t, next)
 		}
 		s.discard(s.end.Sequence + 1)
-		next.Begins(s.first)
+		next.SkipTo(s.first)
 		s.lead(t, next, 2)
 		fresh := streamlog.NewReader(limits)
 		s.feed(t, fresh)

@@ -231,7 +231,7 @@ func (w *world) forget() {
 	w.servers.forget(kept)
 	w.underWay, w.stale = nil, map[*streamlog.Writer]uint64{}
 	w.writer.Restart(w.servers.end.Sequence)
-	defer w.standby.Anew()
+	defer w.standby.Rewind()
 	for f := w.writer.Next(); f != nil; f = w.writer.Next() {
 		if !w.servers.store(f) {
 			w.t.Fatal("a frame was refused that follows the last one")

@@ -29,10 +29,10 @@ type Writer struct {
 	gatheredBytes int
 	// parts are what is left of the checkpoint that is being written, and began with the sequence from. alone: the stream has nothing else
 	// that is of use, so that changes follow after it.
-	parts []ledger.Chunk
-	from  uint64
-	alone bool
-	turn  bool // a part comes before the next changes
+	parts     []ledger.Chunk
+	from      uint64
+	rewriting bool
+	partsTurn bool // a part comes before the next changes
 
 	// frames are not known to be stored; the first of them may be under way.
 	frames     []*Frame
@@ -114,10 +114,10 @@ func (w *Writer) record() {
 		for len(w.gathered) > 0 {
 			w.recordChanges() // A node that has all of them need not read the checkpoint.
 		}
-		w.begin()
+		w.beginCheckpoint()
 	}
 	switch {
-	case len(w.parts) > 0 && (w.alone || len(w.gathered) == 0 || w.partFirst()):
+	case len(w.parts) > 0 && (w.rewriting || len(w.gathered) == 0 || w.partFirst()):
 		w.recordPart()
 	case len(w.gathered) > 0:
 		w.recordChanges()
@@ -127,7 +127,7 @@ func (w *Writer) record() {
 // partFirst reports whether a part of the checkpoint comes before the next changes. They take turns, but in a stream of limited size the changes must
 // not use up what the checkpoint needs.
 func (w *Writer) partFirst() bool {
-	return w.turn || w.room > 0 && w.extent.changes > w.extent.checkpoint/16
+	return w.partsTurn || w.room > 0 && w.extent.changes > w.extent.checkpoint/16
 }
 
 // checkpointAfter is after how many bytes of changes the next checkpoint begins. In a stream of limited size it must find room beside what
@@ -159,8 +159,8 @@ func (w *Writer) Behind() bool {
 	return w.Pending() > backlog || w.room > 0 && int64(w.Pending()) > w.room/32
 }
 
-// begin begins a checkpoint.
-func (w *Writer) begin() {
+// beginCheckpoint begins a checkpoint.
+func (w *Writer) beginCheckpoint() {
 	w.parts, w.from, w.extent = slices.Collect(w.table.Snapshot().Chunks(w.limit)), w.last+1, extent{}
 }
 
@@ -175,9 +175,9 @@ func (w *Writer) recordPart() {
 	end := w.frame(body)
 	if part.Last {
 		end.commits, end.replaces = part.Position.Index, w.from
-		w.alone = false
+		w.rewriting = false
 	}
-	w.parts, w.turn = w.parts[1:], false
+	w.parts, w.partsTurn = w.parts[1:], false
 }
 
 func (w *Writer) recordChanges() {
@@ -194,7 +194,7 @@ func (w *Writer) recordChanges() {
 		w.gathered = nil
 	}
 	w.gatheredBytes -= size
-	w.turn = true
+	w.partsTurn = true
 }
 
 // frame cuts a record into frames, and returns the last one.
@@ -258,16 +258,16 @@ func (w *Writer) Stale(end Place) bool { return end.Sequence < w.stored }
 func (w *Writer) Restart(after uint64) {
 	w.frames, w.frameBytes, w.underWay = nil, 0, false
 	w.gathered, w.gatheredBytes = nil, 0
-	w.last, w.stored, w.needed, w.alone = after, after, after+1, true
+	w.last, w.stored, w.needed, w.rewriting = after, after, after+1, true
 	w.first, w.obsolete = 0, 0
 	w.restarts++ // What was sent before may still come to the servers, or be on some of them.
-	w.begin()
+	w.beginCheckpoint()
 }
 
 // End returns a reader that goes on where the writer has ended. If the fate of a change is unknown it begins to read anew, and keeps the
 // table in case the servers have lost what they had confirmed.
 func (w *Writer) End() *Reader {
-	if w.Pending() == 0 && !w.alone {
+	if w.Pending() == 0 && !w.rewriting {
 		return &Reader{limits: w.limits, table: w.table, last: w.stored, whole: true, from: w.needed, extent: w.extent}
 	}
 	r := NewReader(w.limits)
