@@ -6,46 +6,47 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// evidence says that the process of a holder's host was found gone at a time, after a word of the holder. Another word contradicts it: the last
-// renewal can arrive after the evidence, or the holder lives.
+// evidence records that the process of a holder's host was found dead. It holds for one write of the holder. A later write voids it: either the
+// last renewal arrived after the evidence, or the holder lives.
 type evidence struct {
-	term cluster.Term
-	word writeID
-	at   time.Duration
+	term  cluster.Term
+	write writeID
+	at    time.Duration
 }
 
-// HolderProcess is the term of another node that holds the role, and the process of its host, whose end should be looked out for. The term is
-// zero if there is nothing to watch.
+// HolderProcess returns the term of another node that holds the role, and the process to watch for its death. The term is zero if there is
+// nothing to watch.
 func (m *Machine) HolderProcess() (cluster.Term, cluster.Liveness) {
-	r := m.record
-	if r.Session == "" || r.Released || r.Session == m.session || r.Liveness.Address == "" {
+	r := &m.key.record
+	if !m.heldByOther() || r.Liveness.Address == "" {
 		return cluster.Term{}, cluster.Liveness{}
 	}
-	return cluster.Term{Number: r.term(m.revision), Node: r.Node}, r.Liveness
+	return cluster.Term{Number: m.key.term(), Node: r.Node}, r.Liveness
 }
 
-// NoteDeath takes in that the process which HolderProcess had named in a term was found gone at a time. It reports whether that is news: the role
+// NoteDeath takes evidence that a process from HolderProcess was found dead at a time. It reports whether the evidence is new and counts: the role
 // may have moved meanwhile, or the node may have been started again.
 func (m *Machine) NoteDeath(at time.Duration, term cluster.Term, process cluster.Liveness) bool {
-	if watched, is := m.HolderProcess(); term.IsZero() || watched != term || is != process || at < m.since || m.holderDied() {
+	holderTerm, holderProcess := m.HolderProcess()
+	if term.IsZero() || term != holderTerm || process != holderProcess || at < m.key.renewedAt || m.holderDied() {
 		return false
 	}
-	m.gone = evidence{term: term, word: m.record.writeID(), at: at}
+	m.death = evidence{term: term, write: m.key.record.writeID(), at: at}
 	return m.holderDied()
 }
 
-// holderDied reports whether there is evidence that the holder's process is gone, and the holder has written nothing since. A node that has not
-// seen the role change hands does not know whose evidence counts: a bucket with old data may show a holder of long ago.
+// holderDied reports whether there is evidence of the holder's death, and no write of the holder since. It is false for a node that has not
+// followed the key: a bucket with old data may show a holder of long ago.
 func (m *Machine) holderDied() bool {
-	watched, _ := m.HolderProcess()
-	return m.followed && !watched.IsZero() && watched == m.gone.term && m.record.writeID() == m.gone.word
+	term, _ := m.HolderProcess()
+	return m.key.followed && !term.IsZero() && term == m.death.term && m.key.record.writeID() == m.death.write
 }
 
-// challenge asks the holder for its last word: something on the way could feign the death of its process. A holder that lives sees the key change,
-// and renews its lease at once, so that the write that is to take the role is refused.
+// challenge tests the evidence, which a proxy between the nodes could feign. A living holder sees the key change and renews its lease at once,
+// so that the claim after the challenge is refused.
 func (m *Machine) challenge(now time.Duration) Step {
-	return m.mark(now, func(r *Record) { r.Challenger = m.node })
+	return m.amend(now, func(r *Record) { r.Challenger = m.node })
 }
 
-// challengeTime is how long a holder has for it: several times what this node has just needed for a write of its own.
-func (m *Machine) challengeTime() time.Duration { return max(m.timing.Beat/20, 8*m.took) }
+// challengeTime is how long a holder has to answer a challenge: several times the latency of this node's last request.
+func (m *Machine) challengeTime() time.Duration { return max(m.timing.Beat/20, 8*m.requests.latency) }

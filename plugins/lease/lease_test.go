@@ -82,7 +82,7 @@ func TestLostAnswer(t *testing.T) {
 	}
 }
 
-// TestResignation: who has seen the role held takes it at once; who has not waits, because the word may be an old one.
+// TestResignation: a node that has followed the key claims the role at once. A new node waits, because the resignation may be an old one.
 func TestResignation(t *testing.T) {
 	now := start
 	held := lease.Record{Node: "x", Session: "session of x", Claim: 5}
@@ -126,7 +126,7 @@ func TestForgottenClaim(t *testing.T) {
 	}
 }
 
-// TestEvidence: the holder of whom there is evidence that its process is gone is asked for its last word first.
+// TestEvidence: a holder whose process was found dead is challenged before the role is claimed.
 func TestEvidence(t *testing.T) {
 	process := cluster.Liveness{Address: "10.0.0.1:4711", Process: 7}
 	held := func(write uint64) lease.Record {
@@ -156,7 +156,7 @@ func TestEvidence(t *testing.T) {
 	}
 	m.Wrote(now, 9)
 	if s := m.Next(now); s.Action != lease.Wait || s.For != timing.Beat/20 {
-		t.Errorf("%+v, want to wait for its last word", s)
+		t.Errorf("%+v, want to wait for its answer", s)
 	}
 
 	lives := candidate("a")
@@ -176,7 +176,7 @@ func TestEvidence(t *testing.T) {
 	}
 }
 
-// TestObjection: a holder that is asked whether it lives renews its lease at once, if its host speaks.
+// TestObjection: a challenged holder renews its lease at once, if its host reports.
 func TestObjection(t *testing.T) {
 	for _, silent := range []bool{false, true} {
 		now := start
@@ -198,7 +198,7 @@ func TestObjection(t *testing.T) {
 	}
 }
 
-// TestDeletedKey: what the key said of mirrors and of a pause still counts when somebody has deleted it.
+// TestDeletedKey: what the key said of mirrors and of a pause still counts after the key is deleted.
 func TestDeletedKey(t *testing.T) {
 	now := start
 	m := candidate("a")
@@ -251,7 +251,7 @@ func TestOldDataDuringPause(t *testing.T) {
 	t.Error("the node only reads")
 }
 
-// FuzzDecode: whatever somebody writes to the key, a node waits for the time to live, and then takes the role.
+// FuzzDecode: whatever is written to the key, a node waits for the time to live, and then takes the role.
 func FuzzDecode(f *testing.F) {
 	f.Add([]byte(`{"node":"a","session":"s","claim":3,"offset":1,"write":7}`), uint64(9))
 	f.Add([]byte(`{"node":"a","session":"s","released":true,"successor":"b"}`), uint64(1))

@@ -13,7 +13,7 @@ type Record struct {
 	// Node holds the role, or held it last. Session is drawn at random by each process that takes part.
 	Node    string `json:"node"`
 	Session string `json:"session"`
-	// Claim is the revision at which the node took the role; 0 in the value that took it, whose own revision it is.
+	// Claim is the revision at which the node took the role; 0 in the claim itself, which cannot know its own revision.
 	Claim uint64 `json:"claim,omitempty"`
 	// Offset is added to that revision to make the number of the term. It is 0 unless a later term was known than the bucket's
 	// revisions give, as after the bucket was lost.
@@ -22,32 +22,32 @@ type Record struct {
 	Write uint64 `json:"write"`
 	// TTL is how many milliseconds the holder expects others to wait for its next write, should their settings differ from its own.
 	TTL uint64 `json:"ttl,omitempty"`
-	// Released: the node has given the role up. Successor is who shall lead next; empty for the best node.
+	// Released: the node has given the role up. Successor is the node to lead next; empty for the best node.
 	Released  bool   `json:"released,omitempty"`
 	Successor string `json:"successor,omitempty"`
 	// Liveness is the process of the holder's host, which the others watch; zero if they cannot.
 	Liveness cluster.Liveness `json:"liveness,omitzero"`
-	// Challenger is a node that has found this process gone, and asks whether the holder lives.
+	// Challenger is a node that has found this process dead. A living holder answers with a renewal.
 	Challenger string `json:"doubter,omitempty"`
-	// Set is the last in-sync set that a master's mirror wanted recorded. It stays when the role changes hands, and says who may have it.
+	// Set is the last in-sync set that a master's mirror wanted recorded. It stays when the role changes hands, and says which nodes may claim it.
 	Set cluster.InSyncSet `json:"set,omitzero"`
-	// Pause is the last word on promotions.
+	// Pause stays when the role changes hands.
 	Pause Pause `json:"pause,omitzero"`
 }
 
-// writeID is what tells the last write of the role's holder from an earlier one. Other nodes may add something to it.
+// writeID identifies a claim, a renewal or a resignation. It stays the same when a node amends the record with a challenge or a pause.
 type writeID struct {
 	session  string
-	write    uint64
+	count    uint64
 	released bool
 }
 
 func (r Record) writeID() writeID { return writeID{r.Session, r.Write, r.Released} }
 
-// maxTerm leaves room for all terms to come, whatever somebody has written to the key.
+// maxTerm leaves room for all terms to come, whatever another program has written to the key.
 const maxTerm = 1 << 62
 
-// maxTTL is the greatest number of milliseconds that anybody can wait for.
+// maxTTL is the greatest number of milliseconds that a time.Duration has room for, with a margin.
 const maxTTL = 1 << 42
 
 // Encode gives the value of the key.
@@ -59,7 +59,7 @@ func (r Record) Encode() []byte {
 	return text
 }
 
-// Decode reads the value of the key. A value that cannot be read is held by nobody, and counts like one that nobody renews.
+// Decode reads the value of the key. An unreadable value gives the zero Record: it has no holder, and is waited out like a lease.
 func Decode(value []byte) (Record, error) {
 	var r Record
 	if len(value) == 0 {

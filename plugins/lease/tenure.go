@@ -1,0 +1,86 @@
+package lease
+
+import (
+	"time"
+
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+// tenure is this node's own hold on the role.
+type tenure struct {
+	// term is the number of the term that this node leads in; 0 if it does not. ended is the last term that it has given up or lost.
+	term, ended uint64
+	// until is when the lease ends; confirmedAt is when the key last showed this node as the holder.
+	until, confirmedAt time.Duration
+	// lastWrite is this node's last claim, renewal or resignation, and lastWriteAt when it began.
+	lastWrite   writeID
+	lastWriteAt time.Duration
+	// claimed describes the last claim, takeover the last successful one.
+	claimed, takeover Takeover
+	// resigning: the node has given the role up, and the key does not say so yet. successor is the node to lead next, or empty.
+	resigning bool
+	successor string
+}
+
+func (m *Machine) leads() bool { return m.tenure.term != 0 }
+
+func (m *Machine) ownTerm() cluster.Term { return cluster.Term{Number: m.tenure.term, Node: m.node} }
+
+// writeOwn writes a claim, a renewal or a resignation. Each answers a challenge.
+func (m *Machine) writeOwn(now time.Duration, r Record) Step {
+	r.Write, r.Challenger, r.TTL = m.tenure.lastWrite.count+1, "", uint64(m.timing.TTL.Milliseconds())
+	m.tenure.lastWrite, m.tenure.lastWriteAt = r.writeID(), now
+	return m.requests.write(now, r, m.key.revision)
+}
+
+// renew renews the lease once a beat, and at once for a challenge or a new in-sync set.
+func (m *Machine) renew(now time.Duration) Step {
+	r, due := m.key.copy(), m.tenure.lastWriteAt+m.timing.Beat
+	if set := m.host.Set; set.Term == m.ownTerm() && set.Supersedes(r.Set) {
+		r.Set = set
+	} else if now < due && r.Challenger == "" {
+		return Step{For: due - now}
+	}
+	return m.writeOwn(now, r)
+}
+
+// hold notes that the key shows this node as the holder. Only the last write extends the lease: the start of earlier ones is not remembered.
+func (m *Machine) hold(now time.Duration) {
+	t := &m.tenure
+	if !m.leads() {
+		t.takeover, t.until = t.claimed, 0
+		t.takeover.Claim = now - t.lastWriteAt
+		m.reason = t.takeover.Cause
+	}
+	t.term, t.confirmedAt = m.key.term(), now
+	if m.key.record.writeID() == t.lastWrite {
+		t.until = max(t.until, t.lastWriteAt+m.timing.Valid)
+	}
+}
+
+// endTerm ends this node's term for good, if it has one.
+func (m *Machine) endTerm(reason string) {
+	t := &m.tenure
+	t.ended, t.term, t.until, m.reason = max(t.ended, t.term), 0, 0, reason
+}
+
+// Resign gives the role up. No work of the term may be under way any more. The key says so when Resigning returns false.
+func (m *Machine) Resign(term uint64, successor string) {
+	// A term that this node has ended may still stand in the key, where the others wait for it to run out.
+	stands := !m.leads() && term == m.tenure.ended && m.heldBySelf()
+	if term == 0 || term != m.tenure.term && !stands {
+		return
+	}
+	m.endTerm("this node has given the role up")
+	m.tenure.resigning, m.tenure.successor = true, successor
+}
+
+// Resigning reports whether a resignation still has to be written.
+func (m *Machine) Resigning() bool { return m.tenure.resigning }
+
+// release writes the resignation.
+func (m *Machine) release(now time.Duration) Step {
+	r := m.key.copy()
+	r.Released, r.Successor = true, m.tenure.successor
+	return m.writeOwn(now, r)
+}
