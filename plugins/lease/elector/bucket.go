@@ -19,16 +19,16 @@ type Bucket interface {
 	Put(ctx context.Context, key string, value []byte) error
 	// Remove removes a key. It is no error if there is none.
 	Remove(ctx context.Context, key string) error
-	// Watch tells of all keys with a prefix, first as they are, then each change, from one goroutine. It returns when ctx ends, when the
-	// watch is lost, or with ErrQuiet when it has told nothing for the time quiet, also if no server has answered it yet.
+	// Watch reports all keys with a prefix, first as they are, then each change, from one goroutine. It returns when ctx ends, when the
+	// watch is lost, or with ErrQuiet when it has reported nothing for the time quiet, also if no server has answered it yet.
 	Watch(ctx context.Context, prefix string, quiet time.Duration, seen func(Entry)) error
-	// About tells the status where the bucket is.
+	// About describes the connection for the status.
 	About() About
 	// Close ends the connection, and returns when nothing of it is left.
 	Close()
 }
 
-// Entry is a key of the bucket as a watch tells of it.
+// Entry is a key of the bucket as a watch reports it.
 type Entry struct {
 	Key      string
 	Value    []byte
@@ -42,14 +42,14 @@ type Entry struct {
 // ErrConflict says that a key does not have the revision that was to be replaced.
 var ErrConflict = errors.New("another revision of the key is there")
 
-// ErrQuiet says that a watch has told nothing for too long.
+// ErrQuiet says that a watch has reported nothing for too long.
 var ErrQuiet = errors.New("the watch has gone quiet")
 
-// About is what the status tells of the connection.
+// About describes a connection for the status.
 type About struct {
 	// Where names the servers and the bucket, without passwords.
 	Where string
-	// Login: the servers ask who the node is.
+	// Login: the servers authenticate the node.
 	Login bool
 	// Sent and Received count messages to and from the servers, if the client's library counts them.
 	Sent, Received uint64

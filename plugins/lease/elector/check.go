@@ -86,8 +86,8 @@ func try(ctx context.Context, bucket Bucket, timeout time.Duration, prefix, key 
 		}},
 		{"remove a key", func(ctx context.Context) error { return bucket.Remove(ctx, key) }},
 	} {
-		asking, cancel := context.WithTimeout(ctx, timeout)
-		err := step.do(asking)
+		request, cancel := context.WithTimeout(ctx, timeout)
+		err := step.do(request)
 		cancel()
 		if err != nil {
 			return fmt.Errorf("%s: %w", step.what, explainTimeout(err, timeout))
@@ -96,7 +96,7 @@ func try(ctx context.Context, bucket Bucket, timeout time.Duration, prefix, key 
 	return nil
 }
 
-// explainTimeout says in the election's words that an answer did not come in time.
+// explainTimeout replaces a bare deadline error by its likely cause.
 func explainTimeout(err error, timeout time.Duration) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("no answer within %s; they answer only while a majority of them works", timeout.Round(time.Millisecond))

@@ -95,7 +95,7 @@ func TestTakeovers(t *testing.T) {
 			t.Errorf("%s leads %s after the resignation, want c at once", next.ID, took)
 		}
 
-		// A master that is gone without a word costs the rest of its lease.
+		// A master that is cut off costs the rest of its lease.
 		time.Sleep(10 * time.Second)
 		m.link(c).set(func(l *link) { l.cut = true })
 		if next, took = contracttest.Await(t, 20*time.Second, all, c); next == c || took < 3*time.Second || took > 6*time.Second {
@@ -178,7 +178,7 @@ func TestDeadProcess(t *testing.T) {
 	}
 }
 
-// TestFeignedDeath: a master whose connections are ended on the way keeps the role, whoever sees it dead.
+// TestFeignedDeath: a master whose connections are ended on the way keeps the role, although the others find it dead.
 func TestFeignedDeath(t *testing.T) {
 	for _, inOrder := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -358,7 +358,7 @@ func TestUnsaidPause(t *testing.T) {
 	})
 }
 
-// TestMasterThatCannotWork: its word frees the others, once it has heard that it was promoted.
+// TestMasterThatCannotWork: its report frees the role, once the host knows of its promotion.
 func TestMasterThatCannotWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMemory()
@@ -401,7 +401,7 @@ func TestServersAway(t *testing.T) {
 	})
 }
 
-// TestLostBucket: the terms go on where they were, as far as anybody knows them.
+// TestLostBucket: the terms go on where they were, as far as any node knows them.
 func TestLostBucket(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMemory()

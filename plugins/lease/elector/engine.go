@@ -1,6 +1,6 @@
-// Package elector is an election whose role is a key on servers of others: the node that renews it in time leads. It holds the adapter's start
-// until this node is promoted, and tells the host whenever the role changes. Package lease decides; this package asks the servers, knows the
-// other nodes by keys of theirs, and talks to the host. An engine, as the nats plugin, brings the servers: a Bucket, and its properties.
+// Package elector is an election plugin whose role is a key on external servers: the node that renews its lease in time leads. Package lease
+// decides; this package sends the requests, keeps a directory of the other nodes by their keys, and reports the role to the host. An Engine, such
+// as the nats plugin, brings the servers: a Bucket, and its properties.
 package elector
 
 import (
@@ -25,8 +25,8 @@ type Engine struct {
 	Name string
 	// Servers names them in messages, as in "the NATS servers".
 	Servers string
-	// Properties are the rows of the engine's own properties. Those of the election, as failover.delay, come on top. The nodes tell each
-	// other the values of those that are Shared, so a secret must not be one of them.
+	// Properties are the rows of the engine's own properties. Those of the election, as failover.delay, come on top. The nodes
+	// announce the values of the Shared rows to each other, so a secret must not be Shared.
 	Properties []contract.Property
 	// Configure checks the values of the properties, without asking the servers. Connect is called after it.
 	Configure func(values contract.PropertyValues) (Connect, error)
@@ -48,7 +48,8 @@ type Node struct {
 	// Beat is the time between two renewals of the lease.
 	Beat time.Duration
 	Log  *slog.Logger
-	// Lost is to be called each time when the connection is lost, so that the node looks for what it has missed.
+	// Lost is to be called each time when the connection is lost, and only then: the node reads the role again, and a standby
+	// begins its wait for the lease anew.
 	Lost func()
 }
 
@@ -79,13 +80,19 @@ type settings struct {
 	shared map[string]string
 }
 
+// requestTimeout is how long a request to the servers may take: a renewal that gets no answer leaves time for another.
+func (s settings) requestTimeout() time.Duration { return s.timing.TTL / 3 }
+
+// peerTimeout is how long after its last write another node counts as running. It may miss one beat.
+func (s settings) peerTimeout() time.Duration { return s.timing.Beat * 5 / 2 }
+
 // configure reads the properties. It reports all faults at once, each with its key.
 func (e Engine) configure(properties map[string]string) (settings, Connect, error) {
 	set, connect, err := e.read(properties)
 	return set, connect, errors.Join(err, property.CheckLeased(e.Name, properties))
 }
 
-// read is configure without the properties that no such election can keep.
+// read is configure without the refusal of properties that only the failover plugin supports.
 func (e Engine) read(properties map[string]string) (settings, Connect, error) {
 	rows := slices.Clone(e.Properties)
 	for _, key := range []string{"failover.delay", "failover.retries", "failover.drift", "failover.priority", "failover.evidence", "failover.unclean"} {
@@ -102,7 +109,7 @@ func (e Engine) read(properties map[string]string) (settings, Connect, error) {
 	}, connect, errors.Join(err, fault)
 }
 
-// shared returns what the other nodes are told, in a form that does not depend on how somebody has written it.
+// shared returns the values to compare with other nodes, each in one spelling: 1s and 1000 become the same.
 func shared(rows []contract.Property, v contract.PropertyValues) map[string]string {
 	values := map[string]string{}
 	for _, row := range rows {

@@ -42,7 +42,7 @@ func (s *store) write(row elector.Entry, allowed func(old elector.Entry) bool) (
 	return row.Revision, nil
 }
 
-// news are the rows that have changed since they were told, and a channel that is closed by the next change.
+// news are the rows that have changed since they were reported, and a channel that is closed by the next change.
 func (s *store) news(prefix string, told map[string]uint64) (rows []elector.Entry, changed <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

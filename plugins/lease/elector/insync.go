@@ -5,64 +5,61 @@ import (
 
 	"github.com/understudy-ha/understudy/failover/election/insync"
 	"github.com/understudy-ha/understudy/internal/cluster"
-	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// wantedSetLocked is the in-sync set that this node's mirror wants recorded while it leads. One without a mirror takes back the last set of
-// another: what that held keeps nobody from leading after this term.
-func (c *campaign) wantedSetLocked() cluster.InSyncSet {
-	switch {
-	case c.report.NoMirror && len(c.machine.InSyncSet().Members) > 0:
-		return cluster.InSyncSet{Term: c.termOf(c.machine.State(c.reported).Term), Version: 1}
-	case len(c.report.Set.Members) == 0:
-		return cluster.InSyncSet{}
-	}
-	return c.report.Set
+// seenSet is the last in-sync set in the role's key, and when this node first saw it.
+type seenSet struct {
+	stamp cluster.SetStamp
+	at    time.Duration
 }
 
-// mirrorLocked is what this node tells of its own mirror. The mirror knows a set before the key does, but the news may need a moment.
+// wantedSetLocked is the in-sync set to record while this node leads. A master without a mirror replaces the last set by an empty one: the
+// messages of the old mirrors keep no node from leading after this term.
+func (c *campaign) wantedSetLocked() cluster.InSyncSet {
+	r := &c.host.report
+	switch {
+	case r.NoMirror && len(c.machine.InSyncSet().Members) > 0:
+		return cluster.InSyncSet{Term: c.termOf(c.machine.State(c.host.reportedAt).Term), Version: 1}
+	case len(r.Set.Members) == 0:
+		return cluster.InSyncSet{}
+	}
+	return r.Set
+}
+
+// mirrorLocked describes this node's mirror for the rules of package insync. A mirror knows a set before the key does, but the host's report of
+// it may be late. So the mirror counts as lacking a set only by a fresh report that came two beats after the set.
 func (c *campaign) mirrorLocked() insync.Mirror {
-	m := insync.Mirror{Node: c.node}
-	if c.report.Set.Has(c.node) {
-		m.Holds = c.report.Set.Stamp()
+	m, h := insync.Mirror{Node: c.node}, &c.host
+	if h.report.Set.Has(c.node) {
+		m.Holds = h.report.Set.Stamp()
 	}
 	last := c.machine.InSyncSet().Stamp()
-	if last != c.recorded {
-		c.recorded, c.recordedAt = last, c.clock()
+	if last != c.lastSet.stamp {
+		c.lastSet = seenSet{stamp: last, at: c.clock()}
 	}
-	if silence := 2 * c.timing.Beat; c.report.MirrorKnown && c.reported >= c.recordedAt+silence && c.clock() <= c.reported+silence && m.Holds.Compare(last) < 0 {
+	if delay := 2 * c.timing.Beat; h.report.MirrorKnown && h.reportedAt >= c.lastSet.at+delay && c.clock() <= h.reportedAt+delay && m.Holds.Compare(last) < 0 {
 		m.Lacks = last
 	}
 	return m
 }
 
-// barLocked is why this node must not lead although its host could: its mirror lacks messages, or another node has its id. Empty if it may.
-func (c *campaign) barLocked() string {
+// vetoLocked is why this node must not lead although its host could: its mirror lacks messages, or another node has its id. Empty if it may.
+func (c *campaign) vetoLocked() string {
 	if c.yieldsLocked() {
 		return twinAdvice
 	}
 	last := c.machine.InSyncSet()
-	// A mirror that is in sync, and in no set, is kept by servers: it lacks nothing, whichever node asks them.
-	if c.unclean || last.IsZero() || c.report.MirrorInSync && c.report.Set.IsZero() {
+	// A mirror that is in sync and knows no set is kept by the servers, so that every node has all of it.
+	if r := &c.host.report; c.unclean || last.IsZero() || r.MirrorInSync && r.Set.IsZero() {
 		return ""
 	}
 	own := c.mirrorLocked()
-	sets := insync.Sets{Last: last, Own: own, Others: c.peers.mirrorStates(c.clock(), c.timing.Beat*5/2)}
+	sets := insync.Sets{Last: last, Own: own, Others: c.peers.mirrorStates(c.clock(), c.peerTimeout())}
 	return sets.Explain(sets.Lacks(own), own)
 }
 
-// mirrorStates is what the other nodes say of their mirrors, of those that have been heard within a time.
-func (d directory) mirrorStates(now, within time.Duration) []insync.Mirror {
-	var mirrors []insync.Mirror
-	for _, p := range d {
-		if p.active && now-p.updated <= within {
-			mirrors = append(mirrors, insync.Mirror{Node: p.Node, Holds: p.Holds, Lacks: p.Lacks})
-		}
-	}
-	return mirrors
-}
-
-// mayLack reports whether a node that has just been promoted may lack messages of the last master.
-func (c *campaign) mayLackLocked(r contract.HostReport) bool {
+// mayLackLocked reports whether this node, just promoted, may lack messages of the last master.
+func (c *campaign) mayLackLocked() bool {
+	r := &c.host.report
 	return !r.MirrorInSync && !r.NoMirror && (c.unclean || c.machine.InSyncSet().IsZero())
 }

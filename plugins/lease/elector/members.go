@@ -9,17 +9,18 @@ import (
 	"strings"
 	"time"
 
+	"github.com/understudy-ha/understudy/failover/election/insync"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// member is what a node tells the others of itself, once a beat, as the value of a key of its own.
+// member is the value of a node's own key. The node writes it once a beat, and the others know the node by it.
 type member struct {
 	Node string `json:"node"`
-	// Session is that of lease.Record. A node of an earlier version tells none.
+	// Session is that of lease.Record. A node of an earlier version has none.
 	Session  string `json:"session,omitempty"`
 	Priority int    `json:"priority,omitempty"`
-	// Role is that of contract.Role; Term is the number of the term that the node leads in, and Master who leads, as far as it knows.
+	// Role is that of contract.Role; Term is the number of the term that the node leads in, and Master the node that leads, as far as it knows.
 	Role   contract.Role `json:"role"`
 	Term   uint64        `json:"term,omitempty"`
 	Master string        `json:"master,omitempty"`
@@ -31,18 +32,18 @@ type member struct {
 	// InSync: its mirror lacks nothing, or it has none.
 	InSync bool              `json:"in_sync"`
 	Mirror contract.Position `json:"mirror"`
-	// Holds and Lacks are those of insync.Mirror, Rules the number of the rules that the node keeps.
+	// Holds and Lacks are those of insync.Mirror, Rules the node's value of the constant rules.
 	Holds cluster.SetStamp `json:"holds,omitzero"`
 	Lacks cluster.SetStamp `json:"lacks,omitzero"`
 	Rules int              `json:"rules,omitempty"`
-	// MirrorAddress is where the other mirrors reach that of the node, if they have to be told.
+	// MirrorAddress is where the other mirrors reach the node's mirror; empty if they find it by themselves.
 	MirrorAddress string `json:"mirror_address,omitempty"`
 	AdapterDigest string `json:"adapter_digest,omitempty"`
 	// Forms is that of contract.HostReport.
 	Forms uint32 `json:"forms,omitempty"`
 	// Settings are the values of the properties that should be the same on all nodes.
 	Settings map[string]string `json:"settings,omitempty"`
-	// Hears is how many milliseconds ago the node heard each of the others.
+	// Hears is how many milliseconds ago the node saw each other node write its key.
 	Hears map[string]int64 `json:"hears,omitempty"`
 }
 
@@ -54,7 +55,7 @@ func (m member) outranks(other member) bool {
 	return cmp.Or(cmp.Compare(m.Priority, other.Priority), strings.Compare(m.Node, other.Node)) > 0
 }
 
-// differences lists the settings that both nodes have, with other values. A node of an earlier version tells none.
+// differences lists the settings that both nodes have, with other values. A node of an earlier version announces none.
 func (m member) differences(own map[string]string) (all []contract.Difference) {
 	for _, key := range slices.Sorted(maps.Keys(m.Settings)) {
 		if here, known := own[key]; known && here != m.Settings[key] {
@@ -64,14 +65,17 @@ func (m member) differences(own map[string]string) (all []contract.Difference) {
 	return all
 }
 
-// peer is another node, as this one has seen its key.
+// peer is another node, as this node has seen its key.
 type peer struct {
 	member
 	revision uint64
-	// updated is when its key changed last; alive: it has done so while this node watched.
+	// updated is when its key changed last. active: the key has changed while this node watched, so it is not the remains of an earlier run.
 	updated time.Duration
 	active  bool
 }
+
+// recent reports whether the peer has written its key within a time.
+func (p peer) recent(now, within time.Duration) bool { return p.active && now-p.updated <= within }
 
 // directory is the other nodes, by their ids.
 type directory map[string]peer
@@ -82,18 +86,16 @@ func (d directory) update(now time.Duration, e Entry) error {
 	if err := json.Unmarshal(e.Value, &m); err != nil || m.Node == "" {
 		return fmt.Errorf("the key %s makes no sense and is ignored: %q", e.Key, e.Value[:min(len(e.Value), 100)])
 	}
+	// A new watch may begin with a lower revision, if the servers have come back with old data.
 	before, known := d[m.Node]
-	if known && e.Revision <= before.revision && !e.Initial {
-		return nil
-	}
-	if e.Revision == before.revision {
+	if e.Revision == before.revision || e.Revision < before.revision && !e.Initial {
 		return nil
 	}
 	d[m.Node] = peer{member: m, revision: e.Revision, updated: now, active: !e.Initial || known}
 	return nil
 }
 
-// find returns the node whose id is written like this in a key; the zero peer if none is.
+// find returns the node whose id keyOf writes as key; the zero peer if there is none.
 func (d directory) find(key string) peer {
 	for id, p := range d {
 		if keyOf(id) == key {
@@ -103,15 +105,27 @@ func (d directory) find(key string) peer {
 	return peer{}
 }
 
-// rank counts the nodes that should lead rather than own if the holder of the role is gone, of those that have been heard within a time.
+// rank counts the recent nodes that should succeed the holder rather than own.
 func (d directory) rank(own member, holder string, now, within time.Duration) int {
 	count := 0
 	for _, p := range d {
-		if p.active && p.Node != holder && p.CanLead && now-p.updated <= within && p.outranks(own) {
+		if p.recent(now, within) && p.Node != holder && p.CanLead && p.outranks(own) {
 			count++
 		}
 	}
 	return count
+}
+
+// ranked lists the active nodes, best first.
+func (d directory) ranked() []peer {
+	active := slices.DeleteFunc(slices.Collect(maps.Values(d)), func(p peer) bool { return !p.active })
+	slices.SortFunc(active, func(a, b peer) int {
+		if a.outranks(b.member) {
+			return -1
+		}
+		return 1
+	})
+	return active
 }
 
 // latestTerm is the greatest number of a term that another node knows of.
@@ -122,53 +136,22 @@ func (d directory) latestTerm() (latest uint64) {
 	return latest
 }
 
-// peers lists the other nodes for the status, best first. own are this node's settings.
-func (d directory) peers(now time.Duration, own map[string]string) []contract.ElectionPeer {
-	var alive []peer
-	for _, p := range d {
-		if p.active {
-			alive = append(alive, p)
-		}
-	}
-	slices.SortFunc(alive, func(a, b peer) int {
-		if a.outranks(b.member) {
-			return -1
-		}
-		return 1
-	})
-	var peers []contract.ElectionPeer
-	for _, p := range alive {
-		listed := contract.ElectionPeer{
-			NodeID: p.Node, Role: p.Role, Age: now - p.updated, Priority: p.Priority, Mirror: p.Mirror, CanLead: p.CanLead, Obstacle: p.Obstacle,
-			MasterID: p.Master, AdapterDigest: p.AdapterDigest, InSync: p.InSync, Differences: p.differences(own),
-		}
-		for _, id := range slices.Sorted(maps.Keys(p.Hears)) {
-			listed.Hears = append(listed.Hears, contract.HeardAge{NodeID: id, Age: time.Duration(p.Hears[id]) * time.Millisecond})
-		}
-		if p.Term != 0 {
-			listed.Term = contract.Term{Number: p.Term, Node: p.Node}
-		}
-		peers = append(peers, listed)
-	}
-	return peers
-}
-
-// ages is how many milliseconds ago each of the other nodes was heard.
+// ages is how many milliseconds ago each active node wrote its key.
 func (d directory) ages(now time.Duration) map[string]int64 {
-	heard := map[string]int64{}
+	ages := map[string]int64{}
 	for id, p := range d {
 		if p.active {
-			heard[id] = (now - p.updated).Milliseconds()
+			ages[id] = (now - p.updated).Milliseconds()
 		}
 	}
-	return heard
+	return ages
 }
 
-// mirrorAddresses are the addresses of the other nodes' mirrorAddresses, sorted.
+// mirrorAddresses lists the addresses of the recent nodes' mirrors, sorted.
 func (d directory) mirrorAddresses(now, within time.Duration) []string {
 	var addresses []string
 	for _, p := range d {
-		if p.MirrorAddress != "" && p.active && now-p.updated <= within {
+		if p.MirrorAddress != "" && p.recent(now, within) {
 			addresses = append(addresses, p.MirrorAddress)
 		}
 	}
@@ -176,15 +159,13 @@ func (d directory) mirrorAddresses(now, within time.Duration) []string {
 	return slices.Compact(addresses)
 }
 
-// keyOf writes a name as a part of a key: what a key cannot have in it becomes = and two hex digits.
-func keyOf(name string) string {
-	var key strings.Builder
-	for _, b := range []byte(name) {
-		if b >= 'a' && b <= 'z' || b >= 'A' && b <= 'Z' || b >= '0' && b <= '9' || b == '-' || b == '_' {
-			key.WriteByte(b)
-		} else {
-			fmt.Fprintf(&key, "=%02X", b)
+// mirrorStates describes the recent nodes' mirrors.
+func (d directory) mirrorStates(now, within time.Duration) []insync.Mirror {
+	var mirrors []insync.Mirror
+	for _, p := range d {
+		if p.recent(now, within) {
+			mirrors = append(mirrors, insync.Mirror{Node: p.Node, Holds: p.Holds, Lacks: p.Lacks})
 		}
 	}
-	return key.String()
+	return mirrors
 }

@@ -18,7 +18,7 @@ type memory struct {
 	mu       sync.Mutex // guards the fields below
 	keys     map[string]Entry
 	revision uint64
-	// away: no server answers anybody.
+	// away: no server answers.
 	away  bool
 	links []*link
 	// restarted is closed by the next restart.

@@ -7,20 +7,21 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// rules is the number of the rules that a node of this version keeps: 1 has the pause and the in-sync sets. The first version does not say.
+// rules is the version of the election's rules that this node keeps: 1 has the pause and the in-sync sets. The first version announces none.
 const rules = 1
 
-// pause says to the whole cluster that nobody may be promoted, or ends that. It holds when pause returns without an error; after one it is not said
-// later, when nobody expects it.
+// pause stops all promotions in the cluster, or allows them again. The change holds when pause returns nil. After an error it is withdrawn, so
+// that it does not take effect later.
 func (c *campaign) pause(ctx context.Context, on bool) error {
 	c.mu.Lock()
-	if older := c.outdatedPeersLocked(); on && len(older) > 0 {
+	if outdated := c.outdatedPeersLocked(); on && len(outdated) > 0 {
 		c.mu.Unlock()
-		return fmt.Errorf("%s is of an older version, which takes over all the same: upgrade it first", older[0].NodeID)
+		return fmt.Errorf("%s is of an older version, which takes over all the same: upgrade it first", outdated[0].NodeID)
 	}
 	c.machine.SetPause(on)
+	c.publishLocked()
 	c.mu.Unlock()
-	wake(c.kick)
+	wake(c.wakeLease)
 	err := c.await(ctx, func() bool { return !c.machine.Pausing() })
 	if err != nil {
 		c.mu.Lock()
@@ -30,13 +31,13 @@ func (c *campaign) pause(ctx context.Context, on bool) error {
 	return err
 }
 
-// outdatedPeersLocked are the nodes that know no pause.
+// outdatedPeersLocked lists the running nodes whose version has no pause.
 func (c *campaign) outdatedPeersLocked() []contract.HeardAge {
-	var older []contract.HeardAge
-	for _, p := range c.peers.peers(c.clock(), nil) {
-		if c.peers[p.NodeID].Rules < rules && p.Age <= 2*c.timing.TTL {
-			older = append(older, contract.HeardAge{NodeID: p.NodeID, Age: p.Age})
+	var outdated []contract.HeardAge
+	for _, p := range c.peers.ranked() {
+		if age := c.clock() - p.updated; p.Rules < rules && age <= 2*c.timing.TTL {
+			outdated = append(outdated, contract.HeardAge{NodeID: p.Node, Age: age})
 		}
 	}
-	return older
+	return outdated
 }

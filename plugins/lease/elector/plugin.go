@@ -2,7 +2,6 @@ package elector
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -15,7 +14,7 @@ import (
 // plugin makes a campaign an agent: it starts with Premain and ends with Shutdown.
 type plugin struct {
 	engine Engine
-	// version is told to the host.
+	// version is reported to the host.
 	version string
 	log     *slog.Logger
 	clock   failover.Clock
@@ -45,9 +44,7 @@ func (p *plugin) Premain(ctx context.Context, premain contract.Premain) (contrac
 	if err != nil {
 		return contract.Manifest{}, err
 	}
-	campaign := newCampaign(premain.NodeID, premain.Cluster, rand.Text(), p.engine.Servers, set, p.log, p.clock)
-	campaign.digest = premain.AdapterDigest
-	campaign.watchHosts(premain.Cluster, p.engine.Dial)
+	campaign := newCampaign(premain, p.engine, set, p.log, p.clock)
 	node := nodeOf(premain, set)
 	node.Log, node.Lost = p.log, campaign.disconnected
 	campaign.bucket, err = connect(node)
@@ -70,7 +67,7 @@ func (p *plugin) Premain(ctx context.Context, premain contract.Premain) (contrac
 	return contract.Manifest{Name: p.engine.Name, Version: p.version, Interests: []contract.Interest{{Kind: profiler.KindAdapter, Lifecycle: true, Observes: true}}}, nil
 }
 
-// nodeOf says to a connection what it has to know, but for the log and whom to tell of its loss.
+// nodeOf describes the node to a connection. The caller adds Log and Lost.
 func nodeOf(premain contract.Premain, set settings) Node {
 	return Node{
 		ID: premain.NodeID, Cluster: premain.Cluster, Client: fmt.Sprintf("understudy %s %s", premain.Cluster, premain.NodeID),
@@ -88,8 +85,8 @@ func (p *plugin) running() (*campaign, error) {
 	return p.campaign, nil
 }
 
-// Before returns ahead of the adapter's start when this node is the master. The host hears of a promotion in the session; one of the first
-// release takes the return of this call for it.
+// Before returns ahead of the adapter's start when this node is the master. A current host learns of a promotion in the session; a host
+// of the first release takes the return of this call for it.
 func (p *plugin) Before(ctx context.Context, at profiler.Joinpoint) error {
 	if at.Kind != profiler.KindAdapter || at.Transition != profiler.TransitionStart {
 		return nil
@@ -116,7 +113,7 @@ func (p *plugin) Shutdown(context.Context) error {
 	return nil
 }
 
-// Session answers each report of the host with the role, and speaks unasked when the role changes.
+// Session answers each report of the host with the role, and sends the role unasked when it changes.
 func (p *plugin) Session(ctx context.Context, reports <-chan contract.HostReport, send func(contract.RoleReport) error) error {
 	c, err := p.running()
 	if err != nil {
@@ -168,7 +165,7 @@ func (p *plugin) Status(context.Context) (contract.ElectionStatus, error) {
 	return c.status(), nil
 }
 
-// Pause tells the whole cluster.
+// Pause stops all promotions in the cluster, or allows them again.
 func (p *plugin) Pause(ctx context.Context, on bool) error {
 	c, err := p.running()
 	if err != nil {

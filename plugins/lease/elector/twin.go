@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// twin is another running node with this one's id, as after a copy of the data folder. Both write the same key.
+// twin is another running node with this node's id, as after a copy of the data folder. Both write the same key.
 type twin struct {
 	session string
-	// seen is how often it has written since this node knows it, heard when it did so last.
-	seen  int
-	heard time.Duration
+	// writes counts its writes that this node has seen; lastWriteAt is the time of the last one.
+	writes      int
+	lastWriteAt time.Duration
 }
 
-// twinWrites is after how many writes another process counts as running: a former life of this node may have written once or twice more.
+// twinWrites is after how many writes another process counts as running. This node's previous process may have written once or twice more.
 const twinWrites = 3
 
 const twinAdvice = "another running node uses the same id; give each node its own node.id, or delete data/node-id on one"
@@ -27,13 +27,13 @@ func (c *campaign) noteTwinLocked(now time.Duration, e Entry) {
 	if m.Session != c.twin.session {
 		c.twin = twin{session: m.Session}
 	}
-	c.twin.heard = now
-	if c.twin.seen++; c.twin.seen == twinWrites {
+	c.twin.lastWriteAt = now
+	if c.twin.writes++; c.twin.writes == twinWrites {
 		c.log.Warn(twinAdvice, "node", c.node)
 	}
 }
 
-// yieldsLocked reports whether this node leaves the role to its twin: one of them does, or both would lead in turn.
+// yieldsLocked reports whether this node leaves the role to its twin. The lower session yields; otherwise both would lead in turn.
 func (c *campaign) yieldsLocked() bool {
-	return c.twin.seen >= twinWrites && c.clock()-c.twin.heard <= c.timing.Beat*5/2 && c.session < c.twin.session
+	return c.twin.writes >= twinWrites && c.clock()-c.twin.lastWriteAt <= c.peerTimeout() && c.session < c.twin.session
 }
