@@ -47,19 +47,16 @@ func (s *server) asking(node string) string { return s.config.questions + "." + 
 
 // ask implements stream.
 func (s *server) ask(ctx context.Context, node string, question []byte) ([]byte, error) {
-	ctx, done, err := s.connected(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer done()
-	answer, err := s.nc.RequestMsgWithContext(ctx, &nats.Msg{
-		Subject: s.asking(node), Header: nats.Header{askerHeader: {s.config.node}}, Data: question,
+	var answer *nats.Msg
+	err := s.conn.Do(ctx, func(ctx context.Context) (err error) {
+		answer, err = s.conn.NATS.RequestMsgWithContext(ctx, &nats.Msg{Subject: s.asking(node), Header: nats.Header{askerHeader: {s.config.node}}, Data: question})
+		return err
 	})
 	switch {
 	case errors.Is(err, nats.ErrNoResponders):
 		return nil, errors.New("it is not connected to the NATS servers")
 	case err != nil:
-		return nil, causeOf(ctx, err)
+		return nil, err
 	case answer.Header.Get(refusalHeader) != "":
 		return nil, errors.New(answer.Header.Get(refusalHeader))
 	}
@@ -68,10 +65,10 @@ func (s *server) ask(ctx context.Context, node string, question []byte) ([]byte,
 
 // questions implements stream. What a node may be told to do is for nodes of its cluster only, and they are known by their login.
 func (s *server) questions(ctx context.Context, answer contract.Answer) error {
-	subscription, err := s.nc.Subscribe(s.asking(s.config.node), func(m *nats.Msg) {
+	subscription, err := s.conn.NATS.Subscribe(s.asking(s.config.node), func(m *nats.Msg) {
 		s.answering.Go(func() {
 			reply := nats.NewMsg(m.Reply)
-			if !s.nc.AuthRequired() {
+			if !s.conn.NATS.AuthRequired() {
 				reply.Header.Set(refusalHeader, "it takes no orders from other nodes, because without a login for the NATS servers anybody could give them")
 			} else if reply.Data = answer(ctx, m.Header.Get(askerHeader), m.Data); reply.Data == nil {
 				reply.Header.Set(refusalHeader, "its host did not answer")

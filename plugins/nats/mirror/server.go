@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/nats/connection"
 	"github.com/understudy-ha/understudy/plugins/nats/streamlog"
 )
 
@@ -34,18 +35,11 @@ const headerRoom = 2 << 10
 type server struct {
 	config config
 	log    *slog.Logger
-	nc     *nats.Conn
-	js     jetstream.JetStream
-	closed chan struct{}
-	// answering is the answers to other nodes that are being made.
+	conn   *connection.Conn
+	// answering counts the answers to other nodes that are being made.
 	answering sync.WaitGroup
 
 	mu sync.Mutex // guards the fields below
-	// up lives as long as the current connection.
-	up   context.Context
-	drop context.CancelFunc
-	// fault is why there is no connection.
-	fault error
 	// replicas is how many servers keep the stream, room how many bytes it may have, and maxMessage how many each message; 0 if that is not
 	// limited. They are known once the stream was found.
 	replicas   int
@@ -55,62 +49,13 @@ type server struct {
 
 // connect begins to connect. That no server answers is no error.
 func connect(c config, client string, log *slog.Logger) (stream, error) {
-	s := &server{config: c, log: log, closed: make(chan struct{})}
-	s.up, s.drop = context.WithCancel(context.Background())
-	var err error
-	s.nc, err = c.connection.Connect(client, c.beat,
-		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { log.Debug("NATS says", "error", err) }),
-		nats.ConnectHandler(func(*nats.Conn) { s.setFault(nil) }),
-		nats.ReconnectHandler(func(*nats.Conn) { s.setFault(nil) }),
-		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) {
-			if err != nil { // else we have closed it
-				log.Warn("the mirror has lost its connection to NATS, trying again", "error", err)
-				s.setFault(err)
-			}
-		}),
-		nats.ReconnectErrHandler(func(_ *nats.Conn, err error) { s.setFault(err) }),
-		nats.ClosedHandler(func(*nats.Conn) { close(s.closed) }),
-	)
+	conn, err := c.connection.Connect(client, c.beat, log, func(err error) {
+		log.Warn("the mirror has lost its connection to NATS, trying again", "error", err)
+	})
 	if err != nil {
-		s.drop()
 		return nil, err
 	}
-	if s.js, err = jetstream.New(s.nc); err != nil {
-		s.close()
-		return nil, fmt.Errorf("nats.url: JetStream: %w", err)
-	}
-	return s, nil
-}
-
-// setFault takes down that there is a connection, or why there is none.
-func (s *server) setFault(fault error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.fault = fault
-	if fault != nil {
-		s.drop()
-	} else if s.up.Err() != nil {
-		s.up, s.drop = context.WithCancel(context.Background())
-	}
-}
-
-// connected returns a context that ends with ctx or with the connection.
-func (s *server) connected(ctx context.Context) (context.Context, func(), error) {
-	s.mu.Lock()
-	up, fault := s.up, s.fault
-	s.mu.Unlock()
-	if !s.nc.IsConnected() {
-		if fault == nil {
-			fault = nats.ErrNoServers
-		}
-		return nil, nil, fmt.Errorf("not connected: %w", fault)
-	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(up, func() { cancel(errors.New("the connection was lost")) })
-	return ctx, func() {
-		stop()
-		cancel(nil)
-	}, nil
+	return &server{config: c, log: log, conn: conn}, nil
 }
 
 // The codes of errors of the servers for which the user can do something.
@@ -124,14 +69,14 @@ const (
 // find returns the stream with its present state, and makes it if it is not there.
 func (s *server) find(ctx context.Context) (jetstream.Stream, error) {
 	name := s.config.stream
-	found, err := s.js.Stream(ctx, name)
+	found, err := s.conn.JetStream.Stream(ctx, name)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
-		found, err = s.js.CreateStream(ctx, jetstream.StreamConfig{
+		found, err = s.conn.JetStream.CreateStream(ctx, jetstream.StreamConfig{
 			Name: name, Subjects: []string{s.config.subject}, Description: "messages in flight of a cluster of Understudy",
 			Storage: jetstream.FileStorage, Replicas: s.config.replicas, Discard: jetstream.DiscardNew, DenyDelete: true,
 		})
 		if errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) { // another node was quicker
-			found, err = s.js.Stream(ctx, name)
+			found, err = s.conn.JetStream.Stream(ctx, name)
 		}
 	}
 	if err != nil {
@@ -180,36 +125,26 @@ func checkStream(c jetstream.StreamConfig) error {
 }
 
 // end implements stream.
-func (s *server) end(ctx context.Context) (end, error) {
-	ctx, done, err := s.connected(ctx)
-	if err != nil {
-		return end{}, err
-	}
-	defer done()
-	found, err := s.find(ctx)
-	if err != nil {
-		return end{}, fmt.Errorf("stream %s: %w", s.config.stream, causeOf(ctx, err))
-	}
-	info := found.CachedInfo()
-	place := end{created: info.Created, Place: streamlog.Place{First: info.State.FirstSeq, Sequence: info.State.LastSeq}}
-	last, err := found.GetLastMsgForSubject(ctx, s.config.subject)
-	if errors.Is(err, jetstream.ErrMsgNotFound) {
-		return place, nil
-	}
-	if err != nil {
-		return end{}, fmt.Errorf("stream %s: read its last message: %w", s.config.stream, causeOf(ctx, err))
-	}
-	place.Sequence, place.Term = last.Sequence, parseTerm(last.Header.Get(termHeader))
-	place.Restarts, _ = strconv.ParseUint(last.Header.Get(restartsHeader), 10, 64)
-	return place, nil
-}
-
-// causeOf prefers the reason why a context has ended to the mere fact.
-func causeOf(ctx context.Context, err error) error {
-	if cause := context.Cause(ctx); cause != nil {
-		return cause
-	}
-	return err
+func (s *server) end(ctx context.Context) (place end, err error) {
+	err = s.conn.Do(ctx, func(ctx context.Context) error {
+		found, err := s.find(ctx)
+		if err != nil {
+			return fmt.Errorf("stream %s: %w", s.config.stream, err)
+		}
+		info := found.CachedInfo()
+		place = end{created: info.Created, Place: streamlog.Place{First: info.State.FirstSeq, Sequence: info.State.LastSeq}}
+		last, err := found.GetLastMsgForSubject(ctx, s.config.subject)
+		if errors.Is(err, jetstream.ErrMsgNotFound) {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("stream %s: read its last message: %w", s.config.stream, err)
+		}
+		place.Sequence, place.Term = last.Sequence, parseTerm(last.Header.Get(termHeader))
+		place.Restarts, _ = strconv.ParseUint(last.Header.Get(restartsHeader), 10, 64)
+		return nil
+	})
+	return place, err
 }
 
 // parseTerm reads what cluster.Term.String has written. It is zero for a message that somebody else has written.
@@ -243,22 +178,19 @@ func (s *server) message(f *streamlog.Frame) *nats.Msg {
 
 // store implements stream.
 func (s *server) store(ctx context.Context, f *streamlog.Frame) error {
-	ctx, done, err := s.connected(ctx)
-	if err != nil {
-		return err
-	}
-	defer done()
-	ack, err := s.js.PublishMsg(ctx, s.message(f), jetstream.WithRetryAttempts(0))
-	var refusal *jetstream.APIError
-	switch {
-	case errors.As(err, &refusal) && isFull(refusal):
-		return fmt.Errorf("%w: %w", errFull, err)
-	case err != nil:
-		return causeOf(ctx, err)
-	case ack.Sequence != f.Sequence():
-		return fmt.Errorf("message %d was stored as %d", f.Sequence(), ack.Sequence)
-	}
-	return nil
+	return s.conn.Do(ctx, func(ctx context.Context) error {
+		ack, err := s.conn.JetStream.PublishMsg(ctx, s.message(f), jetstream.WithRetryAttempts(0))
+		var refusal *jetstream.APIError
+		switch {
+		case errors.As(err, &refusal) && isFull(refusal):
+			return fmt.Errorf("%w: %w", errFull, err)
+		case err != nil:
+			return err
+		case ack.Sequence != f.Sequence():
+			return fmt.Errorf("message %d was stored as %d", f.Sequence(), ack.Sequence)
+		}
+		return nil
+	})
 }
 
 // isFull reports whether the servers have no room for more.
@@ -277,33 +209,32 @@ const quiet = 2 * time.Second
 
 // read implements stream.
 func (s *server) read(ctx context.Context, after uint64, seen func(uint64, *streamlog.Frame)) error {
-	ctx, done, err := s.connected(ctx)
-	if err != nil {
-		return err
-	}
-	defer done()
-	consumer, err := s.js.CreateConsumer(ctx, s.config.stream, jetstream.ConsumerConfig{
+	return s.conn.Do(ctx, func(ctx context.Context) error { return s.consume(ctx, after, seen) })
+}
+
+func (s *server) consume(ctx context.Context, after uint64, seen func(uint64, *streamlog.Frame)) error {
+	consumer, err := s.conn.JetStream.CreateConsumer(ctx, s.config.stream, jetstream.ConsumerConfig{
 		DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: after + 1, AckPolicy: jetstream.AckNonePolicy,
 		MemoryStorage: true, Replicas: 1, InactiveThreshold: time.Minute,
 	})
 	if err != nil {
-		return causeOf(ctx, err)
+		return err
 	}
 	defer func() {
 		leaving, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
-		_ = s.js.DeleteConsumer(leaving, s.config.stream, consumer.CachedInfo().Name) // It goes by itself, too.
+		_ = s.conn.JetStream.DeleteConsumer(leaving, s.config.stream, consumer.CachedInfo().Name) // It goes by itself, too.
 	}()
 	messages, err := consumer.Messages(jetstream.PullMaxMessages(100), jetstream.PullExpiry(10*time.Second), jetstream.PullHeartbeat(quiet/2),
 		jetstream.WithMessagesErrOnMissingHeartbeat(true))
 	if err != nil {
-		return causeOf(ctx, err)
+		return err
 	}
 	defer messages.Stop()
 	for expected := uint64(1); ; expected++ {
 		m, err := messages.Next(jetstream.NextContext(ctx))
 		if err != nil {
-			return causeOf(ctx, err)
+			return err
 		}
 		about, err := m.Metadata()
 		if err != nil {
@@ -325,16 +256,13 @@ func (s *server) read(ctx context.Context, after uint64, seen func(uint64, *stre
 
 // discard implements stream.
 func (s *server) discard(ctx context.Context, before uint64) error {
-	ctx, done, err := s.connected(ctx)
-	if err != nil {
-		return err
-	}
-	defer done()
-	found, err := s.js.Stream(ctx, s.config.stream)
-	if err != nil {
-		return causeOf(ctx, err)
-	}
-	return causeOf(ctx, found.Purge(ctx, jetstream.WithPurgeSequence(before)))
+	return s.conn.Do(ctx, func(ctx context.Context) error {
+		found, err := s.conn.JetStream.Stream(ctx, s.config.stream)
+		if err != nil {
+			return err
+		}
+		return found.Purge(ctx, jetstream.WithPurgeSequence(before))
+	})
 }
 
 // limits implements stream.
@@ -342,7 +270,7 @@ func (s *server) limits() (frame int, room int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	frame = frameLimit
-	for _, limit := range []int{int(s.nc.MaxPayload()), s.maxMessage} {
+	for _, limit := range []int{int(s.conn.NATS.MaxPayload()), s.maxMessage} {
 		if limit > 0 {
 			frame = min(frame, limit)
 		}
@@ -354,18 +282,12 @@ func (s *server) limits() (frame int, room int64) {
 func (s *server) about() about {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	a := about{address: s.nc.ConnectedAddr(), replicas: s.replicas}
+	a := about{address: s.conn.NATS.ConnectedAddr(), replicas: s.replicas}
 	if a.address == "" {
 		a.address = s.config.connection.Host()
 	}
 	return a
 }
 
-// close waits until nothing of the connection is left.
-func (s *server) close() {
-	s.nc.Close()
-	<-s.closed
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.drop()
-}
+// close implements stream.
+func (s *server) close() { s.conn.Close() }

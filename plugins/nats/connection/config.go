@@ -1,4 +1,3 @@
-// Package connection reads from the properties of a node how it reaches its NATS servers.
 package connection
 
 import (
@@ -104,21 +103,6 @@ func (c Config) Options(client string, beat time.Duration) []nats.Option {
 	return options
 }
 
-// Connect begins to connect, and goes on trying for ever. That no server answers is no error.
-func (c Config) Connect(client string, beat time.Duration, more ...nats.Option) (*nats.Conn, error) {
-	options := append(c.Options(client, beat),
-		nats.RetryOnFailedConnect(true), nats.MaxReconnects(-1), nats.IgnoreAuthErrorAbort(),
-		nats.ReconnectWait(beat/4), nats.ReconnectJitter(beat/10, beat/10),
-		// Nothing is kept back for later: a write that was given up must not be sent by a new connection.
-		nats.ReconnectBufSize(-1),
-	)
-	nc, err := nats.Connect(strings.Join(c.URLs, ","), append(options, more...)...)
-	if err != nil {
-		return nil, fmt.Errorf("nats.url: connect: %w", err)
-	}
-	return nc, nil
-}
-
 // Host is the host and port of the first server.
 func (c Config) Host() string {
 	parsed, err := url.Parse(c.URLs[0])
@@ -128,7 +112,7 @@ func (c Config) Host() string {
 	return net.JoinHostPort(parsed.Hostname(), "4222")
 }
 
-// Token writes a name as a part of a subject or key: what those cannot have in it becomes = and two hex digits.
+// Token writes a name as a part of a subject or key: a byte that they cannot have becomes = and two hex digits.
 func Token(name string) string {
 	var token []byte
 	for _, b := range []byte(name) {
