@@ -13,7 +13,7 @@ import (
 // ServiceAccount is the folder in which Kubernetes gives each container its identity.
 const ServiceAccount = "/var/run/secrets/kubernetes.io/serviceaccount"
 
-// Access says where an API server is, and how a request proves who sends it.
+// Access says where an API server is, and how requests are authenticated.
 type Access struct {
 	// Server is the URL of the server. Proxy leads there, if it is not nil.
 	Server string
@@ -22,7 +22,7 @@ type Access struct {
 	ServerName string
 	// Authority are the certificates of the authorities that are trusted in place of the system's.
 	Authority Secret
-	// A request proves who sends it by a token, or by a certificate and its key.
+	// A request is authenticated by a token, or by a certificate and its key.
 	Token, Certificate, Key Secret
 	// Namespace is where the service account belongs, or what the context of a kubeconfig names.
 	Namespace string

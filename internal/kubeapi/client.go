@@ -3,7 +3,7 @@
 // client-go/transport alone 6 s, and all that the other plugins need 79 s (measured on two cores, with an empty cache).
 //
 // Unlike client-go it uses HTTP/1.1: a request that gets no answer ends its connection, and the next one takes another. Over HTTP/2 all requests
-// share one connection, and one that was cut silently costs a lease before it is noticed.
+// share one connection, and a silent cut of it costs a lease before it is noticed.
 package kubeapi
 
 import (
@@ -33,7 +33,7 @@ type Client struct {
 	sent, received atomic.Uint64
 
 	mu sync.Mutex // guards the fields below
-	// transport was made with the certificates in made. Another one takes its place when they change.
+	// transport was made with the certificates in identity. Another one takes its place when they change.
 	transport *http.Transport
 	identity  identity
 }
@@ -104,7 +104,7 @@ type Event struct {
 	Object json.RawMessage
 }
 
-// Watch tells of changes until the server ends the watch, which is an error, or seen returns one. The path has the query watch=true.
+// Watch reports changes until the server ends the watch, which is an error, or seen returns one. The path has the query watch=true.
 func (c *Client) Watch(ctx context.Context, path string, seen func(Event) error) error {
 	return c.request(ctx, http.MethodGet, path, nil, func(from io.Reader) error {
 		for decoder := json.NewDecoder(from); ; c.received.Add(1) {

@@ -102,7 +102,7 @@ func (p *Process) Kill() {
 	p.cmd = nil
 }
 
-// Freeze makes the process stand still, as a machine without memory or a virtual one that is moved does. Thaw lets it go on.
+// Freeze makes the process stand still, as a machine without memory or a migrating virtual machine does. Thaw lets it go on.
 func (p *Process) Freeze() { p.signal(freeze) }
 
 // Thaw lets a frozen process go on.

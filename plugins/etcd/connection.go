@@ -25,7 +25,7 @@ import (
 
 // store is a bucket on etcd servers.
 //
-// It asks one server, and goes on to the next when that one fails. The client's library can spread the questions over all servers, but then a
+// It asks one server, and goes on to the next when that one fails. The client's library can spread the requests over all servers, but then a
 // server that stands still swallows each third of them for ten seconds and more, until it is found out. A lease does not last that long.
 type store struct {
 	config config
@@ -33,14 +33,14 @@ type store struct {
 	lost   func()
 	// connecting is held, by its one place, while a connection is made.
 	connecting chan struct{}
-	// sent and received count questions, and answers and changes.
+	// sent and received count requests, and answers and changes.
 	sent, received atomic.Uint64
 
 	mu sync.Mutex // guards the fields below
 	// current is nil when there is no connection; member is the index of its server, or of the one to try next.
 	current *connection
 	member  int
-	// server is the URL of the last server that answered; away: it does not any more.
+	// server is the URL of the last server that answered; unreachable: it does not any more.
 	server      string
 	unreachable bool
 	// refused is why the last login was refused, and until is when to try again.
@@ -106,7 +106,7 @@ func (s *store) connect(ctx context.Context, url string) (*connection, error) {
 	}
 	c := &connection{url: url, user: options.Username}
 	password := options.Password
-	// The library is not told of the login: when one has expired, it logs in with the expired one, is refused, logs in, and so on for ever.
+	// The library does not get the login: it would send an expired token with each new login, and be refused for ever.
 	options.Username, options.Password = "", ""
 	options.Endpoints, options.Logger, options.MaxUnaryRetries = []string{url}, zap.NewNop(), 1
 	options.DialOptions = []grpc.DialOption{grpc.WithChainUnaryInterceptor(failFast), grpc.WithChainStreamInterceptor(failFastStream)}
@@ -129,7 +129,7 @@ func (s *store) connect(ctx context.Context, url string) (*connection, error) {
 	return c, nil
 }
 
-// requestContext returns the context of a question: with the login, and for a server that has a leader.
+// requestContext returns the context of a request: with the login, and for a server that has a leader.
 func (c *connection) requestContext(ctx context.Context) context.Context {
 	if c.token != "" {
 		ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, c.token)
@@ -137,7 +137,7 @@ func (c *connection) requestContext(ctx context.Context) context.Context {
 	return clientv3.WithRequireLeader(ctx)
 }
 
-// failFast has a question fail with the reason when the server cannot be reached. The client's default is to wait for the server.
+// failFast makes a request fail with the reason when the server cannot be reached. The client's default is to wait for the server.
 func failFast(ctx context.Context, method string, request, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
 	return invoke(ctx, method, request, reply, cc, append(options, grpc.WaitForReady(false))...)
 }
@@ -148,8 +148,8 @@ func failFastStream(
 	return open(ctx, desc, cc, method, append(options, grpc.WaitForReady(false))...)
 }
 
-// disconnect ends a connection, and returns the reason. When another question has ended it already, that had the reason, and this one only failed with
-// it. The next connection is to another server.
+// disconnect ends a connection, and returns the reason. If another request has ended it already, that request's error is the reason.
+// The next connection is to another server.
 func (s *store) disconnect(c *connection, why error) error {
 	s.mu.Lock()
 	if s.current != c {
@@ -181,7 +181,7 @@ func (c *connection) close() {
 	_ = c.Close() // There is nothing to be done about it.
 }
 
-// request puts a question to a server, and to the others if that one cannot answer. The error has the reason of each.
+// request sends a request to a server, and to the others if that one cannot answer. The error has the reason of each.
 func (s *store) request(ctx context.Context, do func(context.Context, *connection) error) error {
 	var faults []error
 	// One more than there are servers, because the first may only have to log in again.

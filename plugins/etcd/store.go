@@ -61,8 +61,8 @@ func (s *store) Watch(ctx context.Context, prefix string, quiet time.Duration, s
 	if err != nil {
 		return err
 	}
-	// A server that has lost the others ends the watch. One that comes back with old data would tell nothing for long, and is found out by
-	// its silence.
+	// A server that has lost the others ends the watch. A server that comes back with old data reports nothing for long, and is noticed
+	// by its silence.
 	err = s.follow(c.requestContext(ctx), c, s.config.prefix+prefix, quiet, seen)
 	if ctx.Err() == nil && !final(err) {
 		err = s.disconnect(c, err)

@@ -38,7 +38,7 @@ func newLeases(c config, node elector.Node) *leases {
 	return l
 }
 
-// entryOf takes what the server says of a Lease that was asked for or written.
+// entryOf turns a Lease from the server into an entry, and remembers the spec of the role's Lease.
 func (l *leases) entryOf(key string, o object) (elector.Entry, error) {
 	if isRole(key) {
 		l.mu.Lock()
@@ -123,7 +123,7 @@ func (l *leases) object(key string, value []byte) (object, error) {
 	return o, nil
 }
 
-// Put writes the Lease of a node, which nobody else writes.
+// Put writes the Lease of a node, which no other node writes.
 func (l *leases) Put(ctx context.Context, key string, value []byte) error {
 	o, err := l.object(key, value)
 	if err != nil {

@@ -28,7 +28,7 @@ type metadata struct {
 	Annotations     map[string]string `json:"annotations,omitempty"`
 }
 
-// spec is what other programs read: who holds the lease and until when. A field that is nil stays as it is.
+// spec is what other programs read: the holder of the lease, and its end. A field that is nil stays as it is.
 type spec struct {
 	HolderIdentity       *string    `json:"holderIdentity,omitempty"`
 	LeaseDurationSeconds *int64     `json:"leaseDurationSeconds,omitempty"`
@@ -44,7 +44,7 @@ func (t microTime) MarshalJSON() ([]byte, error) {
 	return json.Marshal(t.UTC().Format("2006-01-02T15:04:05.000000Z"))
 }
 
-// The election's own words are in annotations of the Lease, and a label finds all Leases of a cluster.
+// The election's own values are in annotations of the Lease, and a label finds all Leases of a cluster.
 const (
 	clusterLabel = "understudy/lease"
 	// keyAnnotation is the election's key for the object, valueAnnotation its value.
@@ -82,14 +82,14 @@ func (o object) value() []byte {
 }
 
 // foreign is the record of a Lease that another program has written, as client-go's leaderelection does: it takes a Lease without a holder, or
-// whose holder has not renewed it for leaseDurationSeconds. What the election has recorded before still holds, but for who has the role.
+// whose holder has not renewed it for leaseDurationSeconds. What the election has recorded before still holds, except the holder.
 func (s spec) foreign(before lease.Record) lease.Record {
 	r := lease.Record{Session: "another program", Released: true, Offset: before.Offset, Set: before.Set, Pause: before.Pause}
 	if s.HolderIdentity != nil && *s.HolderIdentity != "" {
 		r.Node, r.Released = *s.HolderIdentity, false
 	}
 	if s.RenewTime != nil {
-		r.Write = uint64(s.RenewTime.UnixMicro()) // Each renewal counts as a new word of the holder.
+		r.Write = uint64(s.RenewTime.UnixMicro()) // It changes with each renewal.
 	}
 	if s.LeaseDurationSeconds != nil {
 		r.TTL = uint64(max(*s.LeaseDurationSeconds, 0)) * 1000
@@ -97,7 +97,7 @@ func (s spec) foreign(before lease.Record) lease.Record {
 	return r
 }
 
-// specOf says in the words of other programs what a record means. before is what the Lease has said until now.
+// specOf translates a record for other programs. before is the Lease's spec until now.
 func specOf(r lease.Record, now time.Time, before spec) spec {
 	holder, renewed := r.Node, microTime{now.Truncate(time.Microsecond)}
 	if r.Released {

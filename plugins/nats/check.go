@@ -23,11 +23,11 @@ const checkTimeout = 3 * time.Second
 type probeResult struct {
 	// url has no password in it.
 	url string
-	// refused: it does not know the login. away is why it cannot be asked, refused or not.
+	// err is why the server cannot be asked. refused: the reason is the login.
 	refused bool
 	err     error
 	version string
-	// created is when the bucket was created that this server knows; zero if it knows none. asked: it has answered that.
+	// created is the creation time of this server's bucket; zero if it has none. answered: it has answered the request for it.
 	created  time.Time
 	answered bool
 }

@@ -63,7 +63,7 @@ func (s *server) remember(kv jetstream.KeyValue) {
 	s.kv = kv
 }
 
-// The codes of the servers' errors when a bucket is to be kept on more servers than there are: for one that stands alone, for a cluster.
+// The codes of the servers' errors when a bucket is to be kept on more servers than there are: from a single server, and from a cluster.
 const (
 	replicasNotSupported = 10074
 	noSuitablePeers      = 10005

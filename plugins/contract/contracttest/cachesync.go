@@ -28,7 +28,7 @@ func runCacheSync(t *testing.T, start func(t testing.TB) node) {
 		}
 	})
 
-	t.Run("who does not lead commits nothing", func(t *testing.T) {
+	t.Run("a mirror that does not lead commits nothing", func(t *testing.T) {
 		n := configured(t, start)
 		if got := n.commit(t, term, received("m1")); got != contract.NotLeading {
 			t.Errorf("before Lead: %v", got)
@@ -95,7 +95,7 @@ func runCacheSync(t *testing.T, start func(t testing.TB) node) {
 		}
 	})
 
-	t.Run("who lists has everything, with payloads one by one", func(t *testing.T) {
+	t.Run("a Lister has everything, with payloads one by one", func(t *testing.T) {
 		n := configured(t, start)
 		lister, ok := n.CacheSync.(contract.Lister)
 		if !ok {
@@ -135,7 +135,7 @@ func runCacheSync(t *testing.T, start func(t testing.TB) node) {
 		}
 	})
 
-	t.Run("who is asked says which messages have come to their end", func(t *testing.T) {
+	t.Run("a Finisher says which messages have come to their end", func(t *testing.T) {
 		n := configured(t, start)
 		finisher, ok := n.CacheSync.(contract.Finisher)
 		if !ok {
@@ -174,7 +174,7 @@ func runCacheSync(t *testing.T, start func(t testing.TB) node) {
 		}
 	})
 
-	t.Run("who adopts says so until it is told to stop", func(t *testing.T) {
+	t.Run("an Adopter reports until it is stopped", func(t *testing.T) {
 		n := configured(t, start)
 		adopter, ok := n.CacheSync.(contract.Adopter)
 		if !ok {
@@ -192,7 +192,7 @@ func runCacheSync(t *testing.T, start func(t testing.TB) node) {
 		}
 	})
 
-	t.Run("who asks returning nodes what they have finished says so until it is told to stop", func(t *testing.T) {
+	t.Run("a Reconciler reports until it is stopped", func(t *testing.T) {
 		n := configured(t, start)
 		reconciler, ok := n.CacheSync.(contract.Reconciler)
 		if !ok {

@@ -118,7 +118,7 @@ func (c *Candidate) Open() bool {
 	return c.openLocked()
 }
 
-// Role is what the host has been told last.
+// Role is the last report that the host has got.
 func (c *Candidate) Role() contract.RoleReport {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -141,7 +141,7 @@ func (c *Candidate) StandStill(still bool) {
 	c.silent = still
 }
 
-// BeWatched has the host tell where its process can be watched. It has to do so before it leads.
+// BeWatched has the host report where its process can be watched. It has to do so before it leads.
 func (c *Candidate) BeWatched(hosts *Hosts) {
 	at := hosts.listen(c.ID)
 	c.mu.Lock()
@@ -149,7 +149,7 @@ func (c *Candidate) BeWatched(hosts *Hosts) {
 	c.hosts, c.report.Liveness = hosts, at
 }
 
-// Die ends the host without a word, as kill -9 does. The plugin outlives it for a moment, in which it may still speak for the host.
+// Die ends the host without a resignation, as kill -9 does. The plugin outlives it for a moment, in which it may still renew the lease.
 func (c *Candidate) Die(moment time.Duration) {
 	c.mu.Lock()
 	c.opened, c.silent = contract.Term{}, true

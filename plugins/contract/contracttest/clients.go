@@ -1,4 +1,4 @@
-// Package contracttest is a conformance suite for plugins: whoever writes one runs it, in the test's own
+// Package contracttest is a conformance suite for plugins: a plugin's author runs it, in the test's own
 // process and as the binary that users get.
 package contracttest
 
@@ -65,7 +65,7 @@ func newClient(t testing.TB, path string) *plugin.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = os.RemoveAll(sockets) }) // Who is killed leaves a socket.
+	t.Cleanup(func() { _ = os.RemoveAll(sockets) }) // A killed plugin leaves its socket.
 	command := exec.Command(path)
 	command.Env = []string{"PLUGIN_UNIX_SOCKET_DIR=" + sockets}
 	client := plugin.NewClient(&plugin.ClientConfig{

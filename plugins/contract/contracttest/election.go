@@ -59,7 +59,7 @@ func RunElection(t *testing.T, within func(*testing.T, func(*testing.T)), newClu
 type trial struct {
 	*testing.T
 	Cluster
-	// simulated: no node is ever held up, so that it is known who comes first.
+	// simulated: no node is ever held up, so that the next master is known.
 	simulated bool
 	nodes     []*Candidate
 	// latest is the last term in which a node has worked; terms has the node of each number.
@@ -287,7 +287,7 @@ func (t *trial) insync() {
 	}
 	record(2, ids...)
 	t.live(t.Silence/2, first)
-	// The successor that was named lacks messages: the one that does not has to lead.
+	// The successor that was named lacks messages: the node in the set has to lead.
 	if next := t.resign(first, left.ID); next != member {
 		t.Fatalf("%s leads, and was left out of the in-sync set", next.ID)
 	}

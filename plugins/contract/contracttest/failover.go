@@ -22,7 +22,7 @@ func runFailover(t *testing.T, start func(t testing.TB) node) {
 		s.mustEnd(t)
 	})
 
-	t.Run("who cannot lead does not", func(t *testing.T) {
+	t.Run("a node that cannot lead does not", func(t *testing.T) {
 		n := ready(t, start)
 		s := openSession(t, n.Failover)
 		s.reports <- contract.HostReport{Clock: 1, AtRest: true, Reason: "the suite does not lead"}

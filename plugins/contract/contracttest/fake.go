@@ -19,7 +19,7 @@ func Plugin(name string) contract.Plugin {
 	return contract.Plugin{Name: name, Version: "test", Agent: &Agent{Name: name}, Failover: &Failover{}, CacheSync: NewMirror()}
 }
 
-// Agent remembers what it was told.
+// Agent records the calls that it gets.
 type Agent struct {
 	Name string
 	// OnBefore answers Before, if it is set.
@@ -87,7 +87,7 @@ func (a *Agent) Shutdown(context.Context) error {
 	return nil
 }
 
-// Seen is what an Agent was told.
+// Seen is the calls that an Agent has got.
 type Seen struct {
 	Premain  contract.Premain
 	Events   []profiler.StepEvent
@@ -97,7 +97,7 @@ type Seen struct {
 	Ended    bool
 }
 
-// Seen tells what the agent was told so far.
+// Seen returns the calls so far.
 func (a *Agent) Seen() Seen {
 	a.mu.Lock()
 	defer a.mu.Unlock()

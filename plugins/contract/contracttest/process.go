@@ -74,7 +74,7 @@ func runProcess(t *testing.T, path string) {
 	})
 }
 
-// refusesStrangers: who can reach the socket, and has not the host's key, must not be talked to.
+// refusesStrangers: a client that reaches the socket without the host's key gets no answer.
 func refusesStrangers(t *testing.T, path string) {
 	p := begin(t, path)
 	parts := strings.Split(p.hello, "|")

@@ -24,7 +24,7 @@ func survivesSignals(t *testing.T, path string) {
 		if err := syscall.Kill(pid, signal); err != nil {
 			t.Fatal(err)
 		}
-		// Whoever dies of a signal does so before it does anything else; the answers are to one who ends a moment later.
+		// A process that dies of the signal does so at once; the calls find a process that ends a moment later.
 		for range 3 {
 			if err := protocol.Ping(); err != nil {
 				t.Fatalf("%s ended it: %v; only the host ends a plugin", signal, err)

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// Config is what the suite tells a plugin.
+// Config is what the suite passes to a plugin.
 type Config struct {
 	// Options is what follows the = of -agent:NAME=OPTIONS.
 	Options string
@@ -68,7 +68,7 @@ func (n node) premain(t testing.TB) contract.Premain {
 	}
 }
 
-// byHand: who starts a plugin from a shell learns what it is.
+// byHand: a plugin that is started from a shell says what it is.
 func byHand(t *testing.T, path string) {
 	ctx := within(t)
 	command := exec.CommandContext(ctx, path)
@@ -88,7 +88,7 @@ func byHand(t *testing.T, path string) {
 	}
 }
 
-// isContextError: the call was given up, which the callee may say in its own words or the context's.
+// isContextError: the call was given up, which the callee may report by its own error or the context's.
 func isContextError(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }

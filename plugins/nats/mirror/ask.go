@@ -23,11 +23,11 @@ const (
 
 // Ask implements contract.Courier.
 func (m *Mirror) Ask(ctx context.Context, nodeID string, question []byte) ([]byte, error) {
-	k, err := m.configured()
+	r, err := m.configured()
 	if err != nil {
 		return nil, err
 	}
-	answer, err := k.stream.ask(ctx, nodeID, question)
+	answer, err := r.stream.ask(ctx, nodeID, question)
 	if err != nil {
 		return nil, fmt.Errorf("ask node %s: %w", nodeID, err)
 	}
@@ -36,11 +36,11 @@ func (m *Mirror) Ask(ctx context.Context, nodeID string, question []byte) ([]byt
 
 // Questions implements contract.Courier.
 func (m *Mirror) Questions(ctx context.Context, answer contract.Answer) error {
-	k, err := m.configured()
+	r, err := m.configured()
 	if err != nil {
 		return err
 	}
-	return k.stream.questions(ctx, answer)
+	return r.stream.questions(ctx, answer)
 }
 
 func (s *server) asking(node string) string { return s.config.questions + "." + connection.Token(node) }

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	"github.com/understudy-ha/understudy/plugins/nats/streamlog"
 )
@@ -21,9 +20,9 @@ import (
 type stream interface {
 	// end finds the last message. It makes the stream if it is not there.
 	end(ctx context.Context) (end, error)
-	// store stores a frame. After an error it may be stored all the same; one that wraps errFull says that there is no room.
+	// store stores a frame. After an error it may be stored all the same; the error wraps errFull if there is no room.
 	store(ctx context.Context, f *streamlog.Frame) error
-	// read tells of the frames after a sequence, from one goroutine. It returns when ctx ends, or when it may have missed something.
+	// read reports the frames after a sequence, from one goroutine. It returns when ctx ends, or when it may have missed something.
 	read(ctx context.Context, after uint64, seen func(sequence uint64, f *streamlog.Frame)) error
 	// discard drops the messages before a sequence.
 	discard(ctx context.Context, before uint64) error
@@ -36,7 +35,7 @@ type stream interface {
 	close()
 }
 
-// end is the end of the stream; made tells it from another one of the same name.
+// end is the end of the stream; created distinguishes the stream from an earlier one of the same name.
 type end struct {
 	streamlog.Place
 	created time.Time
@@ -45,7 +44,7 @@ type end struct {
 // errFull: the servers have no room for more.
 var errFull = errors.New("there is no room")
 
-// about is what the status tells of the servers.
+// about describes the servers for the status.
 type about struct {
 	// address is host:port of the server that is connected, or of the first one.
 	address string
@@ -62,7 +61,7 @@ type Mirror struct {
 	log     *slog.Logger
 	open    opener
 
-	mu      sync.RWMutex // guards keeper
+	mu      sync.RWMutex // guards replica
 	replica *replica     // nil before Configure
 }
 
@@ -72,7 +71,7 @@ var (
 	_ contract.Finisher  = (*Mirror)(nil)
 )
 
-// New returns a mirror that waits for its Configure. The version is told to the host.
+// New returns a mirror that waits for its Configure. The version is reported to the host.
 func New(version string, log *slog.Logger) *Mirror {
 	return &Mirror{version: version, log: log, open: connect}
 }
@@ -100,22 +99,22 @@ func (m *Mirror) Configure(_ context.Context, from contract.MirrorConfig) (contr
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(max(1, runtime.NumCPU()/2)) // An election alone has one. The host needs processors, too.
 	}
-	k := newReplica(c, m.log)
-	if k.stream, err = m.open(c, fmt.Sprintf("understudy mirror %s %s", from.Cluster, from.NodeID), m.log); err != nil {
+	r := newReplica(c, m.log)
+	if r.stream, err = m.open(c, fmt.Sprintf("understudy mirror %s %s", from.Cluster, from.NodeID), m.log); err != nil {
 		return contract.MirrorInfo{}, err
 	}
-	k.start()
-	m.replica = k
-	return contract.MirrorInfo{Name: "nats", Version: m.version, Address: k.stream.about().address}, nil
+	r.start()
+	m.replica = r
+	return contract.MirrorInfo{Name: "nats", Version: m.version, Address: r.stream.about().address}, nil
 }
 
 // Lead implements contract.CacheSync.
 func (m *Mirror) Lead(ctx context.Context, term contract.Term) (contract.Lead, error) {
-	k, err := m.configured()
+	r, err := m.configured()
 	if err != nil {
 		return contract.Lead{}, err
 	}
-	lead, err := k.lead(ctx, term)
+	lead, err := r.lead(ctx, term)
 	if err != nil {
 		return contract.Lead{}, fmt.Errorf("lead the mirror in term %v: %w", term, err)
 	}
@@ -124,36 +123,36 @@ func (m *Mirror) Lead(ctx context.Context, term contract.Term) (contract.Lead, e
 
 // Follow implements contract.CacheSync.
 func (m *Mirror) Follow(context.Context) (refusedBy contract.Term, err error) {
-	k, err := m.configured()
+	r, err := m.configured()
 	if err != nil {
 		return contract.Term{}, err
 	}
-	return k.follow(), nil
+	return r.follow(), nil
 }
 
 // Commit implements contract.CacheSync.
 func (m *Mirror) Commit(ctx context.Context, term contract.Term, op contract.Op, quiet bool, settle func(contract.CommitResult, error)) {
-	k, err := m.configured()
+	r, err := m.configured()
 	if err != nil {
 		if settle != nil {
 			settle(contract.NotLeading, err)
 		}
 		return
 	}
-	k.commit(ctx, term, op, quiet, settle)
+	r.commit(ctx, term, op, quiet, settle)
 }
 
-// progressInterval is how often mere progress is told.
+// progressInterval is how often mere progress is reported.
 const progressInterval = 100 * time.Millisecond
 
 // Watch implements contract.CacheSync.
 func (m *Mirror) Watch(ctx context.Context, changed func(contract.MirrorState)) error {
-	k, err := m.configured()
+	r, err := m.configured()
 	if err != nil {
 		return err
 	}
 	for {
-		state, progressed, roleChanged := k.state()
+		state, progressed, roleChanged := r.state()
 		changed(state)
 		select {
 		case <-progressed:
@@ -171,56 +170,41 @@ func (m *Mirror) Watch(ctx context.Context, changed func(contract.MirrorState)) 
 
 // Status implements contract.CacheSync.
 func (m *Mirror) Status(context.Context) (contract.MirrorStatus, error) {
-	k, err := m.configured()
+	r, err := m.configured()
 	if err != nil {
 		return contract.MirrorStatus{}, err
 	}
-	return k.status(), nil
+	return r.status(), nil
 }
 
 // Entries implements contract.Lister.
 func (m *Mirror) Entries(_ context.Context, messageID string) (contract.EntryList, error) {
-	k, err := m.configured()
+	r, err := m.configured()
 	if err != nil {
 		return contract.EntryList{}, err
 	}
-	return k.entries(messageID), nil
+	return r.entries(messageID), nil
 }
 
 // Finished implements contract.Finisher.
 func (m *Mirror) Finished(_ context.Context, ids []string, before contract.HeldMessages) ([]string, contract.HeldMessages, error) {
-	k, err := m.configured()
+	r, err := m.configured()
 	if err != nil {
 		return nil, contract.HeldMessages{}, err
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	finished, held := k.tableLocked().FinishedOf(ids, before, time.Now().UnixMilli())
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	finished, held := r.tableLocked().FinishedOf(ids, before, time.Now().UnixMilli())
 	return finished, held, nil
 }
 
 // Shutdown implements contract.CacheSync.
 func (m *Mirror) Shutdown(context.Context) error {
 	m.mu.RLock()
-	k := m.replica
+	r := m.replica
 	m.mu.RUnlock()
-	if k != nil {
-		k.close()
+	if r != nil {
+		r.close()
 	}
 	return nil
-}
-
-// settlement is an answer that has to be given when the keeper's lock is free.
-type settlement struct {
-	settle func(contract.CommitResult, error)
-	result cluster.CommitResult
-	err    error
-}
-
-func deliver(due []settlement) {
-	for _, s := range due {
-		if s.settle != nil {
-			s.settle(s.result, s.err)
-		}
-	}
 }

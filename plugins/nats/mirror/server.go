@@ -113,7 +113,7 @@ func (s *server) explain(err error) error {
 	return err
 }
 
-// checkStream refuses a stream that somebody has made, and that forgets messages by itself.
+// checkStream refuses a stream that an administrator has made, if it drops messages by itself.
 func checkStream(c jetstream.StreamConfig) error {
 	switch {
 	case c.Retention != jetstream.LimitsPolicy:
@@ -147,7 +147,7 @@ func (s *server) end(ctx context.Context) (place end, err error) {
 	return place, err
 }
 
-// parseTerm reads what cluster.Term.String has written. It is zero for a message that somebody else has written.
+// parseTerm reads what cluster.Term.String has written. It is zero for a message of another program.
 func parseTerm(text string) cluster.Term {
 	number, node, _ := strings.Cut(text, ":")
 	n, err := strconv.ParseUint(number, 10, 64)

@@ -8,57 +8,57 @@ import (
 	"github.com/understudy-ha/understudy/plugins/nats/streamlog"
 )
 
-// followTime is how long a change waits for the one that was to follow it at once.
+// followTime is how long a change with Op.More waits for the next change.
 const followTime = 5 * time.Millisecond
 
-// verifyInterval is how often a master that has nothing to write looks whether the servers still have what it has written.
+// verifyInterval is how often a master that has nothing to write checks that the servers still have what it has written.
 const verifyInterval = 10 * time.Second
 
 // write brings what this node writes as a master to the servers, one frame at a time. While one is under way the next changes gather.
-func (k *replica) write() {
+func (r *replica) write() {
 	verify := time.NewTicker(verifyInterval)
 	defer verify.Stop()
-	for failures := 0; k.life.Err() == nil; {
-		k.mu.Lock()
-		if k.follows {
-			k.follows = false
+	for failures := 0; r.life.Err() == nil; {
+		r.mu.Lock()
+		if r.follows {
+			r.follows = false
 			select {
-			case <-k.written: // It was filled by what is there already.
+			case <-r.written: // It was filled by what is there already.
 			default:
 			}
-			k.mu.Unlock()
+			r.mu.Unlock()
 			select {
-			case <-k.written:
+			case <-r.written:
 			case <-time.After(followTime):
-			case <-k.life.Done():
+			case <-r.life.Done():
 			}
 			continue
 		}
-		writer := k.writer
+		writer := r.writer
 		var f *streamlog.Frame
 		if writer != nil {
 			f = writer.Next()
 		}
-		k.mu.Unlock()
+		r.mu.Unlock()
 		if f != nil {
-			storing, cancel := context.WithTimeout(k.life, requestTimeout)
-			err := k.stream.store(storing, f)
+			storing, cancel := context.WithTimeout(r.life, requestTimeout)
+			err := r.stream.store(storing, f)
 			cancel()
 			if err == nil {
 				failures = 0
-				k.settle(writer, func() { writer.Stored(f.Sequence()) })
+				r.settle(writer, func() { writer.Stored(f.Sequence()) })
 				continue
 			}
-			k.mu.Lock()
-			if k.writer == writer {
-				k.setFaultLocked(err)
+			r.mu.Lock()
+			if r.writer == writer {
+				r.setFaultLocked(err)
 			}
-			k.mu.Unlock()
+			r.mu.Unlock()
 		} else {
 			select {
-			case <-k.written:
+			case <-r.written:
 				continue
-			case <-k.life.Done():
+			case <-r.life.Done():
 				continue
 			case <-verify.C:
 				if writer == nil {
@@ -69,30 +69,30 @@ func (k *replica) write() {
 		}
 		for resynced := false; !resynced; failures++ {
 			if failures > 0 {
-				sleep(k.life, min(retryFirst<<min(failures, 10), retryMax))
+				sleep(r.life, min(retryFirst<<min(failures, 10), retryMax))
 			}
-			resynced = k.resync(writer, failures)
+			resynced = r.resync(writer, failures)
 		}
 	}
 }
 
-// settle notes what the servers have stored, if this node still writes that term, and answers those who wait for it.
-func (k *replica) settle(writer *streamlog.Writer, note func()) {
-	k.mu.Lock()
-	if k.writer != writer {
-		k.mu.Unlock()
+// settle notes what the servers have stored, if this node still writes that term, and answers the changes that are committed by it.
+func (r *replica) settle(writer *streamlog.Writer, note func()) {
+	r.mu.Lock()
+	if r.writer != writer {
+		r.mu.Unlock()
 		return
 	}
 	before := writer.Last()
 	if note(); writer.Last() != before || writer.Pending() == 0 {
-		k.setFaultLocked(nil)
+		r.setFaultLocked(nil)
 	}
 	if obsolete := writer.Obsolete(); obsolete > 0 {
-		k.running.Go(func() { k.discard(obsolete) })
+		r.running.Go(func() { r.discard(obsolete) })
 	}
-	due := k.settledLocked()
-	k.notifyProgressLocked()
-	k.mu.Unlock()
+	due := r.settledLocked()
+	r.notifyProgressLocked()
+	r.mu.Unlock()
 	deliver(due)
 }
 
@@ -100,50 +100,50 @@ func (k *replica) settle(writer *streamlog.Writer, note func()) {
 const maxStale = 10
 
 // resync finds out what became of the stream, also of a frame that got no good answer, and reports whether the writing can go on, or is over.
-func (k *replica) resync(writer *streamlog.Writer, failures int) bool {
-	found, err := k.findEnd(k.life)
-	k.mu.Lock()
-	if k.writer != writer || k.life.Err() != nil {
-		k.mu.Unlock()
+func (r *replica) resync(writer *streamlog.Writer, failures int) bool {
+	found, err := r.findEnd(r.life)
+	r.mu.Lock()
+	if r.writer != writer || r.life.Err() != nil {
+		r.mu.Unlock()
 		return true
 	}
 	if err != nil {
-		k.setFaultLocked(err)
-		k.mu.Unlock()
+		r.setFaultLocked(err)
+		r.mu.Unlock()
 		return false
 	}
 	if writer.Term().Less(found.Term) {
-		k.refusedBy = found.Term
-		k.log.Warn("a later term writes the mirror's stream, so this node has lost its role", "term", writer.Term().String(), "later", found.Term.String())
-		due := k.becomeReaderLocked(&refusedError{found.Term})
-		k.mu.Unlock()
+		r.refusedBy = found.Term
+		r.log.Warn("a later term writes the mirror's stream, so this node has lost its role", "term", writer.Term().String(), "later", found.Term.String())
+		due := r.becomeReaderLocked(&refusedError{found.Term})
+		r.mu.Unlock()
 		deliver(due)
 		return true
 	}
-	same := k.created.Equal(found.created)
+	same := r.created.Equal(found.created)
 	if same && writer.Stale(found.Place) && failures < maxStale {
-		k.setFaultLocked(fmt.Errorf("its last message is %d, and was a later one before", found.Sequence))
-		k.mu.Unlock()
+		r.setFaultLocked(fmt.Errorf("its last message is %d, and was a later one before", found.Sequence))
+		r.mu.Unlock()
 		return false
 	}
-	k.mu.Unlock()
-	k.settle(writer, func() {
+	r.mu.Unlock()
+	r.settle(writer, func() {
 		// An administrator may have changed them, or the servers.
-		if fits := writer.SetLimits(k.stream.limits()); same && writer.Resume(found.Place) && fits {
+		if fits := writer.SetLimits(r.stream.limits()); same && writer.Resume(found.Place) && fits {
 			return
 		}
-		k.log.Warn("the mirror's stream is not as this node has left it, or takes smaller messages; everything is written down anew", "stream", k.config.stream, "last", found.Sequence)
+		r.log.Warn("the mirror's stream is not as this node has left it, or takes smaller messages; everything is written down anew", "stream", r.config.stream, "last", found.Sequence)
 		writer.Restart(found.Sequence)
-		k.created = found.created
+		r.created = found.created
 	})
 	return true
 }
 
-// discard drops what a checkpoint has replaced. After a failure mend finds the messages still there, and has them dropped again.
-func (k *replica) discard(before uint64) {
-	ctx, cancel := context.WithTimeout(k.life, requestTimeout)
+// discard drops what a checkpoint has replaced. After a failure resync finds the messages still there, and has them dropped again.
+func (r *replica) discard(before uint64) {
+	ctx, cancel := context.WithTimeout(r.life, requestTimeout)
 	defer cancel()
-	if err := k.stream.discard(ctx, before); err != nil {
-		k.log.Debug("what is obsolete in the mirror's stream is dropped later", "before", before, "error", err)
+	if err := r.stream.discard(ctx, before); err != nil {
+		r.log.Debug("what is obsolete in the mirror's stream is dropped later", "before", before, "error", err)
 	}
 }

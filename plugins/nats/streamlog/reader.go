@@ -22,12 +22,12 @@ type Reader struct {
 	partTerm cluster.Term
 	// begun is the sequence of the first frame of the last record.
 	begun uint64
-	// whole: whoever reads the stream from the sequence from on gets this table.
+	// whole: a new reader that begins at the sequence from gets this table.
 	whole bool
 	from  uint64
-	// fallback is the table from before Anew, as long as the stream is behind it; nil otherwise.
+	// fallback is the table from before Rewind, as long as the stream is behind it; nil otherwise.
 	fallback *fallback
-	// checkpoint is the one that is being read; nil if there is none.
+	// checkpoint is being read; nil between checkpoints.
 	checkpoint *checkpoint
 	extent     extent
 }
@@ -49,7 +49,7 @@ type checkpoint struct {
 	later []ledger.LogEntry
 }
 
-// extent is about how many bytes whoever begins to read finds: those of the last checkpoint, and of the changes since it began.
+// extent is about how many bytes a new reader has to read: those of the last checkpoint, and of the changes since it began.
 type extent struct{ checkpoint, changes int }
 
 // NewReader returns a reader that has read nothing. The limits are those of the table.
@@ -57,7 +57,7 @@ func NewReader(limits ledger.Limits) *Reader {
 	return &Reader{limits: limits, table: ledger.New(limits), whole: true}
 }
 
-// Table is what the frames have made so far, or that of before Anew while it is ahead of the stream. It belongs to the reader.
+// Table is what the frames have made so far, or the table from before Rewind while the stream is behind it. It belongs to the reader.
 func (r *Reader) Table() *ledger.Table {
 	if r.fallback != nil {
 		return r.fallback.table
@@ -80,8 +80,7 @@ func (r *Reader) Complete() bool {
 // master has to write a checkpoint first.
 func (r *Reader) Whole(first uint64) bool { return r.whole && r.fallback == nil && first <= r.from }
 
-// Rewind has the stream be read from its beginning: it is not the one that was read so far, because somebody has deleted or restored it. The table is
-// kept until the stream has a later one.
+// Rewind begins to read from the start, because the stream was deleted or restored. The table is kept until the stream has caught up with it.
 func (r *Reader) Rewind() {
 	kept := r.fallback
 	if at := r.table.Position(); kept == nil && at.Index > 0 {
@@ -101,7 +100,7 @@ func (r *Reader) Take(sequence uint64, f *Frame) error {
 	}
 	r.last = sequence
 	if f.Term.IsZero() {
-		return nil // Somebody else has written it.
+		return nil // Another program has written it.
 	}
 	if !f.Rest {
 		r.begun = sequence

@@ -5,11 +5,11 @@
 //
 // The rules that keep a master that has lost its role from writing:
 //
-//   - Each message, a Frame, names the sequence of the one that it follows, and the servers refuse it if another one is the last.
+//   - Each message, a Frame, names the sequence of the frame before it, and the servers refuse it unless that is the last message.
 //   - A writer sends a frame when the one before is known to be stored, and changes gather meanwhile. If it sent two, the second could come to
-//     follow somebody else's message that has got the sequence of the first.
-//   - A new master has read the whole stream when it writes the first entry of its term, the fence. From then on all that an older one sends
-//     is refused. What was confirmed to that one before stands ahead of the fence, and was read.
+//     follow another writer's message that has got the sequence of the first.
+//   - A new master has read the whole stream when it writes the first entry of its term, the fence. From then on all that an older master sends
+//     is refused. What was confirmed to the older master stands ahead of the fence, and was read.
 //   - A fence is written only by a node that has found no later term in the stream.
 package streamlog
 
@@ -29,7 +29,7 @@ type Frame struct {
 	After uint64
 	// Term is that of its writer.
 	Term cluster.Term
-	// Restarts is how often that had begun anew before (Writer.Restart).
+	// Restarts is how often the writer had begun anew before (Writer.Restart).
 	Restarts uint64
 	// Rest: the record has begun in the frame before; More: it goes on in the next one.
 	Rest, More bool
@@ -49,7 +49,7 @@ type Place struct {
 	// First is the sequence of the first message that is there, or that of the next one if there is none.
 	First uint64
 	// Sequence is that of the last message, 0 in a new stream; Term and Restarts are those of its Frame, zero if there is no message, or if
-	// somebody else has written it.
+	// another program has written it.
 	Sequence uint64
 	Term     cluster.Term
 	Restarts uint64

@@ -27,8 +27,8 @@ type Writer struct {
 	// gathered are changes of which there is no record yet.
 	gathered      []ledger.LogEntry
 	gatheredBytes int
-	// parts are what is left of the checkpoint that is being written, and began with the sequence from. alone: the stream has nothing else
-	// that is of use, so that changes follow after it.
+	// parts are what is left of the checkpoint that is being written, and began with the sequence from. rewriting: the stream has nothing else
+	// of use, so that changes wait for the end of the checkpoint.
 	parts     []ledger.Chunk
 	from      uint64
 	rewriting bool
@@ -167,7 +167,7 @@ func (w *Writer) beginCheckpoint() {
 func (w *Writer) recordPart() {
 	part := &w.parts[0]
 	message := translate.FromChunk(part)
-	if part.First { // Whoever has the table already need not read it.
+	if part.First { // A reader that has this table already skips the checkpoint.
 		message.Position = w.parts[len(w.parts)-1].Position.Proto()
 	}
 	body := encode(&mirrorv1.ReplicateRequest{Body: &mirrorv1.ReplicateRequest_Snapshot{Snapshot: message}})
@@ -234,8 +234,8 @@ func (w *Writer) Obsolete() uint64 {
 	return w.obsolete
 }
 
-// Resume goes on after a frame or its answer was lost: the stream ends at a place. It returns false if that cannot be, because somebody else
-// has written, or something that is needed is gone; Restart goes on all the same then.
+// Resume goes on after a frame or its answer was lost: the stream ends at a place. It returns false if that cannot be, because another writer
+// has written, or needed messages are missing; then the caller uses Restart.
 func (w *Writer) Resume(end Place) bool {
 	w.first = end.First
 	switch {
@@ -251,7 +251,7 @@ func (w *Writer) Resume(end Place) bool {
 	return true
 }
 
-// Stale reports whether a place is one that the stream has passed: a server may lag behind.
+// Stale reports whether the stream has passed a place already: a server may lag behind.
 func (w *Writer) Stale(end Place) bool { return end.Sequence < w.stored }
 
 // Restart goes on in a stream that ends with a sequence, and of which nothing is relied on: all begins with a checkpoint.
