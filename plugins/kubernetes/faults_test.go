@@ -165,7 +165,7 @@ func TestFaults(t *testing.T) {
 	contracttest.Await(t, patience, all)
 }
 
-// TestWatchRefused: a node that lacks the right to watch Leases leads all the same.
+// TestWatchRefused: a node that lacks the right to watch Leases leads all the same, and the configuration check names the right.
 func TestWatchRefused(t *testing.T) {
 	api := newFakeAPI(t)
 	api.set(func(f *fakeAPI) {
@@ -178,6 +178,10 @@ func TestWatchRefused(t *testing.T) {
 	})
 	a, _ := start(t, "a", "kubernetes.kubeconfig="+api.kubeconfig, "failover.delay=200")
 	contracttest.Await(t, patience, []*contracttest.Candidate{a})
+	_, err := a.Agent.(contract.Checker).Check(t.Context(), contract.Premain{Cluster: "orders", Properties: map[string]string{"kubernetes.kubeconfig": api.kubeconfig}})
+	if !strings.Contains(fmt.Sprint(err), "cannot watch resource leases") {
+		t.Errorf("the check says %v", err)
+	}
 }
 
 // TestElection is what every election has to pass.

@@ -71,19 +71,7 @@ func try(ctx context.Context, bucket Bucket, timeout time.Duration, prefix, key 
 			}
 			return nil
 		}},
-		{"watch the keys", func(ctx context.Context) error {
-			watching, cancel := context.WithCancel(ctx)
-			defer cancel()
-			seen := false
-			err := bucket.Watch(watching, prefix, timeout, func(Entry) {
-				seen = true
-				cancel()
-			})
-			if seen {
-				return nil
-			}
-			return err
-		}},
+		{"watch the keys", func(ctx context.Context) error { return tryWatch(ctx, bucket, timeout, prefix, key) }},
 		{"remove a key", func(ctx context.Context) error { return bucket.Remove(ctx, key) }},
 	} {
 		request, cancel := context.WithTimeout(ctx, timeout)
@@ -94,6 +82,28 @@ func try(ctx context.Context, bucket Bucket, timeout time.Duration, prefix, key 
 		}
 	}
 	return nil
+}
+
+// tryWatch changes a key after a watch has begun, and waits until the watch reports it. The first entries prove nothing: Kubernetes has one right
+// for listing keys and another for following them.
+func tryWatch(ctx context.Context, bucket Bucket, timeout time.Duration, prefix, key string) error {
+	const value = `{"changed":true}`
+	watching, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var written, seen bool
+	var writeErr error
+	err := bucket.Watch(watching, prefix, timeout, func(e Entry) {
+		if !written {
+			written, writeErr = true, bucket.Put(ctx, key, []byte(value))
+		}
+		if seen = seen || e.Key == key && string(e.Value) == value; seen || writeErr != nil {
+			cancel()
+		}
+	})
+	if seen {
+		return nil
+	}
+	return cmp.Or(writeErr, err)
 }
 
 // explainTimeout replaces a bare deadline error by its likely cause.
