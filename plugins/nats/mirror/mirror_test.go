@@ -392,6 +392,37 @@ func TestStreamsOfOthers(t *testing.T) {
 	a.commit(contract.OpReceived, "again", payload)
 }
 
+// TestCheckRights: the configuration check names a right that the login lacks for the stream, and changes nothing.
+func TestCheckRights(t *testing.T) {
+	logins := []struct{ user, denied, want string }{
+		{"all", "nothing", "<nil>"},
+		{"no-consumer", "$JS.API.CONSUMER.CREATE.>", "cannot read the stream"},
+		{"no-pull", "$JS.API.CONSUMER.MSG.NEXT.>", "cannot read the stream"},
+		{"no-purge", "$JS.API.STREAM.PURGE.>", "cannot purge the stream"},
+	}
+	s := natstest.Start(t, func(o *natsserver.Options) {
+		for _, l := range logins {
+			rights := &natsserver.Permissions{Publish: &natsserver.SubjectPermission{Deny: []string{l.denied}}}
+			o.Users = append(o.Users, &natsserver.User{Username: l.user, Password: "secret", Permissions: rights})
+		}
+	})
+	url := func(user string) string { return strings.Replace(s.URL(), "//", "//"+user+":secret@", 1) }
+	a := join(t, "a", connect, "nats.url="+url("all"), "nats.replicas=1")
+	a.lead(1)
+	a.commit(contract.OpReceived, "m", nil)
+	a.leave()
+	for _, l := range logins {
+		set := map[string]string{"nats.url": url(l.user), "nats.replicas": "1", "nats.mirror": "true"}
+		err := New("test", logTo(t)).Check(t.Context(), contract.MirrorConfig{NodeID: "x", Cluster: "orders", Properties: set})
+		if !strings.Contains(fmt.Sprint(err), l.want) {
+			t.Errorf("%s: %v, want %q", l.user, err, l.want)
+		}
+	}
+	if lead := join(t, "b", connect, "nats.url="+url("all"), "nats.replicas=1").lead(2); len(lead.Entries) != 1 {
+		t.Errorf("in flight after the checks: %+v", lead.Entries)
+	}
+}
+
 // TestNoServer: a node starts without a server, and waits for one.
 func TestNoServer(t *testing.T) {
 	port := freeport.For(t)

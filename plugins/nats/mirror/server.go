@@ -49,6 +49,10 @@ type server struct {
 
 // connect begins to connect. That no server answers is no error.
 func connect(c config, client string, log *slog.Logger) (stream, error) {
+	return newServer(c, client, log)
+}
+
+func newServer(c config, client string, log *slog.Logger) (*server, error) {
 	conn, err := c.connection.Connect(client, c.beat, log, func(err error) {
 		log.Warn("the mirror has lost its connection to NATS, trying again", "error", err)
 	})

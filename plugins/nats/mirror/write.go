@@ -143,7 +143,7 @@ func (r *replica) resync(writer *streamlog.Writer, failures int) bool {
 func (r *replica) discard(before uint64) {
 	ctx, cancel := context.WithTimeout(r.life, requestTimeout)
 	defer cancel()
-	if err := r.stream.discard(ctx, before); err != nil {
-		r.log.Debug("what is obsolete in the mirror's stream is dropped later", "before", before, "error", err)
+	if err := r.stream.discard(ctx, before); err != nil && r.life.Err() == nil {
+		r.log.Warn("old messages of the mirror's stream could not be purged; it grows until a later attempt succeeds", "stream", r.config.stream, "before", before, "error", err)
 	}
 }
