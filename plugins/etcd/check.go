@@ -50,6 +50,9 @@ func (s *store) Check(ctx context.Context) (warnings []string, err error) {
 			}
 			refused = true
 			continue
+		case errors.Is(f.err, context.DeadlineExceeded):
+			unreachable = append(unreachable, fmt.Errorf("etcd.endpoints: %s gives no answer within %s; a server answers only while a majority of them works", f.url, checkTimeout))
+			continue
 		case f.err != nil:
 			unreachable = append(unreachable, fmt.Errorf("etcd.endpoints: %w", f.err))
 			continue

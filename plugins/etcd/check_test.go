@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/understudy-ha/understudy/failover"
 	"github.com/understudy-ha/understudy/internal/freeport"
@@ -45,6 +47,20 @@ func TestCheck(t *testing.T) {
 				t.Errorf("warnings %q, want %q", got, tt.warning)
 			}
 		})
+	}
+}
+
+// TestCheckWithoutAnswer: the check says what it means that a server is silent.
+func TestCheckWithoutAnswer(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	if _, err := open(t, config{members: []string{"http://" + silent.Addr().String()}}).Check(ctx); !strings.Contains(fmt.Sprint(err), "only while a majority") {
+		t.Errorf("the check says %v", err)
 	}
 }
 
