@@ -22,7 +22,7 @@ func (m *Machine) claimTime() time.Duration {
 	case m.holderDied():
 		return k.changedAt + m.challengeTime() + delay
 	case !k.record.Released || !k.followed:
-		return max(k.renewedAt, k.gapEnd) + m.holderTTL() + delay
+		return max(k.renewedAt+m.holderTTL(), k.gapEnd+m.timing.TTL) + delay
 	case k.record.Successor == m.node:
 		return k.renewedAt
 	case k.record.Session == m.session: // This node has just resigned: the others come first.

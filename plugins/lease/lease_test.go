@@ -284,6 +284,14 @@ func TestLongerLease(t *testing.T) {
 	if s := m.Next(start); s.Action != lease.Wait || s.For != time.Minute {
 		t.Errorf("%+v, want to wait for a minute", s)
 	}
+	// A failed request does not begin the long wait anew: one a minute would keep the node from leading for good.
+	now := start + 30*time.Second
+	m.Disconnected()
+	m.SetHost(lease.Host{At: now, CanLead: true})
+	m.Found(now, 7, lease.Record{Node: "x", Session: "session of x", TTL: 60_000})
+	if s := m.Next(now); s.Action != lease.Wait || s.For != 30*time.Second {
+		t.Errorf("%+v, want to wait for the rest of the minute", s)
+	}
 	if _, err := lease.Decode([]byte(`{"node": "x", "session": "x", "ttl": 9999999999999}`)); err == nil {
 		t.Error("a lease of 300 years was read")
 	}
