@@ -192,7 +192,7 @@ role     master, term 7:a, for 1.5s
 why      promoted
 phase    running
 gate     open, valid for 4.2s
-stalls   2 times this process did not run when it should have
+stalls   2: this process did not run when it should have
 PAUSED   NOBODY IS PROMOTED, whatever happens; c said so; bootstrap resume ends it
          w HAS NOT CONFIRMED IT, and may promote itself: not heard for 9s
 quorum   3 voters (a, b, w), 2 are needed
@@ -213,7 +213,7 @@ role      master, term 7:a, for 1.5s
 why       promoted
 phase     running
 gate      open, valid for 4.2s
-stalls    2 times this process did not run when it should have
+stalls    2: this process did not run when it should have
 PAUSED    NOBODY IS PROMOTED, whatever happens; c said so; bootstrap resume ends it
           w HAS NOT CONFIRMED IT, and may promote itself: not heard for 9s
 quorum    3 voters (a, b, w), 2 are needed

@@ -112,7 +112,7 @@ func printNode(t *rows, s *controlv1.StatusResponse) {
 		t.row("stands", "not for election: %s", s.CannotLead)
 	}
 	if s.Stalls > 0 {
-		t.row("stalls", "%d times this process did not run when it should have", s.Stalls)
+		t.row("stalls", "%d: this process did not run when it should have", s.Stalls)
 	}
 }
 
@@ -416,7 +416,11 @@ func cannotLead(p *failoverv1.PeerStatus) bool {
 func peerMirrors(s *controlv1.StatusResponse) map[string]string {
 	mirrors := map[string]string{}
 	for _, p := range s.GetElection().GetPeers() {
-		if p.MirrorInSync && node.Hears(p, s.PatienceNanos) {
+		switch {
+		case !node.Hears(p, s.PatienceNanos):
+		case p.Role == failoverv1.Role_ROLE_MASTER && p.NodeId == s.GetMirror().GetMasterId():
+			mirrors[p.NodeId] = "leads" // A mirror on servers has no peers of its own.
+		case p.MirrorInSync:
 			mirrors[p.NodeId] = "in sync"
 		}
 	}

@@ -80,3 +80,15 @@ func TestMirrorStatus(t *testing.T) {
 		}
 	}
 }
+
+// A mirror on servers knows no other mirrors, so the election has to say what they do.
+func TestMirrorsWithoutPeers(t *testing.T) {
+	s := standbyStatus()
+	s.Mirror.Peers = nil
+	for _, p := range s.Election.Peers {
+		p.MirrorInSync = true
+	}
+	if mirrors := peerMirrors(s); mirrors["b"] != "leads" || mirrors["c"] != "in sync" {
+		t.Errorf("%v", mirrors)
+	}
+}

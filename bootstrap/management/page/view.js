@@ -236,7 +236,7 @@ function takeovers(c, changes) {
   const heading = title('Takeovers');
   const missing = peersOf(c.own).filter((p) => !p.witness && !c.said.has(p.nodeId)).map((p) => p.nodeId).sort();
   if (changes.fault) return section('takeovers', heading, paragraph('bad', changes.fault));
-  if (!changes.value.length) return section('takeovers', heading, paragraph('', 'No node has changed its role yet.'));
+  if (!changes.value.length && !missing.length) return section('takeovers', heading, paragraph('', 'No node has changed its role yet.'));
   return section('takeovers', heading,
     table([['When', 'short'], ['Node'], ['What', 'short'], ['Term', 'short'], ['Cost'], ['Messages'], ['Why']], [...changes.value].reverse().map(takeover)),
     missing.length ? paragraph('quiet', 'The reports of ', names(missing), ' are missing.') : '');
