@@ -27,7 +27,11 @@ const patience = 60 * time.Second
 // distDir is where the binaries are built once, by the first test that asks for them.
 var distDir = sync.OnceValues(func() (string, error) { return os.MkdirTemp("", "understudy-e2e-") })
 
+// built are the binaries of this tree, or those of the folder that UNDERSTUDY_DIST names: so a benchmark can compare two versions.
 var built = sync.OnceValues(func() (cluster.Binaries, error) {
+	if dist := os.Getenv("UNDERSTUDY_DIST"); dist != "" {
+		return cluster.InDist(dist)
+	}
 	dir, err := distDir()
 	if err != nil {
 		return cluster.Binaries{}, err
