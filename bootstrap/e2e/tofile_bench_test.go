@@ -73,7 +73,8 @@ func readingLines(b *testing.B) string {
 func workflowOn(b *testing.B, mirrored bool, settings string) *cluster.Node {
 	options := cluster.Options{
 		Nodes: 1, Properties: map[string]string{"cachesync.enabled": fmt.Sprint(mirrored)},
-		Adapter: "adapter:\n  id: bench\n  channels:\n    - workflows:\n        - {id: w, " + settings + "}\n",
+		Adapter: "adapter:\n  id: bench\n  channels:\n    - workflows:\n        - {id: w, " + settings + "}\n" +
+			"        - {consumer: {generate: {interval: 1h, mapping: root = 1}}, producer: {drop: {}}}\n", // or the node would end with its input
 	}
 	if mirrored {
 		options.Nodes = 2
@@ -103,8 +104,7 @@ func nativeLines(b *testing.B, workers int) func() time.Duration {
 
 func nodeLines(b *testing.B, workers int, mirrored bool) func() time.Duration {
 	output, file := appending(b)
-	// The endless second input keeps a node from ending with its file.
-	input := fmt.Sprintf("{sequence: {inputs: [%s, {generate: {interval: 1h, mapping: root = deleted()}}]}}", readingLines(b))
+	input := readingLines(b)
 	master := workflowOn(b, mirrored, fmt.Sprintf("pool: %d, consumer: %s, services: [{mapping: root = this}], producer: %s", workers, input, output))
 	workflow := func(command string) {
 		if _, err := master.Command(within(b), "workflow", command, "w"); err != nil {
