@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -27,8 +29,29 @@ func BenchmarkTakeover(b *testing.B) {
 // BenchmarkTakeoverToOutput is what a user feels of it: files are waiting, and the time is that from the signal to the first one that the
 // successor has written.
 func BenchmarkTakeoverToOutput(b *testing.B) {
-	b.Run("crash", func(b *testing.B) { outputs(b, crash) })
-	b.Run("handover", func(b *testing.B) { outputs(b, (*cluster.Node).Terminate) })
+	b.Run("crash", func(b *testing.B) { outputs(b, crash, "") })
+	b.Run("handover", func(b *testing.B) { outputs(b, (*cluster.Node).Terminate, "") })
+	b.Run("crash-500-workflows", func(b *testing.B) { outputs(b, crash, idleWorkflows(b, 499)) })
+	b.Run("crash-5000-failed", func(b *testing.B) { outputs(b, crash, failingWorkflow(b, 5000)) })
+}
+
+// idleWorkflows returns entries for a list of workflows that each watch an empty folder.
+func idleWorkflows(b *testing.B, n int) string {
+	var list strings.Builder
+	for i := range n {
+		fmt.Fprintf(&list, "        - {id: idle-%d, consumer: {fs: {directory: %q}}, producer: {drop: {}}}\n", i, b.TempDir())
+	}
+	return list.String()
+}
+
+// failingWorkflow returns an entry for a list of workflows that fills store and mirror with n failed messages.
+func failingWorkflow(b *testing.B, n int) string {
+	in := b.TempDir()
+	if err := os.WriteFile(filepath.Join(in, "lines"), []byte(strings.Repeat("no JSON\n", n)+"{}"), 0o600); err != nil {
+		b.Fatal(err)
+	}
+	return fmt.Sprintf("        - {id: failing, consumer: {fs: {directory: %q, quiet: 0}}, services: [{unarchive: {format: lines}}, {mapping: root = this}], "+
+		"producer: {drop: {}}}\n", in)
 }
 
 func crash(master *cluster.Node) error {
@@ -89,8 +112,10 @@ func takeovers(b *testing.B, end func(master *cluster.Node) error) {
 // backlog is how many files wait when a master is ended: more than it can write until then.
 const backlog = 500
 
-func outputs(b *testing.B, end func(master *cluster.Node) error) {
-	c := newCluster(b, cluster.Options{Nodes: 3})
+// outputs ends masters while files wait. others are further workflows of the nodes.
+func outputs(b *testing.B, end func(master *cluster.Node) error, others string) {
+	dir := b.TempDir()
+	c := newCluster(b, cluster.Options{Nodes: 3, Dir: dir, Adapter: cluster.Adapter(dir, cluster.AdapterOptions{}) + others})
 	master := up(b, c)
 	journals, want := c.Journals(), map[string]string{}
 	var took []time.Duration
