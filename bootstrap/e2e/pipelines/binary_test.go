@@ -28,12 +28,9 @@ func TestWithBinary(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if known[name] != "" {
-				t.Skip("known to fail: " + known[name])
-			}
 			p := readPipeline(t, filepath.Join("testdata", name+".yaml"))
 			want := p.expected(p.runNative(t))
-			if got, log := p.runProduct(t, start, want, patience); !got.equals(want) {
+			if got, log := p.runProduct(t, start, want); !got.equals(want) {
 				t.Errorf("%s\n%s\nlog:\n%s", p.About, difference(got, want), log)
 			}
 		})

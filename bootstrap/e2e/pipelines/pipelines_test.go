@@ -22,8 +22,6 @@ const (
 	// patience bounds every wait. It is no expectation of how long anything takes, but shorter than a workflow may try what
 	// cannot work.
 	patience = 20 * time.Second
-	// knownPatience is the patience with a pipeline that is known to fail: most of these never come to an end.
-	knownPatience = 3 * time.Second
 	// pause is between two looks at what a run has made so far.
 	pause = 5 * time.Millisecond
 )
@@ -34,34 +32,23 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", "16"); err != nil {
 		panic(err)
 	}
-	if len(known) > 0 { // What is broken off leaves goroutines of Benthos behind.
-		os.Exit(m.Run())
-	}
 	leaktest.Main(m,
 		// Benthos's subprocess components never ask how their process has ended.
 		goleak.IgnoreTopFunction("os/exec.(*Cmd).watchCtx"))
 }
 
-// TestPipelines fails for a pipeline whose result is wrong, and for one in the list of known failures whose result is right.
+// TestPipelines fails for a pipeline whose result is wrong.
 func TestPipelines(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.yaml")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("%d pipelines in testdata, %v", len(files), err)
 	}
-	unused := make(map[string]bool, len(known))
-	for name := range known {
-		unused[name] = true
-	}
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), ".yaml")
-		delete(unused, name)
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			compare(t, name, file)
+			compare(t, file)
 		})
-	}
-	for name := range unused {
-		t.Errorf("known has %s, but there is no such pipeline", name)
 	}
 }
 
@@ -78,14 +65,14 @@ func TestFilesOfBenthos(t *testing.T) {
 			t.Parallel()
 			want := p.expected(p.runNative(t))
 			p.asFile = true
-			if got, log := p.runProduct(t, p.startWork, want, patience); !got.equals(want) {
+			if got, log := p.runProduct(t, p.startWork, want); !got.equals(want) {
 				t.Errorf("%s\n%s\nlog:\n%s", p.About, difference(got, want), log)
 			}
 		})
 	}
 }
 
-func compare(t *testing.T, name, file string) {
+func compare(t *testing.T, file string) {
 	t.Helper()
 	p := readPipeline(t, file)
 	native := p.runNative(t)
@@ -93,18 +80,7 @@ func compare(t *testing.T, name, file string) {
 	if p.Expect != nil && want.equals(native) {
 		t.Error("expect says nothing that native Benthos does not do as well; remove it")
 	}
-	limit, reason := patience, known[name]
-	if reason != "" {
-		limit = knownPatience
-	}
-	got, log := p.runProduct(t, p.startWork, want, limit)
-	switch same := got.equals(want); {
-	case same && reason != "":
-		t.Errorf("the result is right now; remove %s from known (%s)", name, reason)
-	case same:
-	case reason != "":
-		t.Skipf("known to fail: %s\n%s", reason, difference(got, want))
-	default:
+	if got, log := p.runProduct(t, p.startWork, want); !got.equals(want) {
 		t.Errorf("%s\n%s\nlog:\n%s", p.About, difference(got, want), log)
 	}
 }

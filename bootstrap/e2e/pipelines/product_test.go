@@ -31,13 +31,11 @@ type worker interface {
 	said() string
 }
 
-// runProduct runs the pipeline as a workflow until its outcome is the wanted one, or nothing more can come, or the limit is over. start
+// runProduct runs the pipeline as a workflow until its outcome is the wanted one, or nothing more can come, or patience is over. start
 // returns the faults of the adapter file as its error.
-func (p *pipeline) runProduct(
-	t testing.TB, start func(t testing.TB, adapterFile string) (worker, error), want outcome, limit time.Duration,
-) (got outcome, log string) {
+func (p *pipeline) runProduct(t testing.TB, start func(t testing.TB, adapterFile string) (worker, error), want outcome) (got outcome, log string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	r := newReceiver(t, p.Receiver)
 	at := p.prepare(t, r)
@@ -79,7 +77,7 @@ func (p *pipeline) runProduct(
 		}
 	}
 	broken := ctx.Err() != nil && ended != nil
-	unstopped := w.stop(limit)
+	unstopped := w.stop(patience)
 	got = collect() // once more: nothing may have come after what was wanted
 	if broken {
 		got["end"] = "still at work when time was up\n"
@@ -184,7 +182,7 @@ func (w *work) said() string           { return w.log.String() }
 func (*work) late() bool               { return false }
 
 func (w *work) stop(limit time.Duration) error {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	w.stopped = true
 	return errors.Join(w.adapter.Stop(ctx), w.adapter.Close(ctx), w.made.Close(ctx))
