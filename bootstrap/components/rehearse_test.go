@@ -36,6 +36,8 @@ func TestBuildFindsFaultsOfInputsAndOutputs(t *testing.T) {
 		"producer: {drop_on: {error_patterns: ['('], output: {drop: {}}}}":                                                "regexp",
 		"producer: {fallback: [{drop: {}}, {resource: bad_out}]}":                                                         "nope",
 		"consumer: {broker: {inputs: [{type: stdin}]}}":                                                                   "",
+		"consumer: {broker: {inputs: [{stdin: {scanner: {to_the_end: {}}}, " + writes + "}]}}":                            "",
+		"consumer: {file: {paths: [DIR/in], scanner: {decompress: {algorithm: gzip}}}}":                                   "",
 		"consumer: {resource: good_in}":                                                                                   "",
 		"consumer: {socket_server: {network: unix, address: DIR/out}}":                                                    "",
 		"consumer: {broker: {inputs: [{generate: {mapping: root = 1, interval: ''}, " + writes + "}]}}":                   "",
@@ -47,10 +49,14 @@ func TestBuildFindsFaultsOfInputsAndOutputs(t *testing.T) {
 			other = "consumer: {stdin: {}}"
 		}
 		must(t, os.WriteFile(filepath.Join(dir, "in"), []byte("a\n"), 0o600))
-		cfg, made, err := configure(t, dir, strings.Replace(workflow(text, other), "adapter:\n", resources, 1), components.Options{})
+		log := &logBuffer{}
+		cfg, made, err := configure(t, dir, strings.Replace(workflow(text, other), "adapter:\n", resources, 1), components.Options{Logger: log.logger()})
 		must(t, err)
 		if err := errors.Join(made.Build(within(t), cfg.Specs)...); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", text, err, want)
+		}
+		if strings.Contains(log.String(), "level=ERROR") {
+			t.Errorf("%s: the log has %s", text, log.String())
 		}
 		if files, _ := filepath.Glob(filepath.Join(dir, "[io]*")); len(files) != 1 || filepath.Base(files[0]) != "in" {
 			t.Errorf("%s: the folder has %v", text, files)

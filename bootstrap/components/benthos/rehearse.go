@@ -82,7 +82,9 @@ func (r *Runtime) inertBelow(kind Kind, key string, node *yaml.Node) *yaml.Node 
 
 // inertLeaf returns type and options of what takes the place of a component without others inside.
 func (r *Runtime) inertLeaf(kind Kind, name, options *yaml.Node) []*yaml.Node {
-	nothing := []*yaml.Node{scalar("paths"), {Kind: yaml.SequenceNode, Content: []*yaml.Node{scalar(os.DevNull)}}}
+	paths := func(names ...*yaml.Node) []*yaml.Node {
+		return []*yaml.Node{scalar("paths"), {Kind: yaml.SequenceNode, Content: names}}
+	}
 	switch {
 	case name.Value == "resource":
 		for _, res := range r.resources() {
@@ -93,11 +95,11 @@ func (r *Runtime) inertLeaf(kind Kind, name, options *yaml.Node) []*yaml.Node {
 		}
 	case kind == KindInput && name.Value == "generate":
 		return []*yaml.Node{name, mapping(append(only(options, "interval", "batch_size"), scalar("mapping"), scalar("root = deleted()"))...)}
-	case kind == KindInput && name.Value == "csv":
-		return []*yaml.Node{name, mapping(append(only(options, "delimiter", "batch_count"), nothing...)...)}
+	case kind == KindInput && name.Value == "csv": // it insists on a file
+		return []*yaml.Node{name, mapping(append(only(options, "delimiter", "batch_count"), paths(scalar(os.DevNull))...)...)}
 	}
-	if kind == KindInput {
-		return []*yaml.Node{scalar("file"), mapping(append(only(options, "scanner", "codec"), nothing...)...)}
+	if kind == KindInput { // no file at all: some scanners make a message of an empty one, and others log an error
+		return []*yaml.Node{scalar("file"), mapping(append(only(options, "scanner", "codec"), paths()...)...)}
 	}
 	return []*yaml.Node{scalar("drop"), mapping()} // Construct builds the outputs that have something to refuse
 }
