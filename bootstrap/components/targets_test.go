@@ -65,6 +65,8 @@ func (f *fussy) seen() (taken string, keys map[string][]string) {
 // part that is refused for good is stored.
 func TestOnlyWhatFailedIsWrittenAgain(t *testing.T) {
 	const file, web = "{file: {path: DIR/out, codec: lines}}", "{http_client: {url: 'URL', retries: 0}}"
+	const resources = "adapter:\n  resources:\n    output_resources:\n" +
+		"      - {label: turns, broker: {pattern: fan_out_sequential_fail_fast, outputs: [WEB, FILE]}}\n"
 	for name, test := range map[string]struct {
 		producer, parts, lines, taken string
 		stored                        int
@@ -79,7 +81,8 @@ func TestOnlyWhatFailedIsWrittenAgain(t *testing.T) {
 			"switch: {cases: [{check: 'content() == \"bad\"', output: {broker: {outputs: [FILE, WEB]}}}, {output: WEB}]}",
 			"a,slow,bad", "bad", "a slow", 1,
 		},
-		"fallback": {"broker: {outputs: [{fallback: [WEB, FILE]}]}", "a,bad", "bad", "a", 0},
+		"fallback":         {"broker: {outputs: [{fallback: [WEB, FILE]}]}", "a,bad", "bad", "a", 0},
+		"in-turn-resource": {"resource: turns", "a,slow", "a slow", "a a a slow", 0},
 		"pieces": {
 			"broker: {outputs: [{drop: {}}, {file: {path: DIR/out}, processors: [{unarchive: {format: 'csv:-'}}, {mapping: root = this.x}]}]}",
 			`x\n1\n2`, "1 2", "", 0,
@@ -87,10 +90,10 @@ func TestOnlyWhatFailedIsWrittenAgain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			receiver := newFussy(t)
-			producer := strings.ReplaceAll(strings.NewReplacer("FILE", file, "WEB", web).Replace(test.producer), "URL", receiver.url)
-			w := run(t, workflow("retry: {max: 5, delay: 1ms}",
+			text := strings.Replace(workflow("retry: {max: 5, delay: 1ms}",
 				`consumer: {generate: {mapping: 'root = "`+test.parts+`".split(",")', count: 1, interval: ""}}`,
-				"services: [{unarchive: {format: json_array}}, {mapping: root = this}]", "producer: {"+producer+"}"))
+				"services: [{unarchive: {format: json_array}}, {mapping: root = this}]", "producer: {"+test.producer+"}"), "adapter:\n", resources, 1)
+			w := run(t, strings.ReplaceAll(strings.NewReplacer("FILE", file, "WEB", web).Replace(text), "URL", receiver.url))
 			w.eventually(t, "the end", func() bool { return w.Status().Workflows[0].State == adapter.StateEnded })
 			stored, err := w.store.List(t.Context())
 			must(t, err)
@@ -153,5 +156,17 @@ func TestOneRefusedPartOfMany(t *testing.T) {
 	}
 	if each := (after.Mallocs - before.Mallocs) / parts; each > 1000 {
 		t.Errorf("%d allocations for each part", each)
+	}
+}
+
+// Benthos reports the failure of an archive for its first part only. The others have failed as well.
+func TestFailedArchiveIsWrittenAgainWhole(t *testing.T) {
+	receiver := newFussy(t)
+	w := run(t, workflow("retry: {max: 5, delay: 1ms}", `consumer: {generate: {mapping: 'root = "sl\now\na\nb"', count: 1, interval: ""}}`,
+		"services: [{unarchive: {format: lines}}]", "producer: {fallback: [{http_client: {url: '"+receiver.url+"', retries: 0}, "+
+			"processors: [{split: {size: 2}}, {archive: {format: concatenate}}]}]}"))
+	<-w.Done()
+	if taken, _ := receiver.seen(); taken != "ab ab ab slow" {
+		t.Errorf("the receiver has %q", taken)
 	}
 }

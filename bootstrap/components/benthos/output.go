@@ -144,7 +144,7 @@ func (p *Producer) write(ctx context.Context, output *stream, batch adapter.Batc
 		return err
 	}
 	err = partErrors(err, w.index, batch.Parts(), p.traits.reach.classify)
-	if p.traits.sequential {
+	if p.traits.failsWhole {
 		return asBatchError(err)
 	}
 	return withRefusals(err, w.receipts)

@@ -15,9 +15,9 @@ type outputTraits struct {
 	reach  reach
 	// withdrawable says that nothing of a message has been sent as long as the output has no connection, see withdraw.go.
 	withdrawable bool
-	// sequential says that it writes to several outputs in turn. Its errors for single parts then come from one output, and the later
-	// outputs have none of the parts.
-	sequential bool
+	// failsWhole says that its errors for single parts say nothing of the other parts. Of outputs in turn, those after the failed one have
+	// no part; and the failure of an archive is reported for its first part only.
+	failsWhole bool
 	// stopsOnCancel says that it ends a write when the produce is cancelled, and reports which parts the receiver has.
 	stopsOnCancel bool
 	// keepsParts says that no processor inside of it makes several parts of one, or one of several.
@@ -28,14 +28,15 @@ type outputTraits struct {
 
 func (r *Runtime) outputTraits(node *yaml.Node) outputTraits {
 	t := outputTraits{
-		writes: outputWrites(node), reach: r.outputReach(node), withdrawable: isWithdrawable(node), sequential: isSequential(node),
+		writes: outputWrites(node), reach: r.outputReach(node), withdrawable: isWithdrawable(node),
+		failsWhole:    r.mergesParts(node) || slices.ContainsFunc(r.withResources(node), isSequential),
 		stopsOnCancel: stopsOnCancel(node), keepsParts: !slices.ContainsFunc(r.withResources(node), changesParts),
 	}
 	// Two branches may lead to one resource, which then has to write the part twice.
 	t.receipts = t.keepsParts && !r.Has(node, "resource") && (r.Has(node, "broker") || r.Has(node, "switch") || r.Has(node, "retry"))
 	// A fallback and a drop_on act on a refusal, and outputs in turn must not get a part that the one before has refused.
 	t.hideRefusals = t.receipts && retriesForEver(node) && !r.Has(node, "fallback") && !r.Has(node, "drop_on") &&
-		!hasValue(node, "fan_out_sequential") && !t.sequential
+		!hasValue(node, "fan_out_sequential") && !t.failsWhole
 	return t
 }
 
