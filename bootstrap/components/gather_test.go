@@ -122,3 +122,17 @@ func TestKeyOfABatchHasAllItsMessages(t *testing.T) {
 		}
 	}
 }
+
+// The processors of a batching may reorder its messages. The refused one is stored all the same, and no other in its place.
+func TestRefusalInAReorderedBatch(t *testing.T) {
+	receiver := newFussy(t)
+	w := run(t, workflow("message-id: content()",
+		`consumer: {generate: {mapping: 'root = ["a", "bad", "c"].index(counter() - 1)', count: 3, interval: ""}}`,
+		"producer: {http_client: {url: '"+receiver.url+`', batching: {count: 3, processors: [{group_by: [{check: 'content() == "bad"'}]}]}}}`))
+	<-w.Done()
+	stored, err := w.store.List(t.Context())
+	must(t, err)
+	if len(stored) != 1 || !strings.HasSuffix(stored[0].MessageID, "@bad") {
+		t.Errorf("stored: %+v", stored)
+	}
+}

@@ -217,11 +217,12 @@ func (g *Gatherer) flush() {
 		all = append(all, w.parts...)
 	}
 	members := message.Members(all) // now, because the processors may change the parts
-	for _, part := range all {
+	for _, part := range message.Numbered(all) {
 		g.batcher.Add(part)
 	}
 	batch, err := g.batcher.Flush(ctx)
-	if len(batch) != len(all) {
+	places, kept := placesIn(batch, len(all))
+	if !kept {
 		batch = message.Joined(batch, members)
 	}
 	if err == nil && len(batch) > 0 {
@@ -233,13 +234,31 @@ func (g *Gatherer) flush() {
 	parts, named := errors.AsType[*adapter.PartErrors](err)
 	at := 0
 	for _, w := range waiting {
-		if named && len(batch) == len(all) { // the batcher's processors have kept the number of parts
-			w.result <- errorOfMessage(parts, at, len(w.parts))
+		if named && kept {
+			w.result <- errorOfMessage(parts, places[at:at+len(w.parts)])
 		} else {
 			w.result <- asBatchError(err)
 		}
 		at += len(w.parts)
 	}
+}
+
+// placesIn returns the index that each of the given, numbered parts has in the batch that processors have made of them. kept is false
+// unless each part is there exactly once.
+func placesIn(made service.MessageBatch, given int) (places []int, kept bool) {
+	if len(made) != given {
+		return nil, false
+	}
+	if given == 1 { // a single part is not numbered
+		return []int{0}, true
+	}
+	places = slices.Repeat([]int{-1}, given)
+	for i, part := range made {
+		if from := message.IndexOf(part); from < given {
+			places[from] = i
+		}
+	}
+	return places, !slices.Contains(places, -1)
 }
 
 // send produces a batch, and repeats the parts that the receiver lacks as the workflow says. It does so here, because messages that
@@ -284,18 +303,18 @@ func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
 	}
 }
 
-// errorOfMessage picks the failures of one message out of those of its batch. from is the index of the message's first part.
-func errorOfMessage(all *adapter.PartErrors, from, parts int) error {
+// errorOfMessage picks the failures of one message out of those of its batch. places are the indexes of its parts there.
+func errorOfMessage(all *adapter.PartErrors, places []int) error {
 	failed := map[int]error{}
-	for i := range parts {
-		if err := all.Failed[from+i]; err != nil {
+	for i, place := range places {
+		if err := all.Failed[place]; err != nil {
 			failed[i] = err
 		}
 	}
 	switch {
 	case len(failed) == 0:
 		return nil
-	case parts == 1:
+	case len(places) == 1:
 		return failed[0]
 	}
 	return &adapter.PartErrors{Failed: failed}
