@@ -81,7 +81,18 @@ func (w *worker) takeWithSlot() (j job, more bool) {
 
 // Gathering is the workflow's side of a Producer that waits for more messages before it sends a batch (Traits.Gathers). It is nil
 // outside of a workflow, and its methods allow for that.
-type Gathering struct{ worker *worker }
+type Gathering struct {
+	// worker is nil for an on-error.
+	worker *worker
+	last   <-chan struct{}
+}
+
+// withoutGathering returns the context for the produce of an on-error. No workers wait for its batches, so it has to send at once.
+func withoutGathering(ctx context.Context) context.Context {
+	last := make(chan struct{})
+	close(last)
+	return context.WithValue(ctx, gatheringKey{}, &Gathering{last: last})
+}
 
 type gatheringKey struct{}
 
@@ -93,7 +104,7 @@ func GatheringOf(ctx context.Context) *Gathering {
 
 // Taken lets the next message come. It is called by the goroutine that called Produce.
 func (g *Gathering) Taken() {
-	if g != nil {
+	if g != nil && g.worker != nil {
 		g.worker.releaseSlot()
 	}
 }
@@ -102,7 +113,7 @@ func (g *Gathering) Taken() {
 // the producer then repeats the batch as it is, so that its messages keep their order. An error means no repeat, and is what the
 // Produce of each message has to return.
 func (g *Gathering) Repeat(ctx context.Context, failure error, tries int) error {
-	if g == nil {
+	if g == nil || g.worker == nil {
 		return failure
 	}
 	l := g.worker.loop
@@ -146,5 +157,5 @@ func (g *Gathering) Last() <-chan struct{} {
 	if g == nil {
 		return nil
 	}
-	return g.worker.loop.slots.last
+	return g.last
 }

@@ -290,6 +290,9 @@ func (l *loop) produceOnce(m *message, p *producerStep, cause *stepError) (err e
 	if l.mayLeave(m, cause) {
 		ctx = m.leaveCtx
 	}
+	if cause != nil {
+		ctx = withoutGathering(ctx)
+	}
 	if m.forms < NewestForms {
 		ctx = WithForms(ctx, func() Forms { return m.forms })
 	}

@@ -53,7 +53,7 @@ func (l *loop) newWorker() *worker {
 func (w *worker) renew() {
 	w.ctx, w.cancel = context.WithCancel(context.WithValue(w.loop.ctx, workerKey{}, w))
 	if w.loop.slots != nil {
-		w.ctx = context.WithValue(w.ctx, gatheringKey{}, &Gathering{worker: w})
+		w.ctx = context.WithValue(w.ctx, gatheringKey{}, &Gathering{worker: w, last: w.loop.slots.last})
 	}
 	w.leaveCtx = context.WithValue(w.ctx, stoppingKey{}, w.loop.waiting)
 }

@@ -3,6 +3,7 @@ package components_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -134,5 +135,23 @@ func TestRefusalInAReorderedBatch(t *testing.T) {
 	must(t, err)
 	if len(stored) != 1 || !strings.HasSuffix(stored[0].MessageID, "@bad") {
 		t.Errorf("stored: %+v", stored)
+	}
+}
+
+// A batch without a period is sent when no more messages can come to fill it.
+func TestBatchThatCannotFillUp(t *testing.T) {
+	const output = "{broker: {outputs: [{file: {path: DIR/out}}], batching: {byte_size: 1000000}}}"
+	for name, test := range map[string]struct {
+		lines int
+		rest  []string
+	}{
+		"all-workers-wait": {1024, []string{"producer: " + output}},
+		"on-error":         {2, []string{"producer: {reject: never}", "on-error: " + output}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			consumer := fmt.Sprintf(`consumer: {generate: {mapping: root = 1, count: %d, interval: ""}}`, test.lines)
+			w := run(t, workflow(append(test.rest, consumer)...))
+			w.eventually(t, "all lines", func() bool { return len(w.lines()) == test.lines })
+		})
 	}
 }

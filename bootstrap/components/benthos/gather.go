@@ -28,6 +28,8 @@ type Gatherer struct {
 	// the policy's processors over a batch.
 	trigger, batcher *service.Batcher
 	release          func(context.Context) error
+	// most is how many messages the workflow lets wait. Without a period they are a full batch, since no more can come.
+	most int
 
 	// sending keeps the batches in order: one is sent at a time.
 	sending sync.Mutex
@@ -124,7 +126,7 @@ func NewGatherer(runtime *Runtime, path string, policy *yaml.Node, to adapter.Pr
 	if err := runtime.hostLocked(); err != nil {
 		return nil, err
 	}
-	g, resources := &Gatherer{Producer: to, path: path}, runtime.host.running.Resources()
+	g, resources := &Gatherer{Producer: to, path: path, most: gathers(policy)}, runtime.host.running.Resources()
 	limits := service.BatchPolicy{ByteSize: conf.ByteSize, Count: conf.Count, Check: conf.Check, Period: conf.Period}
 	if g.trigger, err = limits.NewBatcher(resources); err != nil {
 		return nil, fault(err)
@@ -179,10 +181,11 @@ func (g *Gatherer) add(own *gathered) (full bool) {
 			full = g.trigger.Add(part) || full
 		}
 	}
-	if next, timed := g.trigger.UntilNext(); timed && g.timer == nil && !full {
+	next, timed := g.trigger.UntilNext()
+	if timed && g.timer == nil && !full {
 		g.timer = time.AfterFunc(next, g.flush)
 	}
-	return full
+	return full || !timed && len(g.waiting) >= g.most
 }
 
 // takeLocked empties the trigger, and returns the messages that still wait.
