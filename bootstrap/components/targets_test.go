@@ -83,6 +83,9 @@ func TestOnlyWhatFailedIsWrittenAgain(t *testing.T) {
 		},
 		"fallback":         {"broker: {outputs: [{fallback: [WEB, FILE]}]}", "a,bad", "bad", "a", 0},
 		"in-turn-resource": {"resource: turns", "a,slow", "a slow", "a a a slow", 0},
+		"until-success": {
+			"switch: {retry_until_success: true, cases: [{check: 'content() == \"a\"', output: FILE}, {output: WEB}]}", "a,bad", "a", "", 1,
+		},
 		"pieces": {
 			"broker: {outputs: [{drop: {}}, {file: {path: DIR/out}, processors: [{unarchive: {format: 'csv:-'}}, {mapping: root = this.x}]}]}",
 			`x\n1\n2`, "1 2", "", 0,
@@ -169,4 +172,18 @@ func TestFailedArchiveIsWrittenAgainWhole(t *testing.T) {
 	if taken, _ := receiver.seen(); taken != "ab ab ab slow" {
 		t.Errorf("the receiver has %q", taken)
 	}
+}
+
+// An on-error that has taken a message is not blamed for what an output of the producer has refused.
+func TestRefusalStaysWithItsProducer(t *testing.T) {
+	one := batch("bad")
+	made := factory(t, components.Options{})
+	first := producer(t, made, "switch: {cases: [{continue: true, output: {retry: {output: {http_client: {url: '"+newFussy(t).url+"'}}}}}, "+
+		"{output: {reject: never}}]}")
+	second := producer(t, made, "broker: {outputs: [{drop: {}}, {drop: {}}]}")
+	must(t, errors.Join(first.Open(t.Context()), second.Open(t.Context())))
+	if first.Produce(within(t), one) == nil {
+		t.Error("no failure")
+	}
+	must(t, errors.Join(second.Produce(within(t), one), first.Close(within(t)), second.Close(within(t))))
 }

@@ -51,10 +51,11 @@ func changesParts(node *yaml.Node) bool {
 	return false
 }
 
-// retriesForEver reports whether an output is, or contains, a retry or a broker that fans out.
+// retriesForEver reports whether an output is, or contains, a retry, a broker that fans out, or a switch that retries.
 func retriesForEver(node *yaml.Node) bool {
 	for key, value := range within(node) {
-		if key.Value == "retry" || key.Value == "broker" && (!hasText(value, "pattern") || hasValue(value, "fan_out")) {
+		if key.Value == "retry" || key.Value == "retry_until_success" && value.Value == "true" ||
+			key.Value == "broker" && (!hasText(value, "pattern") || hasValue(value, "fan_out")) {
 			return true
 		}
 	}

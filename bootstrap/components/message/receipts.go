@@ -22,10 +22,11 @@ type receipts struct {
 	tried map[any]bool
 }
 
-// receiptsKey is the key of a part's receipts in the workflow's batch, where they outlast an attempt.
-type receiptsKey struct{}
+// receiptsKey is the key of a part's receipts in the workflow's batch, where they outlast an attempt. An on-error gets the same parts,
+// so each producer has receipts of its own.
+type receiptsKey struct{ producer any }
 
-// writeKey is the key of a write in the copies that one producer gets. An on-error gets the same parts, and must not skip any.
+// writeKey is the key of a write in the copies that one producer gets.
 type writeKey struct{}
 
 type write struct {
@@ -39,16 +40,16 @@ type Receipts []*receipts
 
 // LendWithReceipts is Lend for an output that gives each part, as one part, to several outputs. With hideRefusals these report a fault
 // of the content to Receipts.TakeRefusals, and success to Benthos.
-func LendWithReceipts(batch adapter.Batch, w Writes, hideRefusals bool) (service.MessageBatch, Receipts, error) {
+func LendWithReceipts(producer any, batch adapter.Batch, w Writes, hideRefusals bool) (service.MessageBatch, Receipts, error) {
 	own, err := Own(batch)
 	if err != nil {
 		return nil, nil, err
 	}
 	messages, all := slices.Clone(own.messages), make(Receipts, len(own.messages)) // the old list may be that of a snapshot
 	for i, m := range messages {
-		if all[i], _ = m.Context().Value(receiptsKey{}).(*receipts); all[i] == nil {
+		if all[i], _ = m.Context().Value(receiptsKey{producer}).(*receipts); all[i] == nil {
 			all[i] = &receipts{byOutput: map[any]error{}, tried: map[any]bool{}}
-			messages[i] = withValue(m, receiptsKey{}, all[i])
+			messages[i] = withValue(m, receiptsKey{producer}, all[i])
 		}
 	}
 	own.messages = messages
