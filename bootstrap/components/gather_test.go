@@ -97,18 +97,12 @@ func TestKeyOfABatchHasAllItsMessages(t *testing.T) {
 		receiver := newFussy(t)
 		output := producer(t, factory(t, components.Options{}), "http_client: {url: '"+receiver.url+"', "+options+"}")
 		must(t, output.Open(t.Context()))
-		named := func(id string) adapter.Batch {
-			b := batch(id)
-			b.SetMeta(adapter.MetaPossibleDuplicate, "true")
-			b.SetMeta(adapter.MetaMessageID, id)
-			return b
-		}
 		for _, second := range []string{"b", "c", "b"} {
 			waits := &waitingContext{Context: within(t), waiting: make(chan struct{})}
 			first := make(chan error)
-			go func() { first <- output.Produce(waits, named("a")) }()
+			go func() { first <- output.Produce(waits, repeated("a", "a")) }()
 			<-waits.waiting
-			must(t, errors.Join(output.Produce(within(t), named(second)), <-first))
+			must(t, errors.Join(output.Produce(within(t), repeated(second, second)), <-first))
 		}
 		must(t, output.Close(within(t)))
 		different := map[string]bool{}
@@ -153,5 +147,22 @@ func TestBatchThatCannotFillUp(t *testing.T) {
 			w := run(t, workflow(append(test.rest, consumer)...))
 			w.eventually(t, "all lines", func() bool { return len(w.lines()) == test.lines })
 		})
+	}
+}
+
+// In a batching inside of another output, too, a key does not depend on the neighbours of a message, and stands for all that is sent.
+func TestKeysInAnInnerBatch(t *testing.T) {
+	for _, processors := range []string{"", "{archive: {format: lines}}"} {
+		receiver := newFussy(t)
+		output := producer(t, factory(t, components.Options{}),
+			"fallback: [{http_client: {url: '"+receiver.url+"', batching: {count: 2, processors: ["+processors+"]}}}]")
+		must(t, output.Open(t.Context()))
+		for _, pair := range []string{"ab", "bc", "ca", "ad", "db", "cd"} { // whatever the order in a pair, an id is first more than once
+			first := make(chan error)
+			go func() { first <- output.Produce(within(t), repeated(pair[:1], pair[:1])) }()
+			must(t, errors.Join(output.Produce(within(t), repeated(pair[1:], pair[1:])), <-first))
+		}
+		must(t, output.Close(within(t)))
+		receiver.checkKeys(t)
 	}
 }

@@ -61,6 +61,19 @@ func (f *fussy) seen() (taken string, keys map[string][]string) {
 	return strings.Join(slices.Sorted(slices.Values(f.taken)), " "), f.keys
 }
 
+// checkKeys wants one key for each body, and one body for each key.
+func (f *fussy) checkKeys(t *testing.T) {
+	t.Helper()
+	_, keys := f.seen()
+	owners := map[string]string{}
+	for body, used := range keys {
+		if len(slices.Compact(slices.Clone(used))) > 1 || owners[used[0]] != "" {
+			t.Errorf("keys: %v", keys)
+		}
+		owners[used[0]] = body
+	}
+}
+
 // A message goes to several targets, and one of them refuses a part. No target gets a part twice, each part has one key of its own, and a
 // part that is refused for good is stored.
 func TestOnlyWhatFailedIsWrittenAgain(t *testing.T) {
@@ -86,6 +99,17 @@ func TestOnlyWhatFailedIsWrittenAgain(t *testing.T) {
 		"until-success": {
 			"switch: {retry_until_success: true, cases: [{check: 'content() == \"a\"', output: FILE}, {output: WEB}]}", "a,bad", "a", "", 1,
 		},
+		"other-processors": {
+			"switch: {cases: [{check: 'content() == \"a\"', output: WEB}, {output: {http_client: {url: 'URL'}, processors: [{noop: {}}]}}]}",
+			"a,b", "", "a b", 0,
+		},
+		"split": {"fallback: [{http_client: {url: 'URL'}, processors: [{split: {}}]}]", "a,b", "", "a b", 0},
+		"pieces-to-web": {
+			"fallback: [{http_client: {url: 'URL'}, processors: [{unarchive: {format: lines}}, {split: {}}]}]", `a\nb,c`, "", "a b c", 0,
+		},
+		"pieces-of-a-batch": {
+			"http_client: {url: 'URL', retries: 0, batching: {count: 2, processors: [{unarchive: {format: lines}}]}}", `a\nslow,c`, "", "a c slow", 0,
+		},
 		"pieces": {
 			"broker: {outputs: [{drop: {}}, {file: {path: DIR/out}, processors: [{unarchive: {format: 'csv:-'}}, {mapping: root = this.x}]}]}",
 			`x\n1\n2`, "1 2", "", 0,
@@ -100,17 +124,11 @@ func TestOnlyWhatFailedIsWrittenAgain(t *testing.T) {
 			w.eventually(t, "the end", func() bool { return w.Status().Workflows[0].State == adapter.StateEnded })
 			stored, err := w.store.List(t.Context())
 			must(t, err)
-			taken, keys := receiver.seen()
+			taken, _ := receiver.seen()
 			if lines := strings.Join(w.lines(), " "); lines != test.lines || taken != test.taken || len(stored) != test.stored {
 				t.Errorf("the file has %q, the receiver %q, the store %d\n%s", lines, taken, len(stored), w.log.String())
 			}
-			owners := map[string]string{}
-			for body, used := range keys {
-				if len(slices.Compact(slices.Clone(used))) > 1 || owners[used[0]] != "" {
-					t.Errorf("keys: %v", keys)
-				}
-				owners[used[0]] = body
-			}
+			receiver.checkKeys(t)
 		})
 	}
 }
@@ -186,4 +204,23 @@ func TestRefusalStaysWithItsProducer(t *testing.T) {
 		t.Error("no failure")
 	}
 	must(t, errors.Join(second.Produce(within(t), one), first.Close(within(t)), second.Close(within(t))))
+}
+
+// Equal pieces of one part are different things to a receiver.
+func TestEqualPiecesHaveDifferentKeys(t *testing.T) {
+	receiver := newFussy(t)
+	output := producer(t, factory(t, components.Options{}),
+		"fallback: [{http_client: {url: '"+receiver.url+"'}, processors: [{unarchive: {format: lines}}]}]")
+	must(t, errors.Join(output.Open(t.Context()), output.Produce(within(t), repeated("1", "a\na", "a")), output.Close(within(t))))
+	if _, keys := receiver.seen(); len(slices.Compact(slices.Sorted(slices.Values(keys["a"])))) != 3 {
+		t.Errorf("keys: %v", keys)
+	}
+}
+
+// repeated returns a message with an id that is marked as a possible duplicate.
+func repeated(id string, parts ...string) adapter.Batch {
+	b := batch(parts...)
+	b.SetMeta(adapter.MetaPossibleDuplicate, "true")
+	b.SetMeta(adapter.MetaMessageID, id)
+	return b
 }

@@ -182,10 +182,12 @@ func (p *Producer) begin(ctx context.Context, output *stream, batch adapter.Batc
 	if p.traits.stopsOnCancel {
 		messages = message.Awaited(ctx, messages)
 	}
+	if p.traits.repacks {
+		messages = message.Repacked(messages) //nolint:contextcheck // parts have contexts of their own
+	}
+	// A switch, a split or a batching makes other batches, in which a part would get another number, and so another key.
+	messages = message.Placed(messages) //nolint:contextcheck // as above
 	if len(messages) > 1 {
-		if p.traits.keepsParts { // a switch makes smaller batches, in which a part would get the number and the key of another one
-			messages = message.Placed(messages) //nolint:contextcheck // parts have contexts of their own
-		}
 		w.index = messages.Index()
 	}
 	if p.mayWithdraw(batch) {

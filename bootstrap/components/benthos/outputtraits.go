@@ -20,9 +20,9 @@ type outputTraits struct {
 	failsWhole bool
 	// stopsOnCancel says that it ends a write when the produce is cancelled, and reports which parts the receiver has.
 	stopsOnCancel bool
-	// keepsParts says that no processor inside of it makes several parts of one, or one of several.
-	keepsParts bool
-	// receipts and hideRefusals are for message.LendWithReceipts. The second needs the first, which needs keepsParts.
+	// repacks says that it has an archive or an unarchive inside.
+	repacks bool
+	// receipts and hideRefusals are for message.LendWithReceipts. The second needs the first.
 	receipts, hideRefusals bool
 }
 
@@ -30,10 +30,10 @@ func (r *Runtime) outputTraits(node *yaml.Node) outputTraits {
 	t := outputTraits{
 		writes: outputWrites(node), reach: r.outputReach(node), withdrawable: isWithdrawable(node),
 		failsWhole:    r.mergesParts(node) || slices.ContainsFunc(r.withResources(node), isSequential),
-		stopsOnCancel: stopsOnCancel(node), keepsParts: !slices.ContainsFunc(r.withResources(node), changesParts),
+		stopsOnCancel: stopsOnCancel(node), repacks: r.mergesParts(node) || r.Has(node, "unarchive"),
 	}
 	// Two branches may lead to one resource, which then has to write the part twice.
-	t.receipts = t.keepsParts && !r.Has(node, "resource") && (r.Has(node, "broker") || r.Has(node, "switch") || r.Has(node, "retry"))
+	t.receipts = !changesParts(node) && !r.Has(node, "resource") && (r.Has(node, "broker") || r.Has(node, "switch") || r.Has(node, "retry"))
 	// A fallback and a drop_on act on a refusal, and outputs in turn must not get a part that the one before has refused.
 	t.hideRefusals = t.receipts && retriesForEver(node) && !r.Has(node, "fallback") && !r.Has(node, "drop_on") &&
 		!hasValue(node, "fan_out_sequential") && !t.failsWhole

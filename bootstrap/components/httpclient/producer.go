@@ -63,12 +63,13 @@ func (s *sender) enter(ctx context.Context) error {
 
 // deliver returns nil when the receiver has all parts, an adapter.PartErrors if it has some of them.
 func (s *sender) deliver(ctx context.Context, messages service.MessageBatch) error {
+	keys := message.Keys(messages)
 	if s.multipart {
-		return s.deliverOne(ctx, messages, delivery{key: message.PartID(messages, 0, adapter.NewestForms) + message.Members(messages)}, true)
+		return s.deliverOne(ctx, messages, delivery{key: keys[0] + message.Members(messages)}, true)
 	}
 	deliverPart := func(i int) error {
 		return message.WriteOnce(s, messages[i], func(again bool) error {
-			return s.deliverOne(ctx, messages[i:i+1:i+1], delivery{key: message.PartID(messages, i, adapter.NewestForms), repeated: again}, len(messages) == 1)
+			return s.deliverOne(ctx, messages[i:i+1:i+1], delivery{key: keys[i], repeated: again}, len(messages) == 1)
 		})
 	}
 	if len(messages) == 1 {

@@ -35,8 +35,47 @@ func PartID(messages service.MessageBatch, i int, forms adapter.Forms) string {
 	return id
 }
 
-// joinedKey is the key of Members in a part that was made of several messages.
+// joinedKey is the key of what Joined adds to the PartID of a part.
 type joinedKey struct{}
+
+// repackedKey is the key of the mark that Repacked sets.
+type repackedKey struct{}
+
+// Repacked marks the parts for an output with an archive or an unarchive inside. What these make has the id and the place of its first
+// source part, whatever else is in it.
+func Repacked(messages service.MessageBatch) service.MessageBatch {
+	out := make(service.MessageBatch, len(messages))
+	for i, m := range messages {
+		out[i] = withValue(m, repackedKey{}, true)
+	}
+	return out
+}
+
+// Keys returns the PartID of each part, for a receiver behind processors. The key of a Repacked part also stands for its content, and
+// parts that would still have the same key are counted. A part without an id has no key.
+func Keys(messages service.MessageBatch) []string {
+	keys, seen := make([]string, len(messages)), map[string]int{}
+	for i, m := range messages {
+		key := PartID(messages, i, adapter.NewestForms)
+		if key == "" {
+			continue
+		}
+		if m.Context().Value(repackedKey{}) != nil {
+			content, _ := m.AsBytes() // without content the send fails
+			key += hashSuffix(content)
+		}
+		if seen[key]++; seen[key] > 1 {
+			key += hashSuffix([]byte(strconv.Itoa(seen[key])))
+		}
+		keys[i] = key
+	}
+	return keys
+}
+
+func hashSuffix(data []byte) string {
+	sum := sha256.Sum256(data)
+	return "+" + hex.EncodeToString(sum[:16])
+}
 
 // Members returns a suffix that tells these parts from any other set of parts, or "" if all belong to one message. What is made of
 // several messages needs it behind the id of the first: after a takeover that message may be in a batch with others.
@@ -47,18 +86,23 @@ func Members(parts service.MessageBatch) string {
 	if !several {
 		return ""
 	}
-	hash := sha256.New()
+	var ids []byte
 	for i := range parts {
-		hash.Write([]byte(strconv.Quote(PartID(parts, i, adapter.NewestForms))))
+		ids = strconv.AppendQuote(ids, PartID(parts, i, adapter.NewestForms))
 	}
-	return "+" + hex.EncodeToString(hash.Sum(nil)[:16])
+	return hashSuffix(ids)
 }
 
-// Joined returns the parts that processors have made of a batch, with the Members of that batch in their PartID.
+// Joined returns the parts that processors have made of a batch, with the Members of that batch in their PartID. From the second part on
+// their index is in it, too: several may have been made of one.
 func Joined(made service.MessageBatch, members string) service.MessageBatch {
 	out := make(service.MessageBatch, len(made))
 	for i, m := range made {
-		out[i] = withValue(m, joinedKey{}, members)
+		suffix := members
+		if i > 0 {
+			suffix = hashSuffix([]byte(members + "/" + strconv.Itoa(i)))
+		}
+		out[i] = withValue(m, joinedKey{}, suffix)
 	}
 	return out
 }
