@@ -78,7 +78,7 @@ func (f *fussy) checkKeys(t *testing.T) {
 // part that is refused for good is stored.
 func TestOnlyWhatFailedIsWrittenAgain(t *testing.T) {
 	const file, web = "{file: {path: DIR/out, codec: lines}}", "{http_client: {url: 'URL', retries: 0}}"
-	const resources = "adapter:\n  resources:\n    output_resources:\n" +
+	const resources = "adapter:\n  resources:\n    output_resources:\n      - {label: web, http_client: {url: 'URL', retries: 0}}\n" +
 		"      - {label: turns, broker: {pattern: fan_out_sequential_fail_fast, outputs: [WEB, FILE]}}\n"
 	for name, test := range map[string]struct {
 		producer, parts, lines, taken string
@@ -109,6 +109,15 @@ func TestOnlyWhatFailedIsWrittenAgain(t *testing.T) {
 		},
 		"pieces-of-a-batch": {
 			"http_client: {url: 'URL', retries: 0, batching: {count: 2, processors: [{unarchive: {format: lines}}]}}", `a\nslow,c`, "", "a c slow", 0,
+		},
+		"repeat-with-processors": {
+			"retry: {backoff: {initial_interval: 1ms}, output: {http_client: {url: 'URL', retries: 0}, processors: [{noop: {}}]}}",
+			"a,slow", "", "a a a slow", 0,
+		},
+		"repeat-of-a-resource": {"retry: {backoff: {initial_interval: 1ms}, output: {resource: web}}", "slow", "", "slow", 0},
+		"repeat-of-multipart": {
+			"retry: {backoff: {initial_interval: 1ms}, output: {http_client: {url: 'URL', retries: 0, batch_as_multipart: true}}}",
+			"slow", "", "slow", 0,
 		},
 		"pieces": {
 			"broker: {outputs: [{drop: {}}, {file: {path: DIR/out}, processors: [{unarchive: {format: 'csv:-'}}, {mapping: root = this.x}]}]}",

@@ -171,8 +171,8 @@ func withRefusals(err error, receipts message.Receipts) error {
 // caller changes the batch.
 func (p *Producer) begin(ctx context.Context, output *stream, batch adapter.Batch) (w pendingWrite, err error) {
 	var messages service.MessageBatch
-	if p.traits.receipts {
-		messages, w.receipts, err = message.LendWithReceipts(p, batch, p.traits.writes, p.traits.hideRefusals) //nolint:contextcheck // parts have contexts of their own
+	if p.traits.receipts != message.NoReceipts {
+		messages, w.receipts, err = message.LendWithReceipts(p, batch, p.traits.writes, p.traits.receipts) //nolint:contextcheck // parts have contexts of their own
 	} else {
 		messages, err = message.Lend(batch, p.traits.writes)
 	}

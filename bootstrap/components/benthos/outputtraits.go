@@ -21,23 +21,30 @@ type outputTraits struct {
 	// stopsOnCancel says that it ends a write when the produce is cancelled, and reports which parts the receiver has.
 	stopsOnCancel bool
 	// repacks says that it has an archive or an unarchive inside.
-	repacks bool
-	// receipts and hideRefusals are for message.LendWithReceipts. The second needs the first.
-	receipts, hideRefusals bool
+	repacks  bool
+	receipts message.ReceiptUse
 }
 
 func (r *Runtime) outputTraits(node *yaml.Node) outputTraits {
-	t := outputTraits{
-		writes: outputWrites(node), reach: r.outputReach(node), withdrawable: isWithdrawable(node),
-		failsWhole:    r.mergesParts(node) || slices.ContainsFunc(r.withResources(node), isSequential),
-		stopsOnCancel: stopsOnCancel(node), repacks: r.mergesParts(node) || r.Has(node, "unarchive"),
+	return outputTraits{
+		writes: outputWrites(node), reach: r.outputReach(node), withdrawable: isWithdrawable(node), stopsOnCancel: stopsOnCancel(node),
+		failsWhole: r.mergesParts(node) || slices.ContainsFunc(r.withResources(node), isSequential),
+		repacks:    r.mergesParts(node) || r.Has(node, "unarchive"), receipts: r.receiptUse(node),
 	}
-	// Two branches may lead to one resource, which then has to write the part twice.
-	t.receipts = !changesParts(node) && !r.Has(node, "resource") && (r.Has(node, "broker") || r.Has(node, "switch") || r.Has(node, "retry"))
+}
+
+// receiptUse returns the most that the outputs inside of an output may do with receipts.
+func (r *Runtime) receiptUse(node *yaml.Node) message.ReceiptUse {
+	switch {
+	case !r.Has(node, "broker") && !r.Has(node, "switch") && !r.Has(node, "retry"):
+		return message.NoReceipts
+	case changesParts(node) || r.Has(node, "resource"): // two branches may lead to one resource, which then has to write the part twice
+		return message.MarkRepeats
 	// A fallback and a drop_on act on a refusal, and outputs in turn must not get a part that the one before has refused.
-	t.hideRefusals = t.receipts && retriesForEver(node) && !r.Has(node, "fallback") && !r.Has(node, "drop_on") &&
-		!hasValue(node, "fan_out_sequential") && !t.failsWhole
-	return t
+	case !retriesForEver(node) || r.Has(node, "fallback") || r.Has(node, "drop_on") || hasValue(node, "fan_out_sequential") || isSequential(node):
+		return message.SkipWritten
+	}
+	return message.HideRefusals
 }
 
 // changesParts reports whether a component may have other processors in it than mappings.

@@ -35,7 +35,7 @@ type streamed struct{ *output }
 
 // Write writes a part that this output does not have yet.
 func (s streamed) Write(ctx context.Context, m *service.Message) error {
-	return message.WriteOnce(s.output, m, func(bool) error { return s.output.Write(ctx, m) })
+	return message.WriteOnce(s.output, m, func() error { return s.output.Write(ctx, m) })
 }
 
 func spec() *service.ConfigSpec {

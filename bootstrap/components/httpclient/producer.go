@@ -68,8 +68,8 @@ func (s *sender) deliver(ctx context.Context, messages service.MessageBatch) err
 		return s.deliverOne(ctx, messages, delivery{key: keys[0] + message.Members(messages)}, true)
 	}
 	deliverPart := func(i int) error {
-		return message.WriteOnce(s, messages[i], func(again bool) error {
-			return s.deliverOne(ctx, messages[i:i+1:i+1], delivery{key: keys[i], repeated: again}, len(messages) == 1)
+		return message.WriteOnce(s, messages[i], func() error {
+			return s.deliverOne(ctx, messages[i:i+1:i+1], delivery{key: keys[i]}, len(messages) == 1)
 		})
 	}
 	if len(messages) == 1 {
@@ -99,10 +99,14 @@ func (s *sender) deliverOne(ctx context.Context, messages service.MessageBatch, 
 	if whole {
 		d.leave = adapter.Stopping(ctx)
 	}
+	type request struct {
+		by  *sender
+		key string
+	}
+	d.repeated = message.IsRepeat(request{s, d.key}, messages[0]) || message.MetaText(messages[0], adapter.MetaPossibleDuplicate) == "true"
 	if d.key == "" {
 		d.key = uuid.NewString()
 	}
-	d.repeated = d.repeated || message.MetaText(messages[0], adapter.MetaPossibleDuplicate) == "true"
 	got, err := s.send(ctx, messages, d)
 	if err != nil || !s.propagate {
 		return err

@@ -18,7 +18,7 @@ type receipts struct {
 	mu sync.Mutex
 	// byOutput has nil for an output that has written the part, and the error of an output that has refused it. Guarded by mu.
 	byOutput map[any]error
-	// tried are the outputs that have been given the part. Guarded by mu.
+	// tried are the requests that have been made for the part, see IsRepeat. Guarded by mu.
 	tried map[any]bool
 }
 
@@ -31,16 +31,29 @@ type writeKey struct{}
 
 type write struct {
 	receipts *receipts
-	// hideRefusals says that Benthos would repeat a refused part for ever, so it must not hear of the refusal.
-	hideRefusals bool
+	use      ReceiptUse
 }
+
+// ReceiptUse says what outputs may do with receipts. Each use includes those before it.
+type ReceiptUse uint8
+
+const (
+	// NoReceipts is for an output that gives a part to one output, once.
+	NoReceipts ReceiptUse = iota
+	// MarkRepeats lets an output know a repeat.
+	MarkRepeats
+	// SkipWritten lets it skip a part that it has written. Each part has to reach it as one part, and by one way.
+	SkipWritten
+	// HideRefusals makes it report a fault of the content to Receipts.TakeRefusals, and success to Benthos, which would repeat the part
+	// for ever.
+	HideRefusals
+)
 
 // Receipts are those of the parts of one batch, in their order.
 type Receipts []*receipts
 
-// LendWithReceipts is Lend for an output that gives each part, as one part, to several outputs. With hideRefusals these report a fault
-// of the content to Receipts.TakeRefusals, and success to Benthos.
-func LendWithReceipts(producer any, batch adapter.Batch, w Writes, hideRefusals bool) (service.MessageBatch, Receipts, error) {
+// LendWithReceipts is Lend for a producer that has several outputs, or repeats its writes.
+func LendWithReceipts(producer any, batch adapter.Batch, w Writes, use ReceiptUse) (service.MessageBatch, Receipts, error) {
 	own, err := Own(batch)
 	if err != nil {
 		return nil, nil, err
@@ -55,28 +68,39 @@ func LendWithReceipts(producer any, batch adapter.Batch, w Writes, hideRefusals 
 	own.messages = messages
 	lent, err := Lend(batch, w)
 	for i, m := range lent {
-		lent[i] = withValue(m, writeKey{}, write{all[i], hideRefusals})
+		lent[i] = withValue(m, writeKey{}, write{all[i], use})
 	}
 	return lent, all, err
 }
 
-// WriteOnce calls do, which writes a part to an output, unless the part has a receipt of that output. output is any comparable value
-// that stands for it. again tells do that an earlier write has failed.
-func WriteOnce(output any, part *service.Message, do func(again bool) error) error {
+// IsRepeat records a request for a part, and reports whether it has been made before. request is any comparable value that stands for it.
+func IsRepeat(request any, part *service.Message) bool {
 	w, found := part.Context().Value(writeKey{}).(write)
 	if !found {
-		return do(false)
+		return false
+	}
+	w.receipts.mu.Lock()
+	defer w.receipts.mu.Unlock()
+	again := w.receipts.tried[request]
+	w.receipts.tried[request] = true
+	return again
+}
+
+// WriteOnce calls do, which writes a part to an output, unless the part has a receipt of that output. output is any comparable value
+// that stands for it.
+func WriteOnce(output any, part *service.Message, do func() error) error {
+	w, found := part.Context().Value(writeKey{}).(write)
+	if !found || w.use < SkipWritten {
+		return do()
 	}
 	w.receipts.mu.Lock()
 	_, done := w.receipts.byOutput[output]
-	again := w.receipts.tried[output]
-	w.receipts.tried[output] = true
 	w.receipts.mu.Unlock()
 	if done {
 		return nil
 	}
-	err := do(again)
-	if err != nil && (!w.hideRefusals || !adapter.IsContent(err)) {
+	err := do()
+	if err != nil && (w.use < HideRefusals || !adapter.IsContent(err)) {
 		return err
 	}
 	w.receipts.mu.Lock()
