@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -22,15 +23,72 @@ type Codec struct{}
 
 var _ adapter.Codec = Codec{}
 
+// The numbers of the fields of understudy.mirror.v1.Payload and PayloadBatch that Forms and Parts read without parsing the rest.
+const (
+	fieldBatches = 1
+	fieldForms   = 2
+	fieldParts   = 1
+)
+
 // Marshal gives the payload of a message.
 func (Codec) Marshal(batches []adapter.Batch, forms adapter.Forms) ([]byte, error) {
-	e, _ := encoders.Get().(*encoder)
-	defer e.release()
-	data, err := e.encode(batches, forms)
-	if err != nil {
-		return nil, fmt.Errorf("marshal: %w", err)
+	payload := &mirrorv1.Payload{Forms: uint32(forms)}
+	for _, batch := range batches {
+		own, err := Own(batch)
+		if err != nil {
+			return nil, fmt.Errorf("marshal: %w", err)
+		}
+		parts := make([]*mirrorv1.PayloadPart, len(own.messages))
+		for i, message := range own.messages {
+			if parts[i], err = marshalPart(message, forms); err != nil {
+				return nil, fmt.Errorf("marshal: %w", err)
+			}
+		}
+		payload.Batches = append(payload.Batches, &mirrorv1.PayloadBatch{Parts: parts})
 	}
-	return data, nil
+	return proto.MarshalOptions{Deterministic: true}.Marshal(payload)
+}
+
+func marshalPart(message *service.Message, forms adapter.Forms) (*mirrorv1.PayloadPart, error) {
+	content, err := message.AsBytes()
+	if err != nil {
+		return nil, fmt.Errorf("content: %w", err)
+	}
+	part := &mirrorv1.PayloadPart{Content: content, Types: typesOf(message, forms)}
+	if failure := message.GetError(); failure != nil {
+		part.Failed, part.Error = true, []byte(failure.Error())
+	}
+	if at, ok := message.Context().Value(placeKey{}).(place); ok {
+		part.Place, part.Places = uint32(at.index+1), uint32(at.total)
+	}
+	err = message.MetaWalkMut(func(key string, value any) error {
+		part.Meta = append(part.Meta, marshalMeta(message, key, value))
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("metadata: %w", err)
+	}
+	slices.SortFunc(part.Meta, func(a, b *mirrorv1.PayloadMeta) int { return bytes.Compare(a.GetKey(), b.GetKey()) })
+	return part, nil
+}
+
+// marshalMeta writes a value that JSON cannot hold, say NaN, as text.
+func marshalMeta(message *service.Message, key string, value any) *mirrorv1.PayloadMeta {
+	meta := &mirrorv1.PayloadMeta{Key: []byte(key), Kind: mirrorv1.PayloadMetaKind_PAYLOAD_META_KIND_TEXT}
+	switch value := value.(type) {
+	case string:
+		meta.Value = []byte(value)
+	case []byte:
+		meta.Kind, meta.Value = mirrorv1.PayloadMetaKind_PAYLOAD_META_KIND_BYTES, value
+	default:
+		if data, err := json.Marshal(value); err == nil {
+			meta.Kind, meta.Value = mirrorv1.PayloadMetaKind_PAYLOAD_META_KIND_JSON, data
+		} else {
+			text, _ := message.MetaGet(key)
+			meta.Value = []byte(text)
+		}
+	}
+	return meta
 }
 
 // Unmarshal gives the batches of a payload, which may come from another version of this program.

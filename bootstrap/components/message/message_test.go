@@ -50,13 +50,6 @@ func TestCodecKeepsEverything(t *testing.T) {
 	if !slices.Equal(payload, again) {
 		t.Error("the same batches gave other bytes")
 	}
-	var tree mirrorv1.Payload
-	must(t, proto.Unmarshal(payload, &tree))
-	protobuf, err := proto.MarshalOptions{Deterministic: true}.Marshal(&tree)
-	must(t, err)
-	if !slices.Equal(payload, protobuf) || len(tree.ProtoReflect().GetUnknown()) > 0 {
-		t.Errorf("protobuf writes it otherwise:\n%x\n%x", payload, protobuf)
-	}
 	after, err := codec.Unmarshal(payload)
 	must(t, err)
 	if len(after) != 3 || after[0].Parts() != 2 || after[1].Parts() != 1 || after[2].Parts() != 0 {
@@ -246,6 +239,7 @@ func FuzzUnmarshal(f *testing.F) {
 	must(f, err)
 	f.Add(payload)
 	f.Add([]byte{})
+	f.Add([]byte{0x0a, 4, 0x0a, 2, 0x30, 1}) // a part with a place, but no number of places
 	f.Fuzz(func(t *testing.T, data []byte) {
 		batches, err := message.Codec{}.Unmarshal(data)
 		if err != nil {

@@ -5,11 +5,9 @@ import (
 	"testing"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
-	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
 // A receiver knows a part by its place. Where others have left the message, that outlives a takeover.
@@ -38,13 +36,6 @@ func TestPlacesOutliveTheMirror(t *testing.T) {
 				t.Errorf("%s: part %d is %d of %d, want %d of 3", name, i, at, of, want)
 			}
 		}
-	}
-	var payload mirrorv1.Payload
-	if err := proto.Unmarshal(data, &payload); err != nil {
-		t.Fatal(err)
-	}
-	if same, err := (proto.MarshalOptions{Deterministic: true}).Marshal(&payload); err != nil || string(same) != string(data) {
-		t.Errorf("protobuf writes %x, %v, want %x", same, err, data)
 	}
 }
 
