@@ -69,7 +69,7 @@ func (r *resolver) copy(node *yaml.Node) *yaml.Node {
 	case yaml.SequenceNode:
 		result := &yaml.Node{Kind: yaml.SequenceNode, Tag: node.Tag, Line: node.Line, Column: node.Column}
 		for _, child := range node.Content {
-			result.Content = append(result.Content, r.copy(child))
+			result.Content = append(result.Content, r.items(child, node.Style&yaml.FlowStyle != 0)...)
 		}
 		return result
 	default:
@@ -111,6 +111,17 @@ func (r *resolver) mapping(node *yaml.Node) *yaml.Node {
 		}
 	}
 	return result
+}
+
+// items copies an item of a list. Within [ ] a variable without quotes may hold several items, with commas between them.
+func (r *resolver) items(node *yaml.Node, inBrackets bool) []*yaml.Node {
+	item := r.copy(node)
+	if inBrackets && node.Style == 0 && strings.Contains(item.Value, ",") {
+		if list := r.list(node, "["+item.Value+"]"); list != nil {
+			return list.Content
+		}
+	}
+	return []*yaml.Node{item}
 }
 
 // list is the list that a variable holds, if it is all of a value: [a.txt, b.txt]; nil if it holds none.
