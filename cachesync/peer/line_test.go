@@ -18,9 +18,9 @@ import (
 )
 
 // frame is a message with its length before it.
-func frame(t testing.TB, m proto.Message) []byte {
+func frame(t testing.TB, m interface{ MarshalVT() ([]byte, error) }) []byte {
 	t.Helper()
-	data, err := proto.Marshal(m)
+	data, err := m.MarshalVT()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,6 +104,7 @@ func FuzzFrames(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 1, 8})
 	f.Add(frame(f, &mirrorv1.ReplicateRequest{Body: &mirrorv1.ReplicateRequest_Batch{Batch: &mirrorv1.Batch{FirstIndex: 7}}}))
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff})
+	f.Add([]byte{0, 0, 0, 6, 0x0a, 4, 0x0a, 2, 0xd6, 4}) // a text that is not UTF-8
 	f.Fuzz(func(t *testing.T, data []byte) {
 		messages, err := peer.ReadFrames(bytes.NewReader(data), 1<<10)
 		if err == nil {
