@@ -321,44 +321,48 @@ func TestConsumerLifecycle(t *testing.T) {
 }
 
 func TestConsumerFolder(t *testing.T) {
-	dir := t.TempDir()
-	missing := consumerConfig(join(dir, "missing"))
-	err := folder.NewConsumer(missing).Open(t.Context())
-	if err == nil || !strings.Contains(err.Error(), missing.Directory) || !strings.Contains(err.Error(), "create: true") {
-		t.Errorf("missing folder: %v", err)
-	}
-	write(t, join(dir, "file"), "")
-	if err := folder.NewConsumer(consumerConfig(join(dir, "file"))).Open(t.Context()); err == nil {
-		t.Error("a file was opened as a folder")
-	}
-	missing.Create = true
-	out := &log{}
-	missing.Logger = out.logger()
-	consumer := openConsumer(t, missing)
-	// The folder goes, say with its network, and comes back.
-	must(t, os.Remove(missing.Directory))
-	received := make(chan *adapter.Delivery, 1)
-	failed := make(chan error, 1)
-	go func() {
-		delivery, err := consumer.Receive(within(t))
-		received <- delivery
-		failed <- err
-	}()
-	for consumer.Unconnected() == nil {
-		time.Sleep(time.Millisecond)
-	}
-	must(t, os.MkdirAll(join(dir, "elsewhere"), 0o755))
-	write(t, join(dir, "elsewhere", "a"), "back")
-	must(t, os.Rename(join(dir, "elsewhere"), missing.Directory))
-	delivery := <-received
-	must(t, <-failed)
-	if got := content(t, delivery); got != "back" {
-		t.Errorf("delivered %q", got)
-	}
-	if err := consumer.Unconnected(); err != nil {
-		t.Error("the folder is back, but:", err)
-	}
-	if n := out.count("folder cannot be listed"); n != 1 {
-		t.Errorf("reported %d times", n)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		missing := consumerConfig(join(dir, "missing"))
+		err := folder.NewConsumer(missing).Open(t.Context())
+		if err == nil || !strings.Contains(err.Error(), missing.Directory) || !strings.Contains(err.Error(), "create: true") {
+			t.Errorf("missing folder: %v", err)
+		}
+		write(t, join(dir, "file"), "")
+		if err := folder.NewConsumer(consumerConfig(join(dir, "file"))).Open(t.Context()); err == nil {
+			t.Error("a file was opened as a folder")
+		}
+		missing.Create = true
+		out := &log{}
+		missing.Logger = out.logger()
+		consumer := openConsumer(t, missing)
+		// The folder goes, say with its network, and comes back.
+		must(t, os.Remove(missing.Directory))
+		received := make(chan *adapter.Delivery, 1)
+		failed := make(chan error, 1)
+		go func() {
+			delivery, err := consumer.Receive(within(t))
+			received <- delivery
+			failed <- err
+		}()
+		time.Sleep(10 * missing.Poll)
+		synctest.Wait()
+		if consumer.Unconnected() == nil {
+			t.Error("the folder is gone, and the consumer does not say so")
+		}
+		must(t, os.MkdirAll(join(dir, "elsewhere"), 0o755))
+		write(t, join(dir, "elsewhere", "a"), "back")
+		must(t, os.Rename(join(dir, "elsewhere"), missing.Directory))
+		delivery := <-received
+		must(t, <-failed)
+		if got := content(t, delivery); got != "back" {
+			t.Errorf("delivered %q", got)
+		}
+		if err := consumer.Unconnected(); err != nil {
+			t.Error("the folder is back, but:", err)
+		}
+		if n := out.count("folder cannot be listed"); n != 1 {
+			t.Errorf("reported %d times", n)
+		}
+	})
 }

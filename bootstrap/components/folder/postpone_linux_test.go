@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -33,29 +34,25 @@ func deny(t *testing.T, dir string) (allow func()) {
 
 // What the system refuses for a while (a disk that is full, rights, too many open files) is no fault of the file.
 func TestConsumerTriesAgainWhatTheSystemRefuses(t *testing.T) {
-	dir := t.TempDir()
-	out := &log{}
-	config := consumerConfig(dir)
-	config.Logger = out.logger()
-	write(t, join(dir, "a"), "kept")
-	consumer := openConsumer(t, config)
-	allow := deny(t, dir)
-	ctx, cancel := context.WithCancel(within(t))
-	defer cancel()
-	go func() {
-		for out.count("permission denied") == 0 {
-			time.Sleep(time.Millisecond)
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		out := &log{}
+		config := consumerConfig(dir)
+		config.Logger = out.logger()
+		write(t, join(dir, "a"), "kept")
+		consumer := openConsumer(t, config)
+		allow := deny(t, dir)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		if _, err := consumer.Receive(ctx); err == nil {
+			t.Error("taken although the system refuses it")
 		}
-		cancel()
-	}()
-	if _, err := consumer.Receive(ctx); err == nil {
-		t.Error("taken although the system refuses it")
-	}
-	allow()
-	if got := content(t, receive(t, consumer)); got != "kept" {
-		t.Errorf("delivered %q", got)
-	}
-	if n := out.count("permission denied"); n != 1 {
-		t.Errorf("reported %d times", n)
-	}
+		allow()
+		if got := content(t, receive(t, consumer)); got != "kept" {
+			t.Errorf("delivered %q", got)
+		}
+		if n := out.count("permission denied"); n != 1 {
+			t.Errorf("reported %d times", n)
+		}
+	})
 }
