@@ -57,10 +57,7 @@ type Config struct {
 }
 
 // DefaultConfig returns the defaults of the table of properties. NodeID and Cluster are empty.
-func DefaultConfig() Config {
-	values, _ := property.Read(property.For(property.Failover), nil) // There is nothing to be wrong.
-	return fromValues(values)
-}
+func DefaultConfig() Config { return fromValues(property.Defaults(property.Failover)) }
 
 // The socket modes.
 const (
@@ -128,7 +125,11 @@ func fault(key string, err error) error {
 // ConfigFromProperties reads a node's properties; what is missing has its default. The error joins all faults,
 // those of Validate included, each with its key.
 func ConfigFromProperties(properties map[string]string) (Config, error) {
-	values, err := property.Read(property.For(property.Failover), properties)
+	rows := property.For(property.Failover)
+	values, err := property.Read(rows, properties)
+	if values.Int("failover.members") > 0 {
+		values, err = property.Read(property.WithQuorum(rows), properties)
+	}
 	c := fromValues(values)
 	// The host has made sure of both; they may come from a file or the adapter.
 	c.NodeID, c.Cluster = properties["node.id"], properties["cluster.name"]
@@ -142,7 +143,7 @@ func fromValues(v property.Values) Config {
 		Priority: v.Int("failover.priority"),
 		Members:  v.Int("failover.members"), Drift: v.Float("failover.drift"),
 		Preempt: v.Bool("failover.preempt"), PreemptDelay: v.Duration("failover.preempt.delay"),
-		Observer:   v.Bool("failover.observe"),
+		Evidence: v.Bool("failover.evidence"), Observer: v.Bool("failover.observe"),
 		SocketMode: v.String("failover.socket.mode"),
 		TCPHost:    v.String("failover.tcp.host"), TCPPort: v.Int("failover.tcp.port"), TCPPeers: v.String("failover.tcp.peers"),
 		Group: v.Addr("failover.group"), Port: v.Int("failover.port"),
@@ -151,11 +152,7 @@ func fromValues(v property.Values) Config {
 	if !v.IsSet("failover.priority") {
 		c.Priority = PositionPriority(v.Int("failover.secondary.position"))
 	}
-	// With a quorum a feigned death, or a mirror that is not in sync, would break what the quorum promises.
-	c.Evidence, c.Unclean = c.Members == 0, c.Members == 0
-	if v.IsSet("failover.evidence") {
-		c.Evidence = v.Bool("failover.evidence")
-	}
+	c.Unclean = c.Members == 0 // With a quorum, a master whose mirror is not in sync would break what the quorum promises.
 	if v.IsSet("failover.unclean") {
 		c.Unclean = v.Bool("failover.unclean")
 	}

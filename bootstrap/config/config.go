@@ -275,6 +275,9 @@ func (l *loader) check() {
 	if l.value(wireKey) == wireInterlok {
 		properties = property.InInterlok(properties)
 	}
+	if voters, _ := property.Read([]property.Property{property.Find(membersKey)}, l.config.Properties()); voters.Int(membersKey) > 0 {
+		properties = property.WithQuorum(properties)
+	}
 	for _, p := range properties {
 		s, given := l.config.settings[p.Key]
 		if !given {

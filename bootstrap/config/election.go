@@ -55,18 +55,12 @@ func (l *loader) crossCheckElection() {
 	if l.config.Interlok != nil {
 		return // No votes, no evidence, no preemption.
 	}
-	evidence, given := l.given(evidenceKey)
-	switch {
-	case l.config.FailoverMembers == 0:
-	case !given:
-		l.config.FailoverEvidence = ToggleOff
-		l.config.settings[evidenceKey] = setting{value: string(ToggleOff)}
-	case l.config.FailoverEvidence == ToggleOn:
+	if evidence, _ := l.given(evidenceKey); l.config.FailoverMembers > 0 && l.config.FailoverEvidence == ToggleOn {
 		l.warnAt(evidence.from, evidenceKey, "with failover.members the promise of one master at any time now hangs on every firewall "+
 			"between the nodes: one that resets connections in a master's name can feign its death")
 	}
-	if members, _ := l.given("failover.members"); l.config.FailoverMembers == 2 {
-		l.warnAt(members.from, "failover.members", "with 2 voters nobody works when either of them is down; want 3, of which one may be a witness")
+	if members, _ := l.given(membersKey); l.config.FailoverMembers == 2 {
+		l.warnAt(members.from, membersKey, "with 2 voters nobody works when either of them is down; want 3, of which one may be a witness")
 	}
 	if witness, given := l.given(witnessKey); given && l.config.FailoverMembers == 0 {
 		l.warnAt(witness.from, witnessKey, "there is nothing to vote on without failover.members")

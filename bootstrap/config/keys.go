@@ -19,6 +19,7 @@ const (
 	libKey     = "lib.dir"
 	weaveKey   = "org.aspectj.weaver.loadtime.configuration"
 
+	membersKey         = "failover.members"
 	evidenceKey        = "failover.evidence"
 	witnessKey         = "failover.witness"
 	keyFileKey         = "failover.key.file"

@@ -24,7 +24,7 @@ func (c *Config) take(v property.Values) {
 	c.FailoverEvidence = Toggle(v.String(evidenceKey))
 	c.FailoverLiveness = v.String("failover.liveness.listen")
 	c.FailoverPreempt = Toggle(v.String("failover.preempt"))
-	c.FailoverMembers = v.Int("failover.members")
+	c.FailoverMembers = v.Int(membersKey)
 	c.CacheSyncEnabled = Toggle(v.String("cachesync.enabled"))
 	c.NATSMirror = v.Bool("nats.mirror")
 

@@ -7,6 +7,7 @@ package property
 //go:generate go run ./generate
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -57,8 +58,9 @@ type Property struct {
 	// Unit is what an Integer counts. For a Duration it is "ms" if people write this one as a bare number of milliseconds.
 	Unit string
 
-	// Default counts if nothing is set. Interlok is the default in an Interlok cluster, if that differs.
-	Default, Interlok string
+	// Default counts if nothing is set. Interlok is the default in an Interlok cluster, and Quorum the default with failover.members,
+	// if they differ.
+	Default, Interlok, Quorum string
 	// Example is what the example file sets. Empty: it shows the default, commented out.
 	Example string
 
@@ -108,6 +110,15 @@ func InInterlok(properties []Property) []Property {
 		default:
 			changed[i].Default = p.Interlok
 		}
+	}
+	return changed
+}
+
+// WithQuorum returns the properties with the defaults that they have in a cluster with failover.members.
+func WithQuorum(properties []Property) []Property {
+	changed := slices.Clone(properties)
+	for i, p := range changed {
+		changed[i].Default = cmp.Or(p.Quorum, p.Default)
 	}
 	return changed
 }

@@ -84,6 +84,9 @@ func (p Property) defaults() string {
 	if p.Default != "" {
 		text = "`" + p.Default + "`"
 	}
+	if p.Quorum != "" {
+		text = strings.TrimPrefix(text+", with a quorum `"+p.Quorum+"`", ", ")
+	}
 	if p.Interlok != "" && p.Interlok != none {
 		text = strings.TrimPrefix(text+", in an Interlok cluster `"+p.Interlok+"`", ", ")
 	}

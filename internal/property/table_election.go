@@ -35,7 +35,7 @@ func electionSection() Section {
 				Help: "How many heartbeats of the master may be missing before another node takes over.",
 			},
 			{
-				Key: "failover.evidence", Type: Bool, Default: "true", Shared: true, Users: []string{Host, Failover, NATS, Etcd, Kubernetes},
+				Key: "failover.evidence", Type: Bool, Default: "true", Quorum: "false", Shared: true, Users: []string{Host, Failover, NATS, Etcd, Kubernetes},
 				Help: "Whether the standbys watch a TCP socket of the master's process, which shows its crash within milliseconds.",
 				Note: "A firewall that answers in the name of the master (REJECT with tcp-reset) can feign a crash: set false where there is one between the nodes. " +
 					"With `failover.members` the default is false, because a feigned death would break what the quorum promises.",
@@ -53,8 +53,8 @@ func electionSection() Section {
 				Help: "Whether a healthy master hands over to a node of higher priority that comes later.",
 			},
 			{
-				Key: "failover.preempt.delay", Type: Duration, Min: "0s", Max: "24h", Shared: true, Users: []string{Failover},
-				Help: "How long the better node must have been there before the master hands over; without it, no time.",
+				Key: "failover.preempt.delay", Type: Duration, Min: "0s", Max: "24h", Default: "0s", Shared: true, Users: []string{Failover},
+				Help: "How long the node of higher priority must have been in the cluster before the master hands over to it.",
 			},
 			{
 				Key: "failover.key.file", Type: Path, Users: []string{Host, Failover, CacheSync},
@@ -90,6 +90,7 @@ func quorumSection() Section {
 				Note: "A greater part makes the lease of a master shorter.",
 			},
 			{
+				// No default: the host hands defaults to the plugins as if they were set, and this one depends on the election.
 				Key: "failover.unclean", Type: Bool, Shared: true, Users: []string{Host, Failover, NATS, Etcd, Kubernetes},
 				Help: "Whether a node whose mirror is not in sync may lead when no other node can; messages in flight may be missing then.",
 				Note: "The default is false with `failover.members`, and where servers of others hold the role; else it is true.",

@@ -39,6 +39,12 @@ func Read(properties []Property, set map[string]string) (Values, error) {
 	return v, errors.Join(faults...)
 }
 
+// Defaults returns the values that a part of the product reads when nothing is set.
+func Defaults(user string) Values {
+	v, _ := Read(For(user), nil) // Nothing is set, so nothing is wrong.
+	return v
+}
+
 // IsSet reports whether a value was set: not empty, not wrong, and not the default by itself.
 func (v Values) IsSet(key string) bool { return v.text[key] != "" }
 

@@ -14,12 +14,10 @@ const MaxMembers = 64
 // To Java it is a secondary behind all others.
 const Goodbye = math.MaxInt32
 
-// Java's times that cannot be set, and the defaults of the others.
+// Java's times that no property sets.
 const (
-	DefaultInterval = 3 * time.Second
-	DefaultTimeout  = 20 * time.Second
-	DefaultListen   = 5 * time.Second
-	DefaultPoll     = 5 * time.Second
+	DefaultListen = 5 * time.Second
+	DefaultPoll   = 5 * time.Second
 )
 
 // LeastPings is how many pings the timeout must have room for: with fewer the loss of a single one would make a second
