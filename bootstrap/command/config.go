@@ -59,15 +59,7 @@ type Config struct {
 	CoolDown time.Duration
 }
 
-// DefaultConfig runs nothing yet; all else has its default.
-func DefaultConfig() Config {
-	return Config{
-		StopSignal: "SIGTERM", StopTimeout: 2 * time.Second, Restart: RestartAlways,
-		RestartMax: 5, RestartWindow: time.Minute, CoolDown: 30 * time.Second,
-	}
-}
-
-// Validate reports all faults, each with its property key.
+// Validate reports the faults that the table of properties cannot know, each with its property key.
 func (c Config) Validate() error {
 	var faults []error
 	fault := func(key, format string, args ...any) {
@@ -95,23 +87,6 @@ func (c Config) Validate() error {
 	}
 	if _, err := stopSignal(c.StopSignal); err != nil {
 		fault("workload.stop.signal", "%w", err)
-	}
-	if c.StopTimeout <= 0 {
-		fault("workload.stop.timeout", "%s is too short; want more than 0", c.StopTimeout)
-	}
-	switch c.Restart {
-	case RestartAlways, RestartOnFailure, RestartNever:
-	default:
-		fault("workload.restart", "%q is not allowed; want always, on-failure or never", string(c.Restart))
-	}
-	if c.RestartMax < 0 {
-		fault("workload.restart.max", "%d is not allowed; want 0 or more", c.RestartMax)
-	}
-	if c.RestartWindow <= 0 {
-		fault("workload.restart.window", "%s is too short; want more than 0", c.RestartWindow)
-	}
-	if c.CoolDown < 0 {
-		fault("workload.cooldown", "%s is not allowed; want 0 or more", c.CoolDown)
 	}
 	return errors.Join(faults...)
 }

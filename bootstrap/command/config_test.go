@@ -55,15 +55,22 @@ func TestFitPings(t *testing.T) {
 	}
 }
 
+// usualConfig has values that suit most tests, and no command yet.
+func usualConfig() command.Config {
+	return command.Config{
+		StopSignal: "SIGTERM", StopTimeout: 2 * time.Second, Restart: command.RestartAlways,
+		RestartMax: 5, RestartWindow: time.Minute, CoolDown: 30 * time.Second,
+	}
+}
+
 func TestValidate(t *testing.T) {
-	good := command.DefaultConfig()
+	good := usualConfig()
 	good.Command = []string{"/bin/true"}
 	if err := good.Validate(); err != nil {
 		t.Error(err)
 	}
 	bad := command.Config{
 		Dir: "relative", Env: []string{"=x", "A B=1", "UNDERSTUDY_TERM=7", "OK=1"}, StopSignal: "SIGNOTHING",
-		Restart: "sometimes", RestartMax: -1, CoolDown: -1,
 	}
 	err := bad.Validate()
 	if err == nil {
@@ -71,8 +78,7 @@ func TestValidate(t *testing.T) {
 	}
 	for _, key := range []string{
 		"workload.command: is empty", "workload.dir:", "workload.env.:", "workload.env.A B:", "workload.env.UNDERSTUDY_TERM:",
-		`workload.stop.signal: "SIGNOTHING"`, "workload.stop.timeout:", `workload.restart: "sometimes"`, "workload.restart.max:",
-		"workload.restart.window:", "workload.cooldown:",
+		`workload.stop.signal: "SIGNOTHING"`,
 	} {
 		if !strings.Contains(err.Error(), key) {
 			t.Errorf("nothing about %s in:\n%v", key, err)
@@ -89,7 +95,7 @@ func TestValidate(t *testing.T) {
 }
 
 func TestRestarts(t *testing.T) {
-	cfg := command.DefaultConfig()
+	cfg := usualConfig()
 	cfg.Command = []string{"/bin/x"}
 	cfg.RestartMax = 3
 

@@ -50,7 +50,7 @@ func hostMain() {
 			}
 		}
 	}()
-	c := command.DefaultConfig()
+	c := usualConfig()
 	c.Command, c.Env, c.StopTimeout = []string{os.Args[0]}, []string{programEnv + "=" + cfg.Kind, tagEnv + "=" + cfg.Tag}, cfg.StopTimeout
 	c.NoCgroup = cfg.NoCgroup
 	log := &journal{}

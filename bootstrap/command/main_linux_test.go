@@ -289,7 +289,7 @@ func (r *rig) mastership(l command.Lease) command.Mastership {
 }
 
 func options(t testing.TB, kind, tag string, log *slog.Logger) command.Options {
-	cfg := command.DefaultConfig()
+	cfg := usualConfig()
 	cfg.Command = []string{os.Args[0]}
 	cfg.Env = []string{programEnv + "=" + kind, tagEnv + "=" + tag}
 	cfg.StopTimeout = 10 * time.Second

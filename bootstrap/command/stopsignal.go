@@ -5,9 +5,6 @@ import (
 	"slices"
 )
 
-// defaultStopSignal asks most programs for a quick and clean end.
-const defaultStopSignal = "SIGTERM"
-
 // stopSignals are the programs that understand SIGTERM otherwise, by their names.
 var stopSignals = map[string]string{
 	"postgres":   "SIGINT", // at SIGTERM it waits until every session has ended
@@ -21,8 +18,8 @@ var launchers = []string{
 	"chroot", "chrt", "env", "gosu", "ionice", "nice", "nohup", "numactl", "runuser", "setpriv", "stdbuf", "su-exec", "taskset",
 }
 
-// StopSignalOf is the signal that asks a program for a quick and clean end, if none is configured.
-func StopSignalOf(command []string) string {
+// StopSignalOf returns the signal that asks a known program for a quick and clean end, and usual for any other program.
+func StopSignalOf(command []string, usual string) string {
 	for i, word := range command {
 		name := filepath.Base(word)
 		if signal, known := stopSignals[name]; known {
@@ -32,5 +29,5 @@ func StopSignalOf(command []string) string {
 			break
 		}
 	}
-	return defaultStopSignal
+	return usual
 }

@@ -16,7 +16,7 @@ func TestStopSignalOf(t *testing.T) {
 		"backup --database postgres":                         "SIGTERM",
 		"nice -n 5 redis-server":                             "SIGTERM",
 	} {
-		if got := command.StopSignalOf(strings.Fields(text)); got != want {
+		if got := command.StopSignalOf(strings.Fields(text), "SIGTERM"); got != want {
 			t.Errorf("%s: %s, want %s", text, got, want)
 		}
 	}

@@ -213,16 +213,6 @@ func (w *Workload) Close(ctx context.Context) error {
 // Failed has an error, a *GaveUp, when the program could not be kept running. Stop is still to be called.
 func (w *Workload) Failed() <-chan error { return w.failed }
 
-// Health is nil while the program does what it should. It is for checks that ask more than whether it runs.
-func (w *Workload) Health() error {
-	switch s := w.Status(); s.State {
-	case StateRunning, StateFinished:
-		return nil
-	default:
-		return fmt.Errorf("the program is %s; it last ended with: %s", s.State, s.LastExit)
-	}
-}
-
 // Status may be called at any time.
 func (w *Workload) Status() Status {
 	w.mu.Lock()

@@ -66,7 +66,7 @@ func TestStartAndStop(t *testing.T) {
 	}
 	r.start(t, newLease(time.Hour))
 	s := r.Status()
-	if s.State != command.StateRunning || s.PID != tagged(r.tag)[0] || r.Health() != nil {
+	if s.State != command.StateRunning || s.PID != tagged(r.tag)[0] {
 		t.Errorf("status: %+v", s)
 	}
 	mustStop(t, r, patience)
@@ -152,7 +152,7 @@ func mustFail(t *testing.T, r *rig, want string) {
 	case <-time.After(patience):
 		t.Fatalf("it has not failed; status %+v", r.Status())
 	}
-	if s := r.Status(); s.State != command.StateFailed || r.Health() == nil {
+	if s := r.Status(); s.State != command.StateFailed {
 		t.Errorf("status: %+v", s)
 	}
 }
@@ -172,7 +172,7 @@ func TestRestartPolicies(t *testing.T) {
 	r := newRig(t, "success", func(o *command.Options) { o.Config.Restart = command.RestartOnFailure })
 	r.start(t, newLease(time.Hour))
 	r.log.await(t, "the program's work is done", 1)
-	if s := r.Status(); s.State != command.StateFinished || r.Health() != nil {
+	if s := r.Status(); s.State != command.StateFinished {
 		t.Errorf("status: %+v", s)
 	}
 	mustStop(t, r, patience)

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/understudy-ha/understudy/internal/property"
 )
 
 // Policy says what is done about checksums.
@@ -31,9 +33,6 @@ const (
 	Off Policy = "off"
 )
 
-// DefaultStartTimeout is how long a plugin may take from its start to its first answer.
-const DefaultStartTimeout = 10 * time.Second
-
 // Options says where plugins are and how they are run.
 type Options struct {
 	// Dir is the lib folder. It need not be there if the host carries plugins.
@@ -42,7 +41,7 @@ type Options struct {
 	BuiltIn []string
 	// Checksums is Auto if empty.
 	Checksums Policy
-	// StartTimeout is DefaultStartTimeout if 0.
+	// StartTimeout is how long a plugin may take from its start to its first answer; 0 is the default of plugin.start.timeout.
 	StartTimeout time.Duration
 	// SocketDir is where the plugins' unix sockets go, below the node's data folder. It is made if it is not
 	// there, with mode 0700. If its path is too long for a socket, or it is empty, a temporary folder is used.
@@ -85,7 +84,7 @@ func Look(options Options) (*Folder, error) {
 		options.Checksums = Auto
 	}
 	if options.StartTimeout == 0 {
-		options.StartTimeout = DefaultStartTimeout
+		options.StartTimeout = property.Defaults(property.Host).Duration("plugin.start.timeout")
 	}
 	if options.Logger == nil {
 		options.Logger = slog.Default()

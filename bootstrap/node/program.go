@@ -25,7 +25,7 @@ func (s *setup) programConfig() (command.Config, bool) {
 	w := s.cfg.Workload
 	signal := w.StopSignal
 	if s.cfg.Origin("workload.stop.signal") == "default" {
-		signal = command.StopSignalOf(w.Command)
+		signal = command.StopSignalOf(w.Command, signal)
 	}
 	return command.Config{
 		Command: w.Command, Dir: w.Dir, Env: w.Env, StopSignal: signal, StopTimeout: w.StopTimeout,
