@@ -135,8 +135,8 @@ type messageAsker struct {
 	agent    *WovenAgent
 	interest MessageInterest
 	trouble  trouble
-	// told: it was said that the agent changes what is not its own.
-	told atomic.Bool
+	// refusalLogged: the log already says that the agent tries to change metadata that is not its own.
+	refusalLogged atomic.Bool
 }
 
 func (a *messageAsker) Ahead(ctx context.Context, at MessagePoint, view MessageView) error {
@@ -170,7 +170,7 @@ func (a *messageAsker) Ahead(ctx context.Context, at MessagePoint, view MessageV
 			refused = append(refused, key)
 		}
 	}
-	if len(refused) > 0 && a.told.CompareAndSwap(false, true) {
+	if len(refused) > 0 && a.refusalLogged.CompareAndSwap(false, true) {
 		slices.Sort(refused)
 		a.report(fmt.Errorf("ahead of %s %s it changes metadata that is not its own, which is ignored, here and later: %q", at.Kind, at.ID, slices.Compact(refused)))
 	}

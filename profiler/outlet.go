@@ -35,8 +35,8 @@ type Outlet struct {
 	queue  chan portion
 	export Export
 	missed func(err error)
-	// told is when missed was called last, in nanoseconds since the epoch.
-	told atomic.Int64
+	// missedAt is when missed was called last, in nanoseconds since the epoch.
+	missedAt atomic.Int64
 	// owes is since when the agent has not said what has become of events, in nanoseconds since the epoch; 0: it owes nothing.
 	owes atomic.Int64
 	// picked is where the events go that are for this agent, if a batch has others as well.
@@ -103,8 +103,8 @@ const lostEvery = time.Minute
 
 func (o *Outlet) lose(events uint64, why error) {
 	all := o.givenUp.Add(events) + o.refused.Load()
-	now, told := time.Now().UnixNano(), o.told.Load()
-	if now-told >= int64(lostEvery) && o.told.CompareAndSwap(told, now) {
+	now, last := time.Now().UnixNano(), o.missedAt.Load()
+	if now-last >= int64(lostEvery) && o.missedAt.CompareAndSwap(last, now) {
 		o.missed(fmt.Errorf("%d step events were dropped so far: %w", all, why))
 	}
 }

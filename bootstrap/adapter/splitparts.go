@@ -188,7 +188,7 @@ func (l *loop) leaveOutOfBatch(m *message, numbers, known []int) []int {
 	l.workflow.counters.parts.leave(m, partRepeated, len(removed))
 	var rest []int
 	for i, number := range numbers {
-		if _, gone := removed[i]; !gone {
+		if _, isRemoved := removed[i]; !isRemoved {
 			rest = append(rest, number)
 		}
 	}

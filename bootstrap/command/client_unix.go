@@ -31,10 +31,10 @@ type shimProcess struct {
 	control *net.UnixConn
 	// events is closed when the shim has hung up.
 	events chan event
-	// gone is closed when it has been collected; deaf when its events are not read any more.
-	gone, deaf chan struct{}
-	deafOnce   sync.Once
-	reading    sync.WaitGroup
+	// ended is closed when the shim has been collected; deaf when its events are not read any more.
+	ended, deaf chan struct{}
+	deafOnce    sync.Once
+	reading     sync.WaitGroup
 }
 
 // How a program is known to be a program's.
@@ -67,7 +67,7 @@ func launchShim(ctx context.Context, opt Options, lock *os.File, say speaker) (_
 	}
 	theirs = append(theirs, control)
 	s := &shimProcess{
-		mark: newMark(opt.DataDir), lock: openPath(lock), control: ours, events: make(chan event), gone: make(chan struct{}), deaf: make(chan struct{}),
+		mark: newMark(opt.DataDir), lock: openPath(lock), control: ours, events: make(chan event), ended: make(chan struct{}), deaf: make(chan struct{}),
 	}
 	output, outputTheirs, err := os.Pipe()
 	if err != nil {
@@ -84,7 +84,7 @@ func launchShim(ctx context.Context, opt Options, lock *os.File, say speaker) (_
 	}
 	hold := func(f *os.File) {
 		files = append(files, f)
-		with.Held = append(with.Held, controlFile+len(files)-1)
+		with.KeptOpen = append(with.KeptOpen, controlFile+len(files)-1)
 	}
 	hold(lock)
 	abandon := func(err error) (*shimProcess, error) {
@@ -182,7 +182,7 @@ func (s *shimProcess) attend(output, errs *os.File, say speaker, log *slog.Logge
 	})
 	s.reading.Go(func() {
 		_, _ = s.process.Wait() // it says no more than the end itself
-		close(s.gone)
+		close(s.ended)
 	})
 }
 
@@ -211,7 +211,7 @@ func (s *shimProcess) greet(ctx context.Context, with setup) error {
 
 func (s *shimProcess) alive() bool {
 	select {
-	case <-s.gone:
+	case <-s.ended:
 		return false
 	default:
 		return true
@@ -240,7 +240,7 @@ func (s *shimProcess) order(o order) error {
 func (s *shimProcess) end(ctx context.Context) error {
 	if s.order(order{Op: opEnd}) == nil {
 		select {
-		case <-s.gone:
+		case <-s.ended:
 		case <-ctx.Done():
 		}
 	}
@@ -265,7 +265,7 @@ const destroyTimeout = 5 * time.Second
 func (s *shimProcess) destroy() error {
 	s.deafOnce.Do(func() { close(s.deaf) })
 	_ = s.process.Kill()
-	<-s.gone
+	<-s.ended
 	_ = s.control.Close()
 	err := killMarked(trace{name: markName, mark: s.mark, lock: s.lock}, s.cgroup, destroyTimeout)
 	s.cgroup.remove()

@@ -20,9 +20,9 @@ import (
 // from the start of the first until the last is gone, and keeps its thread, because that is what the parent-death
 // signal hangs on.
 type group struct {
-	cgroup cgroup
-	held   []uintptr
-	outlet *outlet
+	cgroup   cgroup
+	keptOpen []uintptr
+	outlet   *outlet
 	// stopSignal asks a process to end.
 	stopSignal syscall.Signal
 	events     chan groupEvent
@@ -39,9 +39,9 @@ type group struct {
 	ours [2]*os.File
 }
 
-func newGroup(control cgroup, held []uintptr, stop syscall.Signal, out *outlet) *group {
+func newGroup(control cgroup, keptOpen []uintptr, stop syscall.Signal, out *outlet) *group {
 	// Two events a run.
-	return &group{cgroup: control, held: held, outlet: out, stopSignal: stop, events: make(chan groupEvent, 2)}
+	return &group{cgroup: control, keptOpen: keptOpen, outlet: out, stopSignal: stop, events: make(chan groupEvent, 2)}
 }
 
 // groupEvent is what has happened to a group: its first process has ended (exit is set), or nothing is left of it.
@@ -95,7 +95,7 @@ func (g *group) spawn(r *runOrder) (pid int, remark string, err error) {
 	defer closeAll(theirs[:])
 	attr := &syscall.ProcAttr{
 		Dir: r.Dir, Env: append(os.Environ(), r.Env...),
-		Files: append([]uintptr{null.Fd(), theirs[0].Fd(), theirs[1].Fd()}, g.held...),
+		Files: append([]uintptr{null.Fd(), theirs[0].Fd(), theirs[1].Fd()}, g.keptOpen...),
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -118,10 +118,10 @@ func explain(err error, r *runOrder) error {
 	case !errors.Is(err, unix.ENOENT):
 		return err
 	}
-	if _, gone := os.Stat(r.Dir); r.Dir != "" && gone != nil {
-		return fmt.Errorf("workload.dir: %w", gone)
+	if _, missing := os.Stat(r.Dir); r.Dir != "" && missing != nil {
+		return fmt.Errorf("workload.dir: %w", missing)
 	}
-	if _, gone := os.Stat(r.Command[0]); gone == nil {
+	if _, missing := os.Stat(r.Command[0]); missing == nil {
 		return fmt.Errorf("%w: the file is there, but not the interpreter that its first line names (#!), or its loader", err)
 	}
 	return err

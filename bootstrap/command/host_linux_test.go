@@ -67,7 +67,7 @@ func hostMain() {
 			l.renew(cfg.Lease)
 		}
 	}()
-	fail(w.Start(context.Background(), command.Mastership{Lease: l, Held: context.Background()}))
+	fail(w.Start(context.Background(), command.Mastership{Lease: l, Context: context.Background()}))
 	fail(log.wait(context.Background(), `msg="up `, 1))
 	fmt.Println("up", w.Status().Shim, listener.Addr())
 	_, _ = io.Copy(io.Discard, os.Stdin)

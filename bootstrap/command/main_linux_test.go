@@ -285,7 +285,7 @@ func (r *rig) start(t *testing.T, l command.Lease) {
 }
 
 func (r *rig) mastership(l command.Lease) command.Mastership {
-	return command.Mastership{Term: 7, TermNode: "node-1", Lease: l, Held: r.held}
+	return command.Mastership{Term: 7, TermNode: "node-1", Lease: l, Context: r.held}
 }
 
 func options(t testing.TB, kind, tag string, log *slog.Logger) command.Options {

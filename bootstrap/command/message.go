@@ -41,9 +41,9 @@ type setup struct {
 	Margin      time.Duration `json:"margin"`
 	// GroupDir is the folder of the program's control group; empty for none.
 	GroupDir string `json:"group_dir,omitempty"`
-	// Held are the numbers of files that are open as long as anything of the program may live: the liveness listener, the lock. The
+	// KeptOpen are the numbers of files that are open as long as anything of the program may live: the liveness listener, the lock. The
 	// program inherits them.
-	Held []int `json:"held,omitempty"`
+	KeptOpen []int `json:"held,omitempty"`
 }
 
 type runOrder struct {

@@ -43,11 +43,11 @@ type shim struct {
 	orders  chan order
 	outbox  chan event
 
-	alarm  *alarm
-	guard  guard
-	group  *group
-	outlet *outlet
-	held   []*os.File
+	alarm    *alarm
+	guard    guard
+	group    *group
+	outlet   *outlet
+	keptOpen []*os.File
 	// exited is how the first process of this run ended; nil while it lives.
 	exited *exit
 	left   int
@@ -161,13 +161,13 @@ func (s *shim) setUp(with setup) error {
 		return err
 	}
 	s.guard = guard{stopTimeout: with.StopTimeout, margin: with.Margin}
-	var held []uintptr
-	for _, fd := range with.Held {
+	var keptOpen []uintptr
+	for _, fd := range with.KeptOpen {
 		syscall.CloseOnExec(fd) // the program gets a duplicate
-		s.held = append(s.held, os.NewFile(uintptr(fd), "held"))
-		held = append(held, uintptr(fd))
+		s.keptOpen = append(s.keptOpen, os.NewFile(uintptr(fd), "kept open"))
+		keptOpen = append(keptOpen, uintptr(fd))
 	}
-	s.group = newGroup(cgroup{dir: with.GroupDir}, held, stop, s.outlet)
+	s.group = newGroup(cgroup{dir: with.GroupDir}, keptOpen, stop, s.outlet)
 	return nil
 }
 
@@ -251,7 +251,7 @@ const lastWords = 200 * time.Millisecond
 // leave lets the listener go, last of all: from here on a connection to it is refused, and nothing is left that could
 // work.
 func (s *shim) leave() {
-	closeAll(s.held)
+	closeAll(s.keptOpen)
 	s.group.cgroup.remove()
 	s.alarm.close()
 	go func() {

@@ -81,7 +81,7 @@ func (t *tenure) run() {
 	defer t.last.Stop()
 	look := time.NewTicker(lookEvery)
 	defer look.Stop()
-	held := t.mastership.Held.Done()
+	lost := t.mastership.Context.Done()
 	_, renewed := t.until()
 	t.begin()
 	for t.program == alive || !t.stopping {
@@ -98,8 +98,8 @@ func (t *tenure) run() {
 			t.look()
 		case <-t.again.C:
 			t.begin()
-		case <-held:
-			held = nil
+		case <-lost:
+			lost = nil
 			t.ask(boottime.Now()+t.w.opt.Config.StopTimeout, "the mastership was lost")
 		case r := <-t.w.stop:
 			t.stopping = true

@@ -41,8 +41,8 @@ type Mastership struct {
 	TermNode string
 	// Lease says until when; nil without an election.
 	Lease Lease
-	// Held ends when the mastership is lost.
-	Held context.Context
+	// Context ends when the mastership is lost.
+	Context context.Context
 }
 
 // State is what a program is doing.
@@ -177,7 +177,7 @@ func (w *Workload) Stop(ctx context.Context) error {
 	if d, ok := ctx.Deadline(); ok {
 		deadline = boottime.Now() + max(time.Until(d), 0)
 	}
-	if t.mastership.Held.Err() != nil {
+	if t.mastership.Context.Err() != nil {
 		deadline = min(deadline, boottime.Now()+w.opt.Config.StopTimeout)
 	}
 	select {

@@ -21,17 +21,17 @@ type election struct {
 	// every is the time between two reports while nothing happens.
 	every time.Duration
 	link  *link[contract.Failover]
-	// leased is that of ElectionOptions.
+	// leased: the role is a lease on external servers (NATS, etcd, Kubernetes).
 	leased bool
 	// liveness is where the host's life can be watched. It does not change after run has begun.
 	liveness contract.Liveness
-	// kick asks for a report at once; capacity 1.
+	// kick makes the host send its report at once; capacity 1.
 	kick chan struct{}
 	// wished is filled when the election has asked for a handover; capacity 1. The role has the details.
 	wished chan struct{}
 	// recorded is filled when the mirror may have to be told that an in-sync set is recorded; capacity 1.
 	recorded chan struct{}
-	// answers counts what the plugin has said.
+	// answers counts the role reports of the plugin.
 	answers atomic.Uint64
 
 	mu       sync.Mutex
@@ -44,9 +44,9 @@ type election struct {
 	mirrors  mirrorAddresses
 }
 
-// terms are those that the host has to tell apart.
+// terms are the terms that the host remembers between two role reports.
 type terms struct {
-	// led is the last term in which this node leads by the word of this session.
+	// led is the last term in which the current session has reported this node as master.
 	led contract.Term
 	// declined is the last term in which this node has refused to work, or that it has given up.
 	declined contract.Term

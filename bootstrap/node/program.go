@@ -137,7 +137,7 @@ type termLease interface {
 
 // Start implements host.Workload. A program is told its term and its lease; no messages are handed over to it.
 func (p *program) Start(ctx context.Context, run adapter.Run) error {
-	m := command.Mastership{Held: run.Gate.Context()}
+	m := command.Mastership{Context: run.Gate.Context()}
 	if h, ok := run.Gate.(termLease); ok {
 		term := h.TermHeld()
 		m.Term, m.TermNode, m.Lease = term.Number, term.Node, h

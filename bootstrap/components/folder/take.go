@@ -128,7 +128,7 @@ func (s *scan) moveAway(entry string, found info) {
 		err = renameNew(path, target)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		if _, gone := look(path); gone != nil {
+		if _, missing := look(path); missing != nil {
 			s.forget(entry) // another consumer was faster
 			return
 		}

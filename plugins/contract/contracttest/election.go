@@ -208,14 +208,14 @@ func (t *trial) oldData() {
 	t.start("a", "b", "c")
 	first := t.next(nil)
 	t.live(t.Silence/4, first)
-	held := t.Keep()
+	leading := t.Keep()
 	if err := first.Resign(t.Context(), ""); err != nil {
 		t.Fatal(err)
 	}
 	resigned := t.Keep()
 	t.live(t.Silence/2, t.next(first))
 	// The servers know an old resignation only, or an old master, and the nodes know better.
-	for _, restore := range []func(){resigned, held} {
+	for _, restore := range []func(){resigned, leading} {
 		restore()
 		for began := time.Now(); time.Since(began) < 3*t.Silence; time.Sleep(5 * time.Millisecond) {
 			t.look()

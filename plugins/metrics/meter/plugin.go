@@ -122,8 +122,8 @@ type scrapeLog struct{ log *slog.Logger }
 // Println implements promhttp.Logger.
 func (l scrapeLog) Println(words ...any) {
 	for _, word := range words {
-		var gone *net.OpError
-		if err, is := word.(error); is && errors.As(err, &gone) {
+		var netErr *net.OpError
+		if err, is := word.(error); is && errors.As(err, &netErr) {
 			return
 		}
 	}

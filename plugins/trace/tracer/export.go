@@ -27,8 +27,8 @@ const (
 	// exportTimeout is how long a request may take with all its repetitions, flushTimeout all that is left at the end.
 	exportTimeout = 10 * time.Second
 	flushTimeout  = 3 * time.Second
-	// tellEvery is how often it is said that there is no room.
-	tellEvery = time.Minute
+	// logCrowdedEvery is how often a full queue is logged.
+	logCrowdedEvery = time.Minute
 )
 
 // partly is what the exporters say when the collector has refused some spans and taken the others. The error's type is their own.
@@ -78,9 +78,9 @@ type outbox struct {
 	exported, dropped atomic.Uint64
 	// crowded: there was no room since that was said last.
 	crowded atomic.Bool
-	// failing: the last request failed; told is when it was said that there is no room. Only run uses them, as warned.
-	failing bool
-	told    time.Time
+	// failing: the last request failed; crowdedLogged is when a full queue was last logged. Only run uses them, as warned.
+	failing       bool
+	crowdedLogged time.Time
 	// warned is what the collector has said last beside taking the spans.
 	warned string
 
@@ -210,8 +210,8 @@ func (o *outbox) note(err error) {
 		o.log.Warn("spans are exported again", "dropped", o.dropped.Load())
 	}
 	o.failing = err != nil
-	if now := time.Now(); now.Sub(o.told) >= tellEvery && o.crowded.Swap(false) {
-		o.told = now
+	if now := time.Now(); now.Sub(o.crowdedLogged) >= logCrowdedEvery && o.crowded.Swap(false) {
+		o.crowdedLogged = now
 		o.log.Warn("more spans come than are exported, and some are dropped; trace.sample=0.1 exports those of each tenth message",
 			"dropped", o.dropped.Load())
 	}
