@@ -115,7 +115,7 @@ func (l *loop) countAgain(batch Batch, status idleStatus) {
 
 // partsLeft counts the end of an idle message. The parts of a stored message have left the account before.
 func (r *run) partsLeft(idle idleMessage, how fate) {
-	if u := r.adapter.unit(idle.Workflow); u != nil && idle.status != idleStored {
+	if u := r.adapter.unit(idle.WorkflowID); u != nil && idle.status != idleStored {
 		u.counters.parts.left[how].Add(uint64(idle.parts))
 	}
 }

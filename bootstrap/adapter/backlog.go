@@ -19,7 +19,7 @@ func (b *backlog) addUndecided(e Entry) { b.add(b.undecided, e) }
 func (b *backlog) add(to map[string][]Entry, e Entry) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	to[e.Workflow] = append(to[e.Workflow], e)
+	to[e.WorkflowID] = append(to[e.WorkflowID], e)
 }
 
 func (b *backlog) takeLeftovers(workflow string) []Entry { return b.takeAll(b.leftovers, workflow) }

@@ -105,12 +105,12 @@ func (a *Adapter) dropIdle(r *run, id string, with DropOrder) (Dropped, error) {
 		return Dropped{}, fmt.Errorf("%w: %q; it has just come to its end, or gone back to its source", ErrNoSuchInFlight, id)
 	}
 	r.partsLeft(idle, partDropped)
-	out := Dropped{Workflow: idle.Workflow, PossibleDuplicate: idle.PossibleDuplicate || idle.State == cluster.EntryProducing}
+	out := Dropped{Workflow: idle.WorkflowID, PossibleDuplicate: idle.PossibleDuplicate || idle.State == cluster.EntryProducing}
 	if with.FinishedBy != "" {
 		// Only a produce of this node makes a duplicate. For a stored message it is not known which node tried that.
 		out.PossibleDuplicate = idle.produceTried || idle.status == idleStored && idle.PossibleDuplicate
 	}
-	with.logDrop(a.log, id, out.PossibleDuplicate, "workflow", idle.Workflow, "step", idle.Step, "reason", idle.Reason)
+	with.logDrop(a.log, id, out.PossibleDuplicate, "workflow", idle.WorkflowID, "step", idle.Step, "reason", idle.Reason)
 	ctx, cancel := extended(r.ctx, r.options.Grace)
 	defer cancel()
 	if settle := r.parked.take(id); settle != nil {

@@ -87,7 +87,7 @@ func (c *conclusion) drop(ctx context.Context, all []concluding) (pending []conc
 
 // conclude records a message as done that the previous master knew to be finished by another node.
 func (a *Adapter) conclude(ctx context.Context, r *run, e Entry) error {
-	a.log.Warn("a message in flight is done: another node had finished it by itself", "message-id", e.MessageID, "workflow", e.Workflow,
+	a.log.Warn("a message in flight is done: another node had finished it by itself", "message-id", e.MessageID, "workflow", e.WorkflowID,
 		"step", e.Step, "possible-duplicate", e.PossibleDuplicate)
 	return r.write(ctx, a.log, e.MessageID, "done", func(ctx context.Context) error { return r.Mirror.Done(ctx, e.MessageID) })
 }

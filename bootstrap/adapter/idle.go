@@ -110,11 +110,11 @@ func (s *idleMessages) claim(id, workflow string) (Entry, idleStatus) {
 	switch {
 	case !ok:
 		return Entry{}, notIdle
-	case r.status == idleStored && r.Workflow == workflow:
+	case r.status == idleStored && r.WorkflowID == workflow:
 		return Entry{}, idleStored
 	case r.status == idleHeld || r.status == idleStored:
 		return Entry{}, idleHeld
-	case r.Workflow != workflow:
+	case r.WorkflowID != workflow:
 		return Entry{}, idleElsewhere
 	}
 	delete(s.entries, id)
@@ -200,7 +200,7 @@ func (s *idleMessages) awaited(workflow string) []string {
 	defer s.mu.Unlock()
 	var ids []string
 	for id, r := range s.entries {
-		if r.status == idleAwaited && r.Workflow == workflow {
+		if r.status == idleAwaited && r.WorkflowID == workflow {
 			ids = append(ids, id)
 		}
 	}

@@ -91,7 +91,7 @@ func FailedReason(reason string) (step, text string, failed bool) {
 
 func (e *Entry) flight(activity Activity) Flight {
 	return Flight{
-		MessageID: e.MessageID, Workflow: e.Workflow, Activity: activity, Producing: e.State == cluster.EntryProducing, Step: e.Step,
+		MessageID: e.MessageID, Workflow: e.WorkflowID, Activity: activity, Producing: e.State == cluster.EntryProducing, Step: e.Step,
 		Reason: e.Reason, Received: e.Received, Bytes: int64(len(e.Payload)), PossibleDuplicate: e.PossibleDuplicate,
 	}
 }
@@ -141,7 +141,7 @@ func (a *Adapter) Release(ctx context.Context, id string, wait time.Duration, wh
 		r.flights.leave(id)
 		return Outcome{}, fmt.Errorf("message %s has failed, and is not on hold: bootstrap failed retry %s sends it again from the start", id, id)
 	}
-	l := r.loops.get(idle.Workflow)
+	l := r.loops.get(idle.WorkflowID)
 	j, err := r.retryJob(ctx, l, idle)
 	if err != nil {
 		r.putBack(idle)

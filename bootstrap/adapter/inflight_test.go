@@ -58,7 +58,7 @@ func TestFlights(t *testing.T) {
 		unknown := entry("unknown", cluster.EntryReceived, "old", "u")
 		unknown.PossibleDuplicate = true
 		stray := entry("stray", cluster.EntryReceived, "", "s")
-		stray.Workflow = "gone"
+		stray.WorkflowID = "gone"
 		first := entry("first", cluster.EntryReceived, "up", "1")
 		first.Received = time.Now().Add(-time.Hour)
 		second := entry("second", cluster.EntryReceived, "", "2")
@@ -238,7 +238,7 @@ func TestReleaseRefuses(t *testing.T) {
 		failed := entry("failed", cluster.EntryHeld, "", "f")
 		failed.Reason = "failed: slow: no good"
 		stray := entry("stray", cluster.EntryReceived, "", "s")
-		stray.Workflow = "gone"
+		stray.WorkflowID = "gone"
 		a := w.start(t, workflowText("on-takeover: hold", "on-error: source", "services: [{id: slow, do: x}, {id: bad, do: x}]"), failed, stray,
 			entry("renamed", cluster.EntryReceived, "old", "r"), entry("a", cluster.EntryReceived, "", "a"), entry("b", cluster.EntryReceived, "", "b"))
 		synctest.Wait()

@@ -29,7 +29,7 @@ func IsMark(messageID string) bool {
 func WriteMark(ctx context.Context, mirror Mirror, id, text string) error {
 	err := mirror.Step(ctx, id, "written", []byte(text), true)
 	if errors.Is(err, ErrRefused) { // it is the first time
-		_, err = mirror.Receive(ctx, Entry{MessageID: id, State: cluster.EntryReceived, Payload: []byte(text), Received: time.Now()})
+		_, err = mirror.Receive(ctx, Entry{Entry: cluster.Entry{MessageID: id, State: cluster.EntryReceived, Payload: []byte(text), Received: time.Now()}})
 	}
 	return err
 }
@@ -48,9 +48,9 @@ func (r *run) mark(ctx context.Context, u *unit) error {
 	ctx, cancel := r.markContext(ctx)
 	defer cancel()
 	err := r.write(ctx, r.adapter.log, id, "stopped", func(ctx context.Context) error {
-		_, err := r.Mirror.Receive(ctx, Entry{
+		_, err := r.Mirror.Receive(ctx, Entry{Entry: cluster.Entry{
 			MessageID: id, State: cluster.EntryReceived, Payload: []byte{}, Received: time.Now(),
-		})
+		}})
 		if err != nil {
 			return err
 		}

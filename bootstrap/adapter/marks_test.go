@@ -41,9 +41,9 @@ func TestStopsOutliveTheMaster(t *testing.T) {
 		now := time.Now()
 		inFlight := []adapter.Entry{
 			marks[0],
-			{MessageID: "m1", Workflow: "one", State: cluster.EntryReceived, Payload: encode("m1"), Received: now},
-			{MessageID: "m2", Workflow: "one", State: cluster.EntryHeld, Payload: encode("m2"), Received: now, Reason: "no service"},
-			{MessageID: "m3", Workflow: "three", State: cluster.EntryReceived, Payload: encode("m3"), Received: now},
+			{Entry: cluster.Entry{MessageID: "m1", WorkflowID: "one", State: cluster.EntryReceived, Payload: encode("m1"), Received: now}},
+			{Entry: cluster.Entry{MessageID: "m2", WorkflowID: "one", State: cluster.EntryHeld, Payload: encode("m2"), Received: now, Reason: "no service"}},
+			{Entry: cluster.Entry{MessageID: "m3", WorkflowID: "three", State: cluster.EntryReceived, Payload: encode("m3"), Received: now}},
 		}
 		one.put("m4")
 		three.put("m5")
@@ -90,8 +90,8 @@ func TestStoppedWorkflowDecidesAtItsStart(t *testing.T) {
 		one, _, _ := w.sources()
 		one.redelivers = true
 		a := w.start(t, twoChannels,
-			adapter.Entry{MessageID: "understudy/stopped/one", Workflow: "one", State: cluster.EntryReceived},
-			adapter.Entry{MessageID: "m1", Workflow: "one", State: cluster.EntryProducing, Step: "s1", Payload: encode("m1")})
+			adapter.Entry{Entry: cluster.Entry{MessageID: "understudy/stopped/one", WorkflowID: "one", State: cluster.EntryReceived}},
+			adapter.Entry{Entry: cluster.Entry{MessageID: "m1", WorkflowID: "one", State: cluster.EntryProducing, Step: "s1", Payload: encode("m1")}})
 		one.put("m1")
 		synctest.Wait()
 		if w.has("mirror received m1") {
@@ -171,7 +171,7 @@ func TestMarkOfAReturningNode(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.sources()
 		a := w.start(t, twoChannels)
-		mark := adapter.Entry{MessageID: "understudy/stopped/one", Workflow: "one", State: cluster.EntryHeld}
+		mark := adapter.Entry{Entry: cluster.Entry{MessageID: "understudy/stopped/one", WorkflowID: "one", State: cluster.EntryHeld}}
 		w.entries[mark.MessageID] = mark
 		if err := a.TakeUp(t.Context(), []adapter.Entry{mark}); err != nil {
 			t.Error(err)

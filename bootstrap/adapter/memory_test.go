@@ -42,7 +42,7 @@ func TestMemory(t *testing.T) {
 			t.Error("it was remembered after the end")
 		}
 		left := w.inMirror()
-		if len(left) != 1 || left[0].Workflow != "" || !adapter.IsMark(left[0].MessageID) {
+		if len(left) != 1 || left[0].WorkflowID != "" || !adapter.IsMark(left[0].MessageID) {
 			t.Errorf("%+v", left)
 		}
 		stop(t, w.start(t, workflowText(), left...))

@@ -187,8 +187,11 @@ func (l *loop) entryOf(m *message, state cluster.EntryState) Entry {
 // entryWithoutPayload is entryOf without the content of the message.
 func (l *loop) entryWithoutPayload(m *message, state cluster.EntryState) Entry {
 	return Entry{
-		MessageID: m.id, Workflow: l.workflow.cfg.ID, State: state, Step: textAt(m.lastStep.Load()), Received: m.arrived,
-		PossibleDuplicate: m.possibleDuplicate || m.state == stateProducing, produceTried: m.produceTried, mirrorBehind: m.mirrorBehind, suspect: m.suspect, parts: m.parts,
+		Entry: cluster.Entry{
+			MessageID: m.id, WorkflowID: l.workflow.cfg.ID, State: state, Step: textAt(m.lastStep.Load()), Received: m.arrived,
+			PossibleDuplicate: m.possibleDuplicate || m.state == stateProducing,
+		},
+		produceTried: m.produceTried, mirrorBehind: m.mirrorBehind, suspect: m.suspect, parts: m.parts,
 	}
 }
 
@@ -308,7 +311,7 @@ func (l *loop) keepForOperator(m *message, status idleStatus, reason string) {
 
 // gauge returns the workflow's count of held or of stored messages, whichever this message is in.
 func (r *run) gauge(idle idleMessage) *atomic.Int64 {
-	u := r.adapter.unit(idle.Workflow)
+	u := r.adapter.unit(idle.WorkflowID)
 	switch {
 	case u == nil:
 		return new(atomic.Int64) // its workflow is gone; strays are counted once

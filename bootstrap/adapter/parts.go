@@ -132,12 +132,11 @@ func (l *loop) child(m *message, id string, part Batch) (*message, error) {
 	}
 	ctx, cancel := outlasting(l.ctx, l.run.options.Grace/4) // a write that was cut off could leave a part in the mirror that this node does not know of
 	defer cancel()
-	done, err := l.intoMirror(ctx, Entry{
-		MessageID: id, Workflow: m.workflow, State: cluster.EntryReceived, Step: textAt(child.lastStep.Load()), Payload: child.saved.encoded, Received: m.arrived,
+	done, err := l.intoMirror(ctx, Entry{Entry: cluster.Entry{
+		MessageID: id, WorkflowID: m.workflow, State: cluster.EntryReceived, Step: textAt(child.lastStep.Load()), Payload: child.saved.encoded, Received: m.arrived,
 		PossibleDuplicate: m.possibleDuplicate,
-		// Else a node of version b8ea75b would wait for the source to deliver the part.
-		Released: l.workflow.awaitsSource && l.workflow.cfg.OnTakeover == TakeoverReplay,
-	})
+		Released:          l.workflow.awaitsSource && l.workflow.cfg.OnTakeover == TakeoverReplay,
+	}})
 	switch {
 	case errors.Is(err, ErrRefused): // say, it is too large; then the store alone has it
 	case err != nil:

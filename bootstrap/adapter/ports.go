@@ -252,24 +252,10 @@ func StillLeads(ctx context.Context) error {
 	return nil
 }
 
-// Entry is a message in flight as the mirror holds it.
+// Entry is the mirror's entry of a message in flight, with what the engine knows beside it. The engine also sets Released for a part that
+// was split off: like a released message, it does not wait for its source.
 type Entry struct {
-	MessageID string
-	Workflow  string
-	State     cluster.EntryState
-	// Step is the id of the last service that has finished; "" before the first.
-	Step     string
-	Payload  []byte
-	Received time.Time
-	// Changed is when the mirror recorded the last change of the message. For a held or failed message it is the time of that event.
-	Changed           time.Time
-	PossibleDuplicate bool
-	Reason            string
-	// Released says that the message does not wait for its source: an operator has released it since it was last held, or it is a part
-	// of another message.
-	Released bool
-	// FinishedElsewhere says that another node has finished the message. It only has to be recorded as done.
-	FinishedElsewhere bool
+	cluster.Entry
 	// Takeovers is how many terms have ended since the mirror recorded progress of the message; 0 if that was in this term.
 	Takeovers int
 	// The fields below live in this term only, not in the mirror. They keep the fields of the same names in message while no worker has

@@ -284,7 +284,7 @@ func TestReloadKeepsWhatOperatorsAndMessagesNeed(t *testing.T) {
 		three.redelivers = true
 		stile := newTurnstile()
 		w.factory.services = map[string]serviceFunc{"s2": stile.pass}
-		a := w.start(t, twoChannels, adapter.Entry{MessageID: "awaited", Workflow: "three", State: cluster.EntryProducing, Payload: encode("x")})
+		a := w.start(t, twoChannels, adapter.Entry{Entry: cluster.Entry{MessageID: "awaited", WorkflowID: "three", State: cluster.EntryProducing, Payload: encode("x")}})
 		two.put("early")
 		synctest.Wait()
 		if _, err := a.StopWorkflows(within(t, time.Second), "two"); err != nil {

@@ -100,7 +100,7 @@ func (a *Adapter) FailedMessages(ctx context.Context) ([]FailedMessage, error) {
 func (r idleMessage) failedMessage() FailedMessage {
 	m := FailedMessage{Held: r.status != idleStored, Mirrored: true}
 	m.Failed = Failed{
-		MessageID: r.MessageID, Workflow: r.Workflow, Step: r.Step, Error: r.Reason, Received: r.Received, Failed: r.Changed,
+		MessageID: r.MessageID, Workflow: r.WorkflowID, Step: r.Step, Error: r.Reason, Received: r.Received, Failed: r.Changed,
 		PossibleDuplicate: r.PossibleDuplicate, Payload: r.Payload, Bytes: int64(len(r.Payload)),
 	}
 	if r.Changed.IsZero() {
@@ -209,7 +209,7 @@ func (r *run) putBack(idle idleMessage) {
 
 // inject gives a message to a worker of its workflow, and the flight with it.
 func (r *run) inject(ctx context.Context, idle idleMessage) (job, error) {
-	l := r.loops.get(idle.Workflow)
+	l := r.loops.get(idle.WorkflowID)
 	j, err := r.retryJob(ctx, l, idle)
 	if err != nil {
 		return job{}, err
@@ -232,10 +232,10 @@ func (r *run) send(ctx context.Context, l *loop, j job) (job, error) {
 // retryJob makes the job for a retry or a release. l is nil if the workflow does not run.
 func (r *run) retryJob(ctx context.Context, l *loop, idle idleMessage) (job, error) {
 	if l == nil {
-		if r.adapter.unit(idle.Workflow) != nil {
-			return job{}, fmt.Errorf("workflow %s does not run: start it, then try again", idle.Workflow)
+		if r.adapter.unit(idle.WorkflowID) != nil {
+			return job{}, fmt.Errorf("workflow %s does not run: start it, then try again", idle.WorkflowID)
 		}
-		return job{}, fmt.Errorf("this adapter has no workflow %q: add it and try again, or drop the message", idle.Workflow)
+		return job{}, fmt.Errorf("this adapter has no workflow %q: add it and try again, or drop the message", idle.WorkflowID)
 	}
 	j := job{entry: idle.Entry, retry: &retry{idle: idle, result: make(chan Outcome, 1)}}
 	if idle.status == idleStored && l.run.options.Failed != nil {
@@ -349,7 +349,7 @@ func (a *Adapter) DropFailed(ctx context.Context, id string) error {
 		return fmt.Errorf("message %s was not dropped: %w", id, err)
 	}
 	r.partsLeft(idle, partDropped)
-	a.log.Warn("a message was dropped, as somebody has asked for", "message-id", id, "workflow", idle.Workflow, "reason", idle.Reason)
+	a.log.Warn("a message was dropped, as somebody has asked for", "message-id", id, "workflow", idle.WorkflowID, "reason", idle.Reason)
 	if settle := r.parked.take(id); settle != nil {
 		err = settle(ctx, nil)
 	}

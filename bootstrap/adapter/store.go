@@ -132,8 +132,8 @@ func (a *Adapter) forgetStored(ctx context.Context, r *run, id string) {
 
 // entry is the message as a mirror would hold it, without payload.
 func (f *Failed) entry() Entry {
-	return Entry{
-		MessageID: f.MessageID, Workflow: f.Workflow, State: cluster.EntryHeld, Step: f.Step, Received: f.Received,
+	return Entry{Entry: cluster.Entry{
+		MessageID: f.MessageID, WorkflowID: f.Workflow, State: cluster.EntryHeld, Step: f.Step, Received: f.Received,
 		Changed: f.Failed, PossibleDuplicate: f.PossibleDuplicate, Reason: failedReason(f.ErrorStep, f.Error, f.Attempts),
-	}
+	}}
 }

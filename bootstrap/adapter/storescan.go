@@ -89,7 +89,7 @@ func (r *run) storeAdopted(ctx context.Context, channel string, e Entry) {
 	err := r.options.Failed.Put(ctx, adopted)
 	if err != nil {
 		r.adapter.log.Error("a failed message of another node could not be stored here, the mirror alone has it",
-			"workflow", e.Workflow, "message-id", e.MessageID, "error", err)
+			"workflow", e.WorkflowID, "message-id", e.MessageID, "error", err)
 		return
 	}
 	r.idle.dropPayload(e.MessageID)

@@ -38,7 +38,7 @@ func (a *Adapter) takeOver(ctx context.Context, r *run, entries []Entry) error {
 	var writing errgroup.Group
 	writing.SetLimit(takeoverWrites)
 	for _, e := range entries {
-		l := r.loops.get(e.Workflow)
+		l := r.loops.get(e.WorkflowID)
 		switch {
 		case e.FinishedElsewhere:
 			writing.Go(func() error { return a.conclude(ctx, r, e) })
@@ -48,8 +48,8 @@ func (a *Adapter) takeOver(ctx context.Context, r *run, entries []Entry) error {
 			if err := l.takeOver(ctx, e); err != nil {
 				return cmp.Or(writing.Wait(), err)
 			}
-		case a.unit(e.Workflow) != nil:
-			r.postpone(a.unit(e.Workflow), e)
+		case a.unit(e.WorkflowID) != nil:
+			r.postpone(a.unit(e.WorkflowID), e)
 		default:
 			writing.Go(func() error { return a.holdStray(ctx, r, e) })
 		}
@@ -73,7 +73,7 @@ func (a *Adapter) holdStray(ctx context.Context, r *run, e Entry) error {
 		r.idle.add(e, idleHeld)
 		return nil
 	}
-	e.Reason = fmt.Sprintf("this adapter has no workflow %q", e.Workflow)
+	e.Reason = fmt.Sprintf("this adapter has no workflow %q", e.WorkflowID)
 	r.idle.add(e, idleHeld)
 	a.log.Error("a message is held for an operator", "message-id", e.MessageID, "reason", e.Reason)
 	return r.write(ctx, a.log, e.MessageID, "held", func(ctx context.Context) error {

@@ -15,12 +15,12 @@ import (
 )
 
 func entry(id string, state cluster.EntryState, step, text string) adapter.Entry {
-	return adapter.Entry{MessageID: id, Workflow: "w", State: state, Step: step, Payload: encode(text)}
+	return adapter.Entry{Entry: cluster.Entry{MessageID: id, WorkflowID: "w", State: state, Step: step, Payload: encode(text)}}
 }
 
 func TestTakeover(t *testing.T) {
 	stray := entry("a", cluster.EntryReceived, "", "a")
-	stray.Workflow = "gone"
+	stray.WorkflowID = "gone"
 	garbled := entry("a", cluster.EntryReceived, "", "a")
 	garbled.Payload = []byte("{")
 	before := entry("a", cluster.EntryReceived, "up", "A")

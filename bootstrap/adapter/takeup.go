@@ -58,7 +58,7 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []Entry) error {
 				break // the others would fail alike
 			}
 		}
-		if l := r.loops.get(e.Workflow); l != nil && r.idle.statusOf(e.MessageID) == idleAwaited {
+		if l := r.loops.get(e.WorkflowID); l != nil && r.idle.statusOf(e.MessageID) == idleAwaited {
 			awaiting[l] = true
 		}
 	}
@@ -92,14 +92,14 @@ func (a *Adapter) ignoreMark(ctx context.Context, r *run, workflow string) {
 
 // takeUp decides about one message. The caller has entered its flight, which takeUp leaves or hands to a worker.
 func (a *Adapter) takeUp(ctx context.Context, r *run, e Entry) error {
-	l := r.loops.get(e.Workflow)
+	l := r.loops.get(e.WorkflowID)
 	switch {
 	case e.FinishedElsewhere:
 		defer r.flights.leave(e.MessageID)
 		return a.conclude(ctx, r, e)
-	case l == nil && a.unit(e.Workflow) != nil:
+	case l == nil && a.unit(e.WorkflowID) != nil:
 		r.flights.leave(e.MessageID)
-		r.postpone(a.unit(e.Workflow), e)
+		r.postpone(a.unit(e.WorkflowID), e)
 		return nil
 	case l == nil:
 		defer r.flights.leave(e.MessageID)

@@ -23,7 +23,7 @@ func TestTakeUp(t *testing.T) {
 		}
 		at := func(id, workflow string, state cluster.EntryState, reason string) adapter.Entry {
 			e := entry(id, state, "", id)
-			e.Workflow, e.Reason = workflow, reason
+			e.WorkflowID, e.Reason = workflow, reason
 			w.entries[id] = e
 			return e
 		}
@@ -104,8 +104,8 @@ func TestTakeUpMarksWhatIsHere(t *testing.T) {
 		w.factory.services = map[string]serviceFunc{"s1": stile.pass}
 		var here []adapter.Entry
 		for _, e := range []adapter.Entry{
-			{MessageID: "carried", Workflow: "one"}, {MessageID: "queued", Workflow: "one"}, {MessageID: "late", Workflow: "two"},
-			{MessageID: "awaited", Workflow: "three"}, {MessageID: "held", Workflow: "one", State: cluster.EntryHeld},
+			{Entry: cluster.Entry{MessageID: "carried", WorkflowID: "one"}}, {Entry: cluster.Entry{MessageID: "queued", WorkflowID: "one"}}, {Entry: cluster.Entry{MessageID: "late", WorkflowID: "two"}},
+			{Entry: cluster.Entry{MessageID: "awaited", WorkflowID: "three"}}, {Entry: cluster.Entry{MessageID: "held", WorkflowID: "one", State: cluster.EntryHeld}},
 		} {
 			e.Payload, e.State = encode(e.MessageID), max(e.State, cluster.EntryReceived)
 			w.entries[e.MessageID] = e
@@ -136,8 +136,8 @@ func TestTakeUpMarksWhatIsHere(t *testing.T) {
 		}
 		synctest.Wait()
 		for _, e := range here {
-			channel := map[bool]string{true: "b/", false: "a/"}[e.Workflow == "three"]
-			if n := w.number("produce " + channel + e.Workflow + "/producer " + e.MessageID + " as " + e.MessageID + " possible-duplicate=true"); n != 1 {
+			channel := map[bool]string{true: "b/", false: "a/"}[e.WorkflowID == "three"]
+			if n := w.number("produce " + channel + e.WorkflowID + "/producer " + e.MessageID + " as " + e.MessageID + " possible-duplicate=true"); n != 1 {
 				t.Errorf("%s was produced %d times with a mark", e.MessageID, n)
 			}
 		}

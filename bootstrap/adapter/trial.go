@@ -51,7 +51,7 @@ func (l *loop) isSuspect(e Entry) bool {
 // crash this node while an innocent message is on trial.
 func (r *run) suspectAll(entries []Entry) {
 	suspected := slices.ContainsFunc(entries, func(e Entry) bool {
-		l := r.loops.get(e.Workflow)
+		l := r.loops.get(e.WorkflowID)
 		return l != nil && e.State != cluster.EntryHeld && l.isSuspect(e)
 	})
 	for i := range entries {
@@ -92,10 +92,10 @@ func (l *loop) beginTrial(m *message, step string) (end func()) {
 	}
 	timer := time.AfterFunc(maxTrialTurn, leave)
 	l.workflow.log.Warn("a message is tried alone, as it may be what has ended the masters before", "message-id", m.id, "step", step)
-	mark := Entry{
+	mark := Entry{Entry: cluster.Entry{
 		MessageID: trialPrefix + m.id, State: cluster.EntryReceived, Received: time.Now(),
 		Payload: fmt.Appendf(nil, "one master after the other has ended while it had this message, the last one in step %s: %s", step, poisonReason),
-	}
+	}}
 	marked := false
 	// Without the mark the message continues like any other. If the mirror may not be written any more, the gate says so next.
 	_ = l.write(l.ctx, m.id, "on trial", func(ctx context.Context) error {
@@ -131,7 +131,7 @@ func (a *Adapter) holdOnTrial(ctx context.Context, r *run, entries []Entry) erro
 		if !onTrial || e.State == cluster.EntryHeld || e.FinishedElsewhere {
 			continue
 		}
-		a.log.Error("a message is held for an operator", "workflow", e.Workflow, "message-id", e.MessageID, "reason", reason)
+		a.log.Error("a message is held for an operator", "workflow", e.WorkflowID, "message-id", e.MessageID, "reason", reason)
 		err := r.write(ctx, a.log, e.MessageID, "held", func(ctx context.Context) error { return r.Mirror.Hold(ctx, e.MessageID, reason) })
 		if err != nil {
 			return err

@@ -511,7 +511,7 @@ func (l *loop) initMessage(m *message, batch Batch) (entry Entry, err error) {
 	}
 	m.original, m.arrived = m.saved, m.received()
 	m.setArrival(m.arrived)
-	return Entry{
-		MessageID: m.id, Workflow: l.workflow.cfg.ID, State: cluster.EntryReceived, Payload: m.saved.encoded, Received: m.arrived,
-	}, nil
+	return Entry{Entry: cluster.Entry{
+		MessageID: m.id, WorkflowID: l.workflow.cfg.ID, State: cluster.EntryReceived, Payload: m.saved.encoded, Received: m.arrived,
+	}}, nil
 }

@@ -45,7 +45,7 @@ adapter:
 	must(t, err)
 	must(t, w.Init(t.Context()))
 	must(t, w.Start(t.Context(), adapter.Run{Gate: w.cluster, Mirror: w.cluster, InFlight: []adapter.Entry{
-		{MessageID: delivery.MessageID, Workflow: "two", State: cluster.EntryReceived, Payload: payload, Received: time.Now()},
+		{Entry: cluster.Entry{MessageID: delivery.MessageID, WorkflowID: "two", State: cluster.EntryReceived, Payload: payload, Received: time.Now()}},
 	}}))
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -84,7 +84,7 @@ func TestTakeoverOfASchedule(t *testing.T) {
 			must(t, w.Init(t.Context()))
 			var known []adapter.Entry
 			if test.there != "" {
-				known = []adapter.Entry{{MessageID: "understudy//memory/" + path, State: cluster.EntryReceived, Payload: []byte(test.there)}}
+				known = []adapter.Entry{{Entry: cluster.Entry{MessageID: "understudy//memory/" + path, State: cluster.EntryReceived, Payload: []byte(test.there)}}}
 			}
 			must(t, w.Start(t.Context(), adapter.Run{Gate: w.cluster, Mirror: w.cluster, InFlight: known}))
 			if got := readFile(t, file); got != test.want {

@@ -49,7 +49,7 @@ type takingWorkload struct {
 
 func (w *takingWorkload) TakeUp(ctx context.Context, entries []adapter.Entry) error {
 	for _, e := range entries {
-		w.diary.note("take up %s of %s %s %s %v", e.MessageID, e.Workflow, e.Payload, e.Step, e.PossibleDuplicate)
+		w.diary.note("take up %s of %s %s %s %v", e.MessageID, e.WorkflowID, e.Payload, e.Step, e.PossibleDuplicate)
 	}
 	if w.slow {
 		<-ctx.Done()

@@ -76,7 +76,7 @@ func received(entry adapter.Entry) contract.Op {
 	if payload == nil {
 		payload = []byte{}
 	}
-	return contract.Op{Kind: contract.OpReceived, MessageID: entry.MessageID, WorkflowID: entry.Workflow, Payload: payload}
+	return contract.Op{Kind: contract.OpReceived, MessageID: entry.MessageID, WorkflowID: entry.WorkflowID, Payload: payload}
 }
 
 func (m *mirror) Receive(ctx context.Context, entry adapter.Entry) (bool, error) {
@@ -152,11 +152,7 @@ func entries(in []contract.Entry, ended []contract.Term) []adapter.Entry {
 	out := make([]adapter.Entry, 0, len(in))
 	for _, e := range in {
 		before := sort.Search(len(died), func(i int) bool { return !died[i].Less(e.Position.Term) })
-		out = append(out, adapter.Entry{
-			MessageID: e.MessageID, Workflow: e.WorkflowID, State: e.State, Step: e.Step,
-			Payload: e.Payload, Received: e.Received, Changed: e.Changed, PossibleDuplicate: e.PossibleDuplicate, Reason: e.Reason,
-			Released: e.Released, FinishedElsewhere: e.FinishedElsewhere, Takeovers: len(died) - before,
-		})
+		out = append(out, adapter.Entry{Entry: e, Takeovers: len(died) - before})
 	}
 	return out
 }
