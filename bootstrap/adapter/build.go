@@ -117,18 +117,26 @@ func (b *builder) workflow(channel *node, cfg *WorkflowConfig, handlers []*error
 		w.stepIndex[cfg.Services[i].ID] = i
 	}
 	if w.consumer = b.consumer(w.node, cfg.Consumer); w.consumer != nil {
-		w.earlyAck = b.earlyAck(cfg, w.errorPolicy.handlers)
-		traits := b.traits(cfg.Consumer)
-		w.senderWaits = traits.Forgets
-		wantsResult := cfg.Acknowledge == AcknowledgeLate && w.errorPolicy.untilSuccess // with an on-error the file says how a failure ends
-		w.senderWantsResult = traits.Forgets && !traits.Transient && (b.answers(cfg) || wantsResult)
-		w.transient = traits.Transient
-		w.sourceForgets = w.earlyAck || traits.Transient || traits.Forgets
-		w.awaitsSource = w.consumer.Redelivers() && !w.earlyAck
+		w.source = b.source(w)
 	}
 	w.gathers = b.traits(cfg.Producer).Gathers
 	w.rewinds = w.mayRewind()
 	return w
+}
+
+// source describes the source of a workflow whose consumer and error policy are built.
+func (b *builder) source(w *workflow) source {
+	traits := b.traits(w.cfg.Consumer)
+	s := source{transient: traits.Transient, redelivers: w.consumer.Redelivers(), earlyAck: b.earlyAck(w.cfg, w.errorPolicy.handlers)}
+	lateResult := w.cfg.Acknowledge == AcknowledgeLate && w.errorPolicy.untilSuccess // with an on-error the file says how a failure ends
+	switch {
+	case !traits.Forgets:
+	case !traits.Transient && (b.answers(w.cfg) || lateResult):
+		s.sender = senderWantsResult
+	default:
+		s.sender = senderWaits
+	}
+	return s
 }
 
 // earlyAck says whether the source is acknowledged as soon as the mirror has a message.

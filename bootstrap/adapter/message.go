@@ -19,7 +19,7 @@ type message struct {
 	content
 	sending
 	origin
-	carrying
+	borrowed
 	progress
 	// parts is this message's share of the workflow's parts in flight. diverted are the ids of its split-off parts that an on-error has
 	// taken and that the mirror still has, see concludeParts.
@@ -51,7 +51,7 @@ type content struct {
 	next, attempted int
 	// original is the message as it was received. It is empty if that is not known any more, or would repeat a part that was split off.
 	original snapshot
-	// forms are the forms with which the message began. They decide the ids of its batches to the end.
+	// forms is the version of the formats that the cluster wrote when the message arrived. It decides the ids of its batches to the end.
 	forms Forms
 }
 
@@ -61,10 +61,15 @@ type sending struct {
 	// been dealt with, too.
 	delivered, offset int
 	partly            bool
-	// produceTried says that a producer was given the message. possibleDuplicate says that the receiver may have it from an earlier
-	// attempt. maybeDeduplicated says the same of a receiver that recognizes repeats: only an on-error then needs the mark of a
-	// duplicate.
-	produceTried, possibleDuplicate, maybeDeduplicated bool
+	// produceTried says that a producer was given the message in this term. The two flags after it can be set without it: by a takeover.
+	produceTried bool
+	// These two say whether a receiver may have the message from an earlier attempt:
+	//
+	//	possibleDuplicate  maybeDeduplicated
+	//	false              false              no receiver has it
+	//	false              true               a receiver that recognizes repeats may have it: only an on-error needs the mark of a duplicate
+	//	true               either             any receiver may have it, and gets the mark
+	possibleDuplicate, maybeDeduplicated bool
 }
 
 // origin is where a message has come from, and how its source hears of its end. settle and noRedelivery are both set for a transient
@@ -74,7 +79,7 @@ type origin struct {
 	// settle ends the delivery; nil if there is none, or no longer.
 	settle func(context.Context, error) error
 	// noRedelivery says that no source will deliver the message again, so the engine has to finish it. resumed says that it continues
-	// from an entry of the mirror.
+	// from an entry of the mirror. They are independent: a resumed message whose source has delivered it again can be given back.
 	noRedelivery, resumed bool
 	// parked says that the delivery stays open until an operator decides, so the message outlives its job.
 	parked bool
@@ -84,8 +89,8 @@ type origin struct {
 	introduced func(context.Context) (done bool, err error)
 }
 
-// carrying is what a message borrows from its worker.
-type carrying struct {
+// borrowed is what a message borrows from its worker.
+type borrowed struct {
 	worker *worker
 	// ctx is what its steps run under: it ends with the loop's, or when an operator drops the message. For leaveCtx see worker.
 	ctx, leaveCtx context.Context //nolint:containedctx // a message lives as long as one call
@@ -295,7 +300,7 @@ func (l *loop) finish(m *message) error {
 	m.worker.lookAhead()
 	m.stepWatch.fresh = m.stepWatch.fresh && l.run.Unmirrored
 	l.markParents(m.id)
-	err := l.writeFirstOrLast(m.id, "done", func(ctx context.Context) error { return l.run.done(ctx, m.id) })
+	err := l.writeReceivedOrDone(m.id, "done", func(ctx context.Context) error { return l.run.done(ctx, m.id) })
 	// If only the workflow stops, the cancelled write may have been committed, so it is repeated.
 	if err != nil && (l.ctx.Err() == nil || l.run.halted() != nil || l.writeDoneAgain(m.id) != nil) {
 		return err

@@ -73,7 +73,7 @@ func (l *loop) leaveForNextStart(m *message, why error) {
 	switch {
 	case !m.state.isMirrored():
 		l.workflow.counters.parts.leave(m, partReturned, m.parts)
-	case m.noRedelivery, out && !l.workflow.awaitsSource:
+	case m.noRedelivery, out && !l.workflow.source.deliversAgain():
 		l.run.backlog.addLeftover(l.entryOf(m, state))
 	case out:
 		l.run.idle.add(l.entryOf(m, state), idleAwaited)
@@ -123,7 +123,7 @@ func (l *loop) refuse(m *message, failure error) {
 func (l *loop) rejectUnmirrorable(m *message, why error) {
 	failure := &stepError{step: l.workflow.cfg.Consumer.ID, err: why}
 	l.noteFailure(m, failure)
-	if l.workflow.senderWaits && !l.workflow.transient {
+	if l.workflow.source.waits() && !l.workflow.source.transient {
 		l.workflow.counters.parts.leave(m, partReturned, m.parts)
 		l.settleFailed(m, why)
 		return
@@ -152,7 +152,7 @@ func (l *loop) returnToSource(m *message, failure error) {
 		}
 		return
 	}
-	if l.mayBeDelivered(m) && l.workflow.awaitsSource {
+	if l.mayBeDelivered(m) && l.workflow.source.deliversAgain() {
 		if err := l.halted(); err != nil {
 			l.giveBack(m, err)
 			return
@@ -200,7 +200,7 @@ func (l *loop) pause(m *message) { l.sleepWith(m, m.pauses.NextBackOff()) }
 
 // settleFailed fails the delivery. It has time for that even when everything has been cancelled.
 func (l *loop) settleFailed(m *message, failure error) {
-	if (l.workflow.transient || l.workflow.senderWaits) && m.state.isMirrored() && l.mayLeaveWaiting() {
+	if (l.workflow.source.transient || l.workflow.source.waits()) && m.state.isMirrored() && l.mayLeaveWaiting() {
 		failure = fmt.Errorf("%w: %w", ErrMirrored, failure)
 	}
 	ctx, cancel := extended(l.run.ctx, l.run.options.Grace)
@@ -232,7 +232,7 @@ func (l *loop) divert(m *message, failure *stepError) error {
 	}
 	all := error(failure)
 	for _, h := range handlers {
-		if m.senderError = nil; l.workflow.senderWantsResult && !h.answers {
+		if m.senderError = nil; l.workflow.source.wantsResult() && !h.answers {
 			m.senderError = failure
 		}
 		err := l.giveTo(h, m, failure)

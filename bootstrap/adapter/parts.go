@@ -121,7 +121,7 @@ func (l *loop) child(m *message, id string, part Batch) (*message, error) {
 		return nil, errAlreadySplit
 	}
 	part.SetMeta(MetaMessageID, id)
-	child := &message{id: id, workflow: m.workflow, parts: 1, carrying: m.carrying}
+	child := &message{id: id, workflow: m.workflow, parts: 1, borrowed: m.borrowed}
 	child.batches, child.next, child.possibleDuplicate, child.forms = []Batch{part}, m.next, m.possibleDuplicate, m.forms
 	child.arrived, child.noRedelivery, child.resumed = m.arrived, true, true
 	child.stepWatch = m.stepWatch.fork()
@@ -135,7 +135,7 @@ func (l *loop) child(m *message, id string, part Batch) (*message, error) {
 	done, err := l.intoMirror(ctx, Entry{Entry: cluster.Entry{
 		MessageID: id, WorkflowID: m.workflow, State: cluster.EntryReceived, Step: textAt(child.lastStep.Load()), Payload: child.saved.encoded, Received: m.arrived,
 		PossibleDuplicate: m.possibleDuplicate,
-		Released:          l.workflow.awaitsSource && l.workflow.cfg.OnTakeover == TakeoverReplay,
+		Released:          l.workflow.source.deliversAgain() && l.workflow.cfg.OnTakeover == TakeoverReplay,
 	}})
 	switch {
 	case errors.Is(err, ErrRefused): // say, it is too large; then the store alone has it

@@ -96,7 +96,7 @@ func (l *loop) deliver(m *message, p *producerStep, cause *stepError, gateChecke
 		if err = l.classifyProduceError(m, p, err); err == nil || !isStepError(err) {
 			return err
 		}
-		failure := err.(*stepError) //nolint:errorlint // refusal returns it as it is
+		failure := err.(*stepError) //nolint:errorlint // classifyProduceError returns it unwrapped
 		if cause == nil && l.splits() {
 			if failure, err = l.splitRefused(m, &numbers, failure); failure == nil || err != nil {
 				return err

@@ -32,7 +32,7 @@ func (l *loop) retriesUntilSuccess(m *message) bool {
 
 // isWaitedFor reports whether the sender of a message is still to hear how it ends, and will send it again if it fails.
 func (l *loop) isWaitedFor(m *message) bool {
-	return l.workflow.senderWaits && !l.workflow.transient && m.settle != nil
+	return l.workflow.source.waits() && !l.workflow.source.transient && m.settle != nil
 }
 
 // retryPauses returns the pauses between the attempts of a step.

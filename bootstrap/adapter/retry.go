@@ -267,7 +267,7 @@ func (l *loop) tryAgain(m *message, j job) {
 	m.retry = j.retry
 	m.settle = l.run.parked.take(m.id)
 	// A sender that was told that its message is safe, and repeated it all the same, may be gone by now.
-	m.noRedelivery = m.settle == nil || l.workflow.sourceForgets
+	m.noRedelivery = m.settle == nil || l.workflow.source.forgets()
 	m.outcome = Outcome{State: RetryDone}
 	if j.retry.released {
 		if !l.releaseHold(m, j) {

@@ -30,7 +30,7 @@ func (l *loop) needsSnapshot(m *message) bool {
 // mayRewind says whether messages of the workflow may have to go back, whatever becomes of them: to be tried again, to be
 // given to an on-error as they were, or because no source has them.
 func (w *workflow) mayRewind() bool {
-	if w.cfg.Retry.Services || w.earlyAck || len(w.errorPolicy.handlers) > 0 || w.joinpoint.messageHook != nil || w.producer != nil && w.producer.messageHook != nil {
+	if w.cfg.Retry.Services || w.source.earlyAck || len(w.errorPolicy.handlers) > 0 || w.joinpoint.messageHook != nil || w.producer != nil && w.producer.messageHook != nil {
 		return true
 	}
 	for i := range w.services {

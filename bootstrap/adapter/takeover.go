@@ -112,7 +112,7 @@ func (l *loop) decide(ctx context.Context, e Entry) (replay bool, err error) {
 		return false, l.holdEntry(ctx, e, "on-takeover is hold")
 	case !w.knows(e.Step):
 		return false, l.holdEntry(ctx, e, noSuchStep(e.Step))
-	case w.awaitsSource && !e.Released && !isPart(e.MessageID):
+	case w.source.deliversAgain() && !e.Released && !isPart(e.MessageID):
 		l.run.idle.add(e, idleAwaited)
 		return false, nil
 	}

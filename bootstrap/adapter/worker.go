@@ -73,7 +73,7 @@ func (w *worker) message() *message {
 	}
 	*m = message{
 		workflow: w.loop.workflow.cfg.ID,
-		carrying: carrying{worker: w, ctx: w.ctx, leaveCtx: w.leaveCtx, scope: w.scope, pauses: w.pauses},
+		borrowed: borrowed{worker: w, ctx: w.ctx, leaveCtx: w.leaveCtx, scope: w.scope, pauses: w.pauses},
 	}
 	return m
 }
@@ -83,7 +83,7 @@ func (w *worker) deliver(m *message, d *Delivery) {
 	if d.MessageID == "" {
 		d.MessageID = w.newID()
 	}
-	m.id, m.settle, m.noRedelivery = d.MessageID, d.Settle, w.loop.workflow.transient
+	m.id, m.settle, m.noRedelivery = d.MessageID, d.Settle, w.loop.workflow.source.transient
 }
 
 // newID names a message whose source has no name for it.
@@ -181,7 +181,7 @@ func (l *loop) mayLeaveWaiting() bool {
 // mayLeave reports whether this message may be left while it waits. It may not if a receiver has a part of it, its sender waits for the
 // answer, or it is on its way to an on-error (cause), of which the mirror does not know.
 func (l *loop) mayLeave(m *message, cause *stepError) bool {
-	return cause == nil && m.state.isMirrored() && m.isWhole() && !m.mirrorBehind && (m.settle == nil || !l.workflow.senderWaits)
+	return cause == nil && m.state.isMirrored() && m.isWhole() && !m.mirrorBehind && (m.settle == nil || !l.workflow.source.waits())
 }
 
 // pauseRetry waits before a step is tried again, and returns an error if it will not be. For cause see produce.

@@ -20,17 +20,9 @@ type workflow struct {
 	joinpoint joinpoint
 	log       *slog.Logger
 	consumer  Consumer
-	// awaitsSource says that the source delivers again what was in flight at a takeover.
-	awaitsSource bool
-	// earlyAck says that the source is acknowledged before the work, not after it. sourceForgets says that the mirror may have the only
-	// copy of a message, even if the source has delivered it a second time.
-	earlyAck, sourceForgets bool
-	// senderWaits says that the sender of a message waits to hear how it ends. senderWantsResult says that it also expects an answer or
-	// the result: it must hear of a failure, even if an on-error or the store has taken the message.
-	senderWaits, senderWantsResult bool
-	// transient and gathers are the Traits of the consumer and of the producer.
-	transient bool
-	gathers   int
+	source    source
+	// gathers is the trait of the producer.
+	gathers int
 	// rewinds says that a message may have to go back to where it was before a step, see mayRewind.
 	rewinds  bool
 	services []serviceStep
@@ -110,10 +102,10 @@ func (l *loop) write(ctx context.Context, id, change string, op func(context.Con
 	return write(ctx, l.halted, l.workflow.log, id, change, op)
 }
 
-// writeFirstOrLast is write for the reception and the end of a message. Without a mirror these calls only count messages, so they skip
+// writeReceivedOrDone is write for the reception and the end of a message. Without a mirror these calls only count messages, so they skip
 // the gate, which the next step asks. A cancelled loop still goes through write: its message must not count as done, since the source
 // delivers it again.
-func (l *loop) writeFirstOrLast(id, change string, op func(context.Context) error) error {
+func (l *loop) writeReceivedOrDone(id, change string, op func(context.Context) error) error {
 	if l.run.Unmirrored && l.ctx.Err() == nil {
 		return op(l.ctx)
 	}
@@ -170,7 +162,7 @@ func (l *loop) work() {
 	watch.Go(func() { l.awaitSource(watching) })
 	watch.Go(func() { l.watchConnections(watching) })
 
-	if l.endOfInput = l.feed(jobs); !l.endOfInput && l.workflow.transient {
+	if l.endOfInput = l.feed(jobs); !l.endOfInput && l.workflow.source.transient {
 		l.drainConsumer(jobs)
 	}
 	close(jobs)
@@ -193,7 +185,7 @@ func (l *loop) work() {
 	}
 }
 
-// replayNow carries entries whose flights have been entered.
+// replayNow carries entries of the mirror to their end. The caller has locked their ids in flights.
 func (l *loop) replayNow(entries []Entry) {
 	w := l.newWorker()
 	defer w.end()
@@ -276,7 +268,7 @@ func (l *loop) feed(jobs chan<- job) (endOfInput bool) {
 // messages may be left.
 func (l *loop) handOut(jobs chan<- job, j job) bool {
 	ends := l.ctx
-	if l.workflow.transient {
+	if l.workflow.source.transient {
 		ends = l.waiting
 	}
 	select { // as in take
@@ -415,7 +407,7 @@ func (l *loop) handle(j job, w *worker) {
 		l.resume(m, entry)
 	case idleStored:
 		l.workflow.log.Info("a message was delivered again that is in the failed-message store", "message-id", m.id)
-		if l.workflow.senderWantsResult {
+		if l.workflow.source.wantsResult() {
 			m.senderError = errStored
 		}
 		l.acknowledge(m)
@@ -439,7 +431,7 @@ var errOtherWorkflow = errors.New("another workflow has begun with it")
 // accept takes a new message into the mirror, and carries it.
 func (l *loop) accept(m *message, batch Batch) {
 	done, err := l.introduceResult(m)
-	if err != nil {
+	if err != nil { // The ordinary case: lookAhead has not given it to the mirror, so that happens now.
 		entry, err := l.initMessage(m, batch)
 		if err != nil {
 			l.refuse(m, err)
@@ -447,7 +439,7 @@ func (l *loop) accept(m *message, batch Batch) {
 		}
 		var answer error
 		offered := m.introduced != nil
-		err = l.writeFirstOrLast(m.id, "received", func(ctx context.Context) error {
+		err = l.writeReceivedOrDone(m.id, "received", func(ctx context.Context) error {
 			offered = true
 			done, answer = l.run.Mirror.Receive(ctx, entry)
 			return answer
@@ -489,7 +481,7 @@ func (l *loop) accept(m *message, batch Batch) {
 // acknowledgesEarly reports whether the source may be acknowledged as soon as the mirror has a message. By default that needs another
 // node in sync; acknowledge: early does not.
 func (l *loop) acknowledgesEarly() bool {
-	return l.workflow.earlyAck && (l.workflow.cfg.Acknowledge == AcknowledgeEarly || l.run.hasStandby())
+	return l.workflow.source.earlyAck && (l.workflow.cfg.Acknowledge == AcknowledgeEarly || l.run.hasStandby())
 }
 
 // initMessage fills m from the batch of a delivery, and returns its entry for the mirror.
