@@ -24,17 +24,17 @@ func (n *Node) adopt(ctx context.Context, m *mastership) {
 	adopter, serves := m.plugin.(contract.Adopter)
 	taker, takes := m.workload.(Taker)
 	if serves && takes {
-		m.adopting.Go(func() { n.followAdopted(ctx, adopter, taker, m.flights) })
+		m.adopting.Go(func() { n.followAdopted(ctx, adopter, taker, m.tally) })
 	}
 }
 
 // followAdopted asks again when the plugin has hung up, until ctx ends. What is lost on the way is in the mirror all the
 // same, and comes with the next Lead.
-func (n *Node) followAdopted(ctx context.Context, adopter contract.Adopter, taker Taker, flights *flights) {
+func (n *Node) followAdopted(ctx context.Context, adopter contract.Adopter, taker Taker, tally *tally) {
 	n.askAgain(ctx, "what returning nodes held", func() error {
 		return adopter.Adopted(ctx, func(entries []contract.Entry) {
 			if len(entries) > 0 && ctx.Err() == nil {
-				n.takeUp(ctx, taker, flights, entries)
+				n.takeUp(ctx, taker, tally, entries)
 			}
 		})
 	})
@@ -57,9 +57,9 @@ func (n *Node) askAgain(ctx context.Context, what string, ask func() error) {
 }
 
 // takeUp gives the workload messages that the mirror has taken.
-func (n *Node) takeUp(ctx context.Context, taker Taker, flights *flights, in []contract.Entry) {
+func (n *Node) takeUp(ctx context.Context, taker Taker, tally *tally, in []contract.Entry) {
 	taken := entries(in, nil)
-	fresh, known := flights.adopt(taken)
+	fresh, known := tally.adopt(taken)
 	if err := taker.TakeUp(ctx, taken); err != nil {
 		n.log.Warn("not every message that only a returning node held could be taken up; the mirror has them all, for the next mastership, too",
 			"messages", len(taken), "error", err)

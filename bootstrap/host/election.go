@@ -151,7 +151,7 @@ func newElection(log *slog.Logger, clock Clock, every time.Duration) *election {
 // ask makes the session report at once.
 func (e *election) ask() { wake(e.kick) }
 
-// set changes what the host says of itself, and says it.
+// set changes the host's health, and reports it to the plugin.
 func (e *election) set(change func(*health)) {
 	e.mu.Lock()
 	change(&e.health)
@@ -186,8 +186,8 @@ func (e *election) mirrorWaits() bool {
 // electionMute is why a node does not lead whose election hangs.
 const electionMute = "the election plugin does not answer"
 
-// stand reports whether this node could lead now, and why not. A plugin that hangs is not told that it does: it would take that,
-// when it goes on, for an obstacle of the host's.
+// stand reports whether this node could lead now, and why not, for the status. Unlike a report to the plugin it names a hung plugin as a
+// reason: the plugin would read that later, and take it for a fault of the host.
 func (e *election) stand() (bool, string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -242,8 +242,8 @@ func (e *election) checkFault() string {
 	return e.health.checkFault
 }
 
-// take notes a role report of the session that began with the given state of the link; a late one of a plugin
-// that has died since counts for nothing. The gate is renewed or shut before any other part of the node hears of it.
+// take notes a role report. session identifies the plugin's process: a late report of a process that has died since is
+// ignored. The gate is renewed or shut before any other part of the node hears of it.
 func (e *election) take(r contract.RoleReport, session <-chan struct{}) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -330,16 +330,16 @@ func (e *election) run(ctx context.Context) {
 	}
 }
 
-// pause is the time until the next report. A standby has no lease to renew, so it reports once per delay; that is still twice
+// reportInterval is the time until the next report. A standby has no lease to renew, so it reports once per delay; that is still twice
 // before it is missed.
-func (e *election) pause() time.Duration {
+func (e *election) reportInterval() time.Duration {
 	if role, _ := e.role(); role.Role == contract.RoleMaster || e.every <= minReportEvery {
 		return e.every
 	}
 	return reportsPerDelay * e.every
 }
 
-// session runs one session, until the plugin is replaced. Reports go out after each pause and after each call of ask.
+// session runs one session, until the plugin is replaced. Reports go out after each reportInterval and after each call of ask.
 func (e *election) session(ctx context.Context, plugin contract.Failover, replaced <-chan struct{}) error {
 	ctx, cancel := context.WithCancel(ctx)
 	reports := make(chan contract.HostReport)
@@ -347,7 +347,7 @@ func (e *election) session(ctx context.Context, plugin contract.Failover, replac
 	defer wg.Wait()
 	defer cancel()
 	wg.Go(func() {
-		timer := time.NewTimer(e.pause())
+		timer := time.NewTimer(e.reportInterval())
 		defer timer.Stop()
 		for {
 			select {
@@ -355,7 +355,7 @@ func (e *election) session(ctx context.Context, plugin contract.Failover, replac
 			case <-ctx.Done():
 				return
 			}
-			timer.Reset(e.pause())
+			timer.Reset(e.reportInterval())
 			select {
 			case <-timer.C:
 			case <-e.kick:
@@ -403,8 +403,8 @@ func (e *election) forms() adapter.Forms {
 	return adapter.Forms(e.latest.Forms)
 }
 
-// declineLocked reports whether no work is about to begin. A master that has not opened its gate says so only when it cannot lead, and then
-// never opens it in that term: the others may begin on its word.
+// declineLocked gives the term up if this node is master and may not open its gate. It reports whether no work will begin. After that
+// report another node may start, so the gate never opens in a declined term.
 func (e *election) declineLocked(mayOpen bool) bool {
 	if e.latest.Role != contract.RoleMaster || e.latest.Term == e.terms.declined {
 		return true
@@ -476,7 +476,7 @@ func (e *election) reportLaterTerm(ctx context.Context, term contract.Term) {
 		return
 	}
 	e.ask()
-	moment := time.NewTimer(tellPatience)
+	moment := time.NewTimer(laterTermTimeout)
 	defer moment.Stop()
 	look := time.NewTicker(time.Millisecond)
 	defer look.Stop()
@@ -494,8 +494,8 @@ func (e *election) reportLaterTerm(ctx context.Context, term contract.Term) {
 	}
 }
 
-// tellPatience is how long a resignation is held back to name the later term.
-const tellPatience = 50 * time.Millisecond
+// laterTermTimeout is how long a resignation is held back to name the later term.
+const laterTermTimeout = 50 * time.Millisecond
 
 // resign gives up a term; the gate is shut and the work at rest. successor is the node that shall lead next, empty for the best one. The
 // gate does not open in that term again: a plugin that did not answer in time may still hear of the resignation later, and then the others

@@ -167,9 +167,9 @@ func (p *guardedProducer) Produce(ctx context.Context, batch adapter.Batch) erro
 // lease is the time from an opening, or a reopening, to the next lapse.
 type lease struct {
 	// ctx ends when the lease lapses; lapse ends it.
-	ctx   context.Context //nolint:containedctx // it is what this is about
+	ctx   context.Context //nolint:containedctx // a lease is a context
 	lapse context.CancelCauseFunc
-	// bounded has what during has made, by what it was made of.
+	// bounded caches the contexts that during has returned, by their parent.
 	bounded sync.Map
 }
 
@@ -181,8 +181,8 @@ func newLease(pass context.Context) *lease {
 
 func (l *lease) lapsed() bool { return l.ctx.Err() != nil }
 
-// during returns a context that ends with ctx, and with the lease: for what must not go on beyond that. It is made once for
-// each ctx, which has to end at some time: those of the engine live as long as a worker, and see many messages.
+// during returns a context that ends with ctx or with the lease. It is made once for each ctx and kept until that ends, because a
+// worker uses one ctx for many messages.
 func (l *lease) during(ctx context.Context) context.Context {
 	if known, ok := l.bounded.Load(ctx); ok {
 		return known.(context.Context)

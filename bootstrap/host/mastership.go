@@ -18,15 +18,15 @@ type mastership struct {
 	workload Workload
 	gate     adapter.Gate
 	term     contract.Term
-	flights  *flights
+	tally    *tally
 	// plugin is the mirror that this node has sealed; nil if there is none.
 	plugin contract.CacheSync
 	// sealed is the workload's view of it.
 	sealed *mirror
 	// adopting waits for the goroutines that take over messages from returning nodes.
 	adopting sync.WaitGroup
-	// endedInOrder are the earlier terms that have ended without a crash, as the mirror has it.
-	endedInOrder []string
+	// endedCleanly are the earlier terms that have ended without a crash, as the mirror has it.
+	endedCleanly []string
 	// releaseOnce is for releaseMirror, which closes released.
 	releaseOnce sync.Once
 	released    chan struct{}
@@ -113,8 +113,8 @@ func (n *Node) start(leading, starting context.Context, m *mastership, report *C
 		_, last, _ := strings.Cut(p.After, ":")
 		run.Succeeds = last != n.opt.NodeID
 	}
-	m.flights = newFlights(run.Mirror, run.InFlight)
-	run.Mirror = m.flights
+	m.tally = newTally(run.Mirror, run.InFlight)
+	run.Mirror = m.tally
 	err := m.workload.Start(duringTakeover(starting), run)
 	n.afterStart(leading, err, n.opt.Workload.Hook, n.opt.Election.Hook)
 	if err != nil {
@@ -122,7 +122,7 @@ func (n *Node) start(leading, starting context.Context, m *mastership, report *C
 	}
 	p := report.Promoted
 	p.Seal, p.Start = Millis(sealed-began), Millis(n.opt.Clock()-sealed)
-	p.InFlight, p.Replayed, p.Held, p.Dropped = m.flights.takenOver()
+	p.InFlight, p.Replayed, p.Held, p.Dropped = m.tally.takenOver()
 	return nil
 }
 
@@ -182,7 +182,7 @@ func (n *Node) seal(ctx context.Context, m *mastership) (adapter.Mirror, []adapt
 			"index", lead.Sealed.Index)
 	}
 	m.plugin = plugin
-	m.endedInOrder = endedInOrder(lead.Entries)
+	m.endedCleanly = endedCleanly(lead.Entries)
 	m.sealed = &mirror{sync: plugin, term: term, now: n.opt.Now, lost: func(reason string) { n.gate.shutTerm(term, reason) }}
 	return m.sealed, taken, lead.TakenFrom, nil
 }
@@ -254,11 +254,11 @@ func (n *Node) releaseMirror(ctx context.Context, m *mastership) {
 // noteSurvival notes in the mirror that this mastership has ended in order. So the messages that are left are not suspected to have crashed
 // it.
 func (n *Node) noteSurvival(ctx context.Context, m *mastership) {
-	if m.sealed == nil || len(m.flights.unfinished()) == 0 || n.election.mirrorWaits() {
+	if m.sealed == nil || len(m.tally.unfinished()) == 0 || n.election.mirrorWaits() {
 		return
 	}
-	m.endedInOrder = append(m.endedInOrder, m.term.String())
-	terms := m.endedInOrder[max(0, len(m.endedInOrder)-mostSurvivals):]
+	m.endedCleanly = append(m.endedCleanly, m.term.String())
+	terms := m.endedCleanly[max(0, len(m.endedCleanly)-mostSurvivals):]
 	ctx, cancel := context.WithTimeout(ctx, survivalTimeout)
 	defer cancel()
 	if err := adapter.WriteMark(ctx, m.sealed, adapter.SurvivedMark, strings.Join(terms, "\n")); err != nil {
@@ -295,7 +295,7 @@ func (n *Node) drain(ctx context.Context, m *mastership, d departure) (*EndRepor
 	if err := m.workload.Stop(patience); err != nil {
 		return nil, err
 	}
-	left := m.flights.unfinished()
+	left := m.tally.unfinished()
 	end := &EndReport{
 		Drain: Millis(n.opt.Clock() - began), Missed: errors.Is(patience.Err(), context.DeadlineExceeded) && len(left) > 0,
 		Unfinished: left[:min(len(left), maxUnfinishedNames)], UnfinishedCount: len(left), To: d.to,

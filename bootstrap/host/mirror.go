@@ -21,7 +21,7 @@ type mirror struct {
 	// lost is called when a commit is refused because another term writes.
 	lost func(reason string)
 	now  func() time.Time
-	// waiting is how many wait for a commit, or for room for one.
+	// waiting counts the goroutines that wait for a commit, or for room to send one.
 	waiting atomic.Int64
 }
 
@@ -32,7 +32,7 @@ func (m *mirror) commit(ctx context.Context, op contract.Op) (contract.CommitRes
 	return m.send(ctx, op)(ctx)
 }
 
-// send sends one change, unless ctx ends before there is room for it; what it returns waits until that is committed.
+// send sends one change, unless ctx ends before there is room for it; the function that it returns waits until the change is committed.
 func (m *mirror) send(ctx context.Context, op contract.Op) func(context.Context) (contract.CommitResult, error) {
 	type outcome struct {
 		result contract.CommitResult
@@ -94,7 +94,7 @@ func (m *mirror) Introduce(ctx context.Context, entry adapter.Entry) func(contex
 	}
 	return func(ctx context.Context) (bool, error) {
 		result, err := taken(ctx)
-		if err == nil && result != contract.DoneBefore { // else the other one was refused for that
+		if err == nil && result != contract.DoneBefore { // Otherwise OpProducing was refused, too: do not wait for it.
 			_, err = producing(ctx)
 		}
 		return result == contract.DoneBefore, err
@@ -108,7 +108,7 @@ func (m *mirror) Step(ctx context.Context, messageID, step string, payload []byt
 		return err
 	}
 	if len(payload) > contract.MaxPayload {
-		// Said at once: a later step without payload would have the mirror hold this one's, which it has not got.
+		// Fail now: a later step that sends no payload would assume that the mirror has this one.
 		return fmt.Errorf("mirror message %s: %w: it has %d bytes, at most %d can be mirrored", messageID, adapter.ErrRefused, len(payload), contract.MaxPayload)
 	}
 	op.Time = m.now()
@@ -145,10 +145,10 @@ func (m *mirror) Resume(ctx context.Context, messageID string) error {
 	return err
 }
 
-// entries turns what a Lead returned into what the adapter takes. ended are the earlier terms, oldest first.
+// entries adds to each entry of the mirror how many masters have died since its last change. ended are the earlier terms, oldest first.
 func entries(in []contract.Entry, ended []contract.Term) []adapter.Entry {
-	inOrder := endedInOrder(in)
-	died := slices.DeleteFunc(slices.Clone(ended), func(t contract.Term) bool { return slices.Contains(inOrder, t.String()) })
+	clean := endedCleanly(in)
+	died := slices.DeleteFunc(slices.Clone(ended), func(t contract.Term) bool { return slices.Contains(clean, t.String()) })
 	out := make([]adapter.Entry, 0, len(in))
 	for _, e := range in {
 		before := sort.Search(len(died), func(i int) bool { return !died[i].Less(e.Position.Term) })
@@ -157,8 +157,8 @@ func entries(in []contract.Entry, ended []contract.Term) []adapter.Entry {
 	return out
 }
 
-// endedInOrder returns the terms that the mark of survival names.
-func endedInOrder(in []contract.Entry) []string {
+// endedCleanly returns the terms whose master stopped cleanly, as adapter.SurvivedMark lists them.
+func endedCleanly(in []contract.Entry) []string {
 	for _, e := range in {
 		if e.MessageID == adapter.SurvivedMark {
 			return strings.Split(string(e.Payload), "\n")

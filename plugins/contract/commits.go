@@ -71,8 +71,8 @@ type unanswered struct {
 // size is about what it takes on the stream.
 func (u unanswered) size() int64 { return u.cost - entryOverhead + 128 }
 
-// commit implements CacheSync.Commit. A quiet change with a settle function asks the plugin for an answer all
-// the same, or it would never be known when to forget it.
+// commit implements CacheSync.Commit. For a quiet change settle hears of failures only. The plugin is asked
+// for an answer all the same, so that the callback can be freed.
 func (c *commits) commit(ctx context.Context, term Term, op Op, quiet bool, settle func(CommitResult, error)) {
 	if settle != nil && quiet {
 		loud := settle
@@ -115,7 +115,7 @@ func checkOp(op Op) error {
 // settle will not be called from here.
 func (c *commits) send(ctx context.Context, request *cachesyncv1.CommitRequest, settle func(CommitResult, error)) error {
 	select {
-	case c.turn <- struct{}{}: // whatever ctx says: only waiting ends with it
+	case c.turn <- struct{}{}: // A free lock is taken even if ctx has ended.
 	default:
 		select {
 		case c.turn <- struct{}{}:
@@ -123,9 +123,9 @@ func (c *commits) send(ctx context.Context, request *cachesyncv1.CommitRequest, 
 			return c.late(ctx)
 		}
 	}
-	given := false
+	handedOff := false
 	defer func() {
-		if !given {
+		if !handedOff {
 			<-c.turn
 		}
 	}()
@@ -150,7 +150,7 @@ func (c *commits) send(ctx context.Context, request *cachesyncv1.CommitRequest, 
 		return nil
 	}
 	// The plugin may take nothing for a while. The change keeps its turn, and the caller can return.
-	given = true
+	handedOff = true
 	sent := make(chan struct{})
 	c.running.Go(func() {
 		stream.send(request)

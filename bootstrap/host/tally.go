@@ -1,0 +1,217 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+// tally wraps the mirror that the adapter writes to, and keeps the ids of the messages in flight. The reports of takeovers are made from
+// it: how many messages were taken over, and which ones a mastership left behind.
+type tally struct {
+	adapter.Mirror
+
+	mu   sync.Mutex
+	open map[string]bool // guarded by mu; the id of each message under way, and whether it is held for an operator
+	// inherited is how many messages were in flight at the promotion; held and dropped what the takeover has made of
+	// them, the rest is replayed. Guarded by mu.
+	inherited, held, dropped int
+}
+
+// takingOver marks the context of a start: what the adapter changes in the mirror under it is a decision about a
+// message that it has inherited.
+type takingOver struct{}
+
+func duringTakeover(ctx context.Context) context.Context {
+	return context.WithValue(ctx, takingOver{}, true)
+}
+
+func newTally(mirror adapter.Mirror, inherited []adapter.Entry) *tally {
+	t := &tally{Mirror: mirror, open: map[string]bool{}}
+	for _, e := range inherited {
+		if adapter.IsMark(e.MessageID) {
+			continue
+		}
+		t.inherited++
+		isHeld := e.State == cluster.EntryHeld
+		t.open[e.MessageID] = isHeld
+		if isHeld {
+			t.held++
+		}
+	}
+	return t
+}
+
+// adopt adds the messages that the mirror has adopted from a returning node. It returns how many are new here, and how many were in
+// flight already.
+func (t *tally) adopt(entries []adapter.Entry) (fresh, known int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, e := range entries {
+		if adapter.IsMark(e.MessageID) {
+			continue
+		}
+		if _, open := t.open[e.MessageID]; open {
+			known++
+			continue
+		}
+		t.open[e.MessageID] = e.State == cluster.EntryHeld
+		fresh++
+	}
+	return fresh, known
+}
+
+// Receive counts the message before the call: after an error it is unknown whether the mirror has it.
+func (t *tally) Receive(ctx context.Context, entry adapter.Entry) (done bool, err error) {
+	before, known := t.begin(entry.MessageID)
+	done, err = t.Mirror.Receive(ctx, entry)
+	t.answered(entry.MessageID, done, err, before, known)
+	return done, err
+}
+
+// Introduce implements adapter.Introducer.
+func (t *tally) Introduce(ctx context.Context, entry adapter.Entry) func(context.Context) (bool, error) {
+	mirror, able := t.Mirror.(adapter.Introducer)
+	if !able {
+		return func(ctx context.Context) (bool, error) { return t.Receive(ctx, entry) }
+	}
+	before, known := t.begin(entry.MessageID)
+	answer := mirror.Introduce(ctx, entry)
+	return func(ctx context.Context) (bool, error) {
+		done, err := answer(ctx)
+		t.answered(entry.MessageID, done, err, before, known)
+		return done, err
+	}
+}
+
+// begin counts a message, and returns what it was before: whether it was held, and whether it was known at all.
+func (t *tally) begin(id string) (isHeld, known bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	isHeld, known = t.open[id]
+	if !adapter.IsMark(id) {
+		t.open[id] = false
+	}
+	return isHeld, known
+}
+
+// answered undoes begin if the mirror has refused the message, or says that it is done already.
+func (t *tally) answered(id string, done bool, err error, before, known bool) {
+	switch refused := errors.Is(err, adapter.ErrRefused); {
+	case refused && known:
+		t.set(id, before)
+	case refused, done && err == nil:
+		t.end(id)
+	}
+}
+
+// Step takes a message up again that was held, as the mirror does.
+func (t *tally) Step(ctx context.Context, messageID, step string, payload []byte, wait bool) error {
+	t.takeUp(messageID)
+	return t.Mirror.Step(ctx, messageID, step, payload, wait)
+}
+
+// Resume implements adapter.Resumer: it takes a message up again that was held, if the mirror does.
+func (t *tally) Resume(ctx context.Context, messageID string) error {
+	resumer, ok := t.Mirror.(adapter.Resumer)
+	if !ok {
+		return adapter.ErrRefused
+	}
+	err := resumer.Resume(ctx, messageID)
+	if err == nil {
+		t.takeUp(messageID)
+	}
+	return err
+}
+
+// Producing takes a message up again that was held, as the mirror does.
+func (t *tally) Producing(ctx context.Context, messageID string) error {
+	t.takeUp(messageID)
+	return t.Mirror.Producing(ctx, messageID)
+}
+
+func (t *tally) takeUp(id string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.open[id] {
+		t.open[id] = false
+	}
+}
+
+// Done ends a message.
+func (t *tally) Done(ctx context.Context, messageID string) error {
+	err := t.Mirror.Done(ctx, messageID)
+	if err == nil {
+		t.end(messageID)
+		t.decided(ctx, &t.dropped)
+	}
+	return err
+}
+
+// Release ends a message that goes back to its source.
+func (t *tally) Release(ctx context.Context, messageID string) error {
+	err := t.Mirror.Release(ctx, messageID)
+	if err == nil {
+		t.end(messageID)
+	}
+	return err
+}
+
+// Hold keeps a message for an operator.
+func (t *tally) Hold(ctx context.Context, messageID, reason string) error {
+	err := t.Mirror.Hold(ctx, messageID, reason)
+	if err == nil {
+		t.set(messageID, true)
+		t.decided(ctx, &t.held)
+	}
+	return err
+}
+
+func (t *tally) decided(ctx context.Context, count *int) {
+	if ctx.Value(takingOver{}) == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	*count++
+}
+
+func (t *tally) set(id string, held bool) {
+	if adapter.IsMark(id) {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.open[id] = held
+}
+
+func (t *tally) end(id string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.open, id)
+}
+
+// unfinished are the ids of the messages that are under way and do not wait for an operator.
+func (t *tally) unfinished() []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	ids := make([]string, 0, len(t.open))
+	for id, held := range t.open {
+		if !held {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// takenOver is what has become of the messages that were in flight at the promotion.
+func (t *tally) takenOver() (inherited, replayed, held, dropped int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.inherited, max(0, t.inherited-t.held-t.dropped), t.held, t.dropped
+}
