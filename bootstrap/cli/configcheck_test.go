@@ -9,6 +9,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"math/big"
 	"net"
 	"os"
@@ -79,6 +80,11 @@ func ehcacheFile(properties string) error {
 func TestConfigCheckLooksAtPlugins(t *testing.T) {
 	const adapter = "adapter: {id: a, channels: [{id: c, workflows: [{id: w, consumer: {fs: {directory: in}}, producer: {fs: {directory: out}}}]}]}\n"
 	const sum = "0000000000000000000000000000000000000000000000000000000000000000"
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
 	tests := []struct {
 		name string
 		// lines are of bootstrap.properties; do is done in the folder.
@@ -133,6 +139,14 @@ func TestConfigCheckLooksAtPlugins(t *testing.T) {
 		{
 			name: "an ehcache.xml that is not understood as a whole", want: "ehcache.xml:1: oddity=1 is not known",
 			do: func() error { return ehcacheFile("oddity=1") },
+		},
+		{
+			name: "a quorum without an election", lines: "failover.members=3\n", args: []string{"-Dprofiler.plugin.factory="},
+			want: "bootstrap.properties:2: failover.members: no election is loaded, so THIS NODE WORKS AT ONCE",
+		},
+		{
+			name: "a taken port of the election", want: "bootstrap.properties:2: failover.tcp.port: listen tcp " + taken.Addr().String(),
+			lines: fmt.Sprintf("failover.tcp.port=%d\nfailover.socket.mode=tcp\nfailover.interface=lo\nfailover.tcp.peers=127.0.0.1:1\n", taken.Addr().(*net.TCPAddr).Port),
 		},
 		{name: "an ehcache.xml that nobody reads", want: "configuration is sound", do: func() error { return os.WriteFile("ehcache.xml", nil, 0o600) }},
 		{name: "a lib folder that is open to all", do: func() error { return os.Chmod("lib", 0o777) }, want: "run: chmod o-w ", code: exitUsage},

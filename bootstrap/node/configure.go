@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
@@ -55,6 +57,7 @@ func configure(ctx context.Context, options Options, checkOnly bool) (*setup, er
 	faults = append(faults, s.checkPrograms(), s.checkWitness(), s.checkProgram(), s.checkAgents(), s.readWeaves())
 	faults = append(faults, s.checkAspects(slices.Contains(cfg.Factories, electionPlugin) || len(leased(cfg)) > 0))
 	faults = append(faults, s.checkLeased())
+	s.warnOfQuorumWithoutElection()
 	if cfg.AdapterFile != "" {
 		s.adapter, err = adapter.Load(cfg.AdapterFile)
 		faults = append(faults, err)
@@ -168,9 +171,40 @@ func (s *setup) checkElection(sound bool) error {
 		err = nil
 	}
 	if election.SocketMode == failover.TCP {
-		err = errors.Join(err, tcp.OptionsFrom(election).Validate())
+		options := tcp.OptionsFrom(election)
+		err = errors.Join(err, options.Validate())
+		faults = append(faults, s.checkElectionPort(options))
 	}
 	return errors.Join(append(faults, s.placedAll(err))...)
+}
+
+// checkElectionPort tries the TCP port of the election at the address that the node would take.
+func (s *setup) checkElectionPort(options tcp.Options) error {
+	place, err := options.Locate()
+	if err != nil {
+		return nil //nolint:nilerr // Wrong options are named by the caller; a network that is down may be up at the start.
+	}
+	host := ""
+	if place.Listen.IsValid() {
+		host = place.Listen.String()
+	}
+	return s.checkListen("failover.tcp.port", net.JoinHostPort(host, strconv.Itoa(options.Port)))
+}
+
+// warnOfQuorumWithoutElection warns of a node that has the properties of a cluster, but no plugin that could hold an election. That
+// happens when profiler.properties was not copied.
+func (s *setup) warnOfQuorumWithoutElection() {
+	if s.cfg.FailoverMembers == 0 || s.cfg.Witness {
+		return
+	}
+	plugins := slices.Clone(s.cfg.Factories)
+	for _, agent := range s.options.Agents {
+		plugins = append(plugins, agent.Name)
+	}
+	if !slices.ContainsFunc(plugins, func(name string) bool { return name != property.Metrics && name != property.Trace }) {
+		s.warnings = append(s.warnings, s.placed("failover.members: no election is loaded, so THIS NODE WORKS AT ONCE, BESIDE THE MASTER of the "+
+			"cluster; set profiler.plugin.factory=failover").Error())
+	}
 }
 
 // checkLeased names the properties that an election on servers of others cannot keep.
@@ -363,19 +397,23 @@ func (s *setup) checkPlaces() error {
 		faults = append(faults, s.placed("data.dir: "+err.Error()))
 	}
 	for _, key := range []string{"management.listen", "failover.liveness.listen", "cachesync.listen"} {
-		address := s.cfg.Properties()[key]
-		if address == "" {
-			continue
-		}
-		fault, warning := components.Listenable(address)
-		if fault != nil {
-			faults = append(faults, fmt.Errorf("%s: %s: %w", s.cfg.Origin(key), key, fault))
-		}
-		if warning != nil {
-			s.warnings = append(s.warnings, fmt.Sprintf("%s: %s: %v", s.cfg.Origin(key), key, warning))
+		if address := s.cfg.Properties()[key]; address != "" {
+			faults = append(faults, s.checkListen(key, address))
 		}
 	}
 	return errors.Join(faults...)
+}
+
+// checkListen tries the address that a property names. A taken address is a warning only: this node may be running.
+func (s *setup) checkListen(key, address string) error {
+	fault, warning := components.Listenable(address)
+	if warning != nil {
+		s.warnings = append(s.warnings, s.placed(key+": "+warning.Error()).Error())
+	}
+	if fault != nil {
+		return s.placed(key + ": " + fault.Error())
+	}
+	return nil
 }
 
 // cluster is the name under which this node's datagrams go out: by default the adapter's id, so that two
