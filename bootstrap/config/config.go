@@ -222,6 +222,8 @@ type loader struct {
 	warnings []remark
 	// reported are the aliases that have been reported.
 	reported []string
+	// refused are the keys whose values were wrong. The default stands in for each, which must not be reported as a second fault.
+	refused []string
 }
 
 func newLoader(options Options) (*loader, error) {
@@ -283,6 +285,7 @@ func (l *loader) check() {
 		if !given {
 			s = setting{value: p.Default}
 		} else if !l.judge(p, s) {
+			l.refused = append(l.refused, p.Key)
 			s = setting{value: p.Default}
 		}
 		s.value = p.Canonical(s.value)

@@ -147,7 +147,7 @@ func checkConfig(t *testing.T, got, want *config.Config) {
 	for i := range g.NumField() {
 		field := g.Type().Field(i)
 		if field.IsExported() && !reflect.DeepEqual(g.Field(i).Interface(), w.Field(i).Interface()) {
-			t.Errorf("%s: %v, want %v", field.Name, g.Field(i), w.Field(i))
+			t.Errorf("%s: %v, want %v; if the field is new, add it to the Config that this test expects", field.Name, g.Field(i), w.Field(i))
 		}
 	}
 }

@@ -134,6 +134,9 @@ func TestFaults(t *testing.T) {
 		{"tcp without peers", props("failover.socket.mode=tcp"), config.Options{}, []string{
 			at + `failover.socket.mode: tcp needs failover.tcp.peers: at least one other node; the others learn of this one`,
 		}},
+		{"tcp with wrong peers", props("failover.tcp.peers=a:1,b:2", "failover.socket.mode=tcp"), config.Options{}, []string{
+			at + `failover.tcp.peers: "a:1,b:2" is not a peer; want host:port;host:port, and an IPv6 address in brackets, [fd00::7]:2710`,
+		}},
 		{"votes in an Interlok cluster", props("failover.wire=interlok", "failover.members=3"), config.Options{}, []string{
 			at + `failover.wire: an Interlok cluster knows no votes; leave failover.members out`,
 		}},

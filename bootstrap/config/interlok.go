@@ -143,7 +143,7 @@ func (l *loader) preset(key, value string) {
 
 // checkInterlok is about keys that belong to an Interlok cluster, and about positions.
 func (l *loader) checkInterlok() {
-	if l.value(socketModeKey) == "tcp" && strings.Trim(l.value(tcpPeersKey), "; ") == "" && !l.leased() {
+	if l.value(socketModeKey) == "tcp" && strings.Trim(l.value(tcpPeersKey), "; ") == "" && !l.leased() && !slices.Contains(l.refused, tcpPeersKey) {
 		l.faultIn(l.config.settings[socketModeKey], socketModeKey, "tcp needs %s: at least one other node; the others learn of this one", tcpPeersKey)
 	}
 	if l.config.Interlok != nil {
