@@ -28,8 +28,11 @@ func NewLogger(name string, level slog.Leveler) *slog.Logger {
 }
 
 // toHclog renames what slog writes by itself. An attribute of a caller that has one of those names is told
-// apart by its type, except msg: the reader takes the first.
+// apart by its type, except msg: the reader takes the first. A duration gets its unit: JSON would make bare nanoseconds of it.
 func toHclog(groups []string, a slog.Attr) slog.Attr {
+	if a.Value.Kind() == slog.KindDuration {
+		return slog.String(a.Key, a.Value.Duration().String())
+	}
 	if len(groups) > 0 {
 		return a
 	}

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -126,6 +127,12 @@ func TestLevelsHaveNames(t *testing.T) {
 	}
 	if contract.ParseLevel("Warn") != slog.LevelWarn || contract.ParseLevel("?") != slog.LevelInfo {
 		t.Error("ParseLevel does not read what it should")
+	}
+}
+
+func TestDurationsAreLoggedWithTheirUnit(t *testing.T) {
+	if got := contract.ToHclog(nil, slog.Duration("waited", 1500*time.Millisecond)); !got.Equal(slog.String("waited", "1.5s")) {
+		t.Errorf("got %#v", got.Value.Any())
 	}
 }
 
