@@ -135,3 +135,16 @@ func TestAllowedPutsTheNearestFirst(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// A component begins with its id, which is taken out before Benthos reads the rest. A fault belongs to the line of its key.
+func TestTextLineAfterARemovedKey(t *testing.T) {
+	node := parse(t, "id: upper\nmapping: root = this.upper()\n").Content[0]
+	node.Content = node.Content[2:]
+	text, err := document.NewText(node)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if line := text.Line(1); line != 2 {
+		t.Errorf("line %d, want 2", line)
+	}
+}

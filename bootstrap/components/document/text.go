@@ -43,7 +43,9 @@ func NewText(node *yaml.Node) (*Text, error) {
 
 // trace walks both trees at once: they have the same shape.
 func (t *Text) trace(written, original *yaml.Node) {
-	if _, known := t.lines[written.Line]; !known {
+	// A block mapping begins where its first key does. The original may begin earlier, with a key such as id that was taken out.
+	blockMapping := written.Kind == yaml.MappingNode && written.Style&yaml.FlowStyle == 0 && len(written.Content) > 0
+	if _, known := t.lines[written.Line]; !known && !blockMapping {
 		t.lines[written.Line] = place{line: original.Line}
 	}
 	if written.Style&yaml.LiteralStyle != 0 && original.Style&yaml.LiteralStyle != 0 {
