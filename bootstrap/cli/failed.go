@@ -118,11 +118,18 @@ func why(m *controlv1.FailedMessage) string {
 // short is the first line of a text, cut to what fits on a screen. An error begins with where it happened, and ends with the reason.
 func short(text string) string {
 	text, _, _ = strings.Cut(text, "\n")
-	const head, tail = 60, 100
-	if len(text) > head+tail {
-		text = strings.ToValidUTF8(text[:head], "") + "..." + strings.ToValidUTF8(text[len(text)-tail:], "")
+	const head, tail, leastCut = 60, 100, 40
+	if len(text) <= head+tail+leastCut {
+		return text
 	}
-	return text
+	first, last := text[:head], text[len(text)-tail:]
+	if end := strings.LastIndexByte(first, ' '); end >= head/2 {
+		first = first[:end+1]
+	}
+	if start := strings.IndexByte(last, ' '); start >= 0 && start < tail/4 {
+		last = last[start:]
+	}
+	return strings.ToValidUTF8(first, "") + "..." + strings.ToValidUTF8(last, "")
 }
 
 func since(unixNano int64) string {

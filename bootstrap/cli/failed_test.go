@@ -254,6 +254,15 @@ func TestShortKeepsTheReason(t *testing.T) {
 	}
 }
 
+func TestShortCutsBetweenWords(t *testing.T) {
+	if words := strings.Repeat("seven77 ", 24); short(words) != words {
+		t.Errorf("cut to save a few letters: %q", short(words))
+	}
+	if cut := short(strings.Repeat("seven77 ", 50)); strings.Trim(strings.ReplaceAll(cut, "seven77", ""), " ") != "..." {
+		t.Errorf("cut within a word: %q", cut)
+	}
+}
+
 // The name of a file is its sender's, and must not write lines of its own, or colours.
 func TestMetadataStaysOnItsLine(t *testing.T) {
 	var out strings.Builder
