@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+	"time"
 
 	cachesyncv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
 	clusterv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cluster/v1"
@@ -90,5 +91,16 @@ func TestMirrorsWithoutPeers(t *testing.T) {
 	}
 	if mirrors := peerMirrors(s); mirrors["b"] != "leads" || mirrors["c"] != "in sync" {
 		t.Errorf("%v", mirrors)
+	}
+}
+
+// A standby whose master is silent does not know yet whether it was left behind. That is not the same as knowing that it was.
+func TestOwnMirrorWhileTheMasterIsSilent(t *testing.T) {
+	heard := int64(2 * time.Second)
+	for want, members := range map[string][]string{"NOT SURE, master silent": {"a", "b"}, "NOT in sync": {"b"}} {
+		mirror := &cachesyncv1.StatusResponse{HeardNanos: &heard, State: &cachesyncv1.MirrorState{SetMembers: members}}
+		if got := ownMirror(&controlv1.StatusResponse{NodeId: "a", Mirror: mirror}); got != want {
+			t.Errorf("in-sync set %v: %q, want %q", members, got, want)
+		}
 	}
 }

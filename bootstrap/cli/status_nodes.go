@@ -141,6 +141,9 @@ func ownMirror(s *controlv1.StatusResponse) string {
 		return "leads"
 	case state.GetInSync():
 		return "in sync"
+	case s.Mirror.HeardNanos != nil && slices.Contains(state.GetSetMembers(), s.NodeId):
+		// It is in the last in-sync set that it knows. The master may be dead, or may have gone on without it.
+		return "NOT SURE, master silent"
 	}
 	return "NOT in sync"
 }
