@@ -103,13 +103,13 @@ func (m *Machine) newClaim(term cluster.Term) *claim {
 func (m *Machine) wait() {
 	m.bePresent()
 	m.askHost()
-	if m.role == Starting && m.now >= m.cfg.Start+m.cfg.Suspicion() && !m.canLead() {
+	if m.role.is(Starting) && m.now >= m.cfg.Start+m.cfg.Suspicion() && !m.canLead() {
 		m.becomeStandby("nobody leads")
 	}
 	if m.quorum() && m.now < m.turn.passed.until && !m.turn.passed.granted {
 		m.reconsider()
 	}
-	if m.role == Candidate {
+	if m.role.is(Candidate) {
 		return
 	}
 	m.observeOnly()
@@ -190,12 +190,12 @@ func (m *Machine) bePresent() {
 		return
 	}
 	m.presence.next = m.now + m.cfg.Delay
-	if m.role == Starting && m.now < m.cfg.Start+m.cfg.Delay {
+	if m.role.is(Starting) && m.now < m.cfg.Start+m.cfg.Delay {
 		m.presence.next = m.now + (m.cfg.Delay+2)/3
 	}
 	m.presence.saidAt, m.presence.saidReady = m.now, m.canLead()
 	m.turn.stays = m.turn.stays || stays(m.cfg.ID, m.presence.saidReady, m.heard().Term)
-	m.send(Presence{Asks: m.role == Starting})
+	m.send(Presence{Asks: m.role.is(Starting)})
 }
 
 // stays reports whether a presence shows that a node which has resigned is still there and has heard of its successor. From then on its
@@ -205,19 +205,19 @@ func stays(id string, canLead bool, heard cluster.Term) bool {
 }
 
 // pursue is what a candidate does while time passes.
-func (m *Machine) pursue() {
+func (m *Machine) pursue(own *claim) {
 	switch {
 	case !m.canLead():
 		m.becomeStandby("claim withdrawn: " + m.obstacle())
 	case m.quorum():
-		m.pursueMajority()
-	case m.claim.asked > 0 && len(m.claim.waiting) == 0 && m.now >= m.claim.notBefore:
-		m.becomeMaster("all other nodes agreed")
-	case m.now >= m.claim.until:
-		m.becomeMaster("nobody objected")
-	case m.now >= m.claim.repeatAt:
-		m.claim.repeatAt = m.now + m.cfg.Window()/3
-		m.send(m.claim.body)
+		m.pursueMajority(own)
+	case own.asked > 0 && len(own.waiting) == 0 && m.now >= own.notBefore:
+		m.becomeMaster(own, "all other nodes agreed")
+	case m.now >= own.until:
+		m.becomeMaster(own, "nobody objected")
+	case m.now >= own.repeatAt:
+		own.repeatAt = m.now + m.cfg.Window()/3
+		m.send(own.body)
 	default:
 		m.bePresent()
 	}
@@ -238,21 +238,21 @@ func (m *Machine) backOff() time.Duration {
 }
 
 // pursueMajority is what a candidate does that needs one.
-func (m *Machine) pursueMajority() {
+func (m *Machine) pursueMajority(own *claim) {
 	switch {
-	case m.now >= m.claim.notBefore && m.grantedByMajority():
-		switch done, ok := m.ownVote(); {
+	case m.now >= own.notBefore && m.grantedByMajority(own):
+		switch done, ok := m.ownVote(own.body.Term); {
 		case !ok:
 			m.becomeStandby("claim withdrawn: this node has promised its vote")
 		case done:
-			m.becomeMaster("a majority granted")
+			m.becomeMaster(own, "a majority granted")
 		}
-	case m.now >= m.claim.until:
+	case m.now >= own.until:
 		m.turn.notBefore = max(m.turn.notBefore, m.now+m.backOff())
 		m.becomeStandby("no majority granted the claim")
-	case m.now >= m.claim.repeatAt:
-		m.claim.repeatAt = m.now + m.cfg.Window()/3
-		m.send(m.claim.body)
+	case m.now >= own.repeatAt:
+		own.repeatAt = m.now + m.cfg.Window()/3
+		m.send(own.body)
 	default:
 		m.bePresent()
 	}

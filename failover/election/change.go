@@ -26,15 +26,15 @@ func (c *change) underWay() bool { return len(c.next.IDs) > 0 || len(c.before.ID
 
 // changeMembers begins a change of the list of voters. It returns why not; empty if the change has begun, or is done already.
 func (m *Machine) changeMembers(remove, add string) string {
-	v := m.vote.Voters
+	v, master := m.vote.Voters, m.role.master()
 	switch {
 	case !m.quorum():
 		return "there is no quorum: failover.members is not set"
-	case m.role != Master || !m.master.promoted:
+	case master == nil || master.state == leaseAwaited:
 		return "this node does not lead: ask the master"
-	case m.now >= m.leaseEnd():
+	case m.now >= m.leaseEnd(master):
 		return "no majority of the voters acknowledges this master: another one may lead by now"
-	case m.master.change.underWay():
+	case master.change.underWay():
 		return "another change is still under way"
 	case remove == "" && add == "":
 		return "one node has to be named"
@@ -56,7 +56,7 @@ func (m *Machine) changeMembers(remove, add string) string {
 			return add + " has not heard of the current list of voters yet: try again"
 		}
 	}
-	if m.master.recording.done == 0 && (!m.vote.Set.IsZero() || !m.host.Set.IsZero()) {
+	if master.recording.done == 0 && (!m.vote.Set.IsZero() || !m.host.Set.IsZero()) {
 		// Only the old voters know the last set, and the mirror of a master that is none. After two changes there may be a majority without one of them.
 		return "the voters have not heard yet which mirrors are in sync in this term: try again"
 	}
@@ -69,11 +69,11 @@ func (m *Machine) changeMembers(remove, add string) string {
 	if m.voting(next) < next.Majority() {
 		return fmt.Sprintf("those that are heard, and vote, of the voters %v would be no majority, and nobody could work: start the others first", next.IDs)
 	}
-	m.master.change.next = next
-	if v.Stamp.Number != m.master.term.Number {
-		m.propose(v)
+	master.change.next = next
+	if v.Stamp.Number != master.term.Number {
+		m.propose(master, v)
 	} else {
-		m.propose(next)
+		m.propose(master, next)
 	}
 	return ""
 }
@@ -108,60 +108,60 @@ func (m *Machine) admissible(id string) string {
 }
 
 // propose makes a list the newest one, and tells the voters of it. Until a majority has it on disk, the list before counts as well.
-func (m *Machine) propose(next quorum.Voters) {
+func (m *Machine) propose(master *mastership, next quorum.Voters) {
 	v := m.vote.Voters
-	m.master.change.since, m.master.change.earlier = m.now, m.master.change.before
-	m.master.change.before, m.proposed = v, true
-	next.Settled, next.Stamp = true, quorum.Stamp{Number: m.master.term.Number, Count: 1}
-	if v.Stamp.Number == m.master.term.Number {
+	master.change.since, master.change.earlier = m.now, master.change.before
+	master.change.before, m.proposed = v, true
+	next.Settled, next.Stamp = true, quorum.Stamp{Number: master.term.Number, Count: 1}
+	if v.Stamp.Number == master.term.Number {
 		next.Stamp.Count = v.Stamp.Count + 1
 	}
 	m.keepVoters(next)
 	m.saveVote()
 	m.report(Progress, "", "asks the voters %v to keep the list %v", v.IDs, next.IDs)
-	m.sendHeartbeat()
+	m.sendHeartbeat(master)
 }
 
 // withdrawProposal goes back to the list before the newest one, which could not be saved here and which no other node has heard of.
-func (m *Machine) withdrawProposal() {
-	c := &m.master.change
+func (m *Machine) withdrawProposal(master *mastership) {
+	c := &master.change
 	*c = change{before: c.earlier}
 	if len(c.before.IDs) > 0 {
 		c.next, c.since = m.vote.Voters, m.now // The change before is still under way.
 	}
-	m.master.confirmed = m.supported() // Not by the list that is none: the next one may have a majority without any of that.
+	master.confirmed = m.supported(master) // Not by the list that is none: the next one may have a majority without any of that.
 }
 
 // settleChange continues a change once a majority of the newest list has that list on disk. Any majority of the list before has one of
 // these nodes. The same majority must also support the lease that the host was told: the next change may bring majorities without any node
 // of the list before. No other answers are awaited, because a node that was lost or removed may never answer. If no such majority is found
 // within S while this master has a lease, the list before is proposed again. Without a lease another master may lead, and nothing is done.
-func (m *Machine) settleChange() {
-	if len(m.master.change.before.IDs) == 0 || m.now >= m.leaseEnd() {
+func (m *Machine) settleChange(master *mastership) {
+	if len(master.change.before.IDs) == 0 || m.now >= m.leaseEnd(master) {
 		return
 	}
-	if !m.votersOnDisk() || m.supportedBy(m.vote.Voters) < m.master.confirmed {
-		if m.now >= m.master.change.since+m.cfg.Suspicion() {
-			m.refusal = fmt.Sprintf("too few of %v have answered: the voters are %v again", m.vote.Voters.IDs, m.master.change.before.IDs)
-			m.master.change.next = m.master.change.before
-			m.propose(m.master.change.before)
+	if !m.votersOnDisk(master) || m.supportedBy(master, m.vote.Voters) < master.confirmed {
+		if m.now >= master.change.since+m.cfg.Suspicion() {
+			m.refusal = fmt.Sprintf("too few of %v have answered: the voters are %v again", m.vote.Voters.IDs, master.change.before.IDs)
+			master.change.next = master.change.before
+			m.propose(master, master.change.before)
 		}
 		return
 	}
-	m.master.change.before = quorum.Voters{}
-	if m.vote.Voters.Same(m.master.change.next) {
-		m.master.change.next = quorum.Voters{}
+	master.change.before = quorum.Voters{}
+	if m.vote.Voters.Same(master.change.next) {
+		master.change.next = quorum.Voters{}
 		m.report(Progress, "", "the voters are %v", m.vote.Voters.IDs)
 		return
 	}
-	m.propose(m.master.change.next)
+	m.propose(master, master.change.next)
 }
 
 // votersOnDisk reports whether a majority of the newest list has that list on disk.
-func (m *Machine) votersOnDisk() bool {
+func (m *Machine) votersOnDisk(master *mastership) bool {
 	v := m.vote.Voters
 	return v.Agree(func(id string) bool {
-		a := m.master.support.Of(id)
+		a := master.support.Of(id)
 		return id == m.cfg.ID && m.enrolled() || v.Counts(id, a.Disk) && a.Voters == v.Stamp
 	})
 }

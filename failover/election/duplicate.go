@@ -36,7 +36,7 @@ func (m *Machine) receiveFromOwnID(at time.Duration, boot uint64) {
 		}
 	default:
 		m.self.later, m.self.laterAt = max(m.self.later, boot), max(m.self.laterAt, at)
-		if m.role == Master {
+		if m.role.is(Master) {
 			m.becomeStandby("another node uses the id " + m.cfg.ID)
 		}
 	}
@@ -88,7 +88,7 @@ func (m *Machine) noteLaterLives(at time.Duration, unheard []Unheard) {
 		}
 		news := u.Boot > m.self.later
 		m.self.later, m.self.laterAt = max(m.self.later, u.Boot), max(m.self.laterAt, at-max(u.Age, 0))
-		if m.role == Master {
+		if m.role.is(Master) {
 			m.becomeStandby("the others do not hear this node: they know a later start of " + m.cfg.ID)
 		}
 		if news {

@@ -141,7 +141,7 @@ func (m *Machine) undecided() []string {
 
 // adoptVoters takes over a later list of voters, from whichever node it comes.
 func (m *Machine) adoptVoters(v quorum.Voters) {
-	if !m.quorum() || !v.Settled || len(v.IDs) == 0 || len(v.IDs) > MaxPeers || m.role == Master {
+	if !m.quorum() || !v.Settled || len(v.IDs) == 0 || len(v.IDs) > MaxPeers || m.role.is(Master) {
 		return
 	}
 	mine := m.vote.Voters
@@ -160,7 +160,7 @@ func (m *Machine) adoptVoters(v quorum.Voters) {
 	m.highest = max(m.highest, v.Stamp.Number) // A master in an earlier term than its list could not change that.
 	m.saveVote()
 	m.report(Progress, "", "the voters are %v", v.IDs)
-	if m.role == Candidate {
+	if m.role.is(Candidate) {
 		m.becomeStandby("claim withdrawn: the voters have changed") // The nodes that granted it may know only the previous list.
 	}
 }

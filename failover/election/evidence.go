@@ -14,10 +14,10 @@ type Watch struct {
 
 // Watch returns what should be watched now; its Term is zero if there is nothing to watch.
 func (m *Machine) Watch() Watch {
-	if m.role == Master && m.host.Liveness.Address != "" {
-		return Watch{Term: m.master.term, Liveness: m.host.Liveness}
+	if master := m.role.master(); master != nil && m.host.Liveness.Address != "" {
+		return Watch{Term: master.term, Liveness: m.host.Liveness}
 	}
-	if m.role == Master || m.leader.liveness.Address == "" || !m.fresh(&m.leader) {
+	if m.role.is(Master) || m.leader.liveness.Address == "" || !m.fresh(&m.leader) {
 		return Watch{}
 	}
 	return Watch{Term: m.leader.term, Liveness: m.leader.liveness}
@@ -39,12 +39,12 @@ func (m *Machine) dead(l *leader) bool {
 // heartbeats were for: the news may come late, when a restarted node leads again. A master whose own host has ended stops to vouch for it;
 // otherwise it would object to the claims of others until it is silent itself.
 func (m *Machine) peerGone(at time.Duration, w Watch) {
-	if m.role == Master && w == m.Watch() {
+	if m.role.is(Master) && w == m.Watch() {
 		m.hostAt = never
 		return
 	}
 	l := &m.leader
-	if m.role == Master || w.Term != l.term || w.Liveness != l.liveness || l.at > at || !m.fresh(l) {
+	if m.role.is(Master) || w.Term != l.term || w.Liveness != l.liveness || l.at > at || !m.fresh(l) {
 		return
 	}
 	m.masterHost.gone = evidence{term: l.term, at: at}
@@ -58,7 +58,7 @@ func (m *Machine) peerGone(at time.Duration, w Watch) {
 // reconsider answers a claim once more that this node has let pass, now that it misses the master as well. So it costs no time in which
 // order the nodes learn of a master's end.
 func (m *Machine) reconsider() {
-	if m.role == Candidate || m.now >= m.turn.passed.until {
+	if m.role.is(Candidate) || m.now >= m.turn.passed.until {
 		return
 	}
 	c := m.turn.passed.claim

@@ -37,7 +37,7 @@ type Handover struct {
 }
 
 // considerPreemption looks for a node of higher priority that has been there long enough, with failover.preempt.
-func (m *Machine) considerPreemption() {
+func (m *Machine) considerPreemption(master *mastership) {
 	if !m.cfg.Preempt {
 		return
 	}
@@ -51,11 +51,11 @@ func (m *Machine) considerPreemption() {
 			best = p.id
 		}
 	}
-	if best != m.master.better {
-		m.master.better, m.master.betterSince = best, m.now
+	if best != master.better {
+		master.better, master.betterSince = best, m.now
 	}
-	m.master.handover = Handover{}
-	if best != "" && m.now-m.master.betterSince >= m.cfg.PreemptDelay && !m.pause.On {
-		m.master.handover = Handover{To: best, Reason: "it has the higher priority, and failover.preempt is on"}
+	master.handover = Handover{}
+	if best != "" && m.now-master.betterSince >= m.cfg.PreemptDelay && !m.pause.On {
+		master.handover = Handover{To: best, Reason: "it has the higher priority, and failover.preempt is on"}
 	}
 }

@@ -23,15 +23,15 @@ type recording struct {
 
 // recordSet has the voters record the in-sync set that the master's mirror wants recorded: it is written here first, and then sent at once
 // with a heartbeat. When a voter acknowledges the heartbeat it has the set on disk.
-func (m *Machine) recordSet() {
+func (m *Machine) recordSet(master *mastership) {
 	set := m.host.Set
 	switch {
 	case m.host.NoMirror && !m.vote.Set.IsZero():
-		set = cluster.InSyncSet{Term: m.master.term, Version: 1} // There was one. What it held keeps no node from leading after this term.
+		set = cluster.InSyncSet{Term: master.term, Version: 1} // There was one. What it held keeps no node from leading after this term.
 	case len(set.Members) == 0:
 		return
 	}
-	if !m.quorum() || set.Term != m.master.term || max(len(set.Members), len(set.Before)) > MaxPeers || m.now < m.voteFile.retryAt {
+	if !m.quorum() || set.Term != master.term || max(len(set.Members), len(set.Before)) > MaxPeers || m.now < m.voteFile.retryAt {
 		return
 	}
 	m.takeSet(set)
@@ -40,9 +40,9 @@ func (m *Machine) recordSet() {
 	case m.vote.Set.Stamp() == m.voteFile.written.Set.Stamp():
 		m.saveVote()
 	default:
-		m.master.recording.beat = 0
+		master.recording.beat = 0
 		m.saveVote()
-		m.announce()
+		m.announce(master)
 	}
 }
 
@@ -64,36 +64,36 @@ func (m *Machine) setUnwritten() bool {
 
 // setForHeartbeat is the set that a heartbeat carries: the last one of this term that is on disk here. If a later one cannot be saved it is
 // the one before: a new voter that had heard of no set would let any node lead.
-func (m *Machine) setForHeartbeat() cluster.InSyncSet {
-	if !m.quorum() || m.voteFile.written.Set.Term != m.master.term {
+func (m *Machine) setForHeartbeat(master *mastership) cluster.InSyncSet {
+	if !m.quorum() || m.voteFile.written.Set.Term != master.term {
 		return cluster.InSyncSet{}
 	}
 	return m.voteFile.written.Set
 }
 
 // noteSetBeat notes the first heartbeat that carries a set.
-func (m *Machine) noteSetBeat() {
-	if m.quorum() && m.master.recording.beat == 0 && m.vote.Set.Term == m.master.term && m.vote.Set.Stamp() == m.voteFile.written.Set.Stamp() {
-		m.master.recording.beat = m.master.support.Beats
+func (m *Machine) noteSetBeat(master *mastership) {
+	if m.quorum() && master.recording.beat == 0 && m.vote.Set.Term == master.term && m.vote.Set.Stamp() == m.voteFile.written.Set.Stamp() {
+		master.recording.beat = master.support.Beats
 	}
 }
 
 // countSet works out whether a majority of the voters has the set on disk; of both lists while one replaces the other.
-func (m *Machine) countSet() {
-	if m.master.recording.beat == 0 || m.master.recording.done == m.vote.Set.Version {
+func (m *Machine) countSet(master *mastership) {
+	if master.recording.beat == 0 || master.recording.done == m.vote.Set.Version {
 		return
 	}
-	if m.setOnDisk(m.vote.Voters) && (len(m.master.change.before.IDs) == 0 || m.setOnDisk(m.master.change.before)) {
-		m.master.recording.done = m.vote.Set.Version
+	if m.setOnDisk(master, m.vote.Voters) && (len(master.change.before.IDs) == 0 || m.setOnDisk(master, master.change.before)) {
+		master.recording.done = m.vote.Set.Version
 	}
 }
 
 // setOnDisk reports whether a majority of a list has the set on disk.
-func (m *Machine) setOnDisk(v quorum.Voters) bool {
+func (m *Machine) setOnDisk(master *mastership, v quorum.Voters) bool {
 	return len(v.IDs) > 0 && v.Agree(func(id string) bool {
-		a := m.master.support.Of(id)
+		a := master.support.Of(id)
 		return id == m.cfg.ID && v.Counts(id, m.vote.Disk) && m.voteFile.onDisk.Set.Stamp() == m.vote.Set.Stamp() ||
-			v.Counts(id, a.Disk) && a.Sequence >= m.master.recording.beat
+			v.Counts(id, a.Disk) && a.Sequence >= master.recording.beat
 	})
 }
 
@@ -147,7 +147,7 @@ func (m *Machine) ownMissingSet() cluster.SetStamp {
 func (m *Machine) sendSetTo(p *peer) {
 	last := &m.vote.Set
 	asked := slices.Contains(last.Members, p.id) || slices.Contains(last.Before, p.id)
-	if asked && m.quorum() && m.role != Master && !m.fresh(&m.leader) && p.about.MirrorKnown && !m.sets().HasTold(p.id) {
+	if asked && m.quorum() && !m.role.is(Master) && !m.fresh(&m.leader) && p.about.MirrorKnown && !m.sets().HasTold(p.id) {
 		m.sendTo(p.id, Answer{Claim: last.Term, Verdict: Defer, Set: *last})
 	}
 }

@@ -51,11 +51,11 @@ func (m *Machine) observe(at time.Duration, term cluster.Term, sequence uint64, 
 	if direct {
 		next.direct = at
 	}
-	if m.role == Master {
-		if term.Compare(m.master.term) <= 0 || !m.fresh(&next) {
+	if master := m.role.master(); master != nil {
+		if term.Compare(master.term) <= 0 || !m.fresh(&next) {
 			return
 		}
-		m.report(Conflict, term.Node, "it leads in term %v, this node in the lower %v: this node stands down", term, m.master.term)
+		m.report(Conflict, term.Node, "it leads in term %v, this node in the lower %v: this node stands down", term, master.term)
 		m.becomeStandby("a master of the higher term " + term.String() + " was heard")
 	}
 	current := m.leader
@@ -89,10 +89,10 @@ func (m *Machine) observe(at time.Duration, term cluster.Term, sequence uint64, 
 	m.save(min(m.highest+1, math.MaxInt64))
 	m.noteSecondHand()
 	m.turn.from, m.turn.failed = never, 0
-	if m.role == Candidate && !direct {
+	if m.role.is(Candidate) && !direct {
 		m.report(Objected, term.Node, "a claim was withdrawn: others hear that it leads in term %v, this node did not", term)
 	}
-	if m.role == Starting || m.role == Candidate {
+	if m.role.is(Starting) || m.role.is(Candidate) {
 		m.becomeStandby(leads(term))
 	} else if term != current.term {
 		m.report(Progress, term.Node, "leads in term %v", term)

@@ -55,9 +55,9 @@ func (m *Machine) deaf() bool { return m.fresh(&m.leader) && m.now >= m.silentAt
 func (m *Machine) doubtedHost() Watch {
 	l := &m.leader
 	switch {
-	case m.role != Starting && m.role != Standby:
+	case !m.role.is(Starting) && !m.role.is(Standby):
 		return Watch{}
-	case l.term.IsZero() && m.role == Starting:
+	case l.term.IsZero() && m.role.is(Starting):
 		return m.cfg.Master
 	case m.fresh(l) || m.now < m.turn.notBefore && l.term != m.ended.term && !m.dead(l):
 		return m.hostOfLeader(l)
@@ -97,7 +97,7 @@ func (m *Machine) askHost() {
 func (m *Machine) peerLives(e PeerLives) {
 	l := &m.leader
 	until := e.Asked + min(m.cfg.certain(e.Open), m.patience(m.peer(e.Watch.Term.Node)))
-	if m.role == Master || m.now >= until {
+	if m.role.is(Master) || m.now >= until {
 		return
 	}
 	if l.term.IsZero() && e.Watch == m.cfg.Master {
@@ -115,7 +115,7 @@ func (m *Machine) peerLives(e PeerLives) {
 		return // It has resigned, or is gone.
 	}
 	m.turn.from = never
-	if m.role != Standby {
+	if !m.role.is(Standby) {
 		m.becomeStandby(leads(l.term))
 	}
 	if m.deaf() && !l.secondHand {

@@ -86,12 +86,7 @@ type Machine struct {
 	now time.Duration // the time of the last event
 	out []Action      // what the event under way has led to
 
-	// role is what this node is, since when, and why.
-	role   Role
-	since  time.Duration
-	reason string
-	claim  *claim      // set exactly while role is Candidate
-	master *mastership // set exactly while role is Master
+	role roleState
 	// lost is a mastership that was taken away while the host was perhaps still working.
 	lost lostTerm
 
@@ -141,7 +136,7 @@ const never = quorum.Never
 // New returns a machine that is starting. The first Tick is due at once.
 func New(cfg Config) *Machine {
 	m := &Machine{
-		cfg: cfg, now: cfg.Start, role: Starting, since: cfg.Start, reason: "started", highest: cfg.Term, saved: cfg.Term, hostAt: never,
+		cfg: cfg, now: cfg.Start, role: newRoleState(cfg.Start), highest: cfg.Term, saved: cfg.Term, hostAt: never,
 		self:     identity{boot: cfg.Boot, since: cfg.Start, laterAt: never},
 		presence: presence{next: cfg.Start}, turn: turn{from: never, notBefore: cfg.Start + cfg.Delay, yieldUntil: never}, masterHost: masterHost{askedAt: never},
 		vote: cfg.Vote, voteFile: voteFile{written: cfg.Vote, onDisk: cfg.Vote}, setAt: cfg.Start, pause: cfg.Pause,
@@ -202,7 +197,7 @@ func (m *Machine) Step(event Event) []Action {
 		m.resign(e.Term, e.Successor)
 	case Leave:
 		m.advance(e.At)
-		if m.role != Master { // Else its host may still work, and the others have to wait until that is certainly over.
+		if !m.role.is(Master) { // Else its host may still work, and the others have to wait until that is certainly over.
 			m.send(Presence{Leaves: true})
 		}
 		return m.out
@@ -221,15 +216,15 @@ func (m *Machine) Step(event Event) []Action {
 	default:
 		panic("election: an event that Step does not know") // Not to name it keeps events off the heap.
 	}
-	switch m.role {
-	case Starting, Standby:
+	switch data := m.role.data.(type) {
+	case starting, standby:
 		m.takeGreaterBoot()
 		m.enrol()
 		m.wait()
-	case Candidate:
-		m.pursue()
-	case Master:
-		m.lead()
+	case *claim:
+		m.pursue(data)
+	case *mastership:
+		m.lead(data)
 	}
 	return m.out
 }
@@ -243,7 +238,7 @@ func (m *Machine) Next() time.Duration {
 			next = min(next, at)
 		}
 	}
-	switch m.role {
+	switch m.role.current() {
 	case Starting, Standby:
 		wake(m.presence.next)
 		wake(m.claimAt())
@@ -259,23 +254,25 @@ func (m *Machine) Next() time.Duration {
 			wake(m.cfg.Start + m.cfg.Delay)
 		}
 	case Candidate:
-		wake(m.claim.notBefore)
-		wake(m.claim.until)
-		wake(m.claim.repeatAt)
+		own := m.role.claim()
+		wake(own.notBefore)
+		wake(own.until)
+		wake(own.repeatAt)
 		wake(m.presence.next)
-		if m.quorum() && m.now >= m.claim.notBefore && m.grantedByMajority() {
+		if m.quorum() && m.now >= own.notBefore && m.grantedByMajority(own) {
 			next = m.now + 1
 		}
 	case Master:
-		wake(m.master.nextBeat)
-		wake(m.master.quietUntil)
+		master := m.role.master()
+		wake(master.nextBeat)
+		wake(master.quietUntil)
 		wake(m.hostAt + m.cfg.HostSilence() + time.Millisecond)
 		if m.quorum() {
-			wake(m.leaseEnd())
-			wake(m.keptUntil())
+			wake(m.leaseEnd(master))
+			wake(m.keptUntil(master))
 		}
-		if m.master.better != "" {
-			wake(m.master.betterSince + m.cfg.PreemptDelay)
+		if master.better != "" {
+			wake(master.betterSince + m.cfg.PreemptDelay)
 		}
 	}
 	return next
@@ -295,11 +292,11 @@ func (m *Machine) advance(at time.Duration) {
 	m.report(Stalled, "", "this process did not run for %v: it listens for %v before it decides anything", gap.Round(time.Millisecond), m.cfg.Delay)
 	m.turn.notBefore = max(m.turn.notBefore, at+m.cfg.Delay)
 	m.turn.from = never
-	switch {
-	case m.role == Candidate:
+	switch master := m.role.master(); {
+	case m.role.is(Candidate):
 		m.becomeStandby("paused during a claim")
-	case m.role == Master && at >= m.master.support.At+m.cfg.Suspicion():
-		m.askBeforeGoingOn(at)
+	case master != nil && at >= master.support.At+m.cfg.Suspicion():
+		m.askBeforeGoingOn(master, at)
 	}
 }
 
@@ -314,7 +311,7 @@ func (m *Machine) hostChanged(host Host) {
 	m.host, m.hostAt = host, m.now
 	// A mirror refuses terms lower than that which wrote it last.
 	m.highest = max(m.highest, host.Mirror.Term.Number)
-	if lost := m.lost; m.role != Master && !lost.term.IsZero() && host.AtRest && !host.GateOpen {
+	if lost := m.lost; !m.role.is(Master) && !lost.term.IsZero() && host.AtRest && !host.GateOpen {
 		m.noteEndOfTerm(lost.term, lost.beats+1)
 		m.send(m.resignation(lost.term, lost.beats+1, ""))
 		m.lost = lostTerm{}
@@ -324,23 +321,23 @@ func (m *Machine) hostChanged(host Host) {
 // hasten sends a presence or heartbeat that is nearly due together with the host's report, while this process is awake: most of what an
 // idle node costs are wake-ups. When this node has become able or unable to lead, the others hear of it at once.
 func (m *Machine) hasten() {
-	if m.role == Standby && m.canLead() != m.presence.saidReady {
+	if m.role.is(Standby) && m.canLead() != m.presence.saidReady {
 		m.speakUp()
 	}
 	soon := m.now + m.cfg.Delay/16
-	if m.role == Standby && m.presence.saidAt+m.cfg.Delay <= soon {
+	if m.role.is(Standby) && m.presence.saidAt+m.cfg.Delay <= soon {
 		m.presence.next = min(m.presence.next, m.now)
 	}
-	if m.role == Master && m.master.support.At+m.cfg.Delay <= soon {
-		m.master.nextBeat = min(m.master.nextBeat, m.now)
+	if master := m.role.master(); master != nil && master.support.At+m.cfg.Delay <= soon {
+		master.nextBeat = min(master.nextBeat, m.now)
 	}
 }
 
 // speakUp tells the others at once how this node is, but not more often than once per Stagger, so that a state that changes all the time
 // does not flood them.
 func (m *Machine) speakUp() {
-	if m.role == Master {
-		m.master.nextBeat = min(m.master.nextBeat, max(m.now, m.master.support.At+m.cfg.Stagger()))
+	if master := m.role.master(); master != nil {
+		master.nextBeat = min(master.nextBeat, max(m.now, master.support.At+m.cfg.Stagger()))
 		return
 	}
 	m.presence.next = min(m.presence.next, max(m.now, m.presence.saidAt+m.cfg.Stagger()))
@@ -361,12 +358,12 @@ func (m *Machine) saveFailed(reason string) {
 		// Nobody has heard of the list. A list that is on disk stays: others may have it already.
 		m.vote.Voters = m.voteFile.onDisk.Voters
 		m.refusal = "the list of voters could not be saved here: " + reason
-		if m.role == Master {
-			m.withdrawProposal()
+		if master := m.role.master(); master != nil {
+			m.withdrawProposal(master)
 		}
 	}
 	m.proposed = false
-	if m.role != Candidate {
+	if !m.role.is(Candidate) {
 		return
 	}
 	m.turn.notBefore = m.now + m.cfg.Suspicion()
@@ -439,7 +436,7 @@ func (m *Machine) send(body Body) { m.sendTo("", body) }
 // sendTo sends a message to one node, or to all if to is empty.
 func (m *Machine) sendTo(to string, body Body) {
 	m.sequence++
-	role := m.role
+	role := m.role.current()
 	if role == Candidate {
 		role = Standby
 	}
@@ -466,10 +463,10 @@ func (m *Machine) sendTo(to string, body Body) {
 // heard is the last sign of a master's life that this node can testify: its own, if it vouches for its host, or that of the master that it
 // follows. A term that has ended is not testified.
 func (m *Machine) heard() Heard {
-	switch {
-	case m.role == Master && !m.master.muted:
-		return Heard{Term: m.master.term, Sequence: m.master.support.Beats}
-	case m.role == Master || m.leader.term.IsZero() || m.leader.term == m.ended.term || m.dead(&m.leader):
+	switch master := m.role.master(); {
+	case master != nil && !master.muted:
+		return Heard{Term: master.term, Sequence: master.support.Beats}
+	case master != nil || m.leader.term.IsZero() || m.leader.term == m.ended.term || m.dead(&m.leader):
 		return Heard{}
 	}
 	return Heard{Term: m.leader.term, Sequence: m.leader.sequence, Age: max(m.now-m.livedAt(&m.leader), 0)}

@@ -4,51 +4,81 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/understudy-ha/understudy/failover/election/quorum"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
+// mastership holds the state of one term as master.
+type mastership struct {
+	term cluster.Term
+	// support counts the heartbeats and their acknowledgements. The next heartbeat is due at nextBeat.
+	support  *quorum.Support
+	nextBeat time.Duration
+	// muted: the master sends no heartbeats, because its host is silent or because it listens for a rival until quietUntil.
+	muted      bool
+	quietUntil time.Duration
+
+	// confirmed is up to when a majority has acknowledged.
+	confirmed time.Duration
+	state     leaseState
+
+	change    change    // of the list of voters
+	recording recording // of the mirror's in-sync sets
+
+	// rival is a master of a lower term that has not stood down yet; conflictsWon counts the rivals that have.
+	rival        string
+	conflictsWon uint64
+	// better is a node of higher priority that could lead, since betterSince; handover asks the host to make room for it.
+	better      string
+	betterSince time.Duration
+	handover    Handover
+
+	claimedAt time.Duration
+	takeover  *Takeover
+}
+
 // lead is what a master does while time passes: it sends heartbeats as long as it can vouch for its host.
-func (m *Machine) lead() {
+func (m *Machine) lead(master *mastership) {
 	if m.hostSpeaks() && !m.host.CanLead && m.host.AtRest && !m.host.GateOpen {
 		reason := m.host.Reason
 		if reason == "" {
 			reason = "no reason given"
 		}
-		m.stepDown("the host cannot lead: "+reason, "")
+		m.stepDown(master, "the host cannot lead: "+reason, "")
 		return
 	}
-	if m.quorum() && !m.holdLease() {
+	if m.quorum() && !m.holdLease(master) {
 		return
 	}
-	m.considerPreemption()
-	if !m.hostSpeaks() || m.now < m.master.quietUntil {
-		if !m.master.muted {
-			m.master.muted = true
+	m.considerPreemption(master)
+	if !m.hostSpeaks() || m.now < master.quietUntil {
+		if !master.muted {
+			master.muted = true
 			m.report(Muted, "", "%s: no heartbeats until it speaks", m.silence())
 		}
 		return
 	}
-	if m.master.muted && m.now >= m.master.support.At+m.cfg.Suspicion() && m.master.quietUntil < m.master.support.At+m.cfg.Suspicion() {
-		m.askBeforeGoingOn(m.now)
+	if master.muted && m.now >= master.support.At+m.cfg.Suspicion() && master.quietUntil < master.support.At+m.cfg.Suspicion() {
+		m.askBeforeGoingOn(master, m.now)
 		return
 	}
-	if m.master.muted {
-		m.master.muted = false
+	if master.muted {
+		master.muted = false
 		m.report(Unmuted, "", "the host speaks: heartbeats go on")
-		m.master.nextBeat = m.now
+		master.nextBeat = m.now
 	}
-	m.recordSet()
-	m.countSet()
-	if m.now >= m.master.nextBeat {
-		m.sendHeartbeat()
+	m.recordSet(master)
+	m.countSet(master)
+	if m.now >= master.nextBeat {
+		m.sendHeartbeat(master)
 	}
 }
 
 // askBeforeGoingOn makes a master listen for a delay after a silence so long that another node may lead by now. Such a node answers the
 // question.
-func (m *Machine) askBeforeGoingOn(at time.Duration) {
-	m.master.quietUntil = at + m.cfg.Delay
-	m.master.muted = true
+func (m *Machine) askBeforeGoingOn(master *mastership, at time.Duration) {
+	master.quietUntil = at + m.cfg.Delay
+	master.muted = true
 	m.send(Presence{Asks: true})
 }
 
@@ -61,51 +91,52 @@ func (m *Machine) silence() string {
 }
 
 // sendHeartbeat multicasts a heartbeat and plans the next.
-func (m *Machine) sendHeartbeat() {
-	m.master.support.Beat(m.now)
-	m.master.nextBeat = m.now + m.cfg.Delay
-	if m.quorum() && !m.master.promoted {
-		m.master.nextBeat = m.now + m.cfg.Window()/3 // Nobody works before a majority has answered.
+func (m *Machine) sendHeartbeat(master *mastership) {
+	master.support.Beat(m.now)
+	master.nextBeat = m.now + m.cfg.Delay
+	if m.quorum() && master.state == leaseAwaited {
+		master.nextBeat = m.now + m.cfg.Window()/3 // Nobody works before a majority has answered.
 	}
-	m.noteSetBeat()
-	m.send(m.heartbeat())
+	m.noteSetBeat(master)
+	m.send(m.heartbeat(master))
 	if m.quorum() {
-		m.confirm()
+		m.confirm(master)
 	}
 }
 
 // heartbeat is the last one, or its repetition.
-func (m *Machine) heartbeat() Heartbeat {
-	return Heartbeat{Term: m.master.term, Sequence: m.master.support.Beats, Members: m.order(), Liveness: m.host.Liveness, Set: m.setForHeartbeat()}
+func (m *Machine) heartbeat(master *mastership) Heartbeat {
+	return Heartbeat{Term: master.term, Sequence: master.support.Beats, Members: m.order(), Liveness: m.host.Liveness, Set: m.setForHeartbeat(master)}
 }
 
 // announce sends a heartbeat to a node that seems not to know the master, but not more often than once per Stagger.
-func (m *Machine) announce() {
-	if m.now >= m.master.support.At+m.cfg.Stagger() {
-		m.sendHeartbeat()
+func (m *Machine) announce(master *mastership) {
+	if m.now >= master.support.At+m.cfg.Stagger() {
+		m.sendHeartbeat(master)
 		return
 	}
-	m.master.nextBeat = min(m.master.nextBeat, m.master.support.At+m.cfg.Stagger())
+	master.nextBeat = min(master.nextBeat, master.support.At+m.cfg.Stagger())
 }
 
 // resign gives up a term on the host's word that no work is under way. The word counts for that term only: it may be late, and the host
 // work again in a later one.
 func (m *Machine) resign(term cluster.Term, successor string) {
-	leads := m.role == Master && term == m.master.term
+	master := m.role.master()
+	leads := master != nil && term == master.term
 	if !leads && (term != m.lost.term || term.IsZero()) {
 		return
 	}
 	m.host.GateOpen, m.host.AtRest = false, true
 	if leads {
-		m.stepDown(reasonResigned, successor)
+		m.stepDown(master, reasonResigned, successor)
 		return
 	}
 	m.hostChanged(m.host)
 }
 
 // stepDown ends a mastership whose host is at rest. It is said three times, and the others may claim before this node does.
-func (m *Machine) stepDown(reason, successor string) {
-	term, last := m.master.term, m.master.support.Beats+1
+func (m *Machine) stepDown(master *mastership, reason, successor string) {
+	term, last := master.term, master.support.Beats+1
 	m.becomeStandby(reason)
 	m.lost, m.host.AtRest = lostTerm{}, true
 	m.leader = leader{term: term, sequence: last, at: m.now, direct: m.now}

@@ -52,10 +52,10 @@ func (m *Machine) receive(at time.Duration, msg *Message) {
 	case Presence:
 		p.stays = p.stays || stays(p.id, msg.About.CanLead, msg.About.Heard.Term)
 		m.sendSetTo(p)
-		if m.role == Master && !m.master.muted {
-			m.repeatHeartbeatTo(p)
+		if master := m.role.master(); master != nil && !master.muted {
+			m.repeatHeartbeatTo(master, p)
 			if body.Asks {
-				m.announce()
+				m.announce(master)
 			}
 		}
 	case Claim:
@@ -84,18 +84,19 @@ func consistent(msg *Message) bool {
 // noteRivalStoodDown ends a conflict that this master has won, and announces it again: what the other one has told the world meanwhile, for
 // example whose an address is, has to be put right.
 func (m *Machine) noteRivalStoodDown(msg *Message) {
-	if m.role != Master || msg.From != m.master.rival {
+	master := m.role.master()
+	if master == nil || msg.From != master.rival {
 		return
 	}
 	a := &msg.About
 	if _, resigned := msg.Body.(Resignation); !resigned && (a.Role == Master || a.GateOpen || !a.AtRest) {
 		return
 	}
-	m.master.conflictsWon++
-	m.master.rival = ""
-	m.report(Confirmed, msg.From, "it has stood down: this node leads on in term %v", m.master.term)
-	if !m.master.muted {
-		m.announce()
+	master.conflictsWon++
+	master.rival = ""
+	m.report(Confirmed, msg.From, "it has stood down: this node leads on in term %v", master.term)
+	if !master.muted {
+		m.announce(master)
 	}
 }
 
@@ -114,12 +115,12 @@ func (m *Machine) receiveAbout(at time.Duration, p *peer, msg *Message) {
 }
 
 func (m *Machine) receiveHeartbeat(at time.Duration, beat Heartbeat) {
-	if m.role == Master && beat.Term.Compare(m.master.term) < 0 {
+	if master := m.role.master(); master != nil && beat.Term.Compare(master.term) < 0 {
 		m.highest = max(m.highest, beat.Term.Number)
-		m.master.rival = beat.Term.Node
-		m.report(Conflict, beat.Term.Node, "it leads in term %v, this node in the higher %v: the other has to stand down", beat.Term, m.master.term)
-		if !m.master.muted {
-			m.announce()
+		master.rival = beat.Term.Node
+		m.report(Conflict, beat.Term.Node, "it leads in term %v, this node in the higher %v: the other has to stand down", beat.Term, master.term)
+		if !master.muted {
+			m.announce(master)
 		}
 		return
 	}
@@ -141,19 +142,19 @@ func (m *Machine) receiveHeartbeat(at time.Duration, beat Heartbeat) {
 // receiveClaim answers a claim. Without a quorum an answer is only advice, so nothing has to be kept on disk.
 func (m *Machine) receiveClaim(p *peer, c Claim) {
 	m.highest = max(m.highest, c.Term.Number)
-	if m.role == Master {
+	if master := m.role.master(); master != nil {
 		// The best objection is a sign of life. A muted master gives none: its host may be dead.
-		if !m.master.muted {
-			m.repeatHeartbeatTo(p)
-			m.announce()
+		if !master.muted {
+			m.repeatHeartbeatTo(master, p)
+			m.announce(master)
 		}
 		return
 	}
 	if c.Resigned {
 		m.noteEndOfTerm(c.HeardTerm, c.HeardSequence)
 	}
-	if m.role == Candidate {
-		mine := m.claim.body
+	if own := m.role.claim(); own != nil {
+		mine := own.body
 		if !m.isSuccessor(p.id) && (m.isSuccessor(m.cfg.ID) || !outranks(c.Standing, p.id, mine.Standing, m.cfg.ID)) {
 			return // It will hear this node's claim, and withdraw.
 		}
@@ -165,7 +166,7 @@ func (m *Machine) receiveClaim(p *peer, c Claim) {
 	}
 	m.hearOut(c)
 	verdict := m.judge(c)
-	better := m.precedes(c.Standing) || m.role == Starting && outranks(m.standing(), m.cfg.ID, c.Standing, p.id)
+	better := m.precedes(c.Standing) || m.role.is(Starting) && outranks(m.standing(), m.cfg.ID, c.Standing, p.id)
 	if verdict == Grant && !m.isSuccessor(p.id) && m.mayClaim(m.cfg.Stagger()) && better {
 		m.becomeCandidate("a better one than that of " + p.id)
 		return
@@ -181,7 +182,7 @@ func (m *Machine) receiveClaim(p *peer, c Claim) {
 // has not either. So of nodes that start together the best one leads, not the one that was some milliseconds earlier. A node that has only
 // just started asks once more, and decides when the claim is repeated.
 func (m *Machine) hearOut(c Claim) {
-	if m.role != Starting || m.turn.heardOut || !c.HeardTerm.IsZero() || !m.leader.term.IsZero() || !m.everybodyStarts() {
+	if !m.role.is(Starting) || m.turn.heardOut || !c.HeardTerm.IsZero() || !m.leader.term.IsZero() || !m.everybodyStarts() {
 		return
 	}
 	listened, repeated := m.now-m.cfg.Start, m.turn.passed.claim.Term == c.Term
@@ -206,10 +207,10 @@ func (m *Machine) hasGrantedBetter(c Claim) bool {
 
 // repeatHeartbeatTo sends the last heartbeat to one node that seems not to have heard it: a message to it alone may arrive where one to all
 // does not.
-func (m *Machine) repeatHeartbeatTo(p *peer) {
+func (m *Machine) repeatHeartbeatTo(master *mastership, p *peer) {
 	heard := p.about.Heard
-	if (heard.Term != m.master.term || heard.Sequence+2 <= m.master.support.Beats) && p.about.Address != "" && m.master.support.Beats > 0 {
-		m.sendTo(p.id, m.heartbeat())
+	if (heard.Term != master.term || heard.Sequence+2 <= master.support.Beats) && p.about.Address != "" && master.support.Beats > 0 {
+		m.sendTo(p.id, m.heartbeat(master))
 	}
 }
 
@@ -248,24 +249,25 @@ func (m *Machine) judge(c Claim) Verdict {
 
 func (m *Machine) receiveAnswer(p *peer, disk uint64, a Answer) {
 	m.highest = max(m.highest, a.Highest)
-	if m.quorum() && m.role != Master {
+	if m.quorum() && !m.role.is(Master) {
 		if last := m.vote.Set; !a.Set.IsZero() && last.Supersedes(a.Set) {
 			m.sendTo(p.id, Answer{Claim: a.Claim, Verdict: Defer, Highest: m.highest, Set: last}) // It refuses for one that is out of date.
 		}
 		m.takeSet(a.Set) // It asks no more in vain, and says why.
 	}
-	if m.role != Candidate || a.Claim != m.claim.body.Term || a.Boot != 0 && a.Boot != m.self.boot {
+	own := m.role.claim()
+	if own == nil || a.Claim != own.body.Term || a.Boot != 0 && a.Boot != m.self.boot {
 		return
 	}
 	switch a.Verdict {
 	case Grant:
-		delete(m.claim.waiting, p.id)
+		delete(own.waiting, p.id)
 		if a.Vote {
-			m.claim.grants[p.id] = disk
+			own.grants[p.id] = disk
 		}
 	case Defer:
 		// A node whose mirror is not in sync leads only when none answers whose mirror is.
-		if s := p.about.Standing; s.InSync && p.about.CanLead && !m.claim.body.Standing.InSync {
+		if s := p.about.Standing; s.InSync && p.about.CanLead && !own.body.Standing.InSync {
 			m.turn.notBefore = max(m.turn.notBefore, m.now+m.cfg.Delay)
 			m.becomeStandby("claim withdrawn: the mirror of " + p.id + " is in sync, that of this node is not")
 		}

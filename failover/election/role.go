@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// transitions are the ways between the roles. Only the become methods below go them.
+// transitions are the allowed changes of the role.
 //
 //	starting ──► standby ──► candidate ──► master
 //	    └──────────┼────────────►▲             │
@@ -22,128 +22,140 @@ var transitions = map[Role][]Role{
 	Master:    {Standby},
 }
 
-// mastership is what a master knows of its own term.
-type mastership struct {
-	term cluster.Term
-	// support is the heartbeats and what the voters have acknowledged of them; the next is due at nextBeat.
-	support  *quorum.Support
-	nextBeat time.Duration
-	// muted: it sends none, because it cannot vouch for its host; not before quietUntil anyway.
-	muted      bool
-	quietUntil time.Duration
-
-	// confirmed is up to when a majority has acknowledged.
-	confirmed time.Duration
-	// promoted: the host was told to work. lapsed: it must not at the moment, because no majority acknowledges.
-	promoted, lapsed bool
-
-	change    change    // of the list of voters
-	recording recording // of the mirror's in-sync sets
-
-	// rival is the other master of a conflict that this one wins, until it has stood down; conflictsWon counts those that have.
-	rival        string
-	conflictsWon uint64
-	// better is a node that should lead instead, since betterSince; handover the wish that follows from it.
-	better      string
-	betterSince time.Duration
-	handover    Handover
-
-	claimedAt time.Duration
-	takeover  *Takeover
+// roleState is a node's role together with the data of that role. The role follows from the type of the data, so a claim exists only in a
+// candidate and a mastership only in a master.
+type roleState struct {
+	data roleData
+	// since is when the role began, and reason is why.
+	since  time.Duration
+	reason string
 }
 
-// lostTerm is a mastership that has ended before the host was at rest.
+// roleData is one of starting, standby, *claim and *mastership.
+type roleData interface{ role() Role }
+
+// These two roles have no data of their own.
+type (
+	starting struct{}
+	standby  struct{}
+)
+
+func (starting) role() Role    { return Starting }
+func (standby) role() Role     { return Standby }
+func (*claim) role() Role      { return Candidate }
+func (*mastership) role() Role { return Master }
+
+func newRoleState(start time.Duration) roleState {
+	return roleState{data: starting{}, since: start, reason: "started"}
+}
+
+// become changes the role, and drops the data of the previous one. A change that is not among the transitions is a bug, and panics.
+func (r *roleState) become(next roleData, now time.Duration, reason string) {
+	if !slices.Contains(transitions[r.current()], next.role()) {
+		panic(fmt.Sprintf("election: %v cannot become %v (%s)", r.current(), next.role(), reason))
+	}
+	*r = roleState{data: next, since: now, reason: reason}
+}
+
+func (r *roleState) current() Role { return r.data.role() }
+
+func (r *roleState) is(role Role) bool { return r.current() == role }
+
+// claim returns the data of a candidate; nil in any other role.
+func (r *roleState) claim() *claim {
+	own, _ := r.data.(*claim)
+	return own
+}
+
+// master returns the data of a master; nil in any other role.
+func (r *roleState) master() *mastership {
+	master, _ := r.data.(*mastership)
+	return master
+}
+
+// lostTerm is a term that this node has lost while its host may still have been working. Its end is announced when the host is at rest.
 type lostTerm struct {
 	term  cluster.Term
-	beats uint64
+	beats uint64 // the number of its last heartbeat
 }
 
 // reasonResigned is the reason of a demotion that the host has asked for.
 const reasonResigned = "resigned"
 
-func (m *Machine) become(role Role, reason string) {
-	if !slices.Contains(transitions[m.role], role) {
-		panic(fmt.Sprintf("election: %v cannot become %v (%s)", m.role, role, reason))
-	}
-	m.role, m.since, m.reason = role, m.now, reason
-	m.turn.from = never
-}
-
-// becomeStandby waits from now on: after a start, when a claim is withdrawn, or when a mastership ends.
+// becomeStandby makes this node a standby: after a start, when a claim is withdrawn, or when a mastership ends.
 func (m *Machine) becomeStandby(reason string) {
-	if m.role == Candidate {
-		m.claims.Withdrawn = m.claim.body.Term.Number
+	switch data := m.role.data.(type) {
+	case *claim:
+		m.claims.Withdrawn = data.body.Term.Number
+	case *mastership:
+		m.endMastership(data, reason)
 	}
-	if m.role == Master {
-		m.endMastership(reason)
-	}
-	m.become(Standby, reason)
-	m.claim, m.master = nil, nil
+	m.role.become(standby{}, m.now, reason)
+	m.turn.from = never
 	m.presence.next = m.now
 	m.report(Progress, "", "standby: %s", reason)
 }
 
-// endMastership has the host stop, and remembers the own term like another master's, because no node may miss it too early.
-func (m *Machine) endMastership(reason string) {
-	own := m.master
-	if own.promoted {
-		m.do(Demote{Term: own.term, Reason: reason, Planned: reason == reasonResigned})
-		m.lost = lostTerm{term: own.term, beats: own.support.Beats}
-		m.host.AtRest = false // What the host has said may be from before it was told to work.
+// endMastership tells the host to stop. The node then treats its own term like that of another master, so that it does not claim again
+// before the others miss that term.
+func (m *Machine) endMastership(master *mastership, reason string) {
+	last := master.support
+	if master.state != leaseAwaited {
+		m.do(Demote{Term: master.term, Reason: reason, Planned: reason == reasonResigned})
+		m.lost = lostTerm{term: master.term, beats: last.Beats}
+		m.host.AtRest = false // The host's last report may be older than its promotion.
 	}
 	if m.votes() {
-		m.acked = acknowledgement{term: own.term, at: own.support.At, lasts: m.cfg.Suspicion()} // Its own vote was behind it.
+		m.acked = acknowledgement{term: master.term, at: last.At, lasts: m.cfg.Suspicion()} // A master acknowledges its own heartbeats.
 	}
-	m.leader = leader{term: own.term, sequence: own.support.Beats, at: own.support.At, direct: own.support.At}
+	m.leader = leader{term: master.term, sequence: last.Beats, at: last.At, direct: last.At}
 }
 
 // becomeCandidate claims a new term. The number is on disk before another node hears of it.
 func (m *Machine) becomeCandidate(reason string) {
-	suspected := m.turn.from
-	m.become(Candidate, reason)
 	m.highest++
-	m.claim = m.newClaim(cluster.Term{Number: m.highest, Node: m.cfg.ID})
-	if suspected != never {
-		m.claim.suspected = suspected
+	own := m.newClaim(cluster.Term{Number: m.highest, Node: m.cfg.ID})
+	if m.turn.from != never {
+		own.suspected = m.turn.from
 	}
+	m.role.become(own, m.now, reason)
+	m.turn.from = never
 	m.save(m.highest)
-	m.send(m.claim.body)
-	m.report(Progress, "", "claims term %v: %s", m.claim.body.Term, reason)
+	m.send(own.body)
+	m.report(Progress, "", "claims term %v: %s", own.body.Term, reason)
 }
 
-// becomeMaster leads in the claimed term: the others hear of it, then the own host.
-func (m *Machine) becomeMaster(reason string) {
-	won := m.claim
-	m.become(Master, won.cause.String()+"; "+reason)
-	m.claim = nil
-	m.master = &mastership{
+// becomeMaster begins to lead in the claimed term. The other nodes are told first, then the host.
+func (m *Machine) becomeMaster(won *claim, reason string) {
+	master := &mastership{
 		term: won.body.Term, quietUntil: never, confirmed: never, support: quorum.NewSupport(), claimedAt: won.began, takeover: m.newTakeover(won),
 	}
-	m.turn.failed, m.lost = 0, lostTerm{}
-	m.claims.Won = m.master.term.Number
+	m.role.become(master, m.now, won.cause.String()+"; "+reason)
+	m.turn.from, m.turn.failed, m.lost = never, 0, lostTerm{}
+	m.claims.Won = master.term.Number
 	if !m.lacksNothingCommitted(won.body) && !m.leader.term.IsZero() {
-		m.report(Unclean, "", "leads in term %v although its mirror was not in sync: messages in flight may be missing", m.master.term)
+		m.report(Unclean, "", "leads in term %v although its mirror was not in sync: messages in flight may be missing", master.term)
 	}
-	m.sendHeartbeat()
+	m.sendHeartbeat(master)
 	// The first heartbeat is sent twice, so that one lost datagram does not hide the new master for a delay.
-	m.master.nextBeat = m.now + m.cfg.Stagger()
+	master.nextBeat = m.now + m.cfg.Stagger()
 	if !m.quorum() {
-		m.promoteHost()
+		m.promoteHost(master)
 	}
 }
 
 // promoteHost tells the host to work.
-func (m *Machine) promoteHost() {
-	m.master.promoted = true
-	m.master.takeover.Claim = m.now - m.master.claimedAt
-	m.master.takeover.Heard = m.hears()
-	m.do(Promote{Term: m.master.term, After: m.master.takeover.After, Cause: m.master.takeover.Cause, Takeover: *m.master.takeover})
+func (m *Machine) promoteHost(master *mastership) {
+	master.state = leaseHeld
+	master.takeover.Claim = m.now - master.claimedAt
+	master.takeover.Heard = m.hears()
+	m.do(Promote{Term: master.term, After: master.takeover.After, Cause: master.takeover.Cause, Takeover: *master.takeover})
 }
 
 func (m *Machine) newTakeover(won *claim) *Takeover {
 	t := &Takeover{Cause: won.cause, After: won.body.HeardTerm, Wait: won.began - won.suspected}
 	if won.cause == Resigned || won.cause == Gone {
-		return t // What told of the end was the last sign of life.
+		return t // Nothing had to be detected: the end of the master was reported.
 	}
 	from := m.leader.at
 	if m.leader.term.IsZero() {

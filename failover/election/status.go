@@ -56,10 +56,10 @@ func (m *Machine) Quorum() (q Quorum, ok bool) {
 		return Quorum{}, false
 	}
 	q = Quorum{Voters: m.vote.Voters, Voter: m.enrolled(), Withheld: m.withheld(), Abstaining: m.abstaining()}
-	if m.role == Master {
-		q.Acknowledged = m.master.support.All()
+	if master := m.role.master(); master != nil {
+		q.Acknowledged = master.support.All()
 		for _, id := range m.vote.Voters.IDs {
-			if q.Abstaining[id] == "" && m.unacknowledged(id) {
+			if q.Abstaining[id] == "" && m.unacknowledged(master, id) {
 				q.Abstaining[id] = "it is heard, and has not acknowledged this master for " + m.cfg.Suspicion().String() +
 					": either nothing that it sends to this node alone arrives here, or it has granted a later claim, and the next election frees it " +
 					"('bootstrap handover')"
@@ -70,9 +70,9 @@ func (m *Machine) Quorum() (q Quorum, ok bool) {
 }
 
 // unacknowledged reports whether a voter that this master hears has not acknowledged it for S.
-func (m *Machine) unacknowledged(id string) bool {
+func (m *Machine) unacknowledged(master *mastership, id string) bool {
 	p := m.peer(id)
-	return p != nil && m.live(p) && m.now-max(m.master.support.Of(id).At, m.since) > m.cfg.Suspicion()
+	return p != nil && m.live(p) && m.now-max(master.support.Of(id).At, m.role.since) > m.cfg.Suspicion()
 }
 
 // Pause returns the last word on promotions.
@@ -86,7 +86,8 @@ func (m *Machine) Order() []string {
 
 // Change tells what has become of the last ChangeMembers: under way, refused for a reason, or done.
 func (m *Machine) Change() (underWay bool, refusal string) {
-	return m.role == Master && m.master.change.underWay(), m.refusal
+	master := m.role.master()
+	return master != nil && master.change.underWay(), m.refusal
 }
 
 // Address is where a peer alone can be reached, as it says; empty if that is not known.
@@ -116,22 +117,22 @@ type Peer struct {
 
 // State returns the state at the time of the last event.
 func (m *Machine) State() State {
-	s := State{Role: m.role, Since: m.since, Forms: m.forms()}
+	s := State{Role: m.role.current(), Since: m.role.since, Forms: m.forms()}
 	s.Reason, s.Obstacle = m.explain()
-	switch {
-	case m.role == Master && !m.master.promoted:
-		s.Role, s.Reason = Standby, "elected in term "+m.master.term.String()+", waits for the majority to acknowledge"
-	case m.role == Master:
-		s.Term, s.Leader = m.master.term, m.master.term
-		s.Takeover, s.Handover, s.ConflictsWon = m.master.takeover, m.master.handover, m.master.conflictsWon
-		s.Records, s.Recorded = m.quorum(), m.master.recording.done
-		if !m.master.muted {
-			s.Lease = max(m.leaseEnd(), 0)
+	switch master := m.role.master(); {
+	case master != nil && master.state == leaseAwaited:
+		s.Role, s.Reason = Standby, "elected in term "+master.term.String()+", waits for the majority to acknowledge"
+	case master != nil:
+		s.Term, s.Leader = master.term, master.term
+		s.Takeover, s.Handover, s.ConflictsWon = master.takeover, master.handover, master.conflictsWon
+		s.Records, s.Recorded = m.quorum(), master.recording.done
+		if !master.muted {
+			s.Lease = max(m.leaseEnd(master), 0)
 		}
 	case m.followsAnother():
 		s.Leader = m.leader.term
 	}
-	if m.role == Candidate {
+	if m.role.is(Candidate) {
 		s.Role = Standby
 	}
 	return s
@@ -149,8 +150,8 @@ func (m *Machine) Peers() []Peer {
 // replaced reports whether a peer led when it was last heard, and this or another node has led in a higher term since.
 func (m *Machine) replaced(p *peer) bool {
 	term, since := m.leader.term, m.leader.since
-	if m.role == Master {
-		term, since = m.master.term, m.since
+	if master := m.role.master(); master != nil {
+		term, since = master.term, m.role.since
 	}
 	return p.about.Role == Master && p.at <= since && p.about.Heard.Term.Less(term)
 }
@@ -163,28 +164,28 @@ func (m *Machine) followsAnother() bool {
 
 // explain says in words why the role is what it is, and what keeps a node that does not lead from leading.
 func (m *Machine) explain() (text, obstacle string) {
-	switch {
-	case m.role == Master && m.master.muted:
+	switch master := m.role.master(); {
+	case master != nil && master.muted:
 		return "leads, but the host is silent", ""
-	case m.role == Master && m.master.lapsed && m.pause.On:
+	case master != nil && master.state == leaseLapsed && m.pause.On:
 		return "leads, but no majority of the voters acknowledges it; the role is kept, because promotions are paused, by " + m.pause.Node, ""
-	case m.role == Master && m.master.lapsed:
+	case master != nil && master.state == leaseLapsed:
 		return "leads, but no majority of the voters acknowledges it", ""
-	case m.role == Master || m.role == Candidate:
-		return m.reason, ""
+	case master != nil || m.role.is(Candidate):
+		return m.role.reason, ""
 	case m.followsAnother():
 		text = m.leader.term.Node + " leads"
 		if m.deaf() {
 			text += ": " + deafText
 		}
-	case m.role == Starting:
+	case m.role.is(Starting):
 		text = "listens for a master"
-	case m.reason == reasonResigned:
+	case m.role.reason == reasonResigned:
 		text = "this node has resigned, and nobody leads yet"
-	case m.reason == leads(m.leader.term):
+	case m.role.reason == leads(m.leader.term):
 		text = m.leader.term.Node + " led in term " + m.leader.term.String() + ": " + m.suspicion(0).String()
 	default:
-		text = m.reason
+		text = m.role.reason
 	}
 	obstacle = m.obstacle()
 	if obstacle == "" && m.quorum() && !m.fresh(&m.leader) {

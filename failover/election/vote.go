@@ -63,8 +63,8 @@ func (m *Machine) voteNotKept(done []Action) {
 	}
 	m.voteFile.written, m.voteFile.writing = m.voteFile.onDisk, false
 	m.voteFile.retryAt = m.now + m.cfg.Delay
-	if m.role == Master {
-		m.master.recording.beat = 0
+	if master := m.role.master(); master != nil {
+		master.recording.beat = 0
 	}
 }
 
@@ -119,24 +119,23 @@ func (m *Machine) withheld() string {
 }
 
 // grantedByMajority reports whether a majority has granted this node's claim. Its own vote counts as one.
-func (m *Machine) grantedByMajority() bool {
+func (m *Machine) grantedByMajority(own *claim) bool {
 	return m.vote.Voters.Agree(func(id string) bool {
-		return m.vote.Voters.Counts(id, m.claim.grants[id]) || id == m.cfg.ID && m.votes()
+		return m.vote.Voters.Counts(id, own.grants[id]) || id == m.cfg.ID && m.votes()
 	})
 }
 
 // ownVote gives this node's vote to its own claim. That comes last: a claim that fails has then promised nothing, and this node can still
 // acknowledge a master that lives after all. done reports whether the vote is on disk, which takes until the next event; ok is false if the
 // vote was given away.
-func (m *Machine) ownVote() (done, ok bool) {
-	own := m.claim.body.Term
+func (m *Machine) ownVote(term cluster.Term) (done, ok bool) {
 	switch {
-	case !m.votes() || m.vote.Granted == own && m.voteFile.written.Granted == own:
+	case !m.votes() || m.vote.Granted == term && m.voteFile.written.Granted == term:
 		return true, true
-	case m.vote.Granted.Number >= own.Number && m.vote.Granted != own || m.withheld() != "":
+	case m.vote.Granted.Number >= term.Number && m.vote.Granted != term || m.withheld() != "":
 		return false, false
 	}
-	m.keepGrant(GrantedTerm{own, m.self.boot})
+	m.keepGrant(GrantedTerm{term, m.self.boot})
 	return false, true
 }
 

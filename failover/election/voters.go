@@ -71,7 +71,7 @@ func (m *Machine) abstaining() map[string]string {
 // noteAbstention has the master report a voter that does not vote, once for each reason.
 func (m *Machine) noteAbstention(p *peer) {
 	why := ""
-	if m.role == Master && m.quorum() && m.vote.Voters.Has(p.id) {
+	if m.role.is(Master) && m.quorum() && m.vote.Voters.Has(p.id) {
 		why = m.abstention(m.vote.Voters, p.id)
 	}
 	if why != "" && why != p.abstains {
