@@ -7,142 +7,195 @@ import (
 	"time"
 )
 
-// identity is by what the others know this node: its id and the number of its life, the boot number. Two processes may use one id, by
-// mistake or after a copy of the data folder. Of two lives of one id the others hear only the one of the greater boot number, so the node with
-// the smaller one speaks in vain until it takes a greater one.
+// A life is one run of a node's process. Its boot number is its start time, so a later life has a greater number. Of two lives of one node id
+// the other nodes hear only the later one. Two lives meet when two processes use one id, by mistake or after a copy of the data folder, and
+// when a node has lost its disk while its clock is behind. The life with the smaller number is then unheard: it must not lead, and it takes a
+// greater number when the other life has been silent for S.
+
+// identity is this node's id and boot number, and what it knows of a later life of that id.
 type identity struct {
-	// boot is this life's number, since the time when it was taken.
+	id               string
+	delay, suspicion time.Duration // as in Config
+
+	// boot is the number of this life, which has had it since that time.
 	boot  uint64
 	since time.Duration
-	// later is the greatest number of another life that was heard, if it is greater than boot; laterAt is when that life was heard last.
+	// previous is the number to go back to if boot cannot be saved; 0 unless the last event has changed boot.
+	previous uint64
+	// later is the greatest number that another life of this id has used; laterAt is when that life was last heard.
 	later   uint64
 	laterAt time.Duration
-	// replaced is the number before the last event, if that has taken another one; 0 if not.
-	replaced uint64
-	// outdated are the nodes that have to be told that a later life of them is known.
-	outdated []outdatedLife
 }
 
-// receiveFromOwnID handles messages with this node's own id: an echo, a late message of its last life, or another running process with the
-// same id. Of two processes with one id the one that was started later stays.
-func (m *Machine) receiveFromOwnID(at time.Duration, boot uint64) {
+func newIdentity(cfg Config) identity {
+	return identity{id: cfg.ID, delay: cfg.Delay, suspicion: cfg.Suspicion(), boot: cfg.Boot, since: cfg.Start, laterAt: never}
+}
+
+// origin says which process has sent a message that carries this node's own id.
+type origin uint8
+
+const (
+	thisProcess    origin = iota // multicast comes back to its sender
+	previousLife                 // the message was still under way when this life began
+	earlierProcess               // another running process, which has to give way
+	laterProcess                 // another running process, to which this one has to give way
+)
+
+// originOf judges a message with this node's id by its boot number.
+func (i *identity) originOf(boot uint64, now time.Duration) origin {
 	switch {
-	case boot == m.self.boot:
-		return
-	case boot < m.self.boot:
-		if m.now-m.self.since <= 2*m.cfg.Delay {
-			m.report(OldBoot, m.cfg.ID, "a message of this node's last life was dropped")
-			return
-		}
-	default:
-		m.self.later, m.self.laterAt = max(m.self.later, boot), max(m.self.laterAt, at)
-		if m.role.is(Master) {
-			m.becomeStandby("another node uses the id " + m.cfg.ID)
-		}
+	case boot == i.boot:
+		return thisProcess
+	case boot > i.boot:
+		return laterProcess
+	case now-i.since <= 2*i.delay:
+		return previousLife
 	}
-	m.report(DuplicateID, m.cfg.ID, "another running node uses the same id; give each node its own node.id, or delete data/node-id on one")
+	return earlierProcess
 }
 
-// outdatedLife is a node that speaks with a smaller boot number than it had. If it has lost its disk and its clock is behind, nothing there
-// tells it that it had a greater one.
-type outdatedLife struct {
-	id    string
-	boot  uint64
-	at    time.Duration
-	until time.Duration // until then this node announces that it knows a later life
+// noteLaterLife records that a later life of this id was heard, and reports whether its number is new.
+func (i *identity) noteLaterLife(boot uint64, at time.Duration) (isNew bool) {
+	isNew = boot > i.later
+	i.later, i.laterAt = max(i.later, boot), max(i.laterAt, at)
+	return isNew
 }
 
-// unheardMost bounds how many are told at a time; the next ones have their turn when these are heard.
-const unheardMost = 4
+// isUnheard reports whether the other nodes drop this node's messages, because they know a later life of its id.
+func (i *identity) isUnheard() bool { return i.later > i.boot }
 
-// noteOutdated drops a message of an earlier life of a node, and notes that its sender has to be told. The sender may be in the same
-// situation with this node, so its own list of such lives is read all the same.
-func (m *Machine) noteOutdated(at time.Duration, msg *Message, boot uint64) {
-	life := outdatedLife{id: msg.From, boot: boot, at: m.cfg.Start, until: m.now + 2*m.cfg.Delay}
-	if p := m.peer(msg.From); p != nil {
-		life.at = max(life.at, p.at)
+// laterIsForged reports whether the number of the later life is too great to be a start time. No number above it can be taken.
+func (i *identity) laterIsForged() bool { return i.later >= math.MaxInt64 }
+
+// obstacle explains to an operator why an unheard node cannot lead.
+func (i *identity) obstacle() string {
+	if i.laterIsForged() {
+		return "somebody uses the id " + i.id + " with a boot number that no start can have: the others do not hear this node; give it another node.id"
 	}
-	m.noteLaterLives(at, msg.About.Unheard)
-	m.self.outdated = slices.DeleteFunc(m.self.outdated, func(other outdatedLife) bool { return other.id == life.id || m.now >= other.until })
-	if len(m.self.outdated) < unheardMost {
-		m.self.outdated = append(m.self.outdated, life)
+	return fmt.Sprintf("a later start of the id %s is known, of another node or of this one before it lost data.dir: "+
+		"the others do not hear this one until that has been silent for %v", i.id, i.suspicion)
+}
+
+// renewalAt is when this node takes a greater boot number if the later life stays silent; never if it need not, or cannot. notBefore delays
+// that after a stall, when messages of the other life may wait unread in the socket, and after a failed write.
+func (i *identity) renewalAt(notBefore time.Duration) time.Duration {
+	if !i.isUnheard() || i.laterIsForged() {
+		return never
+	}
+	return max(i.laterAt+i.suspicion, notBefore)
+}
+
+// renew takes a boot number above that of the later life if that is due, and reports whether it has. Two running processes cannot outbid
+// each other more than once in S, because each has to miss the other for so long.
+func (i *identity) renew(now, notBefore time.Duration) bool {
+	if at := i.renewalAt(notBefore); at == never || now < at {
+		return false
+	}
+	i.previous, i.boot, i.since = i.boot, i.later+1, now
+	return true
+}
+
+// commit makes the boot number final: all writes of the last event have succeeded.
+func (i *identity) commit() { i.previous = 0 }
+
+// rollBack returns to the previous boot number after a failed write, and reports whether it has. done are the actions that were executed
+// before the failure: if the new number was saved by one of them, it stays.
+func (i *identity) rollBack(done []Action) bool {
+	saved := slices.ContainsFunc(done, func(a Action) bool { save, ok := a.(SaveTerm); return ok && save.Boot == i.boot })
+	if i.previous == 0 || saved {
+		return false
+	}
+	i.boot, i.previous = i.previous, 0
+	return true
+}
+
+// unheardPeers are the other nodes whose messages this node drops, because it knows a later life of their id. It tells them so in its own
+// messages: they may have no other way to find out.
+type unheardPeers []unheardPeer
+
+type unheardPeer struct {
+	id string
+	// boot is the number of the later life, at is when that was last heard.
+	boot uint64
+	at   time.Duration
+	// until is when this node stops telling it.
+	until time.Duration
+}
+
+// maxUnheard bounds how many unheard peers a message names. Further ones are named when these are heard again.
+const maxUnheard = 4
+
+// add adds a peer or renews its entry, and forgets the entries that have expired.
+func (u *unheardPeers) add(p unheardPeer, now time.Duration) {
+	*u = slices.DeleteFunc(*u, func(other unheardPeer) bool { return other.id == p.id || now >= other.until })
+	if len(*u) < maxUnheard {
+		*u = append(*u, p)
 	}
 }
 
-// outdatedToTell returns the lives that have to hear that a later one of their id is known.
-func (m *Machine) outdatedToTell() (all []Unheard) {
-	for _, life := range m.self.outdated {
-		if m.now < life.until {
-			all = append(all, Unheard{ID: life.id, Boot: life.boot, Age: m.now - life.at})
+// list returns the entries that have not expired, as a message carries them.
+func (u *unheardPeers) list(now time.Duration) (all []Unheard) {
+	for _, p := range *u {
+		if now < p.until {
+			all = append(all, Unheard{ID: p.id, Boot: p.boot, Age: now - p.at})
 		}
 	}
 	return all
 }
 
-// noteLaterLives is how a node learns of a later life of its id that it cannot hear: another process on a network without multicast, or
-// itself before its disk was lost and its clock set back.
-func (m *Machine) noteLaterLives(at time.Duration, unheard []Unheard) {
+// receiveFromOwnID handles a message that carries this node's own id.
+func (m *Machine) receiveFromOwnID(at time.Duration, boot uint64) {
+	switch m.self.originOf(boot, m.now) {
+	case thisProcess:
+	case previousLife:
+		m.report(OldBoot, m.cfg.ID, "a message of this node's last life was dropped")
+	case laterProcess:
+		m.self.noteLaterLife(boot, at)
+		if m.role.is(Master) {
+			m.becomeStandby("another node uses the id " + m.cfg.ID)
+		}
+		fallthrough
+	case earlierProcess:
+		m.report(DuplicateID, m.cfg.ID, "another running node uses the same id; give each node its own node.id, or delete data/node-id on one")
+	}
+}
+
+// receiveFromOldLife handles a message whose sender has had the greater number boot. Only its list of unheard nodes is read, because two
+// nodes may each drop the messages of the other.
+func (m *Machine) receiveFromOldLife(at time.Duration, msg *Message, boot uint64) {
+	sender := unheardPeer{id: msg.From, boot: boot, at: m.cfg.Start, until: m.now + 2*m.cfg.Delay}
+	if p := m.peer(msg.From); p != nil {
+		sender.at = max(sender.at, p.at)
+	}
+	m.receiveUnheard(at, msg.About.Unheard)
+	m.unheard.add(sender, m.now)
+}
+
+// receiveUnheard looks for this node in another node's list of unheard nodes. So it learns of a later life that it cannot hear itself:
+// another process on a network without multicast, or its own life before it lost its disk.
+func (m *Machine) receiveUnheard(at time.Duration, unheard []Unheard) {
 	for _, u := range unheard {
-		if u.ID != m.cfg.ID || u.Boot <= m.self.boot {
+		if u.ID != m.cfg.ID || m.self.originOf(u.Boot, m.now) != laterProcess {
 			continue
 		}
-		news := u.Boot > m.self.later
-		m.self.later, m.self.laterAt = max(m.self.later, u.Boot), max(m.self.laterAt, at-max(u.Age, 0))
 		if m.role.is(Master) {
 			m.becomeStandby("the others do not hear this node: they know a later start of " + m.cfg.ID)
 		}
-		if news {
+		if m.self.noteLaterLife(u.Boot, at-max(u.Age, 0)) {
 			m.report(DuplicateID, m.cfg.ID, "the others do not hear this node: they know a later start of its id. Either another node uses "+
 				"that too, or data.dir was lost and the clock is behind; then it is heard again soon")
 		}
 	}
 }
 
-// isUnheard reports whether the others drop what this node says, because they know a later life of its id.
-func (m *Machine) isUnheard() bool { return m.self.later > m.self.boot }
-
-// duplicateObstacle is for people.
-func (m *Machine) duplicateObstacle() string {
-	if m.outlivesAt() == never {
-		return "somebody uses the id " + m.cfg.ID + " with a boot number that no start can have: the others do not hear this node; give it another node.id"
-	}
-	return fmt.Sprintf("a later start of the id %s is known, of another node or of this one before it lost data.dir: "+
-		"the others do not hear this one until that has been silent for %v",
-		m.cfg.ID, m.cfg.Suspicion())
-}
-
-// outlivesAt is when this node takes a boot number above that of the other process with its id, if that is not heard again; never if it need
-// not, or cannot: a number so great is no time of a start, but forged. A process that was stopped has the words of the other one unread in its
-// socket, and a disk that is full is not asked all the time: hence notBefore.
-func (m *Machine) outlivesAt() time.Duration {
-	if !m.isUnheard() || m.self.later >= math.MaxInt64 {
-		return never
-	}
-	return max(m.self.laterAt+m.cfg.Suspicion(), m.turn.notBefore)
-}
-
-// takeGreaterBoot has this node heard again when the other process with its id is gone. The number is on disk before it is used, as after any
-// start. Two processes that both live cannot outbid each other faster than once in S, because each has to miss the other for so long.
-func (m *Machine) takeGreaterBoot() {
-	if at := m.outlivesAt(); at == never || m.now < at {
+// renewBoot makes an unheard node heard again when the later life is gone. The new number is on disk before it is used, as after a start.
+func (m *Machine) renewBoot() {
+	if !m.self.renew(m.now, m.turn.notBefore) {
 		return
 	}
-	m.self.replaced = m.self.boot
-	m.self.boot, m.self.since = m.self.later+1, m.now
 	m.saved = max(m.saved, min(m.highest+1, math.MaxInt64))
 	m.do(SaveTerm{Number: m.saved, Boot: m.self.boot})
 	m.presence.next = m.now
 	m.report(Revived, m.cfg.ID, "the other node with this id has been silent for %v: this one has taken boot number %d, and the others hear it again",
 		m.now-m.self.laterAt, m.self.boot)
-}
-
-// keepBoot goes back to the number before, if a new one could not be saved, and waits before the next attempt. It was saved if
-// that is among the actions of the last event that were done: what has failed is a later one then.
-func (m *Machine) keepBoot(done []Action) {
-	saved := slices.ContainsFunc(done, func(a Action) bool { save, ok := a.(SaveTerm); return ok && save.Boot == m.self.boot })
-	if m.self.replaced == 0 || saved {
-		return
-	}
-	m.self.boot, m.self.replaced = m.self.replaced, 0
-	m.turn.notBefore = max(m.turn.notBefore, m.now+m.cfg.Suspicion())
 }

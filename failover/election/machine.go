@@ -91,6 +91,7 @@ type Machine struct {
 	lost lostTerm
 
 	self     identity
+	unheard  unheardPeers
 	sequence uint64 // counts the messages sent
 	highest  uint64 // the highest term number ever heard or saved
 	saved    uint64 // the one on disk
@@ -137,7 +138,7 @@ const never = quorum.Never
 func New(cfg Config) *Machine {
 	m := &Machine{
 		cfg: cfg, now: cfg.Start, role: newRoleState(cfg.Start), highest: cfg.Term, saved: cfg.Term, hostAt: never,
-		self:     identity{boot: cfg.Boot, since: cfg.Start, laterAt: never},
+		self:     newIdentity(cfg),
 		presence: presence{next: cfg.Start}, turn: turn{from: never, notBefore: cfg.Start + cfg.Delay, yieldUntil: never}, masterHost: masterHost{askedAt: never},
 		vote: cfg.Vote, voteFile: voteFile{written: cfg.Vote, onDisk: cfg.Vote}, setAt: cfg.Start, pause: cfg.Pause,
 	}
@@ -168,7 +169,7 @@ func (m *Machine) Step(event Event) []Action {
 	if _, failed := event.(SaveFailed); !failed {
 		m.voteKept()
 		m.proposed = false
-		m.self.replaced = 0
+		m.self.commit()
 	}
 	switch e := event.(type) {
 	case Tick:
@@ -178,7 +179,7 @@ func (m *Machine) Step(event Event) []Action {
 		m.receive(min(e.At, m.now), e.Message)
 	case OldLife:
 		m.advance(e.At)
-		m.noteOutdated(min(e.At, m.now), e.Message, e.Boot)
+		m.receiveFromOldLife(min(e.At, m.now), e.Message, e.Boot)
 	case HostChanged:
 		m.advance(e.At)
 		m.hostChanged(e.Host)
@@ -203,10 +204,7 @@ func (m *Machine) Step(event Event) []Action {
 		return m.out
 	case SaveFailed:
 		m.advance(e.At)
-		done := last[:min(e.Done, len(last))]
-		m.voteNotKept(done)
-		m.keepBoot(done)
-		m.saveFailed(e.Reason)
+		m.saveFailed(last[:min(e.Done, len(last))], e.Reason)
 	case SetPause:
 		m.advance(e.At)
 		m.setPause(e.On)
@@ -218,7 +216,7 @@ func (m *Machine) Step(event Event) []Action {
 	}
 	switch data := m.role.data.(type) {
 	case starting, standby:
-		m.takeGreaterBoot()
+		m.renewBoot()
 		m.enrol()
 		m.wait()
 	case *claim:
@@ -247,7 +245,7 @@ func (m *Machine) Next() time.Duration {
 		wake(m.turn.passed.until)
 		wake(m.suspectAt())
 		wake(m.turn.successor.until)
-		wake(m.outlivesAt())
+		wake(m.self.renewalAt(m.turn.notBefore))
 		wake(m.askHostAt())
 		if m.quorum() {
 			wake(m.freeAt())
@@ -352,7 +350,12 @@ func (m *Machine) save(number uint64) {
 	}
 }
 
-func (m *Machine) saveFailed(reason string) {
+// saveFailed takes back what depended on a failed write. done are the actions of the last event that were executed before it.
+func (m *Machine) saveFailed(done []Action, reason string) {
+	m.voteNotKept(done)
+	if m.self.rollBack(done) {
+		m.turn.notBefore = max(m.turn.notBefore, m.now+m.cfg.Suspicion()) // A full disk is not tried all the time.
+	}
 	m.saved = 0 // Unknown: the next one is written again.
 	if m.proposed && !m.vote.Voters.Equal(m.voteFile.onDisk.Voters) {
 		// Nobody has heard of the list. A list that is on disk stays: others may have it already.
@@ -392,8 +395,8 @@ func (m *Machine) unfit() string {
 // unready says what keeps this node from leading apart from its mirror; empty if nothing does.
 func (m *Machine) unready() string {
 	switch {
-	case m.isUnheard():
-		return m.duplicateObstacle()
+	case m.self.isUnheard():
+		return m.self.obstacle()
 	case m.cfg.Witness:
 		return "a witness votes and never leads"
 	case !m.quorum() && (m.quorumKnownBy != "" || m.vote.Voters.Settled):
@@ -452,7 +455,7 @@ func (m *Machine) sendTo(to string, body Body) {
 	switch body.(type) {
 	case Heartbeat, Presence:
 		msg.About.Hears, msg.About.Voters = m.hears(), m.voteFile.written.Voters // The others count on what is on disk.
-		msg.About.Unheard = m.outdatedToTell()
+		msg.About.Unheard = m.unheard.list(m.now)
 		if !msg.About.CanLead {
 			msg.About.Obstacle = m.obstacle()
 		}

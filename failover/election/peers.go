@@ -85,7 +85,7 @@ func (m *Machine) noteSender(at time.Duration, msg *Message) (p *peer, latest bo
 	switch {
 	case msg.Boot < p.boot:
 		m.report(OldBoot, msg.From, "a message of an earlier start of the node was dropped")
-		m.noteOutdated(at, msg, p.boot)
+		m.receiveFromOldLife(at, msg, p.boot)
 		return nil, false
 	case msg.Boot > p.boot:
 		p.boot, p.sequence, p.behindOthersUntil = msg.Boot, 0, never

@@ -24,7 +24,7 @@ func (m *Machine) receive(at time.Duration, msg *Message) {
 	if !m.quorum() {
 		m.noteQuorum(p)
 	}
-	m.noteLaterLives(at, msg.About.Unheard)
+	m.receiveUnheard(at, msg.About.Unheard)
 	m.noteRivalStoodDown(msg)
 	if beat, ok := msg.Body.(Heartbeat); ok {
 		m.takePause(msg.About.Pause)
