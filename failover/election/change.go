@@ -30,9 +30,9 @@ func (m *Machine) changeMembers(remove, add string) string {
 	switch {
 	case !m.quorum():
 		return "there is no quorum: failover.members is not set"
-	case master == nil || master.state == leaseAwaited:
+	case master == nil || !master.lease.promoted():
 		return "this node does not lead: ask the master"
-	case m.now >= m.leaseEnd(master):
+	case !master.lease.valid(m.now):
 		return "no majority of the voters acknowledges this master: another one may lead by now"
 	case master.change.underWay():
 		return "another change is still under way"
@@ -129,7 +129,7 @@ func (m *Machine) withdrawProposal(master *mastership) {
 	if len(c.before.IDs) > 0 {
 		c.next, c.since = m.vote.Voters, m.now // The change before is still under way.
 	}
-	master.confirmed = m.supported(master) // Not by the list that is none: the next one may have a majority without any of that.
+	master.lease.confirmed = master.supported(m.vote.Voters) // Not by the list that is none: the next one may have a majority without any of that.
 }
 
 // settleChange continues a change once a majority of the newest list has that list on disk. Any majority of the list before has one of
@@ -137,10 +137,10 @@ func (m *Machine) withdrawProposal(master *mastership) {
 // of the list before. No other answers are awaited, because a node that was lost or removed may never answer. If no such majority is found
 // within S while this master has a lease, the list before is proposed again. Without a lease another master may lead, and nothing is done.
 func (m *Machine) settleChange(master *mastership) {
-	if len(master.change.before.IDs) == 0 || m.now >= m.leaseEnd(master) {
+	if len(master.change.before.IDs) == 0 || !master.lease.valid(m.now) {
 		return
 	}
-	if !m.votersOnDisk(master) || m.supportedBy(master, m.vote.Voters) < master.confirmed {
+	if !master.support.HasList(m.vote.Voters) || master.support.Since(m.vote.Voters) < master.lease.confirmed {
 		if m.now >= master.change.since+m.cfg.Suspicion() {
 			m.refusal = fmt.Sprintf("too few of %v have answered: the voters are %v again", m.vote.Voters.IDs, master.change.before.IDs)
 			master.change.next = master.change.before
@@ -155,13 +155,4 @@ func (m *Machine) settleChange(master *mastership) {
 		return
 	}
 	m.propose(master, master.change.next)
-}
-
-// votersOnDisk reports whether a majority of the newest list has that list on disk.
-func (m *Machine) votersOnDisk(master *mastership) bool {
-	v := m.vote.Voters
-	return v.Agree(func(id string) bool {
-		a := master.support.Of(id)
-		return id == m.cfg.ID && m.enrolled() || v.Counts(id, a.Disk) && a.Voters == v.Stamp
-	})
 }

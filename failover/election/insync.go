@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/understudy-ha/understudy/failover/election/insync"
-	"github.com/understudy-ha/understudy/failover/election/quorum"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -83,18 +82,10 @@ func (m *Machine) countSet(master *mastership) {
 	if master.recording.beat == 0 || master.recording.done == m.vote.Set.Version {
 		return
 	}
-	if m.setOnDisk(master, m.vote.Voters) && (len(master.change.before.IDs) == 0 || m.setOnDisk(master, master.change.before)) {
+	own, beat := m.voteFile.onDisk.Set.Stamp() == m.vote.Set.Stamp(), master.recording.beat
+	if master.support.HasBeat(m.vote.Voters, beat, own) && (len(master.change.before.IDs) == 0 || master.support.HasBeat(master.change.before, beat, own)) {
 		master.recording.done = m.vote.Set.Version
 	}
-}
-
-// setOnDisk reports whether a majority of a list has the set on disk.
-func (m *Machine) setOnDisk(master *mastership, v quorum.Voters) bool {
-	return len(v.IDs) > 0 && v.Agree(func(id string) bool {
-		a := master.support.Of(id)
-		return id == m.cfg.ID && v.Counts(id, m.vote.Disk) && m.voteFile.onDisk.Set.Stamp() == m.vote.Set.Stamp() ||
-			v.Counts(id, a.Disk) && a.Sequence >= master.recording.beat
-	})
 }
 
 // ownSet is the in-sync set by which this node's mirror holds all that is committed; zero if there is none.

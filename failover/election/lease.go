@@ -4,9 +4,12 @@ import (
 	"math"
 	"time"
 
-	"github.com/understudy-ha/understudy/failover/election/quorum"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
+
+// A voter that acknowledges a heartbeat promises to grant no claim for S. The promises of a majority are the master's lease. The lease counts
+// from the sending of the heartbeat and is shorter than S by what the clocks of both sides may be wrong, so it has ended, by any clock, before
+// a voter of that majority may grant another claim. Without a quorum the lease lasts for S from the last heartbeat.
 
 // leaseState says whether a master's host may work.
 type leaseState uint8
@@ -20,110 +23,181 @@ const (
 	leaseLapsed
 )
 
-// acknowledgement is the last heartbeat that this voter has acknowledged. For so long (lasts) the master may rely on it, and this voter
-// grants no claim: the longer of both nodes' S.
-type acknowledgement struct {
+// lease is the time for which a master's host may work.
+type lease struct {
+	state leaseState
+	// confirmed is when the last heartbeat was sent that counts; never before the first. The lease lasts for length from then.
+	confirmed, length time.Duration
+	// elected is when the mastership began. grace is how long the role is kept without a lease.
+	elected, grace time.Duration
+}
+
+func newLease(cfg Config, now time.Duration) lease {
+	l := lease{confirmed: never, length: cfg.Suspicion(), elected: now, grace: cfg.Suspicion()}
+	if cfg.Members > 0 {
+		l.length = cfg.Lease()
+	}
+	return l
+}
+
+// leaseChange is what has just happened to a lease.
+type leaseChange uint8
+
+const (
+	leaseUnchanged leaseChange = iota
+	leaseBegins                // the host has to be promoted
+	leaseLapses                // the gate is shut, the role is kept
+	leaseReturns               // the work goes on in the same term
+	leaseLost                  // the role has to be given up
+)
+
+// end is until when the host may work; never if there has been no lease yet.
+func (l *lease) end() time.Duration {
+	if l.confirmed == never {
+		return never
+	}
+	return l.confirmed + l.length
+}
+
+func (l *lease) valid(now time.Duration) bool { return now < l.end() }
+
+// promoted reports whether the host has been told to work in this term.
+func (l *lease) promoted() bool { return l.state != leaseAwaited }
+
+// activate moves a valid lease to leaseHeld. It is called after confirmed has changed.
+func (l *lease) activate(now time.Duration) leaseChange {
+	if l.state == leaseHeld || !l.valid(now) {
+		return leaseUnchanged
+	}
+	change := leaseBegins
+	if l.state == leaseLapsed {
+		change = leaseReturns
+	}
+	l.state = leaseHeld
+	return change
+}
+
+// expire notices that the lease has run out. The master keeps its role for a while, because a majority may still come back.
+func (l *lease) expire(now time.Duration, paused bool, resumedAt time.Duration) leaseChange {
+	switch {
+	case l.valid(now):
+	case now >= l.roleKeptUntil(paused, resumedAt):
+		return leaseLost
+	case l.state == leaseHeld:
+		l.state = leaseLapsed
+		return leaseLapses
+	}
+	return leaseUnchanged
+}
+
+// roleKeptUntil is when a master without a lease gives up its role. While promotions are paused a promoted master keeps it, because no other
+// node could take it. The grace begins anew at resumedAt, the end of a pause: the majority may have come back together with that news.
+func (l *lease) roleKeptUntil(paused bool, resumedAt time.Duration) time.Duration {
+	if paused && l.promoted() {
+		return math.MaxInt64
+	}
+	return max(l.end(), l.elected, resumedAt) + l.grace
+}
+
+// unconfirmedFor is the time without a majority that the log names when the lease is lost.
+func (l *lease) unconfirmedFor(now time.Duration) time.Duration {
+	return now - max(l.end(), l.elected) + l.length
+}
+
+// promise is the voter's side of a lease: the time in which it grants no claim.
+type promise struct {
+	// inherited is until when a promise of the node's previous life may last; never if there can be none.
+	inherited time.Duration
+	// The last heartbeat that this voter has acknowledged was of term. That was at the time at, and binds the voter for lasts.
 	term      cluster.Term
 	at, lasts time.Duration
 }
 
-// acknowledge answers a heartbeat. From now on this node grants no claim for as long as the master may work without another answer, which
-// is the master's S. That promise, and all that the heartbeat tells, are on disk before the answer is sent. A node that has acknowledged a
-// later term, or granted one in which another node may lead, does not acknowledge an earlier one.
-func (m *Machine) acknowledge(beat Heartbeat) {
-	if m.quorum() && !m.vote.Voted && !m.role.is(Master) && beat.Set.Term == beat.Term {
-		m.takeSet(beat.Set) // A node without a vote may have the messages that the voters wait for, and needs the set to know whether it can lead.
+// newPromise assumes that a node which knows voters from its disk has acknowledged a master just before its start, perhaps with other settings.
+func newPromise(cfg Config) promise {
+	if !cfg.Vote.Voters.Settled {
+		return promise{inherited: never}
 	}
-	if !m.quorum() || m.cfg.Observer || !m.vote.Voted || m.role.is(Master) || beat.Term.Compare(m.acked.term) < 0 || beat.Term == m.ended.term ||
-		!m.mayAcknowledge(beat.Term) {
+	return promise{inherited: cfg.Start + max(cfg.Suspicion(), cfg.Vote.Promise)}
+}
+
+// give notes that a heartbeat of a term was acknowledged.
+func (p *promise) give(term cluster.Term, at, lasts time.Duration) {
+	p.term, p.at, p.lasts = term, at, lasts
+}
+
+// freeAt is when the voter may grant a claim. An acknowledgement does not bind it if that term has ended, or if the master's host was seen
+// to be gone afterwards.
+func (p *promise) freeAt(ended cluster.Term, gone evidence) time.Duration {
+	if p.term.IsZero() || p.term == ended || p.term == gone.term && p.at <= gone.at {
+		return p.inherited
+	}
+	return max(p.inherited, p.at+p.lasts)
+}
+
+// freeAt is when this node may grant a claim. Evidence of a death frees a voter only with failover.evidence.
+func (m *Machine) freeAt() time.Duration {
+	if !m.cfg.Evidence {
+		return m.promise.freeAt(m.ended.term, evidence{})
+	}
+	return m.promise.freeAt(m.ended.term, m.masterHost.gone)
+}
+
+// acknowledge answers a heartbeat. The promise lasts for the longer of both nodes' S. It is on disk, with all that the heartbeat carries,
+// before the answer is sent. A node that has acknowledged a later term, or granted one in which another node may lead, does not answer.
+func (m *Machine) acknowledge(beat Heartbeat) {
+	if !m.quorum() || m.role.is(Master) {
 		return
 	}
-	if beat.Set.Term == beat.Term {
+	answers := m.vote.Voted && !m.cfg.Observer && !beat.Term.Less(m.promise.term) && beat.Term != m.ended.term && m.mayAcknowledge(beat.Term)
+	// A node without a vote needs the in-sync set as well: it tells that node whether it can lead.
+	if beat.Set.Term == beat.Term && (answers || !m.vote.Voted) {
 		m.takeSet(beat.Set)
+	}
+	if !answers {
+		return
 	}
 	lasts := m.patience(m.peer(beat.Term.Node))
 	m.vote.Promise = max(m.vote.Promise, lasts)
 	if m.unwritten() {
 		m.saveVote()
 	}
-	m.acked = acknowledgement{term: beat.Term, at: m.now, lasts: lasts}
+	m.promise.give(beat.Term, m.now, lasts)
 	m.sendTo(beat.Term.Node, Ack{Term: beat.Term, Sequence: beat.Sequence, Voters: m.vote.Voters.Stamp})
 }
 
-// receiveAck counts the acknowledgement of a heartbeat.
+// receiveAck counts the acknowledgement of a heartbeat. One that is given with a disk that is on no list is dropped, so that it does not
+// replace what the same node has acknowledged with the disk that counts.
 func (m *Machine) receiveAck(p *peer, disk uint64, a Ack) {
 	master := m.role.master()
-	if master == nil || a.Term != master.term {
+	if !m.quorum() || master == nil || a.Term != master.term {
 		return
 	}
-	if !m.vote.Voters.Counts(p.id, disk) && !master.change.before.Counts(p.id, disk) {
-		return // What the node has acknowledged with the disk that counts is not forgotten for this one.
-	}
-	if master.support.Acknowledge(p.id, disk, a.Sequence, a.Voters) {
-		m.confirm(master)
+	counts := m.vote.Voters.Counts(p.id, disk) || master.change.before.Counts(p.id, disk)
+	if counts && master.support.Acknowledge(p.id, disk, a.Sequence, a.Voters) {
+		m.countAcks(master)
 	}
 }
 
-// confirm works out up to when a majority has acknowledged this master. The first time that gives it a lease, its host is told to work.
-func (m *Machine) confirm(master *mastership) {
-	master.confirmed = m.supported(master)
+// countAcks updates all that depends on the acknowledgements of a majority: the lease, a change of the voters, and the in-sync set.
+func (m *Machine) countAcks(master *mastership) {
+	master.lease.confirmed = master.supported(m.vote.Voters)
 	m.settleChange(master)
 	m.countSet(master)
-	if master.state == leaseAwaited && m.now < m.leaseEnd(master) {
+	m.applyLeaseChange(master, master.lease.activate(m.now))
+}
+
+// applyLeaseChange acts on what has happened to the lease. After leaseLost this node is a standby.
+func (m *Machine) applyLeaseChange(master *mastership, change leaseChange) {
+	switch change {
+	case leaseUnchanged:
+	case leaseBegins:
 		m.promoteHost(master)
-	}
-	if master.state == leaseLapsed && m.now < m.leaseEnd(master) {
-		master.state = leaseHeld
-		m.report(Progress, "", "a majority acknowledges term %v again", master.term)
-	}
-}
-
-// supported is the latest heartbeat, by its time, that a majority has acknowledged. While one list of voters replaces another, a majority
-// of either will do: the two have a node in common, so either keeps all others from leading.
-func (m *Machine) supported(master *mastership) time.Duration {
-	return max(m.supportedBy(master, m.vote.Voters), m.supportedBy(master, master.change.before))
-}
-
-// supportedBy is the same for one list of voters.
-func (m *Machine) supportedBy(master *mastership, v quorum.Voters) time.Duration {
-	return master.support.Since(v, m.cfg.ID, m.vote.Disk)
-}
-
-// leaseEnd is until when this master's host may work. With a quorum that is S after the last heartbeat was sent that a majority has
-// acknowledged, less what the clocks of both sides may be wrong. So the lease has ended, by any clock, before a voter of that majority may
-// grant another claim.
-func (m *Machine) leaseEnd(master *mastership) time.Duration {
-	if !m.quorum() {
-		return master.support.At + m.cfg.Suspicion()
-	}
-	if master.confirmed == never {
-		return never
-	}
-	return master.confirmed + m.cfg.Lease()
-}
-
-// holdLease reports whether this node is still the master. Without a lease its host must not work, but it keeps the role for a while: if a
-// majority acknowledges it in time, the work continues in the same term.
-func (m *Machine) holdLease(master *mastership) bool {
-	end := max(m.leaseEnd(master), m.role.since)
-	switch {
-	case m.now < end:
-	case m.now >= m.keptUntil(master):
-		m.becomeStandby("no majority of the voters has acknowledged it for " + (m.now - end + m.cfg.Lease()).Round(time.Millisecond).String())
-		return false
-	case master.state == leaseHeld:
-		master.state = leaseLapsed
+	case leaseLapses:
 		m.report(Lapsed, "", "no majority of the voters %v acknowledges term %v: the gate is shut until one does", m.vote.Voters.IDs, master.term)
+	case leaseReturns:
+		m.report(Progress, "", "a majority acknowledges term %v again", master.term)
+	case leaseLost:
+		m.becomeStandby("no majority of the voters has acknowledged it for " + master.lease.unconfirmedFor(m.now).Round(time.Millisecond).String())
 	}
-	return true
-}
-
-// keptUntil is how long a master keeps its role without a lease: for S, and as long as promotions are paused if its host was told to work,
-// because no other node could take the role. After a pause S begins anew, since the majority may have come back together with the news of
-// its end.
-func (m *Machine) keptUntil(master *mastership) time.Duration {
-	if master.state != leaseAwaited && m.pause.On {
-		return math.MaxInt64
-	}
-	return max(m.leaseEnd(master), m.role.since, m.resumedAt) + m.cfg.Suspicion()
 }

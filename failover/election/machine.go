@@ -116,7 +116,7 @@ type Machine struct {
 
 	vote     Vote // what this voter keeps to, and voteFile what is on disk of it
 	voteFile voteFile
-	acked    acknowledgement // the last acknowledgement that this voter has sent
+	promise  promise
 	// quorumKnownBy names another node that works with a quorum although the settings of this node have none.
 	quorumKnownBy string
 	// proposed: the last event has proposed a list of voters, and whether it is on disk is not known yet. refusal is why the last ChangeMembers
@@ -140,7 +140,7 @@ func New(cfg Config) *Machine {
 		cfg: cfg, now: cfg.Start, role: newRoleState(cfg.Start), highest: cfg.Term, saved: cfg.Term, hostAt: never,
 		self:     newIdentity(cfg),
 		presence: presence{next: cfg.Start}, turn: turn{from: never, notBefore: cfg.Start + cfg.Delay, yieldUntil: never}, masterHost: masterHost{askedAt: never},
-		vote: cfg.Vote, voteFile: voteFile{written: cfg.Vote, onDisk: cfg.Vote}, setAt: cfg.Start, pause: cfg.Pause,
+		vote: cfg.Vote, voteFile: voteFile{written: cfg.Vote, onDisk: cfg.Vote}, promise: newPromise(cfg), setAt: cfg.Start, pause: cfg.Pause,
 	}
 	drift := math.Round(cfg.Drift*1e6) / 1e6 // Rounded as on the wire, so that both sides compare the same value.
 	m.settings = Settings{
@@ -266,8 +266,8 @@ func (m *Machine) Next() time.Duration {
 		wake(master.quietUntil)
 		wake(m.hostAt + m.cfg.HostSilence() + time.Millisecond)
 		if m.quorum() {
-			wake(m.leaseEnd(master))
-			wake(m.keptUntil(master))
+			wake(master.lease.end())
+			wake(master.lease.roleKeptUntil(m.pause.On, m.resumedAt))
 		}
 		if master.better != "" {
 			wake(master.betterSince + m.cfg.PreemptDelay)

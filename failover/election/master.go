@@ -18,10 +18,7 @@ type mastership struct {
 	muted      bool
 	quietUntil time.Duration
 
-	// confirmed is up to when a majority has acknowledged.
-	confirmed time.Duration
-	state     leaseState
-
+	lease     lease
 	change    change    // of the list of voters
 	recording recording // of the mirror's in-sync sets
 
@@ -37,6 +34,12 @@ type mastership struct {
 	takeover  *Takeover
 }
 
+// supported is when the last heartbeat was sent that a majority of the voters has acknowledged. During a change a majority of the previous
+// list will do as well: majorities of the two lists have a node in common, so either keeps all other nodes from leading.
+func (s *mastership) supported(voters quorum.Voters) time.Duration {
+	return max(s.support.Since(voters), s.support.Since(s.change.before))
+}
+
 // lead is what a master does while time passes: it sends heartbeats as long as it can vouch for its host.
 func (m *Machine) lead(master *mastership) {
 	if m.hostSpeaks() && !m.host.CanLead && m.host.AtRest && !m.host.GateOpen {
@@ -47,8 +50,12 @@ func (m *Machine) lead(master *mastership) {
 		m.stepDown(master, "the host cannot lead: "+reason, "")
 		return
 	}
-	if m.quorum() && !m.holdLease(master) {
-		return
+	if m.quorum() {
+		change := master.lease.expire(m.now, m.pause.On, m.resumedAt)
+		m.applyLeaseChange(master, change)
+		if change == leaseLost {
+			return
+		}
 	}
 	m.considerPreemption(master)
 	if !m.hostSpeaks() || m.now < master.quietUntil {
@@ -94,13 +101,15 @@ func (m *Machine) silence() string {
 func (m *Machine) sendHeartbeat(master *mastership) {
 	master.support.Beat(m.now)
 	master.nextBeat = m.now + m.cfg.Delay
-	if m.quorum() && master.state == leaseAwaited {
-		master.nextBeat = m.now + m.cfg.Window()/3 // Nobody works before a majority has answered.
+	if m.quorum() && !master.lease.promoted() {
+		master.nextBeat = m.now + m.cfg.Window()/3 // No host works until a majority has answered.
 	}
 	m.noteSetBeat(master)
 	m.send(m.heartbeat(master))
 	if m.quorum() {
-		m.confirm(master)
+		m.countAcks(master)
+	} else {
+		master.lease.confirmed = m.now
 	}
 }
 

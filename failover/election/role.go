@@ -100,13 +100,13 @@ func (m *Machine) becomeStandby(reason string) {
 // before the others miss that term.
 func (m *Machine) endMastership(master *mastership, reason string) {
 	last := master.support
-	if master.state != leaseAwaited {
+	if master.lease.promoted() {
 		m.do(Demote{Term: master.term, Reason: reason, Planned: reason == reasonResigned})
 		m.lost = lostTerm{term: master.term, beats: last.Beats}
 		m.host.AtRest = false // The host's last report may be older than its promotion.
 	}
 	if m.votes() {
-		m.acked = acknowledgement{term: master.term, at: last.At, lasts: m.cfg.Suspicion()} // A master acknowledges its own heartbeats.
+		m.promise.give(master.term, last.At, m.cfg.Suspicion()) // A master acknowledges its own heartbeats.
 	}
 	m.leader = leader{term: master.term, sequence: last.Beats, at: last.At, direct: last.At}
 }
@@ -128,7 +128,8 @@ func (m *Machine) becomeCandidate(reason string) {
 // becomeMaster begins to lead in the claimed term. The other nodes are told first, then the host.
 func (m *Machine) becomeMaster(won *claim, reason string) {
 	master := &mastership{
-		term: won.body.Term, quietUntil: never, confirmed: never, support: quorum.NewSupport(), claimedAt: won.began, takeover: m.newTakeover(won),
+		term: won.body.Term, quietUntil: never, support: quorum.NewSupport(m.cfg.ID, m.vote.Disk), lease: newLease(m.cfg, m.now),
+		claimedAt: won.began, takeover: m.newTakeover(won),
 	}
 	m.role.become(master, m.now, won.cause.String()+"; "+reason)
 	m.turn.from, m.turn.failed, m.lost = never, 0, lostTerm{}
@@ -140,13 +141,12 @@ func (m *Machine) becomeMaster(won *claim, reason string) {
 	// The first heartbeat is sent twice, so that one lost datagram does not hide the new master for a delay.
 	master.nextBeat = m.now + m.cfg.Stagger()
 	if !m.quorum() {
-		m.promoteHost(master)
+		m.applyLeaseChange(master, master.lease.activate(m.now))
 	}
 }
 
 // promoteHost tells the host to work.
 func (m *Machine) promoteHost(master *mastership) {
-	master.state = leaseHeld
 	master.takeover.Claim = m.now - master.claimedAt
 	master.takeover.Heard = m.hears()
 	m.do(Promote{Term: master.term, After: master.takeover.After, Cause: master.takeover.Cause, Takeover: *master.takeover})

@@ -120,14 +120,14 @@ func (m *Machine) State() State {
 	s := State{Role: m.role.current(), Since: m.role.since, Forms: m.forms()}
 	s.Reason, s.Obstacle = m.explain()
 	switch master := m.role.master(); {
-	case master != nil && master.state == leaseAwaited:
+	case master != nil && !master.lease.promoted():
 		s.Role, s.Reason = Standby, "elected in term "+master.term.String()+", waits for the majority to acknowledge"
 	case master != nil:
 		s.Term, s.Leader = master.term, master.term
 		s.Takeover, s.Handover, s.ConflictsWon = master.takeover, master.handover, master.conflictsWon
 		s.Records, s.Recorded = m.quorum(), master.recording.done
 		if !master.muted {
-			s.Lease = max(m.leaseEnd(master), 0)
+			s.Lease = max(master.lease.end(), 0)
 		}
 	case m.followsAnother():
 		s.Leader = m.leader.term
@@ -167,9 +167,9 @@ func (m *Machine) explain() (text, obstacle string) {
 	switch master := m.role.master(); {
 	case master != nil && master.muted:
 		return "leads, but the host is silent", ""
-	case master != nil && master.state == leaseLapsed && m.pause.On:
+	case master != nil && master.lease.state == leaseLapsed && m.pause.On:
 		return "leads, but no majority of the voters acknowledges it; the role is kept, because promotions are paused, by " + m.pause.Node, ""
-	case master != nil && master.state == leaseLapsed:
+	case master != nil && master.lease.state == leaseLapsed:
 		return "leads, but no majority of the voters acknowledges it", ""
 	case master != nil || m.role.is(Candidate):
 		return m.role.reason, ""

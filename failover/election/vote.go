@@ -80,20 +80,6 @@ func (m *Machine) votersUnwritten() bool {
 	return v.Disk != w.Disk || !v.Voters.Equal(w.Voters) || v.Voters.Settled != w.Voters.Settled
 }
 
-// freeAt is when this node may grant a claim. A master that it has acknowledged relies on it until then. After a start it waits as long,
-// because it may have acknowledged a master before, perhaps with other settings; if its disk knew no voters it cannot have. It is free
-// earlier if that master has resigned, or, with failover.evidence, if the process of its host has ended.
-func (m *Machine) freeAt() time.Duration {
-	free := never
-	if m.cfg.Vote.Voters.Settled {
-		free = m.cfg.Start + max(m.cfg.Suspicion(), m.cfg.Vote.Promise)
-	}
-	if a := m.acked; !a.term.IsZero() && a.term != m.ended.term && (!m.cfg.Evidence || a.term != m.masterHost.gone.term || a.at > m.masterHost.gone.at) {
-		free = max(free, a.at+a.lasts)
-	}
-	return free
-}
-
 // withheld says why this node grants no claim at the moment; empty if it would.
 func (m *Machine) withheld() string {
 	switch {

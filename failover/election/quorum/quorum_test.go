@@ -43,10 +43,10 @@ func TestMajorities(t *testing.T) {
 
 // A majority stands behind a master since the last heartbeat that so many have acknowledged was sent, not since the answers came.
 func TestSupportCountsFromTheHeartbeat(t *testing.T) {
-	s := quorum.NewSupport()
+	s := quorum.NewSupport("a", 1)
 	since := func(want time.Duration) {
 		t.Helper()
-		if got := s.Since(three, "a", 1); got != want {
+		if got := s.Since(three); got != want {
 			t.Errorf("a majority acknowledges since %v, want %v", got, want)
 		}
 	}
@@ -70,7 +70,7 @@ func TestSupportCountsFromTheHeartbeat(t *testing.T) {
 // Whatever order acknowledgements come in, a majority never stands behind a later heartbeat than so many have acknowledged.
 func TestSupportIsNeverTooLong(t *testing.T) {
 	for seed := range uint64(200) {
-		random, s, acknowledged := rand.New(rand.NewPCG(seed, 1)), quorum.NewSupport(), map[string]uint64{}
+		random, s, acknowledged := rand.New(rand.NewPCG(seed, 1)), quorum.NewSupport("a", 1), map[string]uint64{}
 		for range 300 {
 			if random.IntN(3) == 0 {
 				s.Beat(time.Duration(s.Beats + 1))
@@ -80,9 +80,28 @@ func TestSupportIsNeverTooLong(t *testing.T) {
 			if sequence <= s.Beats {
 				acknowledged[id] = max(acknowledged[id], sequence)
 			}
-			if since := s.Since(three, "a", 1); since > time.Duration(max(acknowledged["b"], acknowledged["c"])) {
+			if since := s.Since(three); since > time.Duration(max(acknowledged["b"], acknowledged["c"])) {
 				t.Fatalf("seed %d: a majority since %d, but b and c have acknowledged %v", seed, since, acknowledged)
 			}
 		}
+	}
+}
+
+// A majority has a list, or what a heartbeat carried, only by acknowledgements that say so, given with the disks that count.
+func TestWhatAMajorityHasOnDisk(t *testing.T) {
+	s := quorum.NewSupport("a", 1)
+	s.Beat(10)
+	s.Beat(20)
+	s.Acknowledge("b", 2, 1, quorum.Stamp{Number: 3, Count: 1})
+	s.Acknowledge("c", 9, 2, three.Stamp)
+	if s.HasList(three) || s.HasBeat(three, 2, true) || !s.HasBeat(three, 1, true) {
+		t.Error("b has the first heartbeat and an older list, and c has no vote")
+	}
+	s.Acknowledge("b", 2, 2, three.Stamp)
+	if !s.HasList(three) || !s.HasBeat(three, 2, true) {
+		t.Error("the master and b are a majority")
+	}
+	if s.HasBeat(three, 2, false) {
+		t.Error("b alone is no majority")
 	}
 }

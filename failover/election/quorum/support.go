@@ -18,6 +18,10 @@ type Support struct {
 	Beats uint64
 	At    time.Duration
 
+	// master and disk name the master as a voter. It acknowledges each heartbeat as it sends it.
+	master string
+	disk   uint64
+
 	sent [kept]time.Duration
 	acks map[string]Acknowledged
 }
@@ -33,8 +37,10 @@ type Acknowledged struct {
 	Voters Stamp
 }
 
-// NewSupport returns that of a master that has not sent a heartbeat yet.
-func NewSupport() *Support { return &Support{acks: make(map[string]Acknowledged)} }
+// NewSupport returns the support of a master that has not sent a heartbeat yet. disk is the one that the master votes with.
+func NewSupport(master string, disk uint64) *Support {
+	return &Support{master: master, disk: disk, acks: make(map[string]Acknowledged)}
+}
 
 // Beat notes that the next heartbeat is sent.
 func (s *Support) Beat(at time.Duration) {
@@ -73,14 +79,13 @@ func (s *Support) All() map[string]time.Duration {
 	return all
 }
 
-// Since is the latest moment up to which a majority of a list has acknowledged, Never if none has. The master, which has that id and disk,
-// acknowledges each heartbeat as it sends it.
-func (s *Support) Since(v Voters, master string, disk uint64) time.Duration {
+// Since is the latest moment up to which a majority of a list has acknowledged, Never if none has.
+func (s *Support) Since(v Voters) time.Duration {
 	var buffer [16]time.Duration
 	times := buffer[:0]
 	for _, id := range v.IDs {
 		switch a := s.acks[id]; {
-		case id == master && v.Counts(id, disk):
+		case s.isMaster(v, id):
 			times = append(times, s.At)
 		case v.Counts(id, a.Disk):
 			times = append(times, a.At)
@@ -94,3 +99,23 @@ func (s *Support) Since(v Voters, master string, disk uint64) time.Duration {
 	slices.Sort(times)
 	return times[len(times)-v.Majority()]
 }
+
+// HasList reports whether a majority of a list has that list on disk. The master has written it before any voter heard of it.
+func (s *Support) HasList(v Voters) bool {
+	return v.Agree(func(id string) bool {
+		a := s.acks[id]
+		return v.Settled && s.isMaster(v, id) || v.Counts(id, a.Disk) && a.Voters == v.Stamp
+	})
+}
+
+// HasBeat reports whether a majority of a list has acknowledged a heartbeat or a later one, and so has on disk what it carried. The master
+// counts only if masterHasIt.
+func (s *Support) HasBeat(v Voters, sequence uint64, masterHasIt bool) bool {
+	return v.Agree(func(id string) bool {
+		a := s.acks[id]
+		return masterHasIt && s.isMaster(v, id) || v.Counts(id, a.Disk) && a.Sequence >= sequence
+	})
+}
+
+// isMaster reports whether a voter of a list is the master, with the disk that counts there.
+func (s *Support) isMaster(v Voters, id string) bool { return id == s.master && v.Counts(id, s.disk) }
