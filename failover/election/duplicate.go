@@ -164,7 +164,7 @@ func (m *Machine) receiveFromOwnID(at time.Duration, boot uint64) {
 // nodes may each drop the messages of the other.
 func (m *Machine) receiveFromOldLife(at time.Duration, msg *Message, boot uint64) {
 	sender := unheardPeer{id: msg.From, boot: boot, at: m.cfg.Start, until: m.now + 2*m.cfg.Delay}
-	if p := m.peer(msg.From); p != nil {
+	if p := m.peers.find(msg.From); p != nil {
 		sender.at = max(sender.at, p.at)
 	}
 	m.receiveUnheard(at, msg.About.Unheard)

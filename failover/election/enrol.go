@@ -13,7 +13,7 @@ func (m *Machine) enrol() {
 	if !m.quorum() || m.cfg.Observer {
 		return
 	}
-	if m.votersUnwritten() && m.now >= m.voteFile.retryAt {
+	if m.voteFile.lacksVoters(&m.vote) && m.now >= m.voteFile.retryAt {
 		// The disk is new, or has failed before. The others count on what is kept.
 		m.saveVote()
 		m.presence.next = m.now
@@ -47,7 +47,7 @@ func (m *Machine) proposal() quorum.Voters {
 	for _, p := range m.peers {
 		v := p.voters
 		switch {
-		case !m.live(p) || p.about.Observer || p.about.Members != m.cfg.Members:
+		case !p.live(m.now) || p.about.Observer || p.about.Members != m.cfg.Members:
 		case v.Settled:
 			return quorum.Voters{}
 		case v.Counts(p.id, p.about.Disk): // Else it was agreed to on a disk that is gone, and the node has told of no list since.
@@ -73,7 +73,7 @@ func (m *Machine) proposal() quorum.Voters {
 	}
 	v := quorum.Voters{Stamp: quorum.Stamp{Count: 1}, IDs: blank}
 	for _, id := range blank {
-		v.Disks = append(v.Disks, m.disk(id))
+		v.Disks = append(v.Disks, m.electorate().disk(id))
 	}
 	return v
 }
@@ -83,7 +83,7 @@ func (m *Machine) proposal() quorum.Voters {
 func (m *Machine) isPreceded() bool {
 	for _, p := range m.peers {
 		for _, h := range p.about.Hears {
-			if other := m.peer(h.NodeID); h.NodeID < m.cfg.ID && (other == nil || !m.live(other)) {
+			if h.NodeID < m.cfg.ID && !m.peers.hears(h.NodeID, m.now) {
 				return true
 			}
 		}
@@ -97,7 +97,7 @@ func (m *Machine) allHear(ids []string) bool {
 		if id == m.cfg.ID {
 			continue
 		}
-		p := m.peer(id)
+		p := m.peers.find(id)
 		if p == nil {
 			return false
 		}
@@ -127,7 +127,7 @@ func (m *Machine) settleBirth() {
 func (m *Machine) undecided() []string {
 	var ids []string
 	for _, id := range m.vote.Voters.IDs {
-		p := m.peer(id)
+		p := m.peers.find(id)
 		switch {
 		case id == m.cfg.ID:
 		case p == nil || !p.voters.Equal(m.vote.Voters):
@@ -152,7 +152,7 @@ func (m *Machine) adoptVoters(v quorum.Voters) {
 	case !mine.Settled && len(mine.IDs) > 0 && !v.Equal(mine) && v.Stamp.Number == 0:
 		m.report(Disagreement, "", "the cluster was born with the voters %v, and not with %v, to which this node has agreed", v.IDs, mine.IDs)
 	case !was && is && !v.Counts(m.cfg.ID, m.vote.Disk):
-		m.report(Disagreement, "", "this node is on the list of voters and does not vote: %s", m.voteIsLost(v, m.cfg.ID))
+		m.report(Disagreement, "", "this node is on the list of voters and does not vote: %s", m.electorate().lostVoteRemedy(v, m.cfg.ID))
 	case !was && is:
 		m.presence.next = m.now // The others count on its vote when they have heard that it knows of it.
 	}

@@ -48,8 +48,8 @@ func (m *Machine) peerGone(at time.Duration, w Watch) {
 		return
 	}
 	m.masterHost.gone = evidence{term: l.term, at: at}
-	if p := m.peer(l.term.Node); p != nil {
-		m.putBehindOthers(p) // Nobody waits for its answer.
+	if p := m.peers.find(l.term.Node); p != nil {
+		p.putBehindOthers(m.now + m.cfg.Suspicion()) // Nobody waits for its answer.
 	}
 	m.report(Progress, l.term.Node, "the process of its host is gone: its port refuses connections")
 	m.reconsider()
@@ -62,7 +62,7 @@ func (m *Machine) reconsider() {
 		return
 	}
 	c := m.turn.passed.claim
-	if p := m.peer(c.Term.Node); p == nil || p.boot != m.turn.passed.boot {
+	if p := m.peers.find(c.Term.Node); p == nil || p.boot != m.turn.passed.boot {
 		return // The claimant was restarted since, and does not claim any more.
 	}
 	if m.quorum() && (!m.votes() || !m.mayGrant(c) || m.suspicion(0) == trusting) {

@@ -44,10 +44,10 @@ func (m *Machine) considerPreemption(master *mastership) {
 	best := ""
 	for _, p := range m.peers {
 		inSync := p.about.Standing.InSync || m.host.NoMirror
-		if !m.live(p) || !p.about.CanLead || !inSync || p.about.Standing.Priority <= m.cfg.Priority || m.now < p.behindOthersUntil {
+		if !p.live(m.now) || !p.about.CanLead || !inSync || p.about.Standing.Priority <= m.cfg.Priority || m.now < p.behindOthersUntil {
 			continue
 		}
-		if best == "" || outranks(p.about.Standing, p.id, m.peer(best).about.Standing, best) {
+		if best == "" || outranks(p.about.Standing, p.id, m.peers.find(best).about.Standing, best) {
 			best = p.id
 		}
 	}

@@ -35,7 +35,7 @@ func (m *Machine) recordSet(master *mastership) {
 	}
 	m.takeSet(set)
 	switch {
-	case !m.setUnwritten():
+	case !m.voteFile.lacksSet(&m.vote):
 	case m.vote.Set.Stamp() == m.voteFile.written.Set.Stamp():
 		m.saveVote()
 	default:
@@ -54,11 +54,6 @@ func (m *Machine) takeSet(set cluster.InSyncSet) {
 		m.setAt = m.now
 	}
 	m.vote.Set = set
-}
-
-// setUnwritten reports whether the last in-sync set, or that it counts, is not on disk.
-func (m *Machine) setUnwritten() bool {
-	return m.vote.Set.Stamp() != m.voteFile.written.Set.Stamp() || len(m.vote.Set.Before) != len(m.voteFile.written.Set.Before)
 }
 
 // setForHeartbeat is the set that a heartbeat carries: the last one of this term that is on disk here. If a later one cannot be saved it is
@@ -83,7 +78,7 @@ func (m *Machine) countSet(master *mastership) {
 		return
 	}
 	own, beat := m.voteFile.onDisk.Set.Stamp() == m.vote.Set.Stamp(), master.recording.beat
-	if master.support.HasBeat(m.vote.Voters, beat, own) && (len(master.change.before.IDs) == 0 || master.support.HasBeat(master.change.before, beat, own)) {
+	if master.support.HasBeat(m.vote.Voters, beat, own) && (!master.change.pending() || master.support.HasBeat(master.change.before, beat, own)) {
 		master.recording.done = m.vote.Set.Version
 	}
 }
@@ -117,7 +112,7 @@ func (m *Machine) sets() *insync.Sets {
 		Others: make([]insync.Mirror, 0, len(m.peers)),
 	}
 	for _, p := range m.peers {
-		if m.live(p) {
+		if p.live(m.now) {
 			s.Others = append(s.Others, insync.Mirror{Node: p.id, Holds: p.about.Set, Lacks: p.about.Lacks})
 		}
 	}

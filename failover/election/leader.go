@@ -116,7 +116,7 @@ func (m *Machine) newer(next, current *leader) bool {
 // noteSecondHand reports, once, that the master is heard only through others.
 func (m *Machine) noteSecondHand() {
 	l := &m.leader
-	deaf := l.term.Node != m.cfg.ID && m.now-max(l.direct, m.cfg.Start) >= m.patience(m.peer(l.term.Node))
+	deaf := l.term.Node != m.cfg.ID && m.now-max(l.direct, m.cfg.Start) >= m.patience(l.term.Node)
 	if deaf && !l.secondHand {
 		m.report(SecondHand, l.term.Node, "the master is heard only through other nodes: its datagrams do not arrive here")
 	}
@@ -210,17 +210,17 @@ func (m *Machine) suspectAt() time.Duration {
 func (m *Machine) everybodyStarts() bool {
 	heard := 0
 	for _, p := range m.peers {
-		if !m.live(p) {
+		if !p.live(m.now) {
 			continue
 		}
 		h := p.about.Heard
-		if p.about.Role == Master || !h.Term.IsZero() && h.Age+m.now-p.at < m.patience(p) {
+		if p.about.Role == Master || !h.Term.IsZero() && h.Age+m.now-p.at < p.patience {
 			return false
 		}
 		heard++
 	}
 	for _, id := range m.known {
-		if p := m.peer(id); p == nil || !m.live(p) {
+		if !m.peers.hears(id, m.now) {
 			return false
 		}
 	}

@@ -157,9 +157,9 @@ func (m *Machine) acknowledge(beat Heartbeat) {
 	if !answers {
 		return
 	}
-	lasts := m.patience(m.peer(beat.Term.Node))
+	lasts := m.patience(beat.Term.Node)
 	m.vote.Promise = max(m.vote.Promise, lasts)
-	if m.unwritten() {
+	if m.voteFile.lacks(&m.vote) {
 		m.saveVote()
 	}
 	m.promise.give(beat.Term, m.now, lasts)
@@ -182,7 +182,7 @@ func (m *Machine) receiveAck(p *peer, disk uint64, a Ack) {
 // countAcks updates all that depends on the acknowledgements of a majority: the lease, a change of the voters, and the in-sync set.
 func (m *Machine) countAcks(master *mastership) {
 	master.lease.confirmed = master.supported(m.vote.Voters)
-	m.settleChange(master)
+	m.advanceChange(master)
 	m.countSet(master)
 	m.applyLeaseChange(master, master.lease.activate(m.now))
 }

@@ -38,13 +38,13 @@ func (m *Machine) missedAt(l *leader) time.Duration {
 
 // silentAt is missedAt without regard to what the master's host has said.
 func (m *Machine) silentAt(l *leader) time.Duration {
-	return l.at + m.patience(m.peer(l.term.Node))
+	return l.at + m.patience(l.term.Node)
 }
 
 // livedAt is the last sign of a master's life. What its host says counts like the heartbeat after which the master would be missed at the
 // same time, so that a node that hears no heartbeats can tell a starting neighbour who leads.
 func (m *Machine) livedAt(l *leader) time.Duration {
-	return m.missedAt(l) - m.patience(m.peer(l.term.Node))
+	return m.missedAt(l) - m.patience(l.term.Node)
 }
 
 // deaf reports whether this node follows its master only on the word of that master's host.
@@ -80,7 +80,7 @@ func (m *Machine) askHostAt() time.Duration {
 	if w.Liveness.Address == "" {
 		return never
 	}
-	between := m.patience(m.peer(w.Term.Node)) / time.Duration(m.cfg.Retries)
+	between := m.patience(w.Term.Node) / time.Duration(m.cfg.Retries)
 	return max(max(m.leader.at, m.cfg.Start)+between*3/2, m.masterHost.askedAt+m.cfg.Delay/2)
 }
 
@@ -96,7 +96,7 @@ func (m *Machine) askHost() {
 // term that was asked about: anything more is left to heartbeats, which can be authenticated.
 func (m *Machine) peerLives(e PeerLives) {
 	l := &m.leader
-	until := e.Asked + min(m.cfg.certain(e.Open), m.patience(m.peer(e.Watch.Term.Node)))
+	until := e.Asked + min(m.cfg.certain(e.Open), m.patience(e.Watch.Term.Node))
 	if m.role.is(Master) || m.now >= until {
 		return
 	}

@@ -100,7 +100,7 @@ type Machine struct {
 	hostAt time.Duration // when the host reported last; never before that
 
 	settings Settings // as they are sent to the others
-	peers    []*peer  // in the order of their ids
+	peers    peerList
 	known    []string // ids on disk
 
 	// leader is the master that this node believes in, ended the last master that has announced the end of its term.
@@ -119,11 +119,9 @@ type Machine struct {
 	promise  promise
 	// quorumKnownBy names another node that works with a quorum although the settings of this node have none.
 	quorumKnownBy string
-	// proposed: the last event has proposed a list of voters, and whether it is on disk is not known yet. refusal is why the last ChangeMembers
-	// has not come about.
-	proposed bool
-	refusal  string
-	refused  refusal // the last claim that was not granted because of its mirror
+	// changeRefusal is why the last ChangeMembers has not come about.
+	changeRefusal string
+	refused       refusal // the last claim that was not granted because of its mirror
 	// setAt is when the last in-sync set was heard of, or the host began to speak.
 	setAt time.Duration
 
@@ -167,8 +165,7 @@ func (m *Machine) Step(event Event) []Action {
 	last := m.out
 	m.out = nil
 	if _, failed := event.(SaveFailed); !failed {
-		m.voteKept()
-		m.proposed = false
+		m.voteFile.commit()
 		m.self.commit()
 	}
 	switch e := event.(type) {
@@ -210,7 +207,7 @@ func (m *Machine) Step(event Event) []Action {
 		m.setPause(e.On)
 	case ChangeMembers:
 		m.advance(e.At)
-		m.refusal = m.changeMembers(e.Remove, e.Add)
+		m.changeRefusal = m.changeMembers(e)
 	default:
 		panic("election: an event that Step does not know") // Not to name it keeps events off the heap.
 	}
@@ -352,25 +349,22 @@ func (m *Machine) save(number uint64) {
 
 // saveFailed takes back what depended on a failed write. done are the actions of the last event that were executed before it.
 func (m *Machine) saveFailed(done []Action, reason string) {
-	m.voteNotKept(done)
+	m.saved = 0 // What is on disk is unknown, so the next number is written again.
 	if m.self.rollBack(done) {
 		m.turn.notBefore = max(m.turn.notBefore, m.now+m.cfg.Suspicion()) // A full disk is not tried all the time.
 	}
-	m.saved = 0 // Unknown: the next one is written again.
-	if m.proposed && !m.vote.Voters.Equal(m.voteFile.onDisk.Voters) {
-		// Nobody has heard of the list. A list that is on disk stays: others may have it already.
-		m.vote.Voters = m.voteFile.onDisk.Voters
-		m.refusal = "the list of voters could not be saved here: " + reason
-		if master := m.role.master(); master != nil {
-			m.withdrawProposal(master)
-		}
+	proposed := m.voteFile.proposing
+	m.voteFile.rollBack(done, m.now+m.cfg.Delay)
+	if proposed && !m.vote.Voters.Equal(m.voteFile.onDisk.Voters) { // A list that has reached the disk stays: others may have it already.
+		m.withdrawProposal(reason)
 	}
-	m.proposed = false
-	if !m.role.is(Candidate) {
-		return
+	switch data := m.role.data.(type) {
+	case *mastership:
+		data.recording.beat = 0
+	case *claim:
+		m.turn.notBefore = m.now + m.cfg.Suspicion()
+		m.becomeStandby("the term could not be saved: " + reason)
 	}
-	m.turn.notBefore = m.now + m.cfg.Suspicion()
-	m.becomeStandby("the term could not be saved: " + reason)
 }
 
 // hostSpeaks reports whether the host has spoken lately.
@@ -482,7 +476,7 @@ func (m *Machine) hears() []Hearing {
 	}
 	heard := make([]Hearing, 0, len(m.peers))
 	for _, p := range m.peers {
-		if m.live(p) {
+		if p.live(m.now) {
 			h := Hearing{NodeID: p.id, Age: max(m.now-p.at, 0)}
 			if m.cfg.Introduce {
 				h.Address = p.about.Address

@@ -49,7 +49,7 @@ func (m *Machine) Unconfirmed(now time.Duration) []Hearing {
 		return missing
 	}
 	for _, id := range m.known {
-		switch p := m.peer(id); {
+		switch p := m.peers.find(id); {
 		case p == nil:
 			missing = append(missing, Hearing{NodeID: id, Age: now - m.cfg.Start})
 		case m.pause.later(p.about.Pause):

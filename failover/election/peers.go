@@ -15,26 +15,40 @@ type peer struct {
 	id             string
 	boot, sequence uint64
 	at             time.Duration
-	suspicion      time.Duration // its own S, as it last told
-	// behindOthersUntil keeps a node whose mastership has just ended from being waited for, unless it stays.
+	// patience is how long it may be silent: S, or its own S if that is longer, as it is while the settings are changed node by node.
+	patience time.Duration
+	// behindOthersUntil: its mastership has just ended, so until then no claim waits for its answer, unless it has shown that it stays.
 	behindOthersUntil time.Duration
 	stays             bool
-	// left: it has said that it ends, and nothing since.
-	left  bool
-	about About
-	// compared are the settings that were looked at last.
-	compared Settings
-	// ownAdapter and otherAdapter are the digests that were reported to differ; empty while they do not.
-	ownAdapter, otherAdapter string
-	voters                   quorum.Voters // as it last told
-	// abstains is why it does not vote, as this master has reported.
-	abstains string
-	forms    peerForms
+	// left: its last message said that it ends.
+	left   bool
+	about  About
+	voters quorum.Voters // the last list that it has sent
+	forms  peerForms
+
+	// The rest is what has been reported of it, so that nothing is reported twice.
+	compared                 Settings
+	ownAdapter, otherAdapter string // the digests that differ; empty while they are equal
+	abstains                 string // why it does not vote
 }
 
-// peer is another node by its id; nil if that was never heard. There are few, and to go through them is faster than a map.
-func (m *Machine) peer(id string) *peer {
-	for _, p := range m.peers {
+// live reports whether the peer was heard lately.
+func (p *peer) live(now time.Duration) bool { return now-p.at < p.patience }
+
+// putBehindOthers gives the other nodes precedence over a peer whose mastership has just ended.
+func (p *peer) putBehindOthers(until time.Duration) { p.behindOthersUntil, p.stays = until, false }
+
+// isAwaited reports whether a claim waits for the peer's answer.
+func (p *peer) isAwaited(now time.Duration) bool {
+	return p.live(now) && (now >= p.behindOthersUntil || p.stays)
+}
+
+// peerList holds the other nodes in the order of their ids.
+type peerList []*peer
+
+// find returns nil for a node that was never heard. There are few peers, so a loop is faster than a map.
+func (l peerList) find(id string) *peer {
+	for _, p := range l {
 		if p.id == id {
 			return p
 		}
@@ -42,26 +56,32 @@ func (m *Machine) peer(id string) *peer {
 	return nil
 }
 
-// live reports whether a peer was heard lately.
-func (m *Machine) live(p *peer) bool { return m.now-p.at < m.patience(p) }
+// hears reports whether a node was heard lately.
+func (l peerList) hears(id string, now time.Duration) bool {
+	p := l.find(id)
+	return p != nil && p.live(now)
+}
 
-// patience is how long another node may be silent: S, or its own S if that is longer, as it is while the settings are changed
-// node by node. For a node that was never heard it is S.
-func (m *Machine) patience(p *peer) time.Duration {
-	if p == nil {
-		return m.cfg.Suspicion()
+// add adds a peer, and reports whether there was room. A full list drops the peer that has been silent longest, unless that one is live.
+func (l *peerList) add(p *peer, now time.Duration) bool {
+	if len(*l) >= MaxPeers {
+		oldest := slices.MinFunc(*l, func(a, b *peer) int { return cmp.Compare(a.at, b.at) })
+		if oldest.live(now) {
+			return false
+		}
+		*l = slices.DeleteFunc(*l, func(p *peer) bool { return p == oldest })
 	}
-	return max(m.cfg.Suspicion(), p.suspicion)
+	i, _ := slices.BinarySearchFunc(*l, p.id, func(p *peer, id string) int { return strings.Compare(p.id, id) })
+	*l = slices.Insert(*l, i, p)
+	return true
 }
 
-// putBehindOthers gives the others precedence over a node whose mastership has just ended.
-func (m *Machine) putBehindOthers(p *peer) {
-	p.behindOthersUntil, p.stays = m.now+m.cfg.Suspicion(), false
-}
-
-// isAwaited reports whether a claim waits for the answer of a node.
-func (m *Machine) isAwaited(p *peer) bool {
-	return m.live(p) && (m.now >= p.behindOthersUntil || p.stays)
+// patience is how long another node may be silent; S for a node that was never heard.
+func (m *Machine) patience(id string) time.Duration {
+	if p := m.peers.find(id); p != nil {
+		return p.patience
+	}
+	return m.cfg.Suspicion()
 }
 
 // noteSender takes in how the sender of a message is. It returns nil if the message must be dropped, and whether the message is the latest
@@ -71,15 +91,13 @@ func (m *Machine) noteSender(at time.Duration, msg *Message) (p *peer, latest bo
 		m.receiveFromOwnID(at, msg.Boot)
 		return nil, false
 	}
-	p = m.peer(msg.From)
+	p = m.peers.find(msg.From)
 	if p == nil {
-		if len(m.peers) >= MaxPeers && !m.evictSilentPeer() {
+		p = &peer{id: msg.From, boot: msg.Boot, at: never, patience: m.cfg.Suspicion(), behindOthersUntil: never}
+		if !m.peers.add(p, m.now) {
 			m.report(Crowded, msg.From, "ignored: %d other nodes are known already; are they all of this cluster?", MaxPeers)
 			return nil, false
 		}
-		p = &peer{id: msg.From, boot: msg.Boot, at: never, behindOthersUntil: never}
-		i, _ := slices.BinarySearchFunc(m.peers, p.id, func(p *peer, id string) int { return strings.Compare(p.id, id) })
-		m.peers = slices.Insert(m.peers, i, p)
 		m.keepNode(msg.From)
 	}
 	switch {
@@ -98,7 +116,7 @@ func (m *Machine) noteSender(at time.Duration, msg *Message) (p *peer, latest bo
 	p.left = presence.Leaves
 	hears, obstacle := p.about.Hears, p.about.Obstacle
 	p.sequence, p.about = msg.Sequence, msg.About
-	p.suspicion = p.about.Delay * time.Duration(p.about.Retries)
+	p.patience = max(m.cfg.Suspicion(), p.about.Delay*time.Duration(p.about.Retries))
 	switch msg.Body.(type) {
 	case Heartbeat, Presence:
 	default:
@@ -112,21 +130,6 @@ func (m *Machine) noteSender(at time.Duration, msg *Message) (p *peer, latest bo
 	m.noteForms(p)
 	m.noteAbstention(p)
 	return p, true
-}
-
-// evictSilentPeer makes room for another peer by dropping the one that has been silent longest, if that counts as gone.
-func (m *Machine) evictSilentPeer() bool {
-	var oldest *peer
-	for _, p := range m.peers {
-		if oldest == nil || p.at < oldest.at || p.at == oldest.at && p.id < oldest.id {
-			oldest = p
-		}
-	}
-	if oldest == nil || m.live(oldest) {
-		return false
-	}
-	m.peers = slices.DeleteFunc(m.peers, func(p *peer) bool { return p == oldest })
-	return true
 }
 
 // keepNode writes the id of a node to disk, for the next start.
@@ -209,7 +212,7 @@ func (m *Machine) compareAdapters(p *peer) {
 func (m *Machine) asked() map[string]bool {
 	ids := make(map[string]bool)
 	for _, p := range m.peers {
-		if m.isAwaited(p) {
+		if p.isAwaited(m.now) {
 			ids[p.id] = true
 		}
 	}
@@ -224,7 +227,7 @@ func (m *Machine) asked() map[string]bool {
 func (m *Machine) position() int {
 	ahead := len(m.unheardMembers())
 	for _, p := range m.peers {
-		if m.live(p) && m.now >= p.behindOthersUntil && p.about.CanLead &&
+		if p.live(m.now) && m.now >= p.behindOthersUntil && p.about.CanLead &&
 			(m.now < m.turn.yieldUntil || outranks(p.about.Standing, p.id, m.standing(), m.cfg.ID)) {
 			ahead++
 		}
@@ -235,7 +238,7 @@ func (m *Machine) position() int {
 func (m *Machine) unheardMembers() []string {
 	var ids []string
 	for _, id := range m.leader.members {
-		if id != m.cfg.ID && id != m.leader.term.Node && m.peer(id) == nil {
+		if id != m.cfg.ID && id != m.leader.term.Node && m.peers.find(id) == nil {
 			ids = append(ids, id)
 		}
 	}
@@ -249,7 +252,7 @@ func (m *Machine) order() []string {
 		ids = append(ids, h.NodeID)
 	}
 	slices.SortStableFunc(ids, func(a, b string) int {
-		pa, pb := m.peer(a), m.peer(b)
+		pa, pb := m.peers.find(a), m.peers.find(b)
 		switch {
 		case pa.about.CanLead != pb.about.CanLead:
 			if pa.about.CanLead {

@@ -32,7 +32,7 @@ func (m *Machine) receive(at time.Duration, msg *Message) {
 		return
 	}
 	if resignation, ok := msg.Body.(Resignation); ok {
-		m.putBehindOthers(p)
+		p.putBehindOthers(m.now + m.cfg.Suspicion())
 		m.noteSuccessor(resignation.Term, resignation.Successor)
 		m.noteEndOfTerm(resignation.Term, resignation.Sequence)
 		if by := resignation.SupersededBy; by.Compare(resignation.Term) > 0 {
@@ -108,7 +108,7 @@ func (m *Machine) receiveAbout(at time.Duration, p *peer, msg *Message) {
 	if over && msg.From == m.leader.term.Node && m.leader.term != m.ended.term && m.leader.direct != never {
 		// The master itself has said after its heartbeat that it is none: it was demoted and is at rest, or has
 		// been restarted. (Of a master known only through others it might be an old message that came late.)
-		m.putBehindOthers(p)
+		p.putBehindOthers(m.now + m.cfg.Suspicion())
 		m.noteEndOfTerm(m.leader.term, m.leader.sequence)
 	}
 	m.observe(at-max(a.Heard.Age, 0), a.Heard.Term, a.Heard.Sequence, false)
@@ -127,7 +127,7 @@ func (m *Machine) receiveHeartbeat(at time.Duration, beat Heartbeat) {
 	m.observe(at, beat.Term, beat.Sequence, true)
 	if m.leader.term == beat.Term && m.leader.sequence == beat.Sequence {
 		m.leader.members, m.leader.liveness = beat.Members, beat.Liveness
-		if p := m.peer(beat.Term.Node); p != nil {
+		if p := m.peers.find(beat.Term.Node); p != nil {
 			m.mirrored = p.about.Standing.InSync
 		}
 		for _, id := range beat.Members {
@@ -217,12 +217,12 @@ func (m *Machine) repeatHeartbeatTo(master *mastership, p *peer) {
 // answer sends the verdict on a claim; the grant of a voter is on disk before.
 func (m *Machine) answer(c Claim, verdict Verdict) {
 	if verdict == Grant && m.votes() {
-		m.keepGrant(GrantedTerm{c.Term, m.peer(c.Term.Node).boot})
+		m.keepGrant(GrantedTerm{c.Term, m.peers.find(c.Term.Node).boot})
 	}
 	if verdict == Grant && m.turn.passed.claim.Term == c.Term {
 		m.turn.passed.granted = true
 	}
-	answer := Answer{Claim: c.Term, Boot: m.peer(c.Term.Node).boot, Verdict: verdict, Vote: verdict == Grant && m.votes(), Highest: m.highest}
+	answer := Answer{Claim: c.Term, Boot: m.peers.find(c.Term.Node).boot, Verdict: verdict, Vote: verdict == Grant && m.votes(), Highest: m.highest}
 	if verdict != Grant && m.votes() && m.lacks(c) != insync.Nothing {
 		answer.Set = m.vote.Set
 	}

@@ -129,7 +129,7 @@ func (m *Machine) becomeCandidate(reason string) {
 func (m *Machine) becomeMaster(won *claim, reason string) {
 	master := &mastership{
 		term: won.body.Term, quietUntil: never, support: quorum.NewSupport(m.cfg.ID, m.vote.Disk), lease: newLease(m.cfg, m.now),
-		claimedAt: won.began, takeover: m.newTakeover(won),
+		change: change{term: won.body.Term.Number, timeout: m.cfg.Suspicion()}, claimedAt: won.began, takeover: m.newTakeover(won),
 	}
 	m.role.become(master, m.now, won.cause.String()+"; "+reason)
 	m.turn.from, m.turn.failed, m.lost = never, 0, lostTerm{}

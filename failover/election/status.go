@@ -55,7 +55,7 @@ func (m *Machine) Quorum() (q Quorum, ok bool) {
 	if !m.quorum() {
 		return Quorum{}, false
 	}
-	q = Quorum{Voters: m.vote.Voters, Voter: m.enrolled(), Withheld: m.withheld(), Abstaining: m.abstaining()}
+	q = Quorum{Voters: m.vote.Voters, Voter: m.enrolled(), Withheld: m.withheld(), Abstaining: m.electorate().abstaining(m.vote.Voters)}
 	if master := m.role.master(); master != nil {
 		q.Acknowledged = master.support.All()
 		for _, id := range m.vote.Voters.IDs {
@@ -71,8 +71,7 @@ func (m *Machine) Quorum() (q Quorum, ok bool) {
 
 // unacknowledged reports whether a voter that this master hears has not acknowledged it for S.
 func (m *Machine) unacknowledged(master *mastership, id string) bool {
-	p := m.peer(id)
-	return p != nil && m.live(p) && m.now-max(master.support.Of(id).At, m.role.since) > m.cfg.Suspicion()
+	return m.peers.hears(id, m.now) && m.now-max(master.support.Of(id).At, m.role.since) > m.cfg.Suspicion()
 }
 
 // Pause returns the last word on promotions.
@@ -81,18 +80,21 @@ func (m *Machine) Pause() Pause { return m.pause }
 // Order lists the live peers that can lead as they would claim if the master went now, best first. One whose mastership has just
 // ended is among them once it has shown that it is still there.
 func (m *Machine) Order() []string {
-	return slices.DeleteFunc(m.order(), func(id string) bool { return !m.peer(id).about.CanLead || !m.isAwaited(m.peer(id)) || m.peer(id).left })
+	return slices.DeleteFunc(m.order(), func(id string) bool {
+		p := m.peers.find(id)
+		return !p.about.CanLead || !p.isAwaited(m.now) || p.left
+	})
 }
 
 // Change tells what has become of the last ChangeMembers: under way, refused for a reason, or done.
 func (m *Machine) Change() (underWay bool, refusal string) {
 	master := m.role.master()
-	return master != nil && master.change.underWay(), m.refusal
+	return master != nil && master.change.underWay(), m.changeRefusal
 }
 
 // Address is where a peer alone can be reached, as it says; empty if that is not known.
 func (m *Machine) Address(id string) string {
-	if p := m.peer(id); p != nil {
+	if p := m.peers.find(id); p != nil {
 		return p.about.Address
 	}
 	return ""

@@ -29,14 +29,47 @@ type Vote struct {
 	Promise time.Duration
 }
 
-// voteFile is what this machine knows about the vote file on disk.
+// voteFile is what the machine knows about the vote file on disk. A write is known to have succeeded when the next event is no SaveFailed.
 type voteFile struct {
-	// written is the vote that was to be written last, and writing that this is not known to have been done; onDisk is the one that certainly
-	// is there.
+	// written is the vote of the last SaveVote, onDisk the last one that is known to be there. They differ only while writing.
 	written, onDisk Vote
-	writing         bool
-	// retryAt is when a vote that could not be saved is tried again without a reason of its own.
+	// writing: the last event has led to a SaveVote. proposing, only with writing: that has a list of voters which this node has just proposed.
+	writing, proposing bool
+	// retryAt is when a vote that could not be saved is written again, unless a grant or an acknowledgement needs it earlier.
 	retryAt time.Duration
+}
+
+// commit notes that all writes of the last event have succeeded.
+func (f *voteFile) commit() {
+	if f.writing {
+		f.onDisk, f.writing, f.proposing = f.written, false, false
+	}
+}
+
+// rollBack notes that a write has failed. done are the actions that were executed before it.
+func (f *voteFile) rollBack(done []Action, retryAt time.Duration) {
+	for _, action := range done {
+		if save, ok := action.(SaveVote); ok {
+			f.onDisk = save.Vote
+		}
+	}
+	*f = voteFile{written: f.onDisk, onDisk: f.onDisk, retryAt: retryAt}
+}
+
+// lacks reports whether any part of a vote, except the grant, has not been written.
+func (f *voteFile) lacks(v *Vote) bool {
+	return f.lacksVoters(v) || f.lacksSet(v) || v.Promise != f.written.Promise || !slices.Equal(v.Open, f.written.Open)
+}
+
+// lacksVoters reports whether the list of voters, or the disk that this node votes with, has not been written.
+func (f *voteFile) lacksVoters(v *Vote) bool {
+	w := &f.written
+	return v.Disk != w.Disk || !v.Voters.Equal(w.Voters) || v.Voters.Settled != w.Voters.Settled
+}
+
+// lacksSet reports whether the in-sync set, or the fact that it has replaced the set before, has not been written.
+func (f *voteFile) lacksSet(v *Vote) bool {
+	return v.Set.Stamp() != f.written.Set.Stamp() || len(v.Set.Before) != len(f.written.Set.Before)
 }
 
 // saveVote writes the vote to disk. Whatever may only happen once that is done has to be a later action.
@@ -45,39 +78,6 @@ func (m *Machine) saveVote() {
 	m.vote.Promise = max(m.vote.Promise, m.cfg.Suspicion()) // So the first acknowledgement needs no write of its own.
 	m.voteFile.written, m.voteFile.writing = m.vote, true
 	m.do(SaveVote{Vote: m.voteFile.written})
-}
-
-// voteKept notes that the last write has succeeded: otherwise this event would be a SaveFailed.
-func (m *Machine) voteKept() {
-	if m.voteFile.writing {
-		m.voteFile.onDisk, m.voteFile.writing = m.voteFile.written, false
-	}
-}
-
-// voteNotKept notes that the last write has failed, unless it was among the actions that were done before the failure.
-func (m *Machine) voteNotKept(done []Action) {
-	for _, action := range done {
-		if save, ok := action.(SaveVote); ok {
-			m.voteFile.onDisk = save.Vote
-		}
-	}
-	m.voteFile.written, m.voteFile.writing = m.voteFile.onDisk, false
-	m.voteFile.retryAt = m.now + m.cfg.Delay
-	if master := m.role.master(); master != nil {
-		master.recording.beat = 0
-	}
-}
-
-// unwritten reports whether anything in the vote, except the grant, is not on disk.
-func (m *Machine) unwritten() bool {
-	v, w := &m.vote, &m.voteFile.written
-	return m.votersUnwritten() || v.Promise != w.Promise || !slices.Equal(v.Open, w.Open) || m.setUnwritten()
-}
-
-// votersUnwritten reports whether the list of voters, or the disk that this node votes with, is not on disk.
-func (m *Machine) votersUnwritten() bool {
-	v, w := &m.vote, &m.voteFile.written
-	return v.Disk != w.Disk || !v.Voters.Equal(w.Voters) || v.Voters.Settled != w.Voters.Settled
 }
 
 // withheld says why this node grants no claim at the moment; empty if it would.
@@ -91,7 +91,7 @@ func (m *Machine) withheld() string {
 	case !m.vote.Voters.Has(m.cfg.ID):
 		return "it is not on the list of voters"
 	case !m.enrolled():
-		return m.voteIsLost(m.vote.Voters, m.cfg.ID)
+		return m.electorate().lostVoteRemedy(m.vote.Voters, m.cfg.ID)
 	case m.cfg.Observer:
 		return "failover.observe is on: a majority has to be found without it"
 	case m.pause.On:
@@ -138,7 +138,7 @@ const grantsMost = 16
 // later one may have forgotten that it has led in that term.
 func (m *Machine) mayGrant(c Claim) bool {
 	granted := m.vote.Granted
-	again := c.Term == granted && slices.Contains(m.vote.Open, GrantedTerm{granted, m.peer(c.Term.Node).boot})
+	again := c.Term == granted && slices.Contains(m.vote.Open, GrantedTerm{granted, m.peers.find(c.Term.Node).boot})
 	return m.withheld() == "" && !m.refuseLacking(c) && (again || c.Term.Number > granted.Number) &&
 		c.Voters.Compare(m.vote.Voters.Stamp) >= 0
 }
@@ -182,7 +182,7 @@ func (m *Machine) mayAcknowledge(term cluster.Term) bool {
 func (m *Machine) wasInVain(g GrantedTerm) bool {
 	claims, boot := m.claims, m.self.boot
 	if g.Term.Node != m.cfg.ID {
-		p := m.peer(g.Term.Node)
+		p := m.peers.find(g.Term.Node)
 		if p == nil {
 			return false
 		}

@@ -1,0 +1,113 @@
+package election
+
+import (
+	"strings"
+	"time"
+
+	"github.com/understudy-ha/understudy/failover/election/quorum"
+)
+
+// electorate is a view of all nodes as voters at one moment: which are heard, and which can vote. It changes nothing.
+type electorate struct {
+	self  string
+	own   voterFacts
+	peers peerList
+	now   time.Duration
+}
+
+// voterFacts decide whether a node on a list of voters does vote.
+type voterFacts struct {
+	disk     uint64
+	observer bool
+	members  int // its failover.members
+}
+
+func (m *Machine) electorate() electorate {
+	own := voterFacts{disk: m.vote.Disk, observer: m.cfg.Observer, members: m.cfg.Members}
+	return electorate{self: m.cfg.ID, own: own, peers: m.peers, now: m.now}
+}
+
+// facts returns what a node has last said of itself, however long ago: no vote comes back unless an operator acts.
+func (e electorate) facts(id string) (facts voterFacts, known bool) {
+	if p := e.peers.find(id); p != nil {
+		return voterFacts{disk: p.about.Disk, observer: p.about.Observer, members: p.about.Members}, true
+	}
+	if id == e.self {
+		return e.own, true
+	}
+	return voterFacts{}, false
+}
+
+// disk is the number of the disk that a node votes with; 0 for a node that was never heard.
+func (e electorate) disk(id string) uint64 {
+	facts, _ := e.facts(id)
+	return facts.disk
+}
+
+// abstention says why a node on a list of voters does not vote; empty if it does, or was never heard.
+func (e electorate) abstention(v quorum.Voters, id string) string {
+	switch facts, known := e.facts(id); {
+	case !known:
+	case !v.Counts(id, facts.disk):
+		return e.lostVoteRemedy(v, id)
+	case facts.observer:
+		return "failover.observe is on there"
+	case facts.members == 0:
+		return "failover.members is not set there"
+	}
+	return ""
+}
+
+// abstaining returns the voters that do not vote, with the reasons.
+func (e electorate) abstaining(v quorum.Voters) map[string]string {
+	reasons := make(map[string]string)
+	for _, id := range v.IDs {
+		if why := e.abstention(v, id); why != "" {
+			reasons[id] = why
+		}
+	}
+	return reasons
+}
+
+// lostVoteRemedy says what an operator can do about a voter that has lost its vote file. As long as a majority of the voters has theirs, the
+// master can admit it anew.
+func (e electorate) lostVoteRemedy(v quorum.Voters, id string) string {
+	var lost []string
+	for _, id := range v.IDs {
+		if facts, known := e.facts(id); known && !v.Counts(id, facts.disk) {
+			lost = append(lost, id)
+		}
+	}
+	switch left := len(v.IDs) - len(lost); {
+	case left == 0:
+		return "all voters have lost their vote files: stop all nodes, delete failover/vote in each data.dir, and start them"
+	case left < v.Majority():
+		return "a majority of the voters has lost its vote files: stop all nodes, and see 'bootstrap members recover " + strings.Join(lost, " ") +
+			"' on another voter"
+	}
+	return "it has lost its vote file: admit it anew with 'bootstrap members replace " + id + " " + id + "' on the master"
+}
+
+// hearsMajority reports whether a majority of a list is heard and votes. This node counts as heard.
+func (e electorate) hearsMajority(v quorum.Voters) bool {
+	return v.Agree(func(id string) bool { return (id == e.self || e.peers.hears(id, e.now)) && e.abstention(v, id) == "" })
+}
+
+// inadmissible says why a node cannot become a voter now; empty if it can.
+func (e electorate) inadmissible(id string) string {
+	switch facts, _ := e.facts(id); {
+	case id == e.self:
+	case !e.peers.hears(id, e.now):
+		return id + " is not heard: start it first"
+	case facts.observer:
+		return id + " only observes"
+	case facts.members == 0:
+		return id + " has no quorum: failover.members is not set there"
+	}
+	return ""
+}
+
+// knowsList reports whether an admissible node has heard of a list. A new voter that hears nothing would only make a majority harder to find.
+func (e electorate) knowsList(id string, v quorum.Voters) bool {
+	return id == e.self || e.peers.find(id).voters.Stamp == v.Stamp
+}
