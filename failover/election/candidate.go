@@ -58,7 +58,7 @@ type passedClaim struct {
 
 // claimOf is what this node would claim now.
 func (m *Machine) claimOf(term cluster.Term) Claim {
-	set := m.ownSet()
+	set := m.host.heldSet(m.cfg.ID)
 	if last := &m.vote.Set; len(last.Members) == 0 && last.Stamp().Compare(set) > 0 {
 		set = last.Stamp() // There is nothing to hold since then, which a voter that was away has not heard.
 	}

@@ -40,7 +40,7 @@ func (m *Machine) dead(l *leader) bool {
 // otherwise it would object to the claims of others until it is silent itself.
 func (m *Machine) peerGone(at time.Duration, w Watch) {
 	if m.role.is(Master) && w == m.Watch() {
-		m.hostAt = never
+		m.host.at = never
 		return
 	}
 	l := &m.leader

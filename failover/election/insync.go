@@ -2,115 +2,174 @@ package election
 
 import (
 	"slices"
+	"time"
 
 	"github.com/understudy-ha/understudy/failover/election/insync"
+	"github.com/understudy-ha/understudy/failover/election/quorum"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// The mirror's in-sync set, as far as the election has to know it. With a quorum a majority of the voters has a set on
-// disk before the master commits anything without the nodes that the set leaves out. So in any majority that grants a claim
-// at least one voter knows whether the claimant was left out, whatever the claimant believes. That voter may be a witness, which has
-// no mirror.
+// The in-sync set names the nodes whose mirrors hold all committed messages. With a quorum a majority of the voters has a set on disk before
+// the master commits anything without the nodes that the set leaves out. So in any majority that grants a claim at least one voter knows
+// whether the claimant was left out, whatever the claimant believes. That voter may be a witness, which has no mirror.
+//
+// The last set is in the Vote. recording is the master's side, mirrorCheck that of voters and claimants; package insync has the rules that
+// other elections share.
 
-// recording is how far the voters have recorded the last in-sync set of this master's term.
+// recording is how far the voters have recorded the in-sync sets of a master's term. The master writes a set to its own disk and then sends
+// it with its heartbeats. A voter has the set on disk when it acknowledges such a heartbeat.
 type recording struct {
-	// beat is the first heartbeat that carried the set; 0 before that, and while the set is not on this node's own disk.
+	term cluster.Term
+	// beat is the first heartbeat that carried the last set; 0 until one has.
 	beat uint64
 	// done is the version of the last set that a majority has on disk.
 	done uint64
 }
 
-// recordSet has the voters record the in-sync set that the master's mirror wants recorded: it is written here first, and then sent at once
-// with a heartbeat. When a voter acknowledges the heartbeat it has the set on disk.
-func (m *Machine) recordSet(master *mastership) {
-	set := m.host.Set
-	switch {
-	case m.host.NoMirror && !m.vote.Set.IsZero():
-		set = cluster.InSyncSet{Term: master.term, Version: 1} // There was one. What it held keeps no node from leading after this term.
-	case len(set.Members) == 0:
+// wanted returns the set that has to be recorded after last, by the host's report; ok is false if there is none.
+func (r *recording) wanted(host *ownHost, last cluster.InSyncSet) (set cluster.InSyncSet, ok bool) {
+	if host.NoMirror && !last.IsZero() {
+		// An earlier master had a mirror, and this one has none. An empty set replaces the last one, which would keep nodes from leading.
+		return cluster.InSyncSet{Term: r.term, Version: 1}, true
+	}
+	set = host.Set
+	return set, set.Term == r.term && len(set.Members) > 0 && max(len(set.Members), len(set.Before)) <= MaxPeers
+}
+
+// restart makes only the acknowledgements of later heartbeats count: there is a new set, or a write has failed.
+func (r *recording) restart() { r.beat = 0 }
+
+// carried is the set that a heartbeat carries: the last one of this term that was written here. While a later one cannot be saved, the one
+// before is still sent, because a new voter that had heard of no set would let any node lead.
+func (r *recording) carried(file *voteFile) cluster.InSyncSet {
+	if file.written.Set.Term != r.term {
+		return cluster.InSyncSet{}
+	}
+	return file.written.Set
+}
+
+// noteBeat notes a heartbeat if it is the first that carries the last set.
+func (r *recording) noteBeat(beat uint64, last cluster.InSyncSet, file *voteFile) {
+	if r.beat == 0 && last.Term == r.term && last.Stamp() == file.written.Set.Stamp() {
+		r.beat = beat
+	}
+}
+
+// count marks the set of a vote as recorded when a majority of its voters has it on disk. During a change of the voters it takes a majority
+// of the list before, too.
+func (r *recording) count(vote *Vote, file *voteFile, support *quorum.Support, before quorum.Voters) {
+	if r.beat == 0 || r.done == vote.Set.Version {
 		return
 	}
-	if !m.quorum() || set.Term != master.term || max(len(set.Members), len(set.Before)) > MaxPeers || m.now < m.voteFile.retryAt {
+	here := file.onDisk.Set.Stamp() == vote.Set.Stamp()
+	if support.HasBeat(vote.Voters, r.beat, here) && (len(before.IDs) == 0 || support.HasBeat(before, r.beat, here)) {
+		r.done = vote.Set.Version
+	}
+}
+
+// mirrorCheck decides whether a node may lead with the mirror that it has.
+type mirrorCheck struct {
+	id              string
+	quorum, unclean bool // as in Config
+
+	// masterMirrored: the last master had a mirror to be in sync with.
+	masterMirrored bool
+	// setAt is when the last in-sync set was heard of, or when the host began to report after a silence.
+	setAt time.Duration
+	// refused is the last refusal that was reported.
+	refused mirrorRefusal
+}
+
+// mirrorRefusal names a claimant, and the set because of which it got no grant.
+type mirrorRefusal struct {
+	claimant string
+	set      cluster.SetStamp
+}
+
+func newMirrorCheck(cfg Config) mirrorCheck {
+	return mirrorCheck{id: cfg.ID, quorum: cfg.Members > 0, unclean: cfg.Unclean, setAt: cfg.Start}
+}
+
+// goesBySet reports whether the last recorded set decides which node may lead.
+func (k *mirrorCheck) goesBySet(last cluster.InSyncSet) bool {
+	return k.quorum && !k.unclean && !last.IsZero()
+}
+
+// lack says what a claimant's mirror may lack of the committed messages.
+func (k *mirrorCheck) lack(c Claim, sets *insync.Sets) insync.Lack {
+	if !k.goesBySet(sets.Last) {
+		return insync.Nothing
+	}
+	if c.Set.IsZero() && c.Standing.InSync && sets.Last.Has(c.Term.Node) {
+		return insync.Nothing // It is in the set and in sync; its host has only not named the set yet.
+	}
+	return sets.Lacks(mirrorOf(c))
+}
+
+func mirrorOf(c Claim) insync.Mirror { return insync.Mirror{Node: c.Term.Node, Holds: c.Set} }
+
+// missingSet is the last recorded set if this node's mirror does not hold what was committed by it; zero if it does, or if that is not known
+// yet. The mirror hears of a set before the election does, but the host's report may be late: only a report that is late enough counts.
+func (k *mirrorCheck) missingSet(last cluster.SetStamp, host *ownHost, now time.Duration) cluster.SetStamp {
+	if !host.speaks(now) || !host.MirrorKnown || host.at < k.setAt+host.patience || host.heldSet(k.id).Compare(last) >= 0 {
+		return cluster.SetStamp{}
+	}
+	return last
+}
+
+// obstacleWithoutSet says why this node's mirror keeps it from leading where no recorded set decides; empty if it does not.
+func (k *mirrorCheck) obstacleWithoutSet(host *ownHost) string {
+	if k.unclean || !k.masterMirrored || host.InSync {
+		return ""
+	}
+	return "its mirror is not in sync, and failover.unclean is off: messages in flight could be lost"
+}
+
+// isClean reports whether this node, whose claim has won, is known to lack no committed message.
+func (k *mirrorCheck) isClean(won Claim, last cluster.InSyncSet, host *ownHost) bool {
+	return host.NoMirror && !k.masterMirrored || won.Standing.InSync || k.goesBySet(last) && !won.Set.IsZero()
+}
+
+// noteRefusal reports whether a refusal differs from the one before, so that a repeated claim is logged once.
+func (k *mirrorCheck) noteRefusal(claimant string, set cluster.SetStamp) (isNew bool) {
+	before := k.refused
+	k.refused = mirrorRefusal{claimant, set}
+	return k.refused != before
+}
+
+// recordSet begins to record the set that the master's mirror asks for. A new set is sent at once.
+func (m *Machine) recordSet(master *mastership) {
+	set, ok := master.recording.wanted(&m.host, m.vote.Set)
+	if !ok || !m.quorum() || m.now < m.voteFile.retryAt {
 		return
 	}
 	m.takeSet(set)
-	switch {
-	case !m.voteFile.lacksSet(&m.vote):
-	case m.vote.Set.Stamp() == m.voteFile.written.Set.Stamp():
-		m.saveVote()
-	default:
-		master.recording.beat = 0
-		m.saveVote()
+	if !m.voteFile.lacksSet(&m.vote) {
+		return
+	}
+	isNew := m.vote.Set.Stamp() != m.voteFile.written.Set.Stamp()
+	m.saveVote()
+	if isNew {
+		master.recording.restart()
 		m.announce(master)
 	}
 }
 
-// takeSet takes over a later in-sync set, or the news that the last one counts now.
+// takeSet takes over a later in-sync set, or the news that the last one has replaced the set before.
 func (m *Machine) takeSet(set cluster.InSyncSet) {
 	if !set.Supersedes(m.vote.Set) {
 		return
 	}
 	if set.Stamp() != m.vote.Set.Stamp() {
-		m.setAt = m.now
+		m.mirrors.setAt = m.now
 	}
 	m.vote.Set = set
 }
 
-// setForHeartbeat is the set that a heartbeat carries: the last one of this term that is on disk here. If a later one cannot be saved it is
-// the one before: a new voter that had heard of no set would let any node lead.
-func (m *Machine) setForHeartbeat(master *mastership) cluster.InSyncSet {
-	if !m.quorum() || m.voteFile.written.Set.Term != master.term {
-		return cluster.InSyncSet{}
-	}
-	return m.voteFile.written.Set
-}
-
-// noteSetBeat notes the first heartbeat that carries a set.
-func (m *Machine) noteSetBeat(master *mastership) {
-	if m.quorum() && master.recording.beat == 0 && m.vote.Set.Term == master.term && m.vote.Set.Stamp() == m.voteFile.written.Set.Stamp() {
-		master.recording.beat = master.support.Beats
-	}
-}
-
-// countSet works out whether a majority of the voters has the set on disk; of both lists while one replaces the other.
-func (m *Machine) countSet(master *mastership) {
-	if master.recording.beat == 0 || master.recording.done == m.vote.Set.Version {
-		return
-	}
-	own, beat := m.voteFile.onDisk.Set.Stamp() == m.vote.Set.Stamp(), master.recording.beat
-	if master.support.HasBeat(m.vote.Voters, beat, own) && (!master.change.pending() || master.support.HasBeat(master.change.before, beat, own)) {
-		master.recording.done = m.vote.Set.Version
-	}
-}
-
-// ownSet is the in-sync set by which this node's mirror holds all that is committed; zero if there is none.
-func (m *Machine) ownSet() cluster.SetStamp {
-	if !m.host.Set.Has(m.cfg.ID) {
-		return cluster.SetStamp{}
-	}
-	return m.host.Set.Stamp()
-}
-
-// lacks says what a claimant's mirror may lack of the committed messages.
-func (m *Machine) lacks(c Claim) insync.Lack {
-	set := &m.vote.Set
-	if m.cfg.Unclean || set.IsZero() {
-		return insync.Nothing
-	}
-	if c.Set.IsZero() && c.Standing.InSync && set.Has(c.Term.Node) {
-		return insync.Nothing // its host has not said yet in which set it is
-	}
-	return m.sets().Lacks(mirrorOf(c))
-}
-
-func mirrorOf(c Claim) insync.Mirror { return insync.Mirror{Node: c.Term.Node, Holds: c.Set} }
-
-// sets is the last recorded set, with what the nodes that are heard tell of their mirrors.
+// sets is the last recorded set, with what this node and the live peers say of their mirrors.
 func (m *Machine) sets() *insync.Sets {
-	s := &insync.Sets{
-		Last: m.vote.Set, Own: insync.Mirror{Node: m.cfg.ID, Holds: m.ownSet(), Lacks: m.ownMissingSet()}, Witness: m.cfg.Witness,
-		Others: make([]insync.Mirror, 0, len(m.peers)),
-	}
+	own := insync.Mirror{Node: m.cfg.ID, Holds: m.host.heldSet(m.cfg.ID), Lacks: m.mirrors.missingSet(m.vote.Set.Stamp(), &m.host, m.now)}
+	s := &insync.Sets{Last: m.vote.Set, Own: own, Witness: m.cfg.Witness, Others: make([]insync.Mirror, 0, len(m.peers))}
 	for _, p := range m.peers {
 		if p.live(m.now) {
 			s.Others = append(s.Others, insync.Mirror{Node: p.id, Holds: p.about.Set, Lacks: p.about.Lacks})
@@ -119,63 +178,30 @@ func (m *Machine) sets() *insync.Sets {
 	return s
 }
 
-// ownMissingSet is the last recorded set if this node's mirror does not hold what is committed by it; zero if it does or that is not known.
-// The mirror knows a set before the election does, but the news may need a moment.
-func (m *Machine) ownMissingSet() cluster.SetStamp {
-	last := m.vote.Set.Stamp()
-	if !m.hostSpeaks() || !m.host.MirrorKnown || m.hostAt < m.setAt+m.cfg.HostSilence() || m.ownSet().Compare(last) >= 0 {
-		return cluster.SetStamp{}
-	}
-	return last
-}
-
-// sendSetTo tells a node of the last set while no node leads, if that node is awaited and may not have heard of the set.
+// sendSetTo sends the last set to a peer while no node leads, if the election waits for that peer to say whether it holds the set.
 func (m *Machine) sendSetTo(p *peer) {
 	last := &m.vote.Set
-	asked := slices.Contains(last.Members, p.id) || slices.Contains(last.Before, p.id)
-	if asked && m.quorum() && !m.role.is(Master) && !m.fresh(&m.leader) && p.about.MirrorKnown && !m.sets().HasTold(p.id) {
+	awaited := last.Has(p.id) || slices.Contains(last.Before, p.id)
+	if awaited && m.quorum() && !m.role.is(Master) && !m.fresh(&m.leader) && p.about.MirrorKnown && !m.sets().HasTold(p.id) {
 		m.sendTo(p.id, Answer{Claim: last.Term, Verdict: Defer, Set: *last})
 	}
 }
 
-// unsynced is why a node does not lead whose mirror is not in sync, where no set was recorded.
-const unsynced = "its mirror is not in sync, and failover.unclean is off: messages in flight could be lost"
-
-// ownLack is why this node's own mirror keeps it from leading; empty if it does not.
-func (m *Machine) ownLack() string {
-	switch {
-	case m.cfg.Unclean:
-	case m.quorum() && !m.vote.Set.IsZero():
-		c := m.ownClaim()
-		return m.sets().Explain(m.lacks(c), mirrorOf(c))
-	case m.mirrored && !m.host.InSync:
-		return unsynced
+// mirrorObstacle says why this node's own mirror keeps it from leading; empty if it does not.
+func (m *Machine) mirrorObstacle() string {
+	if !m.mirrors.goesBySet(m.vote.Set) {
+		return m.mirrors.obstacleWithoutSet(&m.host)
 	}
-	return ""
-}
-
-func (m *Machine) ownClaim() Claim { return m.claimOf(cluster.Term{Node: m.cfg.ID}) }
-
-// lacksNothingCommitted reports whether a claim that has won is known to lack no committed message.
-func (m *Machine) lacksNothingCommitted(c Claim) bool {
-	return m.host.NoMirror && !m.mirrored || c.Standing.InSync || m.quorum() && !m.cfg.Unclean && !m.vote.Set.IsZero() && !c.Set.IsZero()
+	own, sets := m.claimOf(cluster.Term{Node: m.cfg.ID}), m.sets()
+	return sets.Explain(m.mirrors.lack(own, sets), mirrorOf(own))
 }
 
 // refuseLacking reports whether a voter must refuse a claim because of the claimant's mirror, and logs that once.
 func (m *Machine) refuseLacking(c Claim) bool {
-	missing := m.lacks(c)
-	if missing == insync.Nothing {
-		return false
+	sets := m.sets()
+	lack := m.mirrors.lack(c, sets)
+	if lack != insync.Nothing && m.mirrors.noteRefusal(c.Term.Node, sets.Last.Stamp()) {
+		m.report(Objected, c.Term.Node, "its claim is not granted: %s", sets.Explain(lack, mirrorOf(c)))
 	}
-	if refused := (refusal{c.Term.Node, m.vote.Set.Stamp()}); m.refused != refused {
-		m.refused = refused
-		m.report(Objected, c.Term.Node, "its claim is not granted: %s", m.sets().Explain(missing, mirrorOf(c)))
-	}
-	return true
-}
-
-// refusal is a claim that was not granted.
-type refusal struct {
-	claimant string
-	set      cluster.SetStamp
+	return lack != insync.Nothing
 }

@@ -183,7 +183,7 @@ func (m *Machine) receiveAck(p *peer, disk uint64, a Ack) {
 func (m *Machine) countAcks(master *mastership) {
 	master.lease.confirmed = master.supported(m.vote.Voters)
 	m.advanceChange(master)
-	m.countSet(master)
+	master.recording.count(&m.vote, &m.voteFile, master.support, master.change.before)
 	m.applyLeaseChange(master, master.lease.activate(m.now))
 }
 

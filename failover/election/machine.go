@@ -79,54 +79,52 @@ const LastWord = 3 * time.Millisecond
 // HostSilence is how long the host may be silent before the machine stops to vouch for it.
 func (c Config) HostSilence() time.Duration { return 2 * c.Delay }
 
-// Machine is one node's part in the election. It is not safe for concurrent use. What belongs together is one value with a file of its own:
-// the role with its data in role.go, the votes in vote.go, the node's identity in duplicate.go, the turns to claim in candidate.go.
+// Machine is one node's part in the election. It is not safe for concurrent use.
+//
+// Rules that need only a part of its state are methods of that part: they take arguments, return a verdict and emit no action. The Machine
+// asks them and acts. Its own methods are the rules that join several parts: following a master, claiming a term, answering a claim.
 type Machine struct {
-	cfg Config
-	now time.Duration // the time of the last event
-	out []Action      // what the event under way has led to
+	cfg      Config
+	settings Settings      // as they are sent to the other nodes
+	now      time.Duration // the time of the last event
+	out      []Action      // the actions of the current event
+	sequence uint64        // counts the messages sent
 
-	role roleState
-	// lost is a mastership that was taken away while the host was perhaps still working.
-	lost lostTerm
+	role    roleState // with the lease, the change of the voters and the recording of a master
+	lost    lostTerm
+	self    identity
+	host    ownHost
+	mirrors mirrorCheck
 
-	self     identity
-	unheard  unheardPeers
-	sequence uint64 // counts the messages sent
-	highest  uint64 // the highest term number ever heard or saved
-	saved    uint64 // the one on disk
+	// The other nodes.
+	peers   peerList
+	known   []string // the ids on disk
+	unheard unheardPeers
 
-	host   Host
-	hostAt time.Duration // when the host reported last; never before that
-
-	settings Settings // as they are sent to the others
-	peers    peerList
-	known    []string // ids on disk
-
-	// leader is the master that this node believes in, ended the last master that has announced the end of its term.
+	// The master: leader is the one that this node follows, ended the last one that has announced the end of its term.
 	leader     leader
 	ended      ending
 	masterHost masterHost
-	mirrored   bool // the last master had a mirror to be in sync with
 
+	// Claims.
+	highest      uint64 // the highest term number ever heard or saved
+	saved        uint64 // the term number on disk
 	presence     presence
 	turn         turn
 	claims       Claims       // how the claims of this life have ended
-	observedTerm cluster.Term // the last missed master of which an observer has said what it would have done
+	observedTerm cluster.Term // the last missed master for which an observer has reported what it would have done
 
-	vote     Vote // what this voter keeps to, and voteFile what is on disk of it
+	// Voting.
+	vote     Vote
 	voteFile voteFile
 	promise  promise
-	// quorumKnownBy names another node that works with a quorum although the settings of this node have none.
+	// quorumKnownBy names a peer that has a quorum although failover.members is not set here.
 	quorumKnownBy string
 	// changeRefusal is why the last ChangeMembers has not come about.
 	changeRefusal string
-	refused       refusal // the last claim that was not granted because of its mirror
-	// setAt is when the last in-sync set was heard of, or the host began to speak.
-	setAt time.Duration
 
 	pause     Pause
-	resumedAt time.Duration // when the end of the last pause was heard of
+	resumedAt time.Duration // when this node heard that the last pause had ended
 }
 
 // never is the time of what has not happened or is not planned.
@@ -135,10 +133,16 @@ const never = quorum.Never
 // New returns a machine that is starting. The first Tick is due at once.
 func New(cfg Config) *Machine {
 	m := &Machine{
-		cfg: cfg, now: cfg.Start, role: newRoleState(cfg.Start), highest: cfg.Term, saved: cfg.Term, hostAt: never,
-		self:     newIdentity(cfg),
-		presence: presence{next: cfg.Start}, turn: turn{from: never, notBefore: cfg.Start + cfg.Delay, yieldUntil: never}, masterHost: masterHost{askedAt: never},
-		vote: cfg.Vote, voteFile: voteFile{written: cfg.Vote, onDisk: cfg.Vote}, promise: newPromise(cfg), setAt: cfg.Start, pause: cfg.Pause,
+		cfg: cfg, now: cfg.Start, highest: cfg.Term, saved: cfg.Term, vote: cfg.Vote, pause: cfg.Pause,
+		role:       newRoleState(cfg.Start),
+		self:       newIdentity(cfg),
+		host:       ownHost{at: never, patience: cfg.HostSilence()},
+		mirrors:    newMirrorCheck(cfg),
+		masterHost: masterHost{askedAt: never},
+		presence:   presence{next: cfg.Start},
+		turn:       turn{from: never, notBefore: cfg.Start + cfg.Delay, yieldUntil: never},
+		voteFile:   voteFile{written: cfg.Vote, onDisk: cfg.Vote},
+		promise:    newPromise(cfg),
 	}
 	drift := math.Round(cfg.Drift*1e6) / 1e6 // Rounded as on the wire, so that both sides compare the same value.
 	m.settings = Settings{
@@ -183,7 +187,7 @@ func (m *Machine) Step(event Event) []Action {
 		m.hasten()
 	case HostLost:
 		m.advance(e.At)
-		m.hostAt = never
+		m.host.at = never
 	case PeerGone:
 		m.advance(e.At)
 		m.peerGone(min(e.At, m.now), e.Watch)
@@ -261,7 +265,7 @@ func (m *Machine) Next() time.Duration {
 		master := m.role.master()
 		wake(master.nextBeat)
 		wake(master.quietUntil)
-		wake(m.hostAt + m.cfg.HostSilence() + time.Millisecond)
+		wake(m.host.at + m.host.patience + time.Millisecond)
 		if m.quorum() {
 			wake(master.lease.end())
 			wake(master.lease.roleKeptUntil(m.pause.On, m.resumedAt))
@@ -296,14 +300,14 @@ func (m *Machine) advance(at time.Duration) {
 }
 
 func (m *Machine) hostChanged(host Host) {
-	if !m.hostSpeaks() {
+	if !m.host.speaks(m.now) {
 		// A host that was stopped may have begun this report before: the next one tells how it is now, and which set its mirror knows.
-		m.setAt = m.now
-		if m.hostAt != never {
+		m.mirrors.setAt = m.now
+		if m.host.at != never {
 			m.turn.notBefore = max(m.turn.notBefore, m.now+m.cfg.Delay)
 		}
 	}
-	m.host, m.hostAt = host, m.now
+	m.host.Host, m.host.at = host, m.now
 	// A mirror refuses terms lower than that which wrote it last.
 	m.highest = max(m.highest, host.Mirror.Term.Number)
 	if lost := m.lost; !m.role.is(Master) && !lost.term.IsZero() && host.AtRest && !host.GateOpen {
@@ -360,15 +364,12 @@ func (m *Machine) saveFailed(done []Action, reason string) {
 	}
 	switch data := m.role.data.(type) {
 	case *mastership:
-		data.recording.beat = 0
+		data.recording.restart()
 	case *claim:
 		m.turn.notBefore = m.now + m.cfg.Suspicion()
 		m.becomeStandby("the term could not be saved: " + reason)
 	}
 }
-
-// hostSpeaks reports whether the host has spoken lately.
-func (m *Machine) hostSpeaks() bool { return m.now-m.hostAt <= m.cfg.HostSilence() }
 
 // obstacle says why this node may not stand for election; empty if it may.
 func (m *Machine) obstacle() string {
@@ -383,7 +384,7 @@ func (m *Machine) unfit() string {
 	if reason := m.unready(); reason != "" {
 		return reason
 	}
-	return m.ownLack()
+	return m.mirrorObstacle()
 }
 
 // unready says what keeps this node from leading apart from its mirror; empty if nothing does.
@@ -397,24 +398,13 @@ func (m *Machine) unready() string {
 		return m.quorumObstacle()
 	case m.pause.On:
 		return "promotions are paused, by " + m.pause.Node
-	case m.hostAt == never:
-		return "the host does not report"
-	case !m.hostSpeaks():
-		return "the host is silent"
-	case !m.host.CanLead:
-		if m.host.Reason == "" {
-			return "the host cannot lead"
-		}
-		return m.host.Reason
-	case m.host.GateOpen || !m.host.AtRest:
-		return "its work has not stopped yet"
 	}
-	return ""
+	return m.host.obstacle(m.now)
 }
 
 // canLead reports whether there is no obstacle. It is called at each event, and unlike obstacle builds no text about the mirror.
 func (m *Machine) canLead() bool {
-	return !m.cfg.Observer && m.unready() == "" && m.ownLack() == ""
+	return !m.cfg.Observer && m.unready() == "" && m.mirrorObstacle() == ""
 }
 
 func (m *Machine) standing() Standing {
@@ -440,10 +430,10 @@ func (m *Machine) sendTo(to string, body Body) {
 	msg := &Message{From: m.cfg.ID, Boot: m.self.boot, Sequence: m.sequence, Body: body}
 	msg.About = About{
 		Role: role, Standing: m.standing(), CanLead: m.canLead() || role == Master && m.host.CanLead,
-		GateOpen: m.host.GateOpen, AtRest: m.host.AtRest && m.hostAt != never,
+		GateOpen: m.host.GateOpen, AtRest: m.host.AtRest && m.host.at != never,
 		Heard: m.heard(), Settings: m.settings, AdapterDigest: m.adapterDigest(),
 		Pause: m.pause, Observer: m.cfg.Observer, Witness: m.cfg.Witness, Address: m.cfg.Address,
-		Set: m.ownSet(), MirrorKnown: m.hostSpeaks() && m.host.MirrorKnown, Lacks: m.ownMissingSet(),
+		Set: m.host.heldSet(m.cfg.ID), MirrorKnown: m.host.speaks(m.now) && m.host.MirrorKnown, Lacks: m.mirrors.missingSet(m.vote.Set.Stamp(), &m.host, m.now),
 		MirrorAddress: m.host.MirrorAddress, Forms: m.host.Forms, Disk: m.vote.Disk, Claims: m.claims,
 	}
 	switch body.(type) {

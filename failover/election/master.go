@@ -1,7 +1,7 @@
 package election
 
 import (
-	"fmt"
+	"cmp"
 	"time"
 
 	"github.com/understudy-ha/understudy/failover/election/quorum"
@@ -42,12 +42,8 @@ func (s *mastership) supported(voters quorum.Voters) time.Duration {
 
 // lead is what a master does while time passes: it sends heartbeats as long as it can vouch for its host.
 func (m *Machine) lead(master *mastership) {
-	if m.hostSpeaks() && !m.host.CanLead && m.host.AtRest && !m.host.GateOpen {
-		reason := m.host.Reason
-		if reason == "" {
-			reason = "no reason given"
-		}
-		m.stepDown(master, "the host cannot lead: "+reason, "")
+	if m.host.speaks(m.now) && !m.host.CanLead && m.host.AtRest && !m.host.GateOpen {
+		m.stepDown(master, "the host cannot lead: "+cmp.Or(m.host.Reason, "no reason given"), "")
 		return
 	}
 	if m.quorum() {
@@ -58,10 +54,10 @@ func (m *Machine) lead(master *mastership) {
 		}
 	}
 	m.considerPreemption(master)
-	if !m.hostSpeaks() || m.now < master.quietUntil {
+	if !m.host.speaks(m.now) || m.now < master.quietUntil {
 		if !master.muted {
 			master.muted = true
-			m.report(Muted, "", "%s: no heartbeats until it speaks", m.silence())
+			m.report(Muted, "", "%s: no heartbeats until it speaks", m.host.silence(m.now))
 		}
 		return
 	}
@@ -75,7 +71,7 @@ func (m *Machine) lead(master *mastership) {
 		master.nextBeat = m.now
 	}
 	m.recordSet(master)
-	m.countSet(master)
+	master.recording.count(&m.vote, &m.voteFile, master.support, master.change.before)
 	if m.now >= master.nextBeat {
 		m.sendHeartbeat(master)
 	}
@@ -89,33 +85,30 @@ func (m *Machine) askBeforeGoingOn(master *mastership, at time.Duration) {
 	m.send(Presence{Asks: true})
 }
 
-// silence says why the machine cannot vouch for its host.
-func (m *Machine) silence() string {
-	if m.hostAt == never {
-		return "the host has gone, or has broken with this process"
-	}
-	return fmt.Sprintf("the host has been silent for %v", (m.now - m.hostAt).Round(time.Millisecond))
-}
-
 // sendHeartbeat multicasts a heartbeat and plans the next.
 func (m *Machine) sendHeartbeat(master *mastership) {
 	master.support.Beat(m.now)
 	master.nextBeat = m.now + m.cfg.Delay
-	if m.quorum() && !master.lease.promoted() {
+	if !m.quorum() {
+		master.lease.confirmed = m.now
+		m.send(m.heartbeat(master))
+		return
+	}
+	if !master.lease.promoted() {
 		master.nextBeat = m.now + m.cfg.Window()/3 // No host works until a majority has answered.
 	}
-	m.noteSetBeat(master)
+	master.recording.noteBeat(master.support.Beats, m.vote.Set, &m.voteFile)
 	m.send(m.heartbeat(master))
-	if m.quorum() {
-		m.countAcks(master)
-	} else {
-		master.lease.confirmed = m.now
-	}
+	m.countAcks(master) // The master's own vote counts at once.
 }
 
-// heartbeat is the last one, or its repetition.
+// heartbeat builds the message of the last heartbeat.
 func (m *Machine) heartbeat(master *mastership) Heartbeat {
-	return Heartbeat{Term: master.term, Sequence: master.support.Beats, Members: m.order(), Liveness: m.host.Liveness, Set: m.setForHeartbeat(master)}
+	beat := Heartbeat{Term: master.term, Sequence: master.support.Beats, Members: m.order(), Liveness: m.host.Liveness}
+	if m.quorum() {
+		beat.Set = master.recording.carried(&m.voteFile)
+	}
+	return beat
 }
 
 // announce sends a heartbeat to a node that seems not to know the master, but not more often than once per Stagger.
@@ -140,7 +133,7 @@ func (m *Machine) resign(term cluster.Term, successor string) {
 		m.stepDown(master, reasonResigned, successor)
 		return
 	}
-	m.hostChanged(m.host)
+	m.hostChanged(m.host.Host)
 }
 
 // stepDown ends a mastership whose host is at rest. It is said three times, and the others may claim before this node does.

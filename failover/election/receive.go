@@ -128,7 +128,7 @@ func (m *Machine) receiveHeartbeat(at time.Duration, beat Heartbeat) {
 	if m.leader.term == beat.Term && m.leader.sequence == beat.Sequence {
 		m.leader.members, m.leader.liveness = beat.Members, beat.Liveness
 		if p := m.peers.find(beat.Term.Node); p != nil {
-			m.mirrored = p.about.Standing.InSync
+			m.mirrors.masterMirrored = p.about.Standing.InSync
 		}
 		for _, id := range beat.Members {
 			if id != m.cfg.ID {
@@ -223,7 +223,7 @@ func (m *Machine) answer(c Claim, verdict Verdict) {
 		m.turn.passed.granted = true
 	}
 	answer := Answer{Claim: c.Term, Boot: m.peers.find(c.Term.Node).boot, Verdict: verdict, Vote: verdict == Grant && m.votes(), Highest: m.highest}
-	if verdict != Grant && m.votes() && m.lacks(c) != insync.Nothing {
+	if verdict != Grant && m.votes() && m.mirrors.lack(c, m.sets()) != insync.Nothing {
 		answer.Set = m.vote.Set
 	}
 	m.sendTo(c.Term.Node, answer)

@@ -129,12 +129,13 @@ func (m *Machine) becomeCandidate(reason string) {
 func (m *Machine) becomeMaster(won *claim, reason string) {
 	master := &mastership{
 		term: won.body.Term, quietUntil: never, support: quorum.NewSupport(m.cfg.ID, m.vote.Disk), lease: newLease(m.cfg, m.now),
-		change: change{term: won.body.Term.Number, timeout: m.cfg.Suspicion()}, claimedAt: won.began, takeover: m.newTakeover(won),
+		change: change{term: won.body.Term.Number, timeout: m.cfg.Suspicion()}, recording: recording{term: won.body.Term},
+		claimedAt: won.began, takeover: m.newTakeover(won),
 	}
 	m.role.become(master, m.now, won.cause.String()+"; "+reason)
 	m.turn.from, m.turn.failed, m.lost = never, 0, lostTerm{}
 	m.claims.Won = master.term.Number
-	if !m.lacksNothingCommitted(won.body) && !m.leader.term.IsZero() {
+	if !m.mirrors.isClean(won.body, m.vote.Set, &m.host) && !m.leader.term.IsZero() {
 		m.report(Unclean, "", "leads in term %v although its mirror was not in sync: messages in flight may be missing", master.term)
 	}
 	m.sendHeartbeat(master)

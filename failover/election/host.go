@@ -1,0 +1,52 @@
+package election
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+// ownHost is the last report of this node's host. The machine vouches for the host only while its reports keep coming.
+type ownHost struct {
+	Host
+	// at is when the report came; never before the first one, and after the host was lost.
+	at time.Duration
+	// patience is how long the host may be silent.
+	patience time.Duration
+}
+
+// speaks reports whether the host has reported lately.
+func (h *ownHost) speaks(now time.Duration) bool { return now-h.at <= h.patience }
+
+// silence says why the machine cannot vouch for the host.
+func (h *ownHost) silence(now time.Duration) string {
+	if h.at == never {
+		return "the host has gone, or has broken with this process"
+	}
+	return fmt.Sprintf("the host has been silent for %v", (now - h.at).Round(time.Millisecond))
+}
+
+// obstacle says why the host could not begin to work now; empty if it could.
+func (h *ownHost) obstacle(now time.Duration) string {
+	switch {
+	case h.at == never:
+		return "the host does not report"
+	case !h.speaks(now):
+		return "the host is silent"
+	case !h.CanLead:
+		return cmp.Or(h.Reason, "the host cannot lead")
+	case h.GateOpen || !h.AtRest:
+		return "its work has not stopped yet"
+	}
+	return ""
+}
+
+// heldSet is the in-sync set by which the mirror of this host, that of the node id, holds all committed messages; zero if there is none.
+func (h *ownHost) heldSet(id string) cluster.SetStamp {
+	if !h.Set.Has(id) {
+		return cluster.SetStamp{}
+	}
+	return h.Set.Stamp()
+}
