@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/failover"
-	"github.com/understudy-ha/understudy/failover/election"
 	"github.com/understudy-ha/understudy/failover/memnet"
+	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // An adapter file that is reloaded on one node differs from that of the other until it is reloaded there, too; each
@@ -70,7 +70,7 @@ func TestDifferencesAreTold(t *testing.T) {
 			}
 		}
 		status, err := b.Status(t.Context())
-		want := []election.Difference{
+		want := []cluster.Difference{
 			{Setting: "failover.retries", There: "4", Here: "5"}, {Setting: "failover.preempt", There: "false", Here: "true"},
 			{Setting: "failover.unclean", There: "true", Here: "false"},
 		}

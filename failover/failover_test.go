@@ -107,7 +107,7 @@ func TestBrokenWorkload(t *testing.T) {
 		a := join(t, network, "a", &memoryStore{}, &lines{})
 		b := join(t, network, "b", &memoryStore{}, &lines{})
 		pass(10 * delay)
-		b.setHost(election.Host{AtRest: true, Reason: "the folder in does not exist"})
+		b.setHost(cluster.HostReport{AtRest: true, Reason: "the folder in does not exist"})
 		pass(delay)
 		if a.role() != election.Master || b.role() != election.Standby {
 			t.Errorf("a is %v, b is %v", a.role(), b.role())
@@ -211,7 +211,7 @@ func TestLongReason(t *testing.T) {
 		a := join(t, network, "a", &memoryStore{}, &lines{})
 		b := join(t, network, "b", &memoryStore{}, &lines{})
 		pass(10 * delay)
-		b.setHost(election.Host{
+		b.setHost(cluster.HostReport{
 			AtRest: true, Reason: "adapter: " + strings.Repeat("\u00e9", 1000), Later: cluster.Term{Number: 1 << 63, Node: "x"},
 		})
 		pass(2 * delay)

@@ -15,12 +15,15 @@ import (
 	"github.com/understudy-ha/understudy/failover/election"
 	"github.com/understudy-ha/understudy/failover/liveness"
 	"github.com/understudy-ha/understudy/failover/memnet"
+	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 const delay = 100 * time.Millisecond
 
 // ready is a host that could lead at any time.
-func ready() election.Host { return election.Host{CanLead: true, AtRest: true, InSync: true} }
+func ready() cluster.HostReport {
+	return cluster.HostReport{CanLead: true, AtRest: true, MirrorInSync: true}
+}
 
 // member is a node in a bubble with a host that reports twice per delay.
 type member struct {
@@ -31,7 +34,7 @@ type member struct {
 	stop      func() error
 
 	mu     sync.Mutex // guards host and hushed
-	host   election.Host
+	host   cluster.HostReport
 	hushed bool
 }
 
@@ -42,7 +45,7 @@ func (m *member) hush() {
 	m.hushed = true
 }
 
-func (m *member) setHost(host election.Host) {
+func (m *member) setHost(host cluster.HostReport) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.host = host

@@ -29,7 +29,7 @@ type State struct {
 	// Takeover tells how this mastership came about; nil while Role is not Master.
 	Takeover *election.Takeover
 	// Handover is the election's wish that this master make room for another node; zero if there is none.
-	Handover election.Handover
+	Handover cluster.Handover
 	// ConflictsWon counts the other masters that have stood down for this one in its term.
 	ConflictsWon uint64
 	// Records: this master has the mirror's in-sync sets recorded by the voters; Recorded is the version of the last one of
@@ -81,7 +81,7 @@ type Peer struct {
 	Replaced bool
 	About    election.About
 	// Differences are the settings that it has otherwise than this node.
-	Differences []election.Difference
+	Differences []cluster.Difference
 }
 
 // Node is one member of the cluster. All methods but Run may be called from any goroutine.
@@ -390,7 +390,7 @@ func (n *Node) State() (State, <-chan struct{}) { return n.front.State() }
 
 // Report tells how the host is, at least once per delay, and returns the state after it. That the answer comes
 // shows that this node's loop is alive.
-func (n *Node) Report(ctx context.Context, host election.Host) (State, error) {
+func (n *Node) Report(ctx context.Context, host cluster.HostReport) (State, error) {
 	var state State
 	host = speakable(host)
 	err := n.front.Do(ctx, func() {
@@ -403,7 +403,7 @@ func (n *Node) Report(ctx context.Context, host election.Host) (State, error) {
 
 // speakable is a host's report without what the other nodes would refuse to read: the reason may be as long as a path, and
 // the later term may come from a receiver whose state is corrupt.
-func speakable(host election.Host) election.Host {
+func speakable(host cluster.HostReport) cluster.HostReport {
 	if !wire.SpeakableTerm(host.Later.Number, host.Later.Node) {
 		host.Later = cluster.Term{}
 	}

@@ -169,7 +169,7 @@ func TestRecoverWithoutMirrors(t *testing.T) {
 			survivor := func(id string, store *memoryStore) *member {
 				m := joinSet(t, network, id, store, &lines{}, nil, func(cfg *failover.Config) { quorumOf(5)(cfg); cfg.Unclean = false })
 				m.mu.Lock()
-				m.host = election.Host{CanLead: true, AtRest: true, MirrorKnown: true}
+				m.host = cluster.HostReport{CanLead: true, AtRest: true, MirrorKnown: true}
 				m.mu.Unlock()
 				return m
 			}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/failover"
-	"github.com/understudy-ha/understudy/failover/election"
 	"github.com/understudy-ha/understudy/failover/memnet"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
@@ -24,7 +23,7 @@ func TestLateResignation(t *testing.T) {
 		}
 		pass(3 * delay)
 		c := members["c"]
-		c.setHost(election.Host{GateOpen: true, InSync: true, Reason: "its check fails"})
+		c.setHost(cluster.HostReport{GateOpen: true, MirrorInSync: true, Reason: "its check fails"})
 		pass(delay)
 		term := mustState(c).Term
 		if term.Node != "c" {

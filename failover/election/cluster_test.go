@@ -65,7 +65,7 @@ type node struct {
 	pausedAt time.Duration
 	resumeAt time.Duration // 0: not paused
 	waiting  []func()      // what has come meanwhile
-	host     election.Host
+	host     cluster.HostReport
 	silent   bool
 	life     int // of the process; timers of an earlier one do nothing
 	stopsFor time.Duration
@@ -205,7 +205,7 @@ func (c *testCluster) fault(format string, args ...any) {
 func (c *testCluster) add(id string, config election.Config) *node {
 	config.ID = id
 	n := &node{id: id, config: config, stopsFor: 5 * time.Millisecond}
-	n.host = election.Host{CanLead: true, AtRest: true, InSync: true}
+	n.host = cluster.HostReport{CanLead: true, AtRest: true, MirrorInSync: true}
 	c.nodes = append(c.nodes, n)
 	return n
 }

@@ -13,11 +13,11 @@ import (
 func TestDemotedBeforeItsHostSpeaks(t *testing.T) {
 	t.Parallel()
 	m := election.New(election.Config{ID: "a", Boot: 1, Delay: simDelay, Retries: simRetries})
-	m.Step(election.HostChanged{Host: election.Host{CanLead: true, AtRest: true}})
+	m.Step(election.HostChanged{Host: cluster.HostReport{CanLead: true, AtRest: true}})
 	now := time.Duration(0)
 	for m.State().Role != election.Master {
 		now = m.Next()
-		m.Step(election.HostChanged{At: now, Host: election.Host{CanLead: true, AtRest: true}})
+		m.Step(election.HostChanged{At: now, Host: cluster.HostReport{CanLead: true, AtRest: true}})
 	}
 	rival := &election.Message{From: "b", Boot: 1, Sequence: 1, Body: election.Heartbeat{Term: cluster.Term{Number: 9, Node: "b"}, Sequence: 1}}
 	rival.About = election.About{Role: election.Master, Heard: election.Heard{Term: cluster.Term{Number: 9, Node: "b"}, Sequence: 1}}
@@ -37,7 +37,7 @@ func TestDemotedBeforeItsHostSpeaks(t *testing.T) {
 		t.Fatalf("%+v, %d messages", m.State(), said)
 	}
 	resigned := false
-	for _, action := range m.Step(election.HostChanged{At: now + 2*time.Millisecond, Host: election.Host{CanLead: true, AtRest: true}}) {
+	for _, action := range m.Step(election.HostChanged{At: now + 2*time.Millisecond, Host: cluster.HostReport{CanLead: true, AtRest: true}}) {
 		if send, ok := action.(election.Send); ok {
 			resigned = resigned || send.Message.About.AtRest
 		}

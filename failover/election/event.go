@@ -25,34 +25,7 @@ type Received struct {
 // the machine vouches for the host only as long as it speaks.
 type HostChanged struct {
 	At   time.Duration
-	Host Host
-}
-
-// Host is how the host says it is.
-type Host struct {
-	// CanLead: the workload could start here; Reason says why not.
-	CanLead bool
-	Reason  string
-	// GateOpen: work of a term may be under way. AtRest: nothing is.
-	GateOpen, AtRest bool
-	Mirror           cluster.Position
-	InSync           bool
-	// Set is the last in-sync set that the mirror knows; as a master, the one that it wants recorded. Zero if none. Its
-	// slices are never changed.
-	Set cluster.InSyncSet
-	// MirrorKnown: the mirror has said how it is, or there is none.
-	MirrorKnown bool
-	// NoMirror: there is none, so that nothing in flight is copied to the others.
-	NoMirror bool
-	// MirrorAddress is where the mirrors of the others reach this one; empty if they need not be told.
-	MirrorAddress string
-	Liveness      cluster.Liveness
-	// Later is a later term than its own that the host's mirror, or a receiver of its work, has heard of; zero if none.
-	Later cluster.Term
-	// AdapterDigest is shown to the others in place of Config's, if it is not empty: the adapter file was reloaded.
-	AdapterDigest string
-	// Forms is a number for the newest forms of data that the host understands; 0 for those of version b8ea75b, which does not say.
-	Forms uint32
+	Host cluster.HostReport
 }
 
 // HostLost says that the host has gone, or has broken with this process: nothing is vouched for until it reports

@@ -106,9 +106,9 @@ func anyEvent(kind, a, b byte, now time.Duration) election.Event {
 	set := cluster.InSyncSet{Term: term, Version: uint64(a % 4), Members: members[a%3 : 2+b%3], Before: members[b%4:]}
 	switch kind % 23 {
 	case 0:
-		return election.HostChanged{At: now, Host: election.Host{CanLead: true, AtRest: true, InSync: a%2 == 0}}
+		return election.HostChanged{At: now, Host: cluster.HostReport{CanLead: true, AtRest: true, MirrorInSync: a%2 == 0}}
 	case 1:
-		return election.HostChanged{At: now, Host: election.Host{CanLead: a%2 == 0, AtRest: b%2 == 0, GateOpen: b%3 == 0}}
+		return election.HostChanged{At: now, Host: cluster.HostReport{CanLead: a%2 == 0, AtRest: b%2 == 0, GateOpen: b%3 == 0}}
 	case 2:
 		return received(election.Heartbeat{Term: term, Sequence: uint64(a), Members: []string{"m", "x", id}, Liveness: liveness})
 	case 3:
@@ -143,8 +143,8 @@ func anyEvent(kind, a, b byte, now time.Duration) election.Event {
 		msg.About.Pause = election.Pause{Counter: uint64(a), Node: id, On: b%2 == 0}
 		return received(election.Presence{})
 	case 16:
-		return election.HostChanged{At: now, Host: election.Host{
-			CanLead: true, AtRest: b%5 != 0, InSync: a%2 == 0, MirrorKnown: a%3 != 0, Set: set,
+		return election.HostChanged{At: now, Host: cluster.HostReport{
+			CanLead: true, AtRest: b%5 != 0, MirrorInSync: a%2 == 0, MirrorKnown: a%3 != 0, Set: set,
 		}}
 	case 17:
 		return received(election.Heartbeat{Term: term, Sequence: uint64(a), Set: set})

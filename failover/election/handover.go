@@ -30,12 +30,6 @@ func (m *Machine) noteSuccessor(term cluster.Term, id string) {
 	}
 }
 
-// Handover is the wish that this master make room for another node.
-type Handover struct {
-	To     string
-	Reason string
-}
-
 // considerPreemption looks for a node of higher priority that has been there long enough, with failover.preempt.
 func (m *Machine) considerPreemption(master *mastership) {
 	if !m.cfg.Preempt {
@@ -54,8 +48,8 @@ func (m *Machine) considerPreemption(master *mastership) {
 	if best != master.better {
 		master.better, master.betterSince = best, m.now
 	}
-	master.handover = Handover{}
+	master.handover = cluster.Handover{}
 	if best != "" && m.now-master.betterSince >= m.cfg.PreemptDelay && !m.pause.On {
-		master.handover = Handover{To: best, Reason: "it has the higher priority, and failover.preempt is on"}
+		master.handover = cluster.Handover{To: best, Reason: "it has the higher priority, and failover.preempt is on"}
 	}
 }

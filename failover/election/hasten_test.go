@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/failover/election"
+	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // TestReadinessIsTold: that a standby cannot lead, and can again, the others hear at once, so that the role can be handed back. One that
@@ -52,7 +53,7 @@ func TestReadinessIsTold(t *testing.T) {
 // TestSentWithTheReport: a presence or heartbeat that is nearly due goes out with the host's report, and one that is not waits.
 func TestSentWithTheReport(t *testing.T) {
 	t.Parallel()
-	host := election.Host{CanLead: true, AtRest: true}
+	host := cluster.HostReport{CanLead: true, AtRest: true}
 	sends := func(actions []election.Action) bool {
 		for _, action := range actions {
 			if _, sends := action.(election.Send); sends {

@@ -10,7 +10,7 @@ import (
 
 // ownHost is the last report of this node's host. The machine vouches for the host only while its reports keep coming.
 type ownHost struct {
-	Host
+	cluster.HostReport
 	// at is when the report came; never before the first one, and after the host was lost.
 	at time.Duration
 	// patience is how long the host may be silent.

@@ -119,7 +119,7 @@ func (k *mirrorCheck) missingSet(last cluster.SetStamp, host *ownHost, now time.
 
 // obstacleWithoutSet says why this node's mirror keeps it from leading where no recorded set decides; empty if it does not.
 func (k *mirrorCheck) obstacleWithoutSet(host *ownHost) string {
-	if k.unclean || !k.masterMirrored || host.InSync {
+	if k.unclean || !k.masterMirrored || host.MirrorInSync {
 		return ""
 	}
 	return "its mirror is not in sync, and failover.unclean is off: messages in flight could be lost"

@@ -79,7 +79,7 @@ func TestLateWordIsNoLoss(t *testing.T) {
 		t.Fatalf("version %d is recorded, want 2", recorded)
 	}
 	c.kill(a)
-	a.host.Set, a.host.InSync = cluster.InSyncSet{}, false
+	a.host.Set, a.host.MirrorInSync = cluster.InSyncSet{}, false
 	clear(c.network.cut)
 	c.isolate("b")
 	c.start(a)
@@ -105,7 +105,7 @@ func TestSilentMirrorIsNotForgotten(t *testing.T) {
 	c.know(cluster.InSyncSet{Term: set.Term, Version: 2, Members: []string{"a"}, Before: []string{"a"}}, "a")
 	c.kill(a)
 	c.kill(b)
-	a.host.Set, a.host.InSync = cluster.InSyncSet{}, false
+	a.host.Set, a.host.MirrorInSync = cluster.InSyncSet{}, false
 	b.silent = true
 	c.startAll(c.nodes)
 	c.run(4 * simRetries * simDelay)
@@ -140,7 +140,7 @@ func TestNewVotersHearOfTheSet(t *testing.T) {
 	t.Parallel()
 	c := newVoters(3, 9, 8, 7, 6)
 	for _, n := range c.nodes {
-		n.config.Unclean, n.host.InSync, n.host.MirrorKnown = false, false, true
+		n.config.Unclean, n.host.MirrorInSync, n.host.MirrorKnown = false, false, true
 	}
 	a, old, added := c.node("a"), c.node("c"), c.node("d")
 	c.startAll(c.nodes[:3])
@@ -197,7 +197,7 @@ func TestFirstWordAfterSilenceIsNoLoss(t *testing.T) {
 		t.Fatalf("version %d is recorded, want 2", recorded)
 	}
 	c.kill(a)
-	a.host.Set, a.host.InSync = cluster.InSyncSet{}, false
+	a.host.Set, a.host.MirrorInSync = cluster.InSyncSet{}, false
 	clear(c.network.cut)
 	c.start(a)
 	c.run(3 * simRetries * simDelay)
@@ -226,7 +226,7 @@ func TestSetThatCountsLeavesNobodyToWaitFor(t *testing.T) {
 		clear(c.network.cut)
 		for _, n := range rest {
 			c.kill(n)
-			n.host.Set, n.host.InSync = cluster.InSyncSet{}, false
+			n.host.Set, n.host.MirrorInSync = cluster.InSyncSet{}, false
 		}
 		c.start(rest[1])
 		c.run(2 * simRetries * simDelay)
@@ -247,7 +247,7 @@ func TestStatusNamesWhoIsWaitedFor(t *testing.T) {
 	c.know(cluster.InSyncSet{Term: set.Term, Version: 2, Members: []string{"a", "c"}, Before: set.Members}, "a", "c")
 	for _, n := range rest {
 		c.kill(n)
-		n.host.Set, n.host.InSync = cluster.InSyncSet{}, false
+		n.host.Set, n.host.MirrorInSync = cluster.InSyncSet{}, false
 	}
 	c.startAll(rest)
 	c.run(4 * simRetries * simDelay)
@@ -264,14 +264,14 @@ func TestStandbyWithoutVoteHoldsAll(t *testing.T) {
 	t.Parallel()
 	c := newVoters(3, 9, 8, 7, 6)
 	for _, n := range c.nodes {
-		n.config.Unclean, n.host.InSync, n.host.MirrorKnown = false, false, true
+		n.config.Unclean, n.host.MirrorInSync, n.host.MirrorKnown = false, false, true
 	}
 	a, d := c.node("a"), c.node("d")
 	c.startAll(c.nodes[:3])
 	c.run(5 * simDelay)
 	c.start(d)
 	c.run(2 * simDelay)
-	a.host.InSync = true
+	a.host.MirrorInSync = true
 	c.know(cluster.InSyncSet{Term: a.term, Version: 1, Members: []string{"a", "d"}}, "a", "d")
 	c.step(a, election.SetPause{At: a.local(c.now), On: true})
 	c.run(simDelay)
@@ -294,7 +294,7 @@ func TestBestMirrorCannotLead(t *testing.T) {
 	c.know(cluster.InSyncSet{Term: set.Term, Version: 2, Members: []string{"a", "b"}}, "a", "b")
 	for _, n := range rest {
 		c.kill(n)
-		n.host.Set, n.host.InSync = cluster.InSyncSet{}, false
+		n.host.Set, n.host.MirrorInSync = cluster.InSyncSet{}, false
 	}
 	out.host.CanLead = false
 	clear(c.network.cut)

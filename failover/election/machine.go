@@ -299,7 +299,7 @@ func (m *Machine) advance(at time.Duration) {
 	}
 }
 
-func (m *Machine) hostChanged(host Host) {
+func (m *Machine) hostChanged(host cluster.HostReport) {
 	if !m.host.speaks(m.now) {
 		// A host that was stopped may have begun this report before: the next one tells how it is now, and which set its mirror knows.
 		m.mirrors.setAt = m.now
@@ -307,7 +307,7 @@ func (m *Machine) hostChanged(host Host) {
 			m.turn.notBefore = max(m.turn.notBefore, m.now+m.cfg.Delay)
 		}
 	}
-	m.host.Host, m.host.at = host, m.now
+	m.host.HostReport, m.host.at = host, m.now
 	// A mirror refuses terms lower than that which wrote it last.
 	m.highest = max(m.highest, host.Mirror.Term.Number)
 	if lost := m.lost; !m.role.is(Master) && !lost.term.IsZero() && host.AtRest && !host.GateOpen {
@@ -408,7 +408,7 @@ func (m *Machine) canLead() bool {
 }
 
 func (m *Machine) standing() Standing {
-	return Standing{InSync: m.host.InSync, Mirror: m.host.Mirror, Priority: m.cfg.Priority}
+	return Standing{InSync: m.host.MirrorInSync, Mirror: m.host.Mirror, Priority: m.cfg.Priority}
 }
 
 // do appends an action.

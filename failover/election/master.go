@@ -28,7 +28,7 @@ type mastership struct {
 	// better is a node of higher priority that could lead, since betterSince; handover asks the host to make room for it.
 	better      string
 	betterSince time.Duration
-	handover    Handover
+	handover    cluster.Handover
 
 	claimedAt time.Duration
 	takeover  *Takeover
@@ -133,7 +133,7 @@ func (m *Machine) resign(term cluster.Term, successor string) {
 		m.stepDown(master, reasonResigned, successor)
 		return
 	}
-	m.hostChanged(m.host.Host)
+	m.hostChanged(m.host.HostReport)
 }
 
 // stepDown ends a mastership whose host is at rest. It is said three times, and the others may claim before this node does.

@@ -74,7 +74,7 @@ func TestChangesBeforeTheFirstSet(t *testing.T) {
 	t.Parallel()
 	c := newVoters(3, 9, 8, 7, 6)
 	for _, n := range c.nodes {
-		n.config.Unclean, n.host.InSync, n.host.MirrorKnown = false, false, true
+		n.config.Unclean, n.host.MirrorInSync, n.host.MirrorKnown = false, false, true
 	}
 	a, b := c.node("a"), c.node("b")
 	c.startAll(c.nodes[:3])
@@ -132,7 +132,7 @@ func TestStrangerChangesBeforeItsFirstSet(t *testing.T) {
 	t.Parallel()
 	c := newVoters(3, 9, 0, 0, 0, 8)
 	for _, n := range c.nodes {
-		n.config.Unclean, n.host.InSync, n.host.MirrorKnown = false, false, true
+		n.config.Unclean, n.host.MirrorInSync, n.host.MirrorKnown = false, false, true
 	}
 	a, b, d, e := c.node("a"), c.node("b"), c.node("d"), c.node("e")
 	c.startAll(c.nodes[:3])

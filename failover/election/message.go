@@ -76,7 +76,7 @@ type About struct {
 	Lacks       cluster.SetStamp
 	// MirrorAddress is where the sender's mirror can be reached; empty if that need not be told.
 	MirrorAddress string
-	// Forms is Host.Forms.
+	// Forms is HostReport.Forms.
 	Forms uint32
 	// Address is where the sender alone can be reached; empty if nowhere.
 	Address string

@@ -39,7 +39,7 @@ func (c *testCluster) mirrorHost(n *node) {
 	}
 	n.host.MirrorKnown = true
 	n.host.Set = n.mirror.known
-	n.host.InSync = n.mirror.known.Has(n.id)
+	n.host.MirrorInSync = n.mirror.known.Has(n.id)
 	n.host.Mirror = cluster.Position{Term: n.mirror.known.Term, Index: uint64(len(n.mirror.log))}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/failover/election/quorum"
+	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // peer is another node as it was last heard.
@@ -142,9 +143,6 @@ func (m *Machine) keepNode(id string) {
 	m.do(SaveNodes{Nodes: slices.Clone(m.known)})
 }
 
-// Difference is a setting that another node has otherwise. There and Here are its values.
-type Difference struct{ Setting, There, Here string }
-
 // compareSettings reports each difference once, and again when the other node has been started with other settings.
 func (m *Machine) compareSettings(p *peer) {
 	if p.about.Settings == p.compared {
@@ -161,14 +159,14 @@ func (m *Machine) compareSettings(p *peer) {
 
 // differences compares another node's settings with this one's. Drift and evidence matter where a vote is counted on; and
 // that the safety differs where only one of both has a quorum goes without saying.
-func (m *Machine) differences(theirs Settings) (all []Difference) {
+func (m *Machine) differences(theirs Settings) (all []cluster.Difference) {
 	ours := m.settings
 	if theirs == ours {
 		return nil
 	}
 	compare := func(setting string, there, here any) {
 		if there != here {
-			all = append(all, Difference{Setting: setting, There: fmt.Sprint(there), Here: fmt.Sprint(here)})
+			all = append(all, cluster.Difference{Setting: setting, There: fmt.Sprint(there), Here: fmt.Sprint(here)})
 		}
 	}
 	compare("failover.delay", theirs.Delay, ours.Delay)

@@ -279,7 +279,7 @@ func (p *player) setHost(n *node, options map[string]string) error {
 		case "rest":
 			n.host.AtRest = value != "no"
 		case "sync":
-			n.host.InSync = value != "no"
+			n.host.MirrorInSync = value != "no"
 		case "index":
 			n.host.Mirror.Index, err = strconv.ParseUint(value, 10, 64)
 		case "silent":
@@ -287,7 +287,7 @@ func (p *player) setHost(n *node, options map[string]string) error {
 		case "reason":
 			n.host.Reason = value
 		case "mirror":
-			n.host.NoMirror, n.host.MirrorKnown, n.host.InSync = value == "no", true, value != "no"
+			n.host.NoMirror, n.host.MirrorKnown, n.host.MirrorInSync = value == "no", true, value != "no"
 		case "set":
 			n.host.MirrorKnown = true
 			n.host.Set, err = parseSet(value)
@@ -408,7 +408,7 @@ func (p *player) status() {
 		if s.Recorded > 0 {
 			gate += fmt.Sprintf(", in-sync set %d recorded", s.Recorded)
 		}
-		if s.Handover != (election.Handover{}) {
+		if s.Handover != (cluster.Handover{}) {
 			gate += ", asks to hand over to " + s.Handover.To
 		}
 		fmt.Fprintf(&p.out, "    %8v %s  %v, leader %v%s: %s\n", p.now, n.id, s.Role, s.Leader, gate, s.Reason)

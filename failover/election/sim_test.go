@@ -233,7 +233,7 @@ func (c *testCluster) build() world {
 		}
 		n := c.add(string(rune('a'+i)), config)
 		if w.preempts {
-			n.host.InSync, n.host.MirrorKnown, n.host.NoMirror = false, true, c.mutation != mirrorUnsaid
+			n.host.MirrorInSync, n.host.MirrorKnown, n.host.NoMirror = false, true, c.mutation != mirrorUnsaid
 		}
 		n.mirror.onDisk = c.mirrors.on && c.random.IntN(2) == 0
 		if w.drift {

@@ -91,7 +91,7 @@ func (c *testCluster) disturb(w world) {
 	case 10:
 		n.host.CanLead = !n.host.CanLead
 		if inSync, index := c.random.IntN(3) > 0, c.random.Uint64N(5); !w.preempts {
-			n.host.InSync, n.host.Mirror.Index = inSync, index
+			n.host.MirrorInSync, n.host.Mirror.Index = inSync, index
 		}
 		c.mirrorHost(n)
 	case 11:

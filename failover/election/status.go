@@ -27,14 +27,14 @@ type State struct {
 	// Takeover tells how this mastership came about; nil if this node does not lead.
 	Takeover *Takeover
 	// Handover is the wish that this master make room for another node; zero if there is none.
-	Handover Handover
+	Handover cluster.Handover
 	// ConflictsWon counts the other masters that have stood down for this one in its term.
 	ConflictsWon uint64
 	// Records: as a master, the mirror's in-sync sets are recorded by the voters. Recorded is the version of the last one of
 	// Term that a majority has on disk.
 	Records  bool
 	Recorded uint64
-	// Forms is the greatest number of forms that every node understands: see Host.Forms.
+	// Forms is the greatest number of forms that every node understands: see HostReport.Forms.
 	Forms uint32
 }
 
@@ -114,7 +114,7 @@ type Peer struct {
 	// Replaced: it led when it was last heard, and another node has led in a higher term since.
 	Replaced bool
 	// Differences are the settings that it has otherwise than this node.
-	Differences []Difference
+	Differences []cluster.Difference
 }
 
 // State returns the state at the time of the last event.

@@ -19,6 +19,7 @@ import (
 	"github.com/understudy-ha/understudy/failover"
 	"github.com/understudy-ha/understudy/failover/election"
 	"github.com/understudy-ha/understudy/failover/interlok"
+	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // classpathVariable names the classes of interlok-failover and what they need (slf4j, commons-lang3), or their jars.
@@ -329,7 +330,7 @@ func startCuttable(t *testing.T, cfg interlok.Config) (*ours, *cuttable) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := &ours{log: new(journal), host: election.Host{CanLead: true, AtRest: true}}
+	o := &ours{log: new(journal), host: cluster.HostReport{CanLead: true, AtRest: true}}
 	if o.Node, err = interlok.NewNode(cfg, link, store, o.log.logger(), nil); err != nil {
 		t.Fatal(err)
 	}

@@ -226,7 +226,7 @@ func (n *Node) State() (failover.State, <-chan struct{}) { return n.front.State(
 
 // Report tells how the host is, at least once per failover.delay, and returns the state after it. That the answer comes
 // shows that this node's loop is alive.
-func (n *Node) Report(ctx context.Context, host election.Host) (failover.State, error) {
+func (n *Node) Report(ctx context.Context, host cluster.HostReport) (failover.State, error) {
 	var state failover.State
 	err := n.front.Do(ctx, func() {
 		n.reportedAt = n.clock()

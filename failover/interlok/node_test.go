@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/failover/interlok"
 	"github.com/understudy-ha/understudy/failover/interlok/interloktest"
 	"github.com/understudy-ha/understudy/failover/memnet"
+	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/leaktest"
 )
 
@@ -63,7 +64,7 @@ type ours struct {
 	log *journal
 
 	mu   sync.Mutex
-	host election.Host
+	host cluster.HostReport
 	last failover.State
 }
 
@@ -85,7 +86,7 @@ func (b *bubble) oursWith(position int, folder string) *ours {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	o := &ours{log: new(journal), host: election.Host{CanLead: true, AtRest: true}}
+	o := &ours{log: new(journal), host: cluster.HostReport{CanLead: true, AtRest: true}}
 	o.Node, err = interlok.NewNode(cfg, interlok.Link{Transport: transport, Host: "192.0.2.7"}, store, o.log.logger(), b.clock)
 	if err != nil {
 		b.t.Fatal(err)

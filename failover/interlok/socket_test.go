@@ -18,6 +18,7 @@ import (
 	"github.com/understudy-ha/understudy/failover/election"
 	"github.com/understudy-ha/understudy/failover/interlok"
 	"github.com/understudy-ha/understudy/failover/interlok/interloktest"
+	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/freeport"
 )
 
@@ -144,7 +145,7 @@ func startNode(t *testing.T, cfg interlok.Config) *ours {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := &ours{log: new(journal), host: election.Host{CanLead: true, AtRest: true}}
+	o := &ours{log: new(journal), host: cluster.HostReport{CanLead: true, AtRest: true}}
 	if o.Node, err = interlok.NewNode(cfg, link, store, o.log.logger(), nil); err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/understudy-ha/understudy/failover"
 	"github.com/understudy-ha/understudy/failover/election"
+	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 const delay = 100 * time.Millisecond
@@ -54,7 +55,7 @@ func enter(t *testing.T, f *fabric, address string, quorum int, peers ...string)
 		ticker := time.NewTicker(delay / 2)
 		defer ticker.Stop()
 		for ctx.Err() == nil {
-			_, _ = node.Report(ctx, election.Host{CanLead: true, AtRest: true, InSync: true})
+			_, _ = node.Report(ctx, cluster.HostReport{CanLead: true, AtRest: true, MirrorInSync: true})
 			select {
 			case <-ticker.C:
 			case <-ctx.Done():

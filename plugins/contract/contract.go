@@ -23,6 +23,12 @@ type (
 	Liveness = cluster.Liveness
 	// HeardAge is how long ago a node was heard.
 	HeardAge = cluster.HeardAge
+	// HostReport is the state of the host, as it reports it to the election.
+	HostReport = cluster.HostReport
+	// Handover is the election's request that the master make room for another node.
+	Handover = cluster.Handover
+	// Difference is a setting that has another value on another node.
+	Difference = cluster.Difference
 )
 
 // Role is what a node is in its cluster.
@@ -101,41 +107,6 @@ type VetoError struct{ Reason string }
 
 func (e *VetoError) Error() string { return "vetoed: " + e.Reason }
 
-// HostReport is how the host is.
-type HostReport struct {
-	// Clock is the host's own clock; it comes back in RoleReport.EchoClock.
-	Clock time.Duration
-	// GateOpen: work of Term may be under way.
-	GateOpen bool
-	Term     Term
-	// AtRest: nothing is under way, nor about to begin.
-	AtRest bool
-	// Heard is the last term of which the host has heard in this session that it is master, zero if none; nil: an earlier build, which does
-	// not say.
-	Heard *Term
-	// CanLead: the workload could start here; Reason says why not.
-	CanLead bool
-	Reason  string
-	Mirror  Position
-	// MirrorInSync: the mirror holds what the master has committed.
-	MirrorInSync bool
-	// Liveness is where the host's life can be watched; zero if nowhere.
-	Liveness Liveness
-	// Later is a later term than that of this node, which its mirror or a receiver has heard of; zero if none.
-	Later Term
-	// AdapterDigest is that of the adapter file that counts now; empty if it is still Premain's.
-	AdapterDigest string
-	// Set is the last in-sync set that the mirror knows; while it leads, the one that it wants recorded. Zero if none.
-	Set InSyncSet
-	// MirrorKnown: the mirror has said how it is, or there is none. NoMirror: there is none.
-	MirrorKnown, NoMirror bool
-	// MirrorAddress is that of MirrorState: the other nodes are to be told.
-	MirrorAddress string
-	// Forms is a number for the newest forms of data that the host understands; the other nodes are to be told. 0: those of version b8ea75b,
-	// which does not say.
-	Forms uint32
-}
-
 // RoleReport is what the election says of this node.
 type RoleReport struct {
 	Role Role
@@ -177,13 +148,6 @@ type Takeover struct {
 	Detection, Wait, Claim time.Duration
 	// Heard is when each other node had last been heard before the promotion, in the order of their ids.
 	Heard []HeardAge
-}
-
-// Handover is the election's wish that the master make room for another node.
-type Handover struct {
-	To string
-	// Reason is for people.
-	Reason string
 }
 
 // MembersChange changes the list of voters. One of both ids may be empty. With both, Remove comes first.
@@ -315,9 +279,6 @@ type ElectionPeer struct {
 	// Replaced: it led when it was last heard, and another node has led in a higher term since.
 	Replaced bool
 }
-
-// Difference is a setting of another node that this one has otherwise: its property key and both values.
-type Difference struct{ Setting, There, Here string }
 
 // What the host and the mirror say about messages in flight.
 type (

@@ -3,7 +3,6 @@ package rules
 import (
 	"time"
 
-	"github.com/understudy-ha/understudy/failover/election"
 	"github.com/understudy-ha/understudy/failover/interlok/packet"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
@@ -24,7 +23,7 @@ type Received struct {
 // HostChanged is the host's report; one is due at least once per HostDelay even if nothing has changed.
 type HostChanged struct {
 	At   time.Duration
-	Host election.Host
+	Host cluster.HostReport
 }
 
 // HostLost says that the host has gone, or has broken with this process.

@@ -7,6 +7,7 @@ import (
 	"github.com/understudy-ha/understudy/failover/election"
 	"github.com/understudy-ha/understudy/failover/interlok/packet"
 	"github.com/understudy-ha/understudy/failover/interlok/rules"
+	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // FuzzEvents gives a machine any events in any order: it never panics, always wants to be called again, pings no
@@ -60,7 +61,7 @@ func FuzzEvents(f *testing.F) {
 				for until := now + time.Duration(value)*200*time.Millisecond; now < until; {
 					now = min(now+hostDelay/2, m.Next(), until)
 					leads := m.State().Role == election.Master
-					step(rules.HostChanged{At: now, Host: election.Host{CanLead: true, AtRest: !leads, GateOpen: leads}})
+					step(rules.HostChanged{At: now, Host: cluster.HostReport{CanLead: true, AtRest: !leads, GateOpen: leads}})
 				}
 			case 1:
 				for until := now + time.Duration(value)*100*time.Millisecond; now < until; {
@@ -71,7 +72,7 @@ func FuzzEvents(f *testing.F) {
 				now += time.Duration(value) * 500 * time.Millisecond // A stall.
 				step(rules.Tick{At: now})
 			case 3:
-				step(rules.HostChanged{At: now, Host: election.Host{CanLead: value&1 != 0, AtRest: value&2 != 0, GateOpen: value&6 == 4}})
+				step(rules.HostChanged{At: now, Host: cluster.HostReport{CanLead: value&1 != 0, AtRest: value&2 != 0, GateOpen: value&6 == 4}})
 			case 4:
 				step(rules.HostLost{At: now})
 			case 5:

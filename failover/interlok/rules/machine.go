@@ -28,7 +28,7 @@ type Machine struct {
 	// unsaved: the term that is led in was given to be saved in the last step.
 	unsaved bool
 
-	host   election.Host
+	host   cluster.HostReport
 	hostAt time.Duration // never, before the first report
 
 	members map[packet.ID]*member

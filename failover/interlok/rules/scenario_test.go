@@ -273,7 +273,7 @@ func TestLateResign(t *testing.T) {
 	ours := w.add(true, 1)
 	w.run(30 * time.Second)
 	term := ours.machine.State().Term
-	w.step(ours, rules.HostChanged{At: w.now, Host: election.Host{GateOpen: true, Reason: "its check fails"}})
+	w.step(ours, rules.HostChanged{At: w.now, Host: cluster.HostReport{GateOpen: true, Reason: "its check fails"}})
 	w.step(ours, rules.Resign{At: w.now, Term: cluster.Term{Number: term.Number - 1, Node: term.Node}})
 	if s := ours.machine.State(); s.Role != election.Master || s.Term != term {
 		t.Errorf("while its gate is open in term %v it is %+v", term, s)

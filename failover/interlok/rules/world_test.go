@@ -70,7 +70,7 @@ type node struct {
 	frozen  time.Duration
 	waiting [][]byte
 	// The host of ours.
-	host       election.Host
+	host       cluster.HostReport
 	able       bool
 	hostFrozen time.Duration
 	nextReport time.Duration
@@ -145,7 +145,7 @@ func (w *world) start(n *node) {
 		cfg.Term = 0
 	}
 	n.machine = rules.New(cfg)
-	n.host = election.Host{CanLead: n.able, AtRest: true}
+	n.host = cluster.HostReport{CanLead: n.able, AtRest: true}
 	n.valid, n.nextReport, n.restAt, n.resigning = never, w.now, never, cluster.Term{}
 	w.step(n, rules.Tick{At: w.now})
 }

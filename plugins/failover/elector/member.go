@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/understudy-ha/understudy/failover"
-	"github.com/understudy-ha/understudy/failover/election"
 	"github.com/understudy-ha/understudy/failover/interlok"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -19,7 +18,7 @@ type electionNode interface {
 	Run(ctx context.Context) error
 	State() (failover.State, <-chan struct{})
 	AwaitMaster(ctx context.Context) error
-	Report(ctx context.Context, host election.Host) (failover.State, error)
+	Report(ctx context.Context, host cluster.HostReport) (failover.State, error)
 	HostLost(ctx context.Context) error
 	Resign(ctx context.Context, term cluster.Term, successor string) error
 	Pause(ctx context.Context, on bool) error

@@ -33,11 +33,10 @@ func (p *plugin) Session(ctx context.Context, reports <-chan contract.HostReport
 			if !open {
 				return nil
 			}
-			host := toHost(report)
 			if !promoted.IsZero() && report.Heard != nil && *report.Heard != promoted {
-				host.AtRest = false // The report is older than the promotion: the work may begin, or have begun.
+				report.AtRest = false // The report is older than the promotion: the work may begin, or have begun.
 			}
-			if state, err = node.Report(ctx, host); err != nil {
+			if state, err = node.Report(ctx, report); err != nil {
 				return err
 			}
 			clock, reported = report.Clock, true
@@ -146,9 +145,7 @@ func toPeer(peer failover.Peer) contract.ElectionPeer {
 		Mirror:  a.Standing.Mirror,
 		CanLead: a.CanLead, Obstacle: a.Obstacle, MasterID: a.Heard.Term.Node, AdapterDigest: a.AdapterDigest,
 		Hears: toHears(a.Hears), InSync: a.Standing.InSync, Observer: a.Observer, Witness: a.Witness, Left: peer.Left, Replaced: peer.Replaced,
-	}
-	for _, d := range peer.Differences {
-		converted.Differences = append(converted.Differences, contract.Difference(d))
+		Differences: peer.Differences,
 	}
 	if a.Role == election.Master {
 		converted.Term = a.Heard.Term
@@ -156,19 +153,11 @@ func toPeer(peer failover.Peer) contract.ElectionPeer {
 	return converted
 }
 
-func toHost(r contract.HostReport) election.Host {
-	return election.Host{
-		CanLead: r.CanLead, Reason: r.Reason, GateOpen: r.GateOpen, AtRest: r.AtRest,
-		Mirror: r.Mirror, InSync: r.MirrorInSync, Liveness: r.Liveness, Later: r.Later, AdapterDigest: r.AdapterDigest, Set: r.Set,
-		MirrorKnown: r.MirrorKnown, NoMirror: r.NoMirror, MirrorAddress: r.MirrorAddress, Forms: r.Forms,
-	}
-}
-
 func toRoleReport(s failover.State, clock time.Duration) contract.RoleReport {
 	return contract.RoleReport{
 		Role: toRole(s.Role), Term: s.Term, EchoClock: clock, Valid: s.Valid,
 		MasterID: s.Leader.Node, MasterTerm: s.Leader, Reason: s.Reason,
-		Takeover: toTakeover(s.Takeover), Handover: contract.Handover(s.Handover),
+		Takeover: toTakeover(s.Takeover), Handover: s.Handover,
 		ConflictsWon: s.ConflictsWon, Records: s.Records, Recorded: s.Recorded, Mirrors: strings.Fields(s.Mirrors),
 		Forms: s.Forms,
 	}

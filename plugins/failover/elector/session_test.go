@@ -14,14 +14,14 @@ import (
 // masterNode leads from the start, and notes what its host says.
 type masterNode struct {
 	electionNode
-	hosts []election.Host
+	hosts []cluster.HostReport
 }
 
 var masterState = failover.State{Role: election.Master, Term: cluster.Term{Number: 7, Node: "a"}}
 
 func (n *masterNode) State() (failover.State, <-chan struct{}) { return masterState, nil }
 
-func (n *masterNode) Report(_ context.Context, host election.Host) (failover.State, error) {
+func (n *masterNode) Report(_ context.Context, host cluster.HostReport) (failover.State, error) {
 	n.hosts = append(n.hosts, host)
 	return masterState, nil
 }
