@@ -13,9 +13,9 @@ import (
 // ErrStopped is returned by calls to a node whose Run has ended.
 var ErrStopped = errors.New("the failover node has stopped")
 
-// Front is where a node that belongs to one goroutine, that of its Run, meets all others: the state that it has published,
-// and the calls that wait for its loop. It knows no rules, so that nodes of every wire have the same. The methods may be
-// called from any goroutine; Begin, End and Publish are for the one of Run.
+// Front connects the goroutine of a node's Run with all other goroutines. It holds the state that the node has published, and the calls
+// that wait for its loop. It knows no rules, so nodes of every wire use it. Begin, End, Publish and PublishStopped are for the goroutine of
+// Run; the other methods may be called from any goroutine.
 type Front struct {
 	name    string
 	running atomic.Bool
@@ -31,7 +31,7 @@ type Front struct {
 func NewFront(name string) *Front {
 	return &Front{
 		name: name, calls: make(chan func()), done: make(chan struct{}),
-		state: State{Role: election.Starting, Reason: "not running yet"}, changed: make(chan struct{}),
+		state: State{Decision: election.Decision{Role: election.Starting, Reason: "not running yet"}}, changed: make(chan struct{}),
 	}
 }
 
@@ -78,6 +78,11 @@ func (f *Front) Publish(state State) {
 		close(f.changed)
 		f.changed = make(chan struct{})
 	}
+}
+
+// PublishStopped publishes the last state of a node: it does not lead, for a reason.
+func (f *Front) PublishStopped(reason string) {
+	f.Publish(State{Decision: election.Decision{Role: election.Standby, Reason: reason}})
 }
 
 // State returns the state and a channel that is closed at its next change, renewals of Valid excepted. The state is a

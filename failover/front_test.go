@@ -23,10 +23,10 @@ func TestFrontIsALevel(t *testing.T) {
 		waiting := make(chan error, 1)
 		go func() { waiting <- front.AwaitMaster(t.Context()) }()
 
-		front.Publish(failover.State{Role: election.Standby})
+		front.Publish(failover.State{Decision: election.Decision{Role: election.Standby}})
 		<-changed
 		_, changed = front.State()
-		front.Publish(failover.State{Role: election.Standby, Valid: time.Second})
+		front.Publish(failover.State{Decision: election.Decision{Role: election.Standby}, Valid: time.Second})
 		select {
 		case <-changed:
 			t.Error("a renewal is announced as a change")
@@ -35,8 +35,8 @@ func TestFrontIsALevel(t *testing.T) {
 		if state, _ := front.State(); state.Valid != time.Second {
 			t.Errorf("the renewal is lost: %+v", state)
 		}
-		front.Publish(failover.State{Role: election.Candidate})
-		front.Publish(failover.State{Role: election.Master})
+		front.Publish(failover.State{Decision: election.Decision{Role: election.Candidate}})
+		front.Publish(failover.State{Decision: election.Decision{Role: election.Master}})
 		<-changed
 		if state, _ := front.State(); state.Role != election.Master {
 			t.Errorf("a slow watcher sees %+v", state)

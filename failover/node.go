@@ -16,30 +16,11 @@ import (
 
 // State is what the election says of this node.
 type State struct {
-	// Role is Starting, Standby or Master.
-	Role election.Role
-	// Term is the one held while Role is Master.
-	Term cluster.Term
-	// Leader is the term of the master that this node believes in, itself included; zero if there is none.
-	Leader cluster.Term
+	election.Decision
 	// Valid is how long after the last Report the host may work. 0 if it may not.
 	Valid time.Duration
-	// Reason is for people.
-	Reason string
-	// Takeover tells how this mastership came about; nil while Role is not Master.
-	Takeover *election.Takeover
-	// Handover is the election's wish that this master make room for another node; zero if there is none.
-	Handover cluster.Handover
-	// ConflictsWon counts the other masters that have stood down for this one in its term.
-	ConflictsWon uint64
-	// Records: this master has the mirror's in-sync sets recorded by the voters; Recorded is the version of the last one of
-	// Term that a majority has on disk.
-	Records  bool
-	Recorded uint64
-	// Mirrors are the addresses of the other nodes' mirrors, as far as they tell them, with blanks between: states are compared.
+	// Mirrors are the addresses of the other nodes' mirrors, separated by blanks. It is no slice, so that states can be compared.
 	Mirrors string
-	// Forms is that of election.State.
-	Forms uint32
 }
 
 // Status is for people and metrics.
@@ -72,16 +53,9 @@ type Status struct {
 
 // Peer is another node, as this one heard it.
 type Peer struct {
-	ID string
-	// Age is since anything was last heard from it.
+	election.Peer
+	// Age is the time since it was last heard.
 	Age time.Duration
-	// Left: it has ended in order since.
-	Left bool
-	// Replaced: it led when it was last heard, and another node has led in a higher term since.
-	Replaced bool
-	About    election.About
-	// Differences are the settings that it has otherwise than this node.
-	Differences []cluster.Difference
 }
 
 // Node is one member of the cluster. All methods but Run may be called from any goroutine.
@@ -171,7 +145,7 @@ func (n *Node) Run(ctx context.Context) error {
 	// Later than any earlier start, even if the clock was set back meanwhile.
 	boot := max(n.saved.Boot+1, uint64(max(time.Now().UnixNano(), 1)))
 	if err := n.store.SaveTerm(n.saved.Term, boot); err != nil {
-		n.front.Publish(State{Role: election.Standby, Reason: "stopped: " + err.Error()})
+		n.front.PublishStopped("stopped: " + err.Error())
 		return err
 	}
 	n.saved.Boot = boot
@@ -190,7 +164,7 @@ func (n *Node) Run(ctx context.Context) error {
 	n.log.Info("Failover Manager has started", "node", n.cfg.NodeID, "cluster", n.cfg.Cluster)
 
 	err := n.loop(ctx)
-	n.front.Publish(State{Role: election.Standby, Reason: "the node has stopped"})
+	n.front.PublishStopped("the node has stopped")
 	return err
 }
 
@@ -376,12 +350,7 @@ func (n *Node) execute(action election.Action) error {
 // publishMachine makes the machine's state known if it has changed.
 func (n *Node) publishMachine() {
 	s := n.machine.State()
-	n.front.Publish(State{
-		Role: s.Role, Term: s.Term, Leader: s.Leader, Reason: s.Reason,
-		Valid: max(s.Lease-n.reportedAt, 0), Takeover: s.Takeover, Handover: s.Handover,
-		ConflictsWon: s.ConflictsWon, Records: s.Records, Recorded: s.Recorded,
-		Mirrors: n.mirrors, Forms: s.Forms,
-	})
+	n.front.Publish(State{Decision: s.Decision, Valid: max(s.Lease-n.reportedAt, 0), Mirrors: n.mirrors})
 }
 
 // State returns the state and a channel that is closed at its next change, renewals of Valid excepted. The
@@ -451,7 +420,7 @@ func (n *Node) Status(ctx context.Context) (Status, error) {
 			status.Watched, status.WatchConnected = n.watched, n.watcher.Connected(n.watched)
 		}
 		for _, peer := range n.machine.Peers() {
-			status.Peers = append(status.Peers, Peer{ID: peer.ID, Age: now - peer.At, Left: peer.Left, Replaced: peer.Replaced, About: peer.About, Differences: peer.Differences})
+			status.Peers = append(status.Peers, Peer{Peer: peer, Age: now - peer.At})
 		}
 	})
 	return status, err

@@ -8,34 +8,40 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// State is what a machine has decided.
-type State struct {
+// Decision is what the election has decided for this node, as its host has to know it.
+type Decision struct {
 	// Role is never Candidate: to the outside that is a standby.
 	Role Role
 	// Term is the one held while Role is Master.
 	Term cluster.Term
-	// Leader is the master that this node believes in, itself included; the zero term if none.
+	// Leader is the term of the master that this node follows, or its own; zero if there is none.
 	Leader cluster.Term
+	// Reason is for people.
 	Reason string
+	// Takeover tells how this mastership came about; nil if this node does not lead.
+	Takeover *Takeover
+	// Handover asks this master to make room for another node; zero if nothing asks for that.
+	Handover cluster.Handover
+	// ConflictsWon counts the other masters that have stood down for this one in its term.
+	ConflictsWon uint64
+	// Records: this node is a master whose in-sync sets the voters record. Recorded is the version of the last set of Term that a majority has
+	// on disk.
+	Records  bool
+	Recorded uint64
+	// Forms is the greatest number of forms that every node understands: see cluster.HostReport.
+	Forms uint32
+}
+
+// State is the state of a machine. Its times are by the clock of the events.
+type State struct {
+	Decision
 	// Obstacle is why this node could not lead now; empty if it could, or leads.
 	Obstacle string
 	// Since is when the role began.
 	Since time.Duration
-	// Lease is until when this node's host may work, by the clock of the events; never later than the moment
-	// when the others may begin to miss it. Zero if this node does not lead or does not vouch for its host.
+	// Lease is until when this node's host may work; never later than the moment when the others may begin to miss it. Zero if this node does
+	// not lead or does not vouch for its host.
 	Lease time.Duration
-	// Takeover tells how this mastership came about; nil if this node does not lead.
-	Takeover *Takeover
-	// Handover is the wish that this master make room for another node; zero if there is none.
-	Handover cluster.Handover
-	// ConflictsWon counts the other masters that have stood down for this one in its term.
-	ConflictsWon uint64
-	// Records: as a master, the mirror's in-sync sets are recorded by the voters. Recorded is the version of the last one of
-	// Term that a majority has on disk.
-	Records  bool
-	Recorded uint64
-	// Forms is the greatest number of forms that every node understands: see HostReport.Forms.
-	Forms uint32
 }
 
 // Quorum is the state of the voting, for people.
@@ -119,7 +125,7 @@ type Peer struct {
 
 // State returns the state at the time of the last event.
 func (m *Machine) State() State {
-	s := State{Role: m.role.current(), Since: m.role.since, Forms: m.forms()}
+	s := State{Decision: Decision{Role: m.role.current(), Forms: m.forms()}, Since: m.role.since}
 	s.Reason, s.Obstacle = m.explain()
 	switch master := m.role.master(); {
 	case master != nil && !master.lease.promoted():

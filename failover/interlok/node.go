@@ -72,7 +72,7 @@ func (n *Node) Run(ctx context.Context) error {
 	// As failover.Node counts, so that the wire can be changed later.
 	n.saved.Boot = max(n.saved.Boot+1, uint64(max(time.Now().UnixNano(), 1)))
 	if err := n.store.SaveTerm(n.saved.Term, n.saved.Boot); err != nil {
-		n.front.Publish(failover.State{Role: election.Standby, Reason: "stopped: " + err.Error()})
+		n.front.PublishStopped("stopped: " + err.Error())
 		return err
 	}
 	var random [16]byte
@@ -85,7 +85,7 @@ func (n *Node) Run(ctx context.Context) error {
 	n.machine = rules.New(cfg)
 	n.greet()
 	err := n.loop(ctx)
-	n.front.Publish(failover.State{Role: election.Standby, Reason: "the node has stopped"})
+	n.front.PublishStopped("the node has stopped")
 	return err
 }
 
@@ -214,10 +214,7 @@ func (n *Node) send(s rules.Send) {
 // publishMachine makes the machine's state known if it has changed.
 func (n *Node) publishMachine() {
 	s := n.machine.State()
-	n.front.Publish(failover.State{
-		Role: s.Role, Term: s.Term, Leader: s.Leader, Reason: s.Reason,
-		Valid: max(s.Lease-n.reportedAt, 0), Takeover: s.Takeover,
-	})
+	n.front.Publish(failover.State{Decision: s.Decision, Valid: max(s.Lease-n.reportedAt, 0)})
 }
 
 // State returns the state and a channel that is closed at its next change, renewals of Valid excepted. The state is a
@@ -281,7 +278,8 @@ func (n *Node) Status(ctx context.Context) (failover.Status, error) {
 		status.State, _ = n.State()
 		status.Lease = max(n.machine.State().Lease-now, 0)
 		for _, member := range n.machine.Members() {
-			status.Peers = append(status.Peers, failover.Peer{ID: member.ID, Age: now - member.At, About: about(member)})
+			peer := election.Peer{ID: member.ID, At: member.At, About: about(member)}
+			status.Peers = append(status.Peers, failover.Peer{Peer: peer, Age: now - member.At})
 		}
 	})
 	return status, err

@@ -27,7 +27,7 @@ type Member struct {
 
 // State returns the state at the time of the last event.
 func (m *Machine) State() election.State {
-	s := election.State{Role: m.role, Since: m.since}
+	s := election.State{Decision: election.Decision{Role: m.role}, Since: m.since}
 	s.Reason, s.Obstacle = m.explain()
 	if m.role == election.Master {
 		s.Term, s.Leader, s.Takeover = m.mastership.term, m.mastership.term, m.mastership.takeover

@@ -17,7 +17,7 @@ type masterNode struct {
 	hosts []cluster.HostReport
 }
 
-var masterState = failover.State{Role: election.Master, Term: cluster.Term{Number: 7, Node: "a"}}
+var masterState = failover.State{Decision: election.Decision{Role: election.Master, Term: cluster.Term{Number: 7, Node: "a"}}}
 
 func (n *masterNode) State() (failover.State, <-chan struct{}) { return masterState, nil }
 
