@@ -167,7 +167,7 @@ func fromHears(a *failoverv1.About) []election.Hearing {
 }
 
 func toSafety(s election.Safety) *failoverv1.Safety {
-	if !s.Told {
+	if !s.Known {
 		return nil
 	}
 	return &failoverv1.Safety{Evidence: s.Evidence, Unclean: s.Unclean, DriftMillionths: uint32(math.Round(s.Drift * 1e6))}
@@ -177,7 +177,7 @@ func fromSafety(s *failoverv1.Safety) election.Safety {
 	if s == nil {
 		return election.Safety{}
 	}
-	return election.Safety{Told: true, Evidence: s.GetEvidence(), Unclean: s.GetUnclean(), Drift: float64(s.GetDriftMillionths()) / 1e6}
+	return election.Safety{Known: true, Evidence: s.GetEvidence(), Unclean: s.GetUnclean(), Drift: float64(s.GetDriftMillionths()) / 1e6}
 }
 
 func toPause(p election.Pause) *failoverv1.Pause {

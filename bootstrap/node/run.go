@@ -318,7 +318,7 @@ func ownPlace(properties map[string]string) (listen, advertised netip.Addr, err 
 	}
 	if cfg.SocketMode == failover.TCP {
 		place, err := tcp.OptionsFrom(cfg).Locate()
-		return place.Listen, place.Told, err
+		return place.Listen, place.Advertised, err
 	}
 	choose := func() (failover.NIC, error) { return failover.NICTowards(cfg.Group) }
 	if cfg.Interface != "" {

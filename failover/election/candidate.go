@@ -18,8 +18,8 @@ type presence struct {
 type turn struct {
 	// from is since when this node misses a master and could lead; never while it does not. It must not claim before notBefore.
 	from, notBefore time.Duration
-	// yieldUntil gives the others precedence after this node has resigned; the successor that the last master has named need not yield. Once one of them
-	// has taken over, and this node has told them that it is still there (stays), they only claim first.
+	// After a resignation this node does not claim before yieldUntil, unless it is the named successor. stays: it has heard the next master and
+	// has told the others that it is still there. It may claim again then, but until yieldUntil only after them.
 	yieldUntil time.Duration
 	stays      bool
 	// heardOut: another node has listened for a whole delay after the start, and has heard of no master.
@@ -60,7 +60,7 @@ type passedClaim struct {
 func (m *Machine) claimOf(term cluster.Term) Claim {
 	set := m.host.heldSet(m.cfg.ID)
 	if last := &m.vote.Set; len(last.Members) == 0 && last.Stamp().Compare(set) > 0 {
-		set = last.Stamp() // There is nothing to hold since then, which a voter that was away has not heard.
+		set = last.Stamp() // Every mirror holds an empty set. The claim names it for a voter that has not heard of it.
 	}
 	return Claim{
 		Term: term, Standing: m.standing(), HeardTerm: m.leader.term, HeardSequence: m.leader.sequence,
@@ -92,7 +92,7 @@ func (m *Machine) newClaim(term cluster.Term) *claim {
 	case cause == Resigned:
 		c.until = m.now + 1 // The next step: the term must be on disk first.
 	default:
-		// Nobody is there to answer but perhaps the silent master itself: a moment for its last word.
+		// No peer is there to answer. The silent master gets a moment to object.
 		c.until = m.now + m.cfg.Stagger()
 	}
 	c.repeatAt = m.now + m.cfg.Window()/3
@@ -237,7 +237,7 @@ func (m *Machine) backOff() time.Duration {
 	return wait
 }
 
-// pursueMajority is what a candidate does that needs one.
+// pursueMajority is pursue for a candidate that needs a majority.
 func (m *Machine) pursueMajority(own *claim) {
 	switch {
 	case m.now >= own.notBefore && m.grantedByMajority(own):

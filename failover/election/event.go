@@ -21,8 +21,8 @@ type Received struct {
 	Message *Message
 }
 
-// HostChanged is the host's report; one is due at least once per delay even if nothing has changed, because
-// the machine vouches for the host only as long as it speaks.
+// HostChanged is the host's report; one is due at least once per delay even if nothing has changed, because the machine vouches for the
+// host only as long as it speaks. The report's Clock, Term and Heard are for the session with the host; the machine does not read them.
 type HostChanged struct {
 	At   time.Duration
 	Host cluster.HostReport
@@ -50,8 +50,8 @@ type SetPause struct {
 	On bool
 }
 
-// ChangeMembers adds a voter or removes one; see Machine.Change for what becomes of it. With both names the one is removed
-// if the other could take its place; that is the next event then.
+// ChangeMembers adds a voter or removes one; see Machine.Change for what becomes of it. With both names only Remove is
+// removed, and only if Add could take its place; adding that node takes another event.
 type ChangeMembers struct {
 	At          time.Duration
 	Remove, Add string
@@ -74,7 +74,7 @@ type PeerLives struct {
 }
 
 // SaveFailed says that a SaveTerm or SaveVote could not be executed. The actions that followed it must not be executed
-// either, but for a Demote: no disk keeps a host at work. This event is the next one.
+// either, except a Demote: a broken disk must not keep a host at work. This event has to be the next one.
 type SaveFailed struct {
 	At     time.Duration
 	Reason string
@@ -82,7 +82,7 @@ type SaveFailed struct {
 	Done int
 }
 
-// OldLife is a message that does not count, because a life of its sender with the greater number Boot is known.
+// OldLife is a message that does not count, because its sender has been heard with the greater boot number Boot.
 type OldLife struct {
 	At      time.Duration
 	Message *Message

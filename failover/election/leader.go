@@ -11,7 +11,7 @@ import (
 type leader struct {
 	term     cluster.Term
 	sequence uint64
-	// at is when the last heartbeat was heard, by whomever; direct when this node itself heard one.
+	// at is when any node heard the last heartbeat; direct when this node itself heard one.
 	at, direct time.Duration
 	// since is when the first heartbeat of the term was heard.
 	since      time.Duration
@@ -20,10 +20,10 @@ type leader struct {
 	secondHand bool
 }
 
-// ending is the word of a master that its term is over.
+// ending is a master's announcement that its term is over.
 type ending struct {
 	term cluster.Term
-	// sequence is that up to which heartbeats of the term no longer count, at is when the word was heard.
+	// Heartbeats of the term up to sequence no longer count. at is when the announcement was heard.
 	sequence uint64
 	at       time.Duration
 }
@@ -42,10 +42,10 @@ func (m *Machine) observe(at time.Duration, term cluster.Term, sequence uint64, 
 		return
 	}
 	if term.Node == m.ended.term.Node && term.Number < m.ended.term.Number && m.now < m.ended.at+m.cfg.Suspicion() {
-		return // A node leads in one term at a time: this word is late. (Later it may be one that has lost its disk.)
+		return // A late message of an earlier term of the same node. After S it may come from a node that has lost its disk.
 	}
 	if term == m.ended.term {
-		m.ended.term = cluster.Term{} // A later heartbeat: its end was a rumour.
+		m.ended.term = cluster.Term{} // A later heartbeat shows that the term has not ended.
 	}
 	next := leader{term: term, sequence: sequence, at: at, direct: never, since: at}
 	if direct {
@@ -85,7 +85,7 @@ func (m *Machine) observe(at time.Duration, term cluster.Term, sequence uint64, 
 		m.masterHost.gone = evidence{}
 		m.report(Contradicted, term.Node, "its host's port refused a connection, and it is heard all the same in term %v: does a firewall reset connections?", term)
 	}
-	// One more than it is: so the next claim has not to wait for the disk.
+	// The next number is saved in advance, so that a claim does not wait for the disk.
 	m.save(min(m.highest+1, math.MaxInt64))
 	m.noteSecondHand()
 	m.turn.from, m.turn.failed = never, 0

@@ -37,9 +37,9 @@ type Config struct {
 	// Vote and Pause are what was saved.
 	Vote  Vote
 	Pause Pause
-	// Drift is by which part the rate of any clock may differ from the true one, at most.
+	// Drift is the greatest error in the rate of any clock, as a fraction.
 	Drift float64
-	// Evidence frees voters: without a quorum it always counts.
+	// Evidence: a voter's promise ends when the master's process is seen to be gone. Without a quorum such evidence always counts.
 	Evidence bool
 	// Preempt: a node of higher priority that has been there for PreemptDelay takes over from a healthy master.
 	Preempt      bool
@@ -57,7 +57,7 @@ type Config struct {
 // Lease is how long an acknowledgement of a majority is good for: S less what both clocks may be wrong.
 func (c Config) Lease() time.Duration { return c.certain(c.Suspicion()) }
 
-// certain is the part of a time on another node's clock that has certainly not passed there before it has here.
+// certain shortens a duration by the drift of two clocks: when the result has passed here, d has not yet passed on the other node.
 func (c Config) certain(d time.Duration) time.Duration {
 	return time.Duration(float64(d) * (1 - c.Drift) / (1 + c.Drift))
 }
@@ -147,7 +147,7 @@ func New(cfg Config) *Machine {
 	drift := math.Round(cfg.Drift*1e6) / 1e6 // Rounded as on the wire, so that both sides compare the same value.
 	m.settings = Settings{
 		Delay: cfg.Delay, Retries: cfg.Retries, Members: cfg.Members, Preempt: cfg.Preempt, PreemptDelay: cfg.PreemptDelay,
-		Safety: Safety{Told: true, Evidence: cfg.Evidence, Unclean: cfg.Unclean, Drift: drift},
+		Safety: Safety{Known: true, Evidence: cfg.Evidence, Unclean: cfg.Unclean, Drift: drift},
 	}
 	if v := &m.vote; v.Disk == 0 || v.Node != cfg.ID {
 		v.Disk, v.Voted = cfg.Boot, false
@@ -199,7 +199,7 @@ func (m *Machine) Step(event Event) []Action {
 		m.resign(e.Term, e.Successor)
 	case Leave:
 		m.advance(e.At)
-		if !m.role.is(Master) { // Else its host may still work, and the others have to wait until that is certainly over.
+		if !m.role.is(Master) { // A master's host may still work, so the others have to wait until they miss it.
 			m.send(Presence{Leaves: true})
 		}
 		return m.out
@@ -213,7 +213,7 @@ func (m *Machine) Step(event Event) []Action {
 		m.advance(e.At)
 		m.changeRefusal = m.changeMembers(e)
 	default:
-		panic("election: an event that Step does not know") // Not to name it keeps events off the heap.
+		panic("election: an event that Step does not know") // Printing the event here would move every event to the heap.
 	}
 	switch data := m.role.data.(type) {
 	case starting, standby:
@@ -299,9 +299,10 @@ func (m *Machine) advance(at time.Duration) {
 	}
 }
 
+// hostChanged takes a report of the host. When the host has come to rest after a lost term, the end of that term is announced.
 func (m *Machine) hostChanged(host cluster.HostReport) {
 	if !m.host.speaks(m.now) {
-		// A host that was stopped may have begun this report before: the next one tells how it is now, and which set its mirror knows.
+		// A host that was suspended may have made this report before that. Only the next one is sure to be up to date.
 		m.mirrors.setAt = m.now
 		if m.host.at != never {
 			m.turn.notBefore = max(m.turn.notBefore, m.now+m.cfg.Delay)
@@ -332,7 +333,7 @@ func (m *Machine) hasten() {
 	}
 }
 
-// speakUp tells the others at once how this node is, but not more often than once per Stagger, so that a state that changes all the time
+// speakUp sends this node's state at once, but not more often than once per Stagger, so that a state that changes all the time
 // does not flood them.
 func (m *Machine) speakUp() {
 	if master := m.role.master(); master != nil {
@@ -342,8 +343,7 @@ func (m *Machine) speakUp() {
 	m.presence.next = min(m.presence.next, max(m.now, m.presence.saidAt+m.cfg.Stagger()))
 }
 
-// save writes a term number to disk if a lower one is there, so that after a restart no lower term is claimed than one in which this node
-// has led.
+// save writes a term number to disk if it is higher than the saved one, so that no term is used twice, even after a restart.
 func (m *Machine) save(number uint64) {
 	if number > m.saved {
 		m.saved = number
@@ -402,7 +402,7 @@ func (m *Machine) unready() string {
 	return m.host.obstacle(m.now)
 }
 
-// canLead reports whether there is no obstacle. It is called at each event, and unlike obstacle builds no text about the mirror.
+// canLead reports whether there is no obstacle.
 func (m *Machine) canLead() bool {
 	return !m.cfg.Observer && m.unready() == "" && m.mirrorObstacle() == ""
 }
@@ -447,8 +447,8 @@ func (m *Machine) sendTo(to string, body Body) {
 	m.do(Send{To: to, Message: msg})
 }
 
-// heard is the last sign of a master's life that this node can testify: its own, if it vouches for its host, or that of the master that it
-// follows. A term that has ended is not testified.
+// heard is the last heartbeat that this node tells the others of: its own, if it vouches for its host, or that of the master that it
+// follows. It is zero once that term has ended.
 func (m *Machine) heard() Heard {
 	switch master := m.role.master(); {
 	case master != nil && !master.muted:

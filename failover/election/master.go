@@ -120,8 +120,8 @@ func (m *Machine) announce(master *mastership) {
 	master.nextBeat = min(master.nextBeat, master.support.At+m.cfg.Stagger())
 }
 
-// resign gives up a term on the host's word that no work is under way. The word counts for that term only: it may be late, and the host
-// work again in a later one.
+// resign gives up a term because the host says that no work is under way. That counts for the named term only: the call may arrive late,
+// when the host works again in a later term.
 func (m *Machine) resign(term cluster.Term, successor string) {
 	master := m.role.master()
 	leads := master != nil && term == master.term
@@ -136,7 +136,7 @@ func (m *Machine) resign(term cluster.Term, successor string) {
 	m.hostChanged(m.host.HostReport)
 }
 
-// stepDown ends a mastership whose host is at rest. It is said three times, and the others may claim before this node does.
+// stepDown ends a mastership whose host is at rest. The resignation is sent three times, and the others may claim before this node does.
 func (m *Machine) stepDown(master *mastership, reason, successor string) {
 	term, last := master.term, master.support.Beats+1
 	m.becomeStandby(reason)
@@ -145,11 +145,11 @@ func (m *Machine) stepDown(master *mastership, reason, successor string) {
 	m.ended.term, m.ended.sequence, m.ended.at = term, last, m.now
 	m.noteSuccessor(term, successor)
 	m.turn.yieldUntil, m.turn.stays = m.now+m.cfg.Suspicion(), false
-	word := m.resignation(term, last, successor)
+	resignation := m.resignation(term, last, successor)
 	for range 3 {
-		m.send(word)
+		m.send(resignation)
 	}
-	m.observe(m.now, word.SupersededBy, 0, false)
+	m.observe(m.now, resignation.SupersededBy, 0, false)
 }
 
 // resignation is the message that ends a term. If the host knows of a later term, the message names it: a node that has not heard the new

@@ -48,7 +48,7 @@ type Message struct {
 	Body     Body
 }
 
-// About is how the sender is; it comes with every message.
+// About is the state of the sender; every message carries it.
 type About struct {
 	Role     Role
 	Standing Standing
@@ -56,7 +56,8 @@ type About struct {
 	CanLead bool
 	// Obstacle is why not, for people; in heartbeats and presences only.
 	Obstacle string
-	// GateOpen: the sender's host may still be working. AtRest: nothing is under way there.
+	// GateOpen: the sender's host may still be working. AtRest: nothing is under way there. Both are false until the host has reported,
+	// and while its work begins or ends.
 	GateOpen, AtRest bool
 	Heard            Heard
 	// Hears are the nodes that the sender has heard lately, in the order of their ids; in heartbeats and presences only.
@@ -64,25 +65,25 @@ type About struct {
 	Settings
 	// AdapterDigest should be the same on all nodes, too.
 	AdapterDigest string
-	// Pause is the last word on it that the sender knows.
+	// Pause is the latest pause or resume that the sender knows of.
 	Pause Pause
 	// Observer: the sender watches and never acts. Witness: it votes and never leads.
 	Observer, Witness bool
-	// Set is that of the last in-sync set which the sender's mirror knows, if it is in it. MirrorKnown: its host has said
-	// so lately, or that there is no mirror. Lacks is a later set by which it does not hold what is
-	// committed: see Machine.missing.
+	// Set is the last in-sync set that the sender's mirror knows, if the sender is a member of it. MirrorKnown: its host has lately reported the
+	// state of the mirror, or that there is none. Lacks is a later set whose committed messages the mirror does not hold: see
+	// mirrorCheck.missingSet.
 	Set         cluster.SetStamp
 	MirrorKnown bool
 	Lacks       cluster.SetStamp
 	// MirrorAddress is where the sender's mirror can be reached; empty if that need not be told.
 	MirrorAddress string
-	// Forms is HostReport.Forms.
+	// Forms is the number from the report of the sender's host.
 	Forms uint32
 	// Address is where the sender alone can be reached; empty if nowhere.
 	Address string
-	// Voters are those that the sender knows; in heartbeats and presences only.
+	// Voters is the list on the sender's disk; in heartbeats and presences only.
 	Voters quorum.Voters
-	// Disk is that on which the sender keeps its promises: see Voters.
+	// Disk identifies the sender's vote file: see quorum.Voters.
 	Disk   uint64
 	Claims Claims
 	// Unheard are nodes that the sender does not hear, because it has heard a later life of them; in heartbeats and presences only.
@@ -98,9 +99,9 @@ type Unheard struct {
 
 // Claims tells what has become of a node's claims since its start. A voter that has granted a failed claim is free to follow another master.
 type Claims struct {
-	// Won is the number of the last term in which it was elected, Withdrawn that of the last claim which came to nothing: so did all
-	// between the two. A node that was elected binds its voters, also if its host has never worked: else an earlier master could go on
-	// with those that have not heard of it.
+	// Won is the number of the last term in which the node was elected, Withdrawn that of its last claim that failed. All its claims between
+	// the two have failed as well. An election counts even if the host has never worked: otherwise an earlier master could go on with the
+	// voters that have not heard of it.
 	Won, Withdrawn uint64
 }
 
@@ -114,9 +115,10 @@ type Settings struct {
 	Safety       Safety
 }
 
-// Safety is what a node takes for safe enough, and the others, too, when they count on its vote. See Config.
+// Safety holds the settings that other nodes rely on when they count on this node's vote. See Config.
 type Safety struct {
-	Told              bool
+	// Known is false if the message did not carry these settings; the other fields are zero then, and are not compared.
+	Known             bool
 	Evidence, Unclean bool
 	Drift             float64
 }
@@ -131,7 +133,7 @@ type Body interface {
 type Heartbeat struct {
 	Term     cluster.Term
 	Sequence uint64
-	// Members are the other nodes, the one that would claim first first.
+	// Members are the other nodes, in the order in which they would claim.
 	Members []string
 	// Liveness is where the life of the master's host can be watched.
 	Liveness cluster.Liveness
@@ -140,7 +142,7 @@ type Heartbeat struct {
 	Set cluster.InSyncSet
 }
 
-// Presence says that any other node lives.
+// Presence says that a node lives which does not lead.
 type Presence struct {
 	// Asks: the sender wants to know the master, which answers with a heartbeat at once.
 	Asks bool
@@ -160,7 +162,7 @@ type Claim struct {
 	Resigned bool
 	// Voters is the stamp of the claimant's list of voters.
 	Voters quorum.Stamp
-	// Set is that of the last in-sync set which the claimant's mirror knows, if it is in it; else zero.
+	// Set is the last in-sync set that the claimant's mirror knows, if the claimant is a member of it; else zero.
 	Set cluster.SetStamp
 }
 
@@ -193,7 +195,7 @@ func (v Verdict) String() string {
 // Answer answers a claim.
 type Answer struct {
 	Claim cluster.Term
-	// Boot is the number of the life that has claimed: a later one, on another disk, may claim the same term.
+	// Boot is the claimant's boot number: after a restart with another disk it may claim the same term again.
 	Boot    uint64
 	Verdict Verdict
 	// Vote: the sender is a voter, and its grant is on its disk. Without a quorum a grant is only advice.

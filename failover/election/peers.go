@@ -85,7 +85,7 @@ func (m *Machine) patience(id string) time.Duration {
 	return m.cfg.Suspicion()
 }
 
-// noteSender takes in how the sender of a message is. It returns nil if the message must be dropped, and whether the message is the latest
+// noteSender records the state of a message's sender. It returns nil if the message must be dropped, and whether the message is the latest
 // of its sender, since one may overtake another on the way.
 func (m *Machine) noteSender(at time.Duration, msg *Message) (p *peer, latest bool) {
 	if msg.From == m.cfg.ID {
@@ -157,8 +157,8 @@ func (m *Machine) compareSettings(p *peer) {
 	}
 }
 
-// differences compares another node's settings with this one's. Drift and evidence matter where a vote is counted on; and
-// that the safety differs where only one of both has a quorum goes without saying.
+// differences compares another node's settings with this one's. Drift and evidence matter only with a quorum. Where
+// failover.members differs, the safety settings are not compared: their defaults follow from it.
 func (m *Machine) differences(theirs Settings) (all []cluster.Difference) {
 	ours := m.settings
 	if theirs == ours {
@@ -174,7 +174,7 @@ func (m *Machine) differences(theirs Settings) (all []cluster.Difference) {
 	compare("failover.members", theirs.Members, ours.Members)
 	compare("failover.preempt", theirs.Preempt, ours.Preempt)
 	compare("failover.preempt.delay", theirs.PreemptDelay, ours.PreemptDelay)
-	if !theirs.Safety.Told || theirs.Members != ours.Members {
+	if !theirs.Safety.Known || theirs.Members != ours.Members {
 		return all
 	}
 	compare("failover.unclean", theirs.Safety.Unclean, ours.Safety.Unclean)
@@ -214,16 +214,16 @@ func (m *Machine) asked() map[string]bool {
 			ids[p.id] = true
 		}
 	}
-	for _, id := range m.unheardMembers() {
+	for _, id := range m.unknownMembers() {
 		ids[id] = true
 	}
 	return ids
 }
 
-// position counts the nodes that should claim before this one. A node that was listed and never heard is among them: nothing is known
-// against it.
+// position counts the nodes that should claim before this one. A node that the last master listed and this one never
+// heard is among them, because it may be the better one.
 func (m *Machine) position() int {
-	ahead := len(m.unheardMembers())
+	ahead := len(m.unknownMembers())
 	for _, p := range m.peers {
 		if p.live(m.now) && m.now >= p.behindOthersUntil && p.about.CanLead &&
 			(m.now < m.turn.yieldUntil || outranks(p.about.Standing, p.id, m.standing(), m.cfg.ID)) {
@@ -233,7 +233,8 @@ func (m *Machine) position() int {
 	return ahead
 }
 
-func (m *Machine) unheardMembers() []string {
+// unknownMembers are the nodes that the last master listed and this node has never heard.
+func (m *Machine) unknownMembers() []string {
 	var ids []string
 	for _, id := range m.leader.members {
 		if id != m.cfg.ID && id != m.leader.term.Node && m.peers.find(id) == nil {

@@ -81,8 +81,8 @@ func consistent(msg *Message) bool {
 	return false
 }
 
-// noteRivalStoodDown ends a conflict that this master has won, and announces it again: what the other one has told the world meanwhile, for
-// example whose an address is, has to be put right.
+// noteRivalStoodDown ends a conflict that this master has won. The host hears of it by ConflictsWon, so that it can take back what the rival
+// has claimed meanwhile, such as a shared address.
 func (m *Machine) noteRivalStoodDown(msg *Message) {
 	master := m.role.master()
 	if master == nil || msg.From != master.rival {
@@ -251,9 +251,9 @@ func (m *Machine) receiveAnswer(p *peer, disk uint64, a Answer) {
 	m.highest = max(m.highest, a.Highest)
 	if m.quorum() && !m.role.is(Master) {
 		if last := m.vote.Set; !a.Set.IsZero() && last.Supersedes(a.Set) {
-			m.sendTo(p.id, Answer{Claim: a.Claim, Verdict: Defer, Highest: m.highest, Set: last}) // It refuses for one that is out of date.
+			m.sendTo(p.id, Answer{Claim: a.Claim, Verdict: Defer, Highest: m.highest, Set: last}) // The voter refuses because of a set that is out of date.
 		}
-		m.takeSet(a.Set) // It asks no more in vain, and says why.
+		m.takeSet(a.Set) // With the set this node stops claiming, and its status says why.
 	}
 	own := m.role.claim()
 	if own == nil || a.Claim != own.body.Term || a.Boot != 0 && a.Boot != m.self.boot {

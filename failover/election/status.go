@@ -80,10 +80,10 @@ func (m *Machine) unacknowledged(master *mastership, id string) bool {
 	return m.peers.hears(id, m.now) && m.now-max(master.support.Of(id).At, m.role.since) > m.cfg.Suspicion()
 }
 
-// Pause returns the last word on promotions.
+// Pause returns the latest pause or resume of promotions.
 func (m *Machine) Pause() Pause { return m.pause }
 
-// Order lists the live peers that can lead as they would claim if the master went now, best first. One whose mastership has just
+// Order lists the live peers that can lead as they would claim if the master went now, best first. A peer whose mastership has just
 // ended is among them once it has shown that it is still there.
 func (m *Machine) Order() []string {
 	return slices.DeleteFunc(m.order(), func(id string) bool {
@@ -119,7 +119,7 @@ type Peer struct {
 	Left bool
 	// Replaced: it led when it was last heard, and another node has led in a higher term since.
 	Replaced bool
-	// Differences are the settings that it has otherwise than this node.
+	// Differences are the settings in which it differs from this node.
 	Differences []cluster.Difference
 }
 

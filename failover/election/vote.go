@@ -13,7 +13,7 @@ import (
 type Vote struct {
 	// Node is the voter. A copied file says nothing of what another node has promised.
 	Node string
-	// Disk tells this file from all others that the node ever had: it is the number of the life that has made it. 0: there is none yet.
+	// Disk identifies this vote file among all that the node ever had: it is the boot number at its creation. 0: there is no file yet.
 	Disk uint64
 	// Granted is the last term that was granted; one grant per number.
 	Granted cluster.Term
@@ -24,8 +24,7 @@ type Vote struct {
 	Voted bool
 	// Set is the last in-sync set that a master has had recorded.
 	Set cluster.InSyncSet
-	// Promise is for how long after an acknowledgement this voter grants nothing, at most: the masters that it has acknowledged
-	// since its last grant may count on that.
+	// Promise is the longest time that this voter has promised a master, since its last grant, to grant no claim. It waits so long after a start.
 	Promise time.Duration
 }
 
@@ -72,7 +71,7 @@ func (f *voteFile) lacksSet(v *Vote) bool {
 	return v.Set.Stamp() != f.written.Set.Stamp() || len(v.Set.Before) != len(f.written.Set.Before)
 }
 
-// saveVote writes the vote to disk. Whatever may only happen once that is done has to be a later action.
+// saveVote writes the vote to disk. A message that relies on the write has to be a later action.
 func (m *Machine) saveVote() {
 	m.vote.Node = m.cfg.ID
 	m.vote.Promise = max(m.vote.Promise, m.cfg.Suspicion()) // So the first acknowledgement needs no write of its own.
@@ -125,17 +124,17 @@ func (m *Machine) ownVote(term cluster.Term) (done, ok bool) {
 	return false, true
 }
 
-// GrantedTerm is a promise to a claimant. Boot is the number of the life that has claimed; 0 if it was not kept.
+// GrantedTerm is a grant. Boot is the claimant's boot number; 0 if that was not saved.
 type GrantedTerm struct {
 	Term cluster.Term
 	Boot uint64
 }
 
-// grantsMost bounds what a voter keeps of its grants while no claim succeeds.
-const grantsMost = 16
+// maxOpenGrants bounds how many grants a voter keeps while no claim succeeds.
+const maxOpenGrants = 16
 
-// mayGrant reports whether this voter may promise a term to a claimant. It repeats a promise, but only to the same life of the claimant: a
-// later one may have forgotten that it has led in that term.
+// mayGrant reports whether this voter may grant a claim. It repeats a grant, but only to the same life of the claimant: after a restart the
+// claimant may have forgotten that it has led in that term.
 func (m *Machine) mayGrant(c Claim) bool {
 	granted := m.vote.Granted
 	again := c.Term == granted && slices.Contains(m.vote.Open, GrantedTerm{granted, m.peers.find(c.Term.Node).boot})
@@ -143,15 +142,15 @@ func (m *Machine) mayGrant(c Claim) bool {
 		c.Voters.Compare(m.vote.Voters.Stamp) >= 0
 }
 
-// keepGrant writes a promise to disk; the answer to the claimant follows. A voter that grants a claim owes nothing to an earlier master.
+// keepGrant writes a grant to disk; the answer to the claimant follows. A voter that grants a claim owes nothing to an earlier master.
 func (m *Machine) keepGrant(g GrantedTerm) {
 	if m.vote.Granted == g.Term && m.voteFile.written.Granted == g.Term {
 		return
 	}
 	if m.vote.Granted != g.Term {
-		open := slices.DeleteFunc(append(slices.Clone(m.vote.Open), g), m.wasInVain)
-		if len(open) > grantsMost {
-			open = []GrantedTerm{{Term: m.vote.Granted}, g} // The highest binds as long as any of them.
+		open := slices.DeleteFunc(append(slices.Clone(m.vote.Open), g), m.claimFailed)
+		if len(open) > maxOpenGrants {
+			open = []GrantedTerm{{Term: m.vote.Granted}, g} // The highest of the earlier grants stands for them all, and never counts as failed.
 		}
 		m.vote.Open = open
 	}
@@ -160,7 +159,7 @@ func (m *Machine) keepGrant(g GrantedTerm) {
 }
 
 // mayAcknowledge reports whether this voter may acknowledge the master of a term. If it has granted a later term, another node may lead in
-// that, unless every node that has claimed a later term says that it was in vain. Nodes that claim at the same moment may not know each
+// that, unless every node that has claimed a later term says that its claim has failed. Nodes that claim at the same moment may not know each
 // other's numbers, so the highest one need not win; but once a node was elected, no master of an earlier term may work.
 func (m *Machine) mayAcknowledge(term cluster.Term) bool {
 	if term.Number < max(m.vote.Voters.Stamp.Number, m.vote.Set.Term.Number) {
@@ -170,16 +169,16 @@ func (m *Machine) mayAcknowledge(term cluster.Term) bool {
 	if !slices.ContainsFunc(m.vote.Open, later) {
 		return true
 	}
-	if slices.ContainsFunc(m.vote.Open, func(g GrantedTerm) bool { return later(g) && !m.wasInVain(g) }) {
+	if slices.ContainsFunc(m.vote.Open, func(g GrantedTerm) bool { return later(g) && !m.claimFailed(g) }) {
 		return false
 	}
-	// As if it had granted the winner: no earlier one is acknowledged, not after a restart either.
+	// The winner is kept like a grant, so that no master of an earlier term is acknowledged, even after a restart.
 	m.vote.Open = []GrantedTerm{{Term: term}}
 	return true
 }
 
-// wasInVain reports whether a grant has not led to a mastership and never will, by the word of the life that has claimed.
-func (m *Machine) wasInVain(g GrantedTerm) bool {
+// claimFailed reports whether a grant has not led to a mastership and never will. Only the life that made the claim can say so.
+func (m *Machine) claimFailed(g GrantedTerm) bool {
 	claims, boot := m.claims, m.self.boot
 	if g.Term.Node != m.cfg.ID {
 		p := m.peers.find(g.Term.Node)

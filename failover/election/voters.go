@@ -8,7 +8,7 @@ import (
 	"github.com/understudy-ha/understudy/failover/election/quorum"
 )
 
-// quorum reports whether a majority is asked for.
+// quorum reports whether a master needs a majority of the voters.
 func (m *Machine) quorum() bool { return m.cfg.Members > 0 }
 
 // noteQuorum remembers a node that has a quorum, while failover.members is not set here.
@@ -49,13 +49,13 @@ func (m *Machine) noteAbstention(p *peer) {
 	p.abstains = why
 }
 
-// keepVoters makes a list the one that this node goes by.
+// keepVoters makes a list this node's current one. The caller saves it.
 func (m *Machine) keepVoters(v quorum.Voters) {
 	m.vote.Voters = v
 	m.vote.Voted = m.vote.Voted || v.Settled && v.Counts(m.cfg.ID, m.vote.Disk)
 }
 
-// unreachable says why no majority could be had now; empty if a claim makes sense. To claim promises nothing.
+// unreachable says why a claim could find no majority now; empty if it could.
 func (m *Machine) unreachable() string {
 	if m.votes() {
 		if reason := m.withheld(); reason != "" {

@@ -11,17 +11,17 @@ import (
 	"github.com/understudy-ha/understudy/failover"
 )
 
-// Place is where a node listens and what it tells the others.
+// Place is where a node listens, and the address that it advertises.
 type Place struct {
 	// Listen is invalid for all addresses of this machine.
 	Listen netip.Addr
-	Told   netip.Addr
+	// Advertised is the address at which the other nodes reach this one.
+	Advertised netip.Addr
 	// Reason is for people.
 	Reason string
 }
 
-// Locate finds the place that Open takes with these options. What else the others have to reach on this node belongs
-// there, too.
+// Locate finds the place that Open uses with these options. Other listeners of this node, such as the mirror's, use the same one.
 func (o Options) Locate() (Place, error) {
 	if err := o.Validate(); err != nil {
 		return Place{}, err
@@ -65,20 +65,20 @@ func (s site) choosePlace() (Place, error) {
 	}
 	for _, ip := range found {
 		if ip.IsLoopback() || isOwn(nics, ip) {
-			return Place{Listen: ip, Told: ip, Reason: keyHost}, nil
+			return Place{Listen: ip, Advertised: ip, Reason: keyHost}, nil
 		}
 	}
-	return Place{Told: found[0], Reason: keyHost + ", which is no address of this machine: all of its addresses are listened on"}, nil
+	return Place{Advertised: found[0], Reason: keyHost + ", which is no address of this machine: all of its addresses are listened on"}, nil
 }
 
 func isOwn(nics []failover.NIC, ip netip.Addr) bool {
 	return slices.ContainsFunc(nics, func(n failover.NIC) bool { return n.Address == ip })
 }
 
-// defaultPlace is at the address of this machine that others can best be told.
+// defaultPlace listens on, and advertises, the address of this machine that other nodes are most likely to reach.
 func (s site) defaultPlace() (Place, error) {
 	ip, reason, err := s.defaultAddress()
-	return Place{Listen: ip, Told: ip, Reason: reason}, err
+	return Place{Listen: ip, Advertised: ip, Reason: reason}, err
 }
 
 func (s site) defaultAddress() (ip netip.Addr, reason string, err error) {

@@ -59,10 +59,10 @@ func TestPlace(t *testing.T) {
 		nic("lo", "127.0.0.1"), nic("lo", "::1"), nic("eth0", "fe80::1"), nic("eth0", "2001:db8::1"), nic("eth0", "198.18.0.1"), nic("eth1", "198.18.1.1"),
 	}
 	tests := []struct {
-		name          string
-		options       tcp.Options
-		listens, told string // listens is empty for all addresses
-		reason        string
+		name                string
+		options             tcp.Options
+		listens, advertised string // listens is empty for all addresses
+		reason              string
 	}{
 		{"nothing said", tcp.Options{}, "198.18.0.1", "198.18.0.1", "first address of this machine, interface eth0; failover.interface"},
 		{"in the list", tcp.Options{Peers: []string{"198.18.0.9:2710", "198.18.1.1:2710"}}, "198.18.1.1", "198.18.1.1", "among failover.tcp.peers"},
@@ -120,7 +120,7 @@ func TestPlace(t *testing.T) {
 			if listened != want {
 				t.Errorf("listens on %v, want %v", listened, want)
 			}
-			if got, want := transport.Address(), netip.AddrPortFrom(mustAddr(test.told), 2710).String(); got != want {
+			if got, want := transport.Address(), netip.AddrPortFrom(mustAddr(test.advertised), 2710).String(); got != want {
 				t.Errorf("tells %s, want %s", got, want)
 			}
 			if got := transport.Description(); !strings.Contains(got, test.reason) || !strings.Contains(got, transport.Address()) {

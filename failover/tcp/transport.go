@@ -20,7 +20,7 @@ type Transport struct {
 	site
 	instance instance
 	place    Place
-	own      netip.AddrPort // what the others are told
+	own      netip.AddrPort // the advertised address
 	listener net.Listener
 	packets  chan failover.Packet
 
@@ -104,7 +104,7 @@ func (t *Transport) listen() error {
 	if err != nil {
 		return errors.Join(err, t.listener.Close())
 	}
-	t.own = netip.AddrPortFrom(t.place.Told, port)
+	t.own = netip.AddrPortFrom(t.place.Advertised, port)
 	return nil
 }
 

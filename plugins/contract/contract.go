@@ -96,7 +96,7 @@ type Agent interface {
 	Before(ctx context.Context, at profiler.Joinpoint) error
 	After(ctx context.Context, at profiler.Joinpoint, failure error) error
 	// Steps takes a batch of finished steps; dropped counts those that the host has dropped since its start.
-	// The slice belongs to the callee. Strings of one batch share memory: clone a string to keep it for long.
+	// The slice belongs to the callee.
 	Steps(ctx context.Context, events []profiler.StepEvent, dropped uint64) error
 	// Shutdown is the last call.
 	Shutdown(ctx context.Context) error

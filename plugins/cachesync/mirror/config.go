@@ -218,7 +218,7 @@ func (c Config) peerConfig(boot string) (peer.Config, error) {
 func (c Config) place() (listen, advertised netip.Addr, err error) {
 	if c.Unicast != nil {
 		place, err := c.Unicast.Locate()
-		return place.Listen, place.Told, err
+		return place.Listen, place.Advertised, err
 	}
 	if c.Interface == "" {
 		nic, err := failover.NICTowards(c.Group)
