@@ -6,5 +6,5 @@
 // terms, an order of candidates, and a question to the others before a node takes over. With a quorum a master
 // works only while a majority of the voters stands behind it. Without one two
 // masters can exist in a partition; when they hear of each other the lower term stands down. README.md of
-// package failover has the rules, the states and the times on one page.
+// package failover has the rules, the times and the parts of the Machine on one page.
 package election
