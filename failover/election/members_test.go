@@ -266,3 +266,24 @@ func TestLeaseOfAListThatWasNotSaved(t *testing.T) {
 		t.Errorf("the voters are %v; %v", a.savedVote.Voters.IDs, c.faults)
 	}
 }
+
+// TestRequestsThatChangeNothing: a request without a name is refused, and a replacement that has been done may be repeated.
+func TestRequestsThatChangeNothing(t *testing.T) {
+	t.Parallel()
+	c := newVoters(3, 9, 8, 7)
+	c.startAll(c.nodes)
+	c.run(5 * simDelay)
+	a := c.node("a")
+	before := a.savedVote.Voters
+	for request, want := range map[election.ChangeMembers]string{
+		{}:                      "one node has to be named",
+		{Remove: "x", Add: "b"}: "",
+		{Remove: "x", Add: "y"}: "x is no voter; the voters are [a b c]",
+	} {
+		request.At = a.local(c.now)
+		c.step(a, request)
+		if underWay, refusal := a.machine.Change(); underWay || refusal != want || !a.savedVote.Voters.Equal(before) {
+			t.Errorf("%+v: under way: %v, refused: %q, want %q; the voters are %v", request, underWay, refusal, want, a.savedVote.Voters)
+		}
+	}
+}
