@@ -75,7 +75,7 @@ func (k *link) attend(ctx context.Context, stream Stream, batch *Batch, done <-c
 	defer life.Stop()
 	for due := false; ; {
 		k.r.mu.Lock()
-		send := k.underway.messages.len() < window && (due || k.setDueLocked())
+		send := k.underway.hasRoom() && (due || k.setDueLocked())
 		if send {
 			k.fillLocked(batch)
 			k.noteSentLocked(0, batch)

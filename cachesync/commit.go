@@ -77,7 +77,7 @@ func (r *Replicator) writeOnLocked(g *reign, more bool) {
 		return
 	}
 	for _, k := range g.links {
-		if r.config.Mode == Sync && g.countsLocked(k) && k.stream != nil && k.stream.ready && !k.stream.farewell && (more || k.underway.messages.len() > 0) {
+		if r.config.Mode == Sync && k.set.counts() && k.stream != nil && k.stream.ready && !k.stream.farewell && (more || !k.underway.idle()) {
 			return
 		}
 	}
@@ -182,7 +182,7 @@ type waiting struct {
 func (g *reign) advanceLocked(r *Replicator) {
 	committed, owed, needed := g.durableLocked(r), g.log.last(), g.log.last()
 	for _, k := range g.links {
-		counts := g.countsLocked(k)
+		counts := k.set.counts()
 		switch {
 		case counts && !k.progress.behind && !k.pulse.processEnded:
 			needed = min(needed, k.progress.floor)
@@ -192,7 +192,7 @@ func (g *reign) advanceLocked(r *Replicator) {
 				owed = min(owed, k.progress.floor)
 			}
 		case k.stream == nil || k.stream.farewell || k.progress.foreign:
-		case g.log.after(k.progress.floor) > k.progress.keep:
+		case k.progress.outrun(&g.log):
 			k.outrunLocked()
 		default:
 			needed = min(needed, k.progress.floor)

@@ -99,7 +99,8 @@ func (g *reign) members() int {
 
 // countedOnLocked: it is in the set, and nothing says that it will be left out, or would be if there were enough others.
 func (k *link) countedOnLocked(now time.Time) bool {
-	return k.set.member && !k.progress.behind && !k.pulse.processEnded && k.silenceLocked(now) < max(k.limitLocked(), k.r.config.aloneAfter())
+	limit := max(k.underway.silenceLimit(k.r.config.LagTimeout), k.r.config.aloneAfter())
+	return k.set.member && !k.progress.behind && !k.pulse.processEnded && k.pulse.silence(now) < limit
 }
 
 // positionAt turns an index of this reign into a position.
@@ -357,7 +358,9 @@ func (r *Replicator) open(g *reign, offers []offer) error {
 		r.linkToLocked(g, id)
 	}
 	for id, k := range g.links {
-		k.set.member, k.progress.has, k.pulse.quietFrom, k.set.knows = g.sets.effective.Has(id), g.base.Index, time.Now(), []Record{last}
+		k.set.member, k.set.goesBy = g.sets.effective.Has(id), []Record{last}
+		k.progress.has = g.base.Index
+		k.pulse.awaitAnswer(time.Now())
 	}
 	for _, o := range offers {
 		// Enrolled here, they all count before the first of them can acknowledge anything.

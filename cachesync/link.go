@@ -12,14 +12,6 @@ import (
 )
 
 const (
-	// window is the number of messages under way to a standby. Entries gather while it is full, so one message
-	// at a time makes the largest batches. On loopback with many writers its median was a little lower than
-	// with two; a line with a long round trip may want more.
-	window = 1
-	// patiencePerMiB is added to the lag timeout for what is under way, so that a large message on a slow line
-	// is no silence.
-	patiencePerMiB = 250 * time.Millisecond
-
 	redialFirst = 50 * time.Millisecond
 	redialLast  = time.Second
 )
@@ -58,68 +50,6 @@ type link struct {
 	pulse    pulse
 	underway underway
 	snapshot *ledger.Snapshot // still to be sent
-}
-
-// setKnowledge is what a standby knows of the in-sync sets, and whether commits wait for that standby: they do if any of joining, member and believes holds.
-type setKnowledge struct {
-	// joining: the standby is about to enter a set. member: the effective set has it. believes: it may have heard of a set that has it, and not yet
-	// of a later set without it.
-	joining, member, believes bool
-	// unaware: it does not know yet, on this stream, that it is a member.
-	unaware bool
-	// sent is the version of the last set that was sent on this stream, acknowledged that of the last one that it has acknowledged.
-	sent, acknowledged uint64
-	// trustedFrom is when the nodes that trust its word have been told of the acknowledged set, or that it hears the master.
-	trustedFrom time.Time
-	// knows are the sets that it may go by: the last one that it has acknowledged and was in, and those sent since.
-	knows []Record
-}
-
-// logProgress is how far a standby is, and how much of the log is kept for it.
-type logProgress struct {
-	// position is the last position that the standby has acknowledged. has is the index up to which it has this reign's log.
-	position cluster.Position
-	has      uint64
-	// floor is the index after which the log is kept for it, next the one to be sent next.
-	floor, next uint64
-	// keep is how much of the log is kept for it while commits do not wait for it. hopeless: that was as much as may be, and not enough.
-	keep     int
-	hopeless bool
-	// behind: it has come back with less than it had.
-	behind bool
-	// foreign: it holds something on a log of its own, which is taken before the snapshot is sent. Until then no log is kept for it: what is
-	// taken may be more than the backlog. offered is the end of such a log of which it has said what it had finished there.
-	foreign bool
-	offered cluster.Position
-}
-
-// pulse is how regularly a standby answers.
-type pulse struct {
-	// processEnded: there is evidence that its process has ended.
-	processEnded bool
-	// slowFrom is since when it answers and does not keep up, quietFrom since when the master waits for a sign of life; zero if not.
-	slowFrom, quietFrom time.Time
-	// steadyFrom is since when it has certainly heard the master all the time; zero if it may not have. acks counts towards that.
-	steadyFrom, lastAck time.Time
-	acks                int
-	// partedAt is when it followed the log last; before that, since when there is this link.
-	partedAt time.Time
-	// roundTrip is how long the last answer took.
-	roundTrip time.Duration
-}
-
-// underway is the messages of a stream that are not answered yet.
-type underway struct {
-	messages fifo[message]
-	bytes    int
-	sentAt   time.Time // when the last one was sent
-}
-
-// message is a message of the stream that is sent and not answered yet.
-type message struct {
-	bytes  int
-	record uint64 // version of the in-sync set in it, or 0
-	out    bool   // and the standby is not in that
 }
 
 // lane is one stream of a link.
@@ -180,7 +110,7 @@ func (k *link) run() {
 		if connected {
 			pause = redialFirst
 		}
-		if k.progress.hopeless && errors.Is(err, errOutrun) {
+		if k.progress.keepExhausted && errors.Is(err, errOutrun) {
 			// What was in vain is not begun again at once: half of the line is left to others, and it joins soon after there is less work.
 			if !sleep(k.reign.ctx, min(time.Since(begun), longestRest)) {
 				return
@@ -213,7 +143,7 @@ func (k *link) report(err error) bool {
 		k.pulse.processEnded, k.set.joining = true, false
 		k.r.reviewLocked(k.reign)
 	}
-	if k.reign.countsLocked(k) {
+	if k.set.counts() {
 		return true
 	}
 	for _, peer := range k.r.peers.Known() {
@@ -269,50 +199,33 @@ func (k *link) refused(err error) {
 // for it.
 func (k *link) beginStreamLocked(position cluster.Position) {
 	g := k.reign
-	k.stream = &lane{}
-	k.set.unaware, k.set.sent, k.progress.position = true, 0, position
-	k.underway.messages, k.underway.bytes = fifo[message]{}, 0
-	k.pulse.steadyFrom, k.pulse.acks = time.Time{}, 0
-	k.pulse.quietFrom, k.pulse.processEnded, k.snapshot, k.progress.foreign = time.Time{}, false, nil, false
-	k.progress.keep = max(k.progress.keep, k.r.config.Backlog)
-	onOurLog := position == g.positionAt(position.Index) && position.Index <= g.log.last()
-	if onOurLog && position.Index >= g.log.before && position.Index >= k.progress.has {
-		k.progress.behind = false
-		k.progress.floor, k.progress.has = position.Index, position.Index
-	} else {
-		k.progress.behind, k.set.joining = true, false
-		log := k.r.table.Log()
-		k.progress.foreign = !log.Holds(position) || log.Forgot(position.Term)
-		k.snapshotLocked()
+	k.stream, k.snapshot, k.underway = &lane{}, nil, underway{}
+	k.set.beginStream()
+	k.pulse.beginStream()
+	if k.progress.beginStream(position, position == g.positionAt(position.Index), &g.log, k.r.config.Backlog) {
+		return
 	}
-	k.progress.next = k.progress.floor + 1
+	log := k.r.table.Log()
+	k.set.joining, k.progress.foreign = false, !log.Holds(position) || log.Forgot(position.Term)
+	k.snapshotLocked()
 }
 
-// snapshotLocked takes the snapshot that the standby gets, in place of an earlier one. After that position the log is kept for it: as much
-// as the snapshot has, and twice as much after each attempt for which that was not enough.
+// snapshotLocked takes the snapshot that the standby gets, in place of an earlier one.
 func (k *link) snapshotLocked() {
 	k.snapshot = k.r.table.Snapshot()
-	k.progress.floor = k.snapshot.Position().Index
-	k.progress.next = k.progress.floor + 1
-	k.progress.keep = max(k.progress.keep, k.r.table.Bytes())
+	k.progress.beginSnapshot(k.snapshot.Position().Index, k.r.table.Bytes())
 }
-
-// mostKept bounds the log that is kept for a standby that takes less than is written, in backlogs.
-const mostKept = 8
 
 // outrunLocked ends the stream of a standby that commits do not wait for, if too much of the log would have to be kept for it. The link
 // connects again, with a newer snapshot.
 func (k *link) outrunLocked() {
-	most := mostKept * k.r.config.Backlog
-	k.progress.hopeless = k.progress.keep >= most
-	if k.progress.hopeless {
-		k.r.log.Warn("mirror: more is written than a node can take that joins; it is given a rest, and tried again for as long as there is so much work",
-			"peer", k.peer, "behind", k.reign.log.last()-k.progress.floor)
+	behind := k.reign.log.last() - k.progress.floor
+	if k.progress.keepMore(k.r.config.Backlog) {
+		k.r.log.Warn("mirror: more is written than a node that joins can take; it gets a newer snapshot", "peer", k.peer, "behind", behind)
 	} else {
-		k.r.log.Warn("mirror: more is written than a node that joins can take; it gets a newer snapshot", "peer", k.peer,
-			"behind", k.reign.log.last()-k.progress.floor)
+		k.r.log.Warn("mirror: more is written than a node can take that joins; it is given a rest, and tried again for as long as there is so much work",
+			"peer", k.peer, "behind", behind)
 	}
-	k.progress.keep = min(2*k.progress.keep, most)
 	k.stream.farewell = true
 	if k.stream.cancel != nil {
 		k.stream.cancel(errOutrun)
@@ -350,14 +263,9 @@ func (k *link) replicate(ctx context.Context, cancel context.CancelCauseFunc, st
 func (k *link) detach() {
 	k.r.mu.Lock()
 	defer k.r.mu.Unlock()
-	if k.followsLocked() {
-		k.pulse.partedAt = time.Now()
-	}
+	k.pulse.endStream(time.Now(), k.followsLocked())
+	k.set.cancelJoin()
 	k.stream, k.snapshot = nil, nil
-	if k.pulse.quietFrom.IsZero() {
-		k.pulse.quietFrom = time.Now()
-	}
-	k.set.joining = k.set.joining && (k.set.member || k.set.believes)
 	if k.r.reign == k.reign {
 		k.r.journal.goLocked()
 		k.reign.advanceLocked(k.r)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/understudy-ha/understudy/internal/cluster"
@@ -77,7 +76,7 @@ func (k *link) pumpLocked(life bool, limit int) {
 	lane.sending = true
 	// While it sent, the stream may have broken and the next one begun.
 	for k.stream == lane && k.readyLocked(life) {
-		if k.reign.log.after(k.progress.next-1) > limit {
+		if k.progress.unsent(&k.reign.log) > limit {
 			k.wakeUp()
 			break
 		}
@@ -105,7 +104,7 @@ func (k *link) pumpLocked(life bool, limit int) {
 // readyLocked reports whether there is something to send, and room for it.
 func (k *link) readyLocked(life bool) bool {
 	g := k.reign
-	if k.r.reign != g || k.stream == nil || k.stream.farewell || k.underway.messages.len() >= window {
+	if k.r.reign != g || k.stream == nil || k.stream.farewell || !k.underway.hasRoom() {
 		return false
 	}
 	if g.gathering > 0 && !life {
@@ -121,7 +120,7 @@ func (k *link) sendFirst(stream Stream, batch *Batch) error {
 	k.r.mu.Lock()
 	k.fillLocked(batch)
 	size := 0
-	if k.snapshot == nil && !k.stream.farewell && k.pulse.slowFrom.IsZero() {
+	if k.snapshot == nil && !k.stream.farewell && !k.pulse.slow() {
 		size = k.takeLocked(batch)
 	}
 	k.noteSentLocked(size, batch)
@@ -166,7 +165,7 @@ func (k *link) sendSnapshot(ctx context.Context, stream Stream) error {
 func (k *link) awaitWindow(ctx context.Context, size int) error {
 	for {
 		k.r.mu.Lock()
-		room := k.underway.messages.len() < window
+		room := k.underway.hasRoom()
 		if room {
 			k.noteSentLocked(size, nil)
 		}
@@ -186,17 +185,16 @@ func (k *link) awaitWindow(ctx context.Context, size int) error {
 func (k *link) noteSentLocked(size int, batch *Batch) {
 	m := message{bytes: size}
 	if batch != nil && batch.Record != nil {
-		m.record, m.out = batch.Record.Version, !batch.Record.Has(k.peer)
-		if !m.out {
-			k.set.believes, k.set.knows = true, append(k.set.knows, *batch.Record)
+		m.setVersion, m.leavesOut = batch.Record.Version, !batch.Record.Has(k.peer)
+		if !m.leavesOut {
+			k.set.offer(*batch.Record)
 		}
 	}
-	k.underway.sentAt = time.Now()
-	if k.underway.messages.len() == 0 {
-		k.pulse.quietFrom = k.underway.sentAt
+	now := time.Now()
+	if k.underway.idle() {
+		k.pulse.awaitAnswer(now)
 	}
-	k.underway.messages.push(m)
-	k.underway.bytes += size
+	k.underway.add(m, now)
 }
 
 // fillLocked sets everything in a batch but its entries.
@@ -228,11 +226,10 @@ func (k *link) setDueLocked() bool {
 func (k *link) takeLocked(b *Batch) int {
 	var size int
 	limit := k.r.config.MessageBytes
-	if !k.reign.countsLocked(k) && k.pulse.roundTrip < farAway {
+	if !k.set.counts() && k.pulse.roundTrip < farAway {
 		limit = min(limit, joinerBatch)
 	}
-	b.Entries, size = k.reign.log.take(b.Entries, k.progress.next-1, limit)
-	k.progress.next += uint64(len(b.Entries))
+	b.Entries, size = k.progress.take(&k.reign.log, b.Entries, limit)
 	return size
 }
 
@@ -276,41 +273,26 @@ func (k *link) acknowledgeLocked(position cluster.Position) error {
 		return errReignEnd
 	}
 	ours := position.Term == g.term
-	if k.underway.messages.len() == 0 || ours && position.Index >= k.progress.next {
+	if k.underway.idle() || ours && position.Index >= k.progress.next {
 		return errBadAck
 	}
-	answered := k.underway.messages.all()[0]
-	k.underway.bytes -= answered.bytes
-	k.underway.messages.drop(1)
-	now := time.Now()
-	k.pulse.roundTrip = now.Sub(k.underway.sentAt)
-	if k.pulse.quietFrom = (time.Time{}); k.underway.messages.len() > 0 {
-		k.pulse.quietFrom = now
+	now, config := time.Now(), &k.r.config
+	answered := k.underway.acknowledge()
+	k.pulse.acknowledge(k.underway.sentAt, now, config.LagTimeout)
+	if !k.underway.idle() {
+		k.pulse.awaitAnswer(now)
 	}
 	k.progress.position = position
-	k.answeredLocked(now)
 	if !k.stream.ready {
 		k.wakeUp() // a snapshot may be under way, which waits for answers
 	}
-	review := answered.record > k.set.acknowledged
-	if review {
-		k.set.acknowledged, k.set.trustedFrom = answered.record, now
-		if life := wordLife(k.r.config); !k.steadyLocked(now.Add(-life)) {
-			k.set.trustedFrom = now.Add(life) // what it has said before is void by then
-		}
-	}
-	if answered.record > 0 {
-		k.set.knows = slices.DeleteFunc(k.set.knows, func(r Record) bool { return r.Term != g.term || r.Version < answered.record })
-	}
-	if answered.out && answered.record == k.set.sent {
-		k.set.believes = false
-	}
-	if ours && position.Index >= k.progress.floor && !k.stream.farewell {
-		k.progress.floor, k.progress.has, k.progress.behind = position.Index, position.Index, false
-		if !k.set.joining && k.nearlyCaughtUpLocked() && k.keepsUpLocked(now) {
+	review := k.set.acknowledge(answered, g.term, k.pulse.staleWordExpires(now, wordLife(*config)))
+	if ours && !k.stream.farewell && k.progress.acknowledge(position.Index) {
+		nearlyCaughtUp := k.progress.kept(&g.log) <= config.MessageBytes // one batch would bring it up to date
+		if !k.set.joining && nearlyCaughtUp && k.progress.keepsUp(g.marks.all(), now, config.LagTimeout) {
 			// From here on commits wait for it, so that what it lacks can only shrink.
 			k.set.joining, k.pulse.slowFrom, review = true, time.Time{}, true
-			k.progress.keep = k.r.config.Backlog
+			k.progress.keep = config.Backlog
 		}
 		review = review || !g.sets.proposed.Has(k.peer)
 		g.advanceLocked(k.r)
@@ -323,27 +305,4 @@ func (k *link) acknowledgeLocked(position cluster.Position) error {
 		}
 	}
 	return nil
-}
-
-// answeredLocked notes an acknowledgement. A standby counts a message as heard when it answers the one before it, and that one was sent
-// after the acknowledgement before. So the standby has heard the master all the time if any four acknowledgements in a row come within the
-// lag timeout.
-func (k *link) answeredLocked(now time.Time) {
-	if k.pulse.acks > 0 && now.Sub(k.pulse.lastAck) > k.r.config.LagTimeout/3 {
-		k.pulse.steadyFrom, k.pulse.acks = time.Time{}, 0
-	}
-	k.pulse.lastAck = now
-	if k.pulse.acks++; k.pulse.acks == 3 {
-		k.pulse.steadyFrom = now
-	}
-}
-
-// steadyLocked reports whether the standby has heard the master all the time from since to its last acknowledgement.
-func (k *link) steadyLocked(since time.Time) bool {
-	return !k.pulse.steadyFrom.IsZero() && !k.pulse.steadyFrom.After(since)
-}
-
-// nearlyCaughtUpLocked reports whether one batch would bring the standby up to date if commits waited for it.
-func (k *link) nearlyCaughtUpLocked() bool {
-	return k.reign.log.after(k.progress.floor) <= k.r.config.MessageBytes
 }

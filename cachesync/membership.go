@@ -14,12 +14,6 @@ import (
 // standby becomes effective when all that stay know it, and when that standby cannot believe to be in any more: it
 // was told, or its process has ended, or it has been silent for so long that it counts itself out.
 
-// countsLocked reports whether commits wait for a standby.
-func (g *reign) countsLocked(k *link) bool { return k.set.joining || k.believesLocked() }
-
-// believesLocked reports whether a standby may take itself for a member of the in-sync set.
-func (k *link) believesLocked() bool { return k.set.member || k.set.believes }
-
 // whyLostLocked returns why the in-sync set should continue without a standby; nil if it should not.
 func (k *link) whyLostLocked(now time.Time) error {
 	switch {
@@ -27,25 +21,19 @@ func (k *link) whyLostLocked(now time.Time) error {
 		return ErrGone
 	case k.progress.behind:
 		return errBehind
-	case k.silenceLocked(now) >= k.limitLocked():
+	case k.overdueLocked(now):
 		return errSilent
-	case !k.pulse.slowFrom.IsZero():
+	case k.pulse.slow():
 		return errSlow
 	}
 	return nil
-}
-
-// mark says where the log ended at some time, to measure how far behind a standby is.
-type mark struct {
-	at    time.Time
-	index uint64
 }
 
 // markLocked notes where the log ends if any standby lacks a part of it, at most once in every, and forgets what all have reached.
 func (g *reign) markLocked(now time.Time, every time.Duration) {
 	reached := g.log.last()
 	for _, k := range g.links {
-		if k.stream != nil || g.countsLocked(k) {
+		if k.stream != nil || k.set.counts() {
 			reached = min(reached, k.progress.has)
 		}
 	}
@@ -61,58 +49,34 @@ func (g *reign) markLocked(now time.Time, every time.Duration) {
 	}
 }
 
-// lagLocked is for how long the standby has lacked something that was written, to a quarter of the lag timeout.
-func (k *link) lagLocked(now time.Time) time.Duration {
-	for _, m := range k.reign.marks.all() {
-		if m.index > k.progress.has {
-			return now.Sub(m.at)
-		}
-	}
-	return 0
-}
-
-// keepsUpLocked reports whether the standby has what was written a quarter of the lag timeout ago.
-func (k *link) keepsUpLocked(now time.Time) bool { return k.lagLocked(now) < k.r.config.LagTimeout/4 }
-
 // paceLocked judges whether a standby that answers is behind for longer than the lag timeout, or longer if there is much to carry. It
 // returns when to look again.
 func (k *link) paceLocked(now time.Time) (left time.Duration) {
-	limit := k.r.config.LagTimeout + time.Duration(k.reign.log.after(k.progress.has)>>20)*patiencePerMiB
-	switch lag := k.lagLocked(now); {
-	case !k.pulse.slowFrom.IsZero() && k.keepsUpLocked(now) && k.reign.sets.proposed.Has(k.peer):
-		k.pulse.slowFrom = time.Time{}
-	case !k.pulse.slowFrom.IsZero():
-		return k.pulse.slowFrom.Add(k.r.config.aloneAfter()).Sub(now)
-	case lag >= limit:
-		k.pulse.slowFrom = now
-		k.set.joining = k.set.joining && k.believesLocked() // a standby that is in no set leaves none
-	default:
-		return limit - lag
+	g, config := k.reign, &k.r.config
+	lag, limit := k.progress.lag(g.marks.all(), now), patience(config.LagTimeout, g.log.after(k.progress.has))
+	recovered := k.progress.keepsUp(g.marks.all(), now, config.LagTimeout) && g.sets.proposed.Has(k.peer)
+	left, becameSlow := k.pulse.judgePace(now, lag, limit, config.aloneAfter(), recovered)
+	if becameSlow {
+		k.set.cancelJoin()
 	}
-	return 0
+	return left
 }
 
-// silenceLocked is for how long the master has waited for a sign of life of the standby.
-func (k *link) silenceLocked(now time.Time) time.Duration {
-	if k.pulse.quietFrom.IsZero() {
-		return 0
-	}
-	return now.Sub(k.pulse.quietFrom)
-}
-
-// limitLocked is how long the standby may be silent.
-func (k *link) limitLocked() time.Duration {
-	return k.r.config.LagTimeout + time.Duration(k.underway.bytes>>20)*patiencePerMiB
+// overdueLocked reports whether the standby has been silent for longer than it may be.
+func (k *link) overdueLocked(now time.Time) bool {
+	return k.pulse.silence(now) >= k.underway.silenceLimit(k.r.config.LagTimeout)
 }
 
 // knowsToBeOutLocked reports whether a standby cannot take itself for a member any more, now that a record leaves it out.
 func (k *link) knowsToBeOutLocked(record Record, now time.Time) bool {
-	if k.pulse.processEnded || k.set.acknowledged >= record.Version {
+	if k.pulse.processEnded || k.set.hasAcknowledged(record) {
 		return true
 	}
-	silence := k.silenceLocked(now)
-	return silence >= k.limitLocked() && (silence >= k.r.config.aloneAfter() ||
-		k.hasWitnessLocked(record.Members, func(other *link) bool { return other.knowsLocked(record, now) }))
+	informed := func(id string) bool {
+		other := k.reign.links[id] // nil for this node itself, which is a master and says so
+		return record.Has(id) && (other == nil || other.set.vouchesFor(record, now))
+	}
+	return k.overdueLocked(now) && (k.pulse.silence(now) >= k.r.config.aloneAfter() || k.set.hasWitnesses(k.peer, informed))
 }
 
 // wantedLocked returns the nodes that should be in the in-sync set; nil if that cannot be decided yet, because a standby that would be left out may
@@ -121,7 +85,7 @@ func (g *reign) wantedLocked(r *Replicator, now time.Time) []string {
 	members := []string{r.config.NodeID}
 	var silent, slow []*link
 	for id, k := range g.links {
-		if !g.countsLocked(k) {
+		if !k.set.counts() {
 			continue
 		}
 		switch lost := k.whyLostLocked(now); {
@@ -129,21 +93,22 @@ func (g *reign) wantedLocked(r *Replicator, now time.Time) []string {
 			silent = append(silent, k)
 		case errors.Is(lost, errSlow):
 			slow = append(slow, k)
-		case lost == nil && (k.believesLocked() || k.caughtUpLocked()):
+		case lost == nil && (k.set.mayClaimMembership() || k.caughtUpLocked()):
 			members = append(members, id)
 		}
 	}
 	if len(members) == 1 {
 		// Nobody is quicker, and for a while it is better to be slow than to be alone.
 		for _, k := range slow {
-			if k.believesLocked() && now.Sub(k.pulse.slowFrom) < r.config.aloneAfter() {
+			if k.set.mayClaimMembership() && now.Sub(k.pulse.slowFrom) < r.config.aloneAfter() {
 				members = append(members, k.peer)
 			}
 		}
 	}
 	slices.Sort(members)
+	stays := func(id string) bool { return slices.Contains(members, id) }
 	for _, k := range silent {
-		if k.believesLocked() && !k.hasWitnessLocked(members, nil) && k.silenceLocked(now) < r.config.aloneAfter() {
+		if k.set.mayClaimMembership() && !k.set.hasWitnesses(k.peer, stays) && k.pulse.silence(now) < r.config.aloneAfter() {
 			return nil
 		}
 	}
@@ -151,25 +116,6 @@ func (g *reign) wantedLocked(r *Replicator, now time.Time) []string {
 		return nil
 	}
 	return members
-}
-
-// hasWitnessLocked reports whether, for each set that the standby may go by, another member stays in the set, so that the standby can learn
-// from that member's word, or from its silence, that it may have been left out. If informs is given it must be true of that member.
-func (k *link) hasWitnessLocked(members []string, informs func(*link) bool) bool {
-	witness := func(id string, record Record) bool {
-		_, stays := slices.BinarySearch(members, id)
-		if !stays || id == k.peer || id == record.Term.Node {
-			return false
-		}
-		other := k.reign.links[id] // nil for this node itself, which is a master and says so
-		return other == nil || informs == nil || informs(other)
-	}
-	for _, record := range k.set.knows {
-		if !slices.ContainsFunc(record.Members, func(id string) bool { return witness(id, record) }) {
-			return false
-		}
-	}
-	return true
 }
 
 // caughtUpLocked reports whether the standby has all that is committed, and commits wait for it.
@@ -225,8 +171,7 @@ func (r *Replicator) takeEffectLocked(g *reign, now time.Time) {
 	g.sets.effective = g.sets.proposed
 	for id, k := range g.links {
 		was, is := k.set.member, g.sets.effective.Has(id)
-		k.set.member = is
-		k.set.believes = k.set.believes && is // a standby that is left out knows it, or else this would not take effect
+		k.set.takeEffect(is)
 		if is && (!was || old.Version == 0) {
 			k.set.unaware, g.warned.alone = true, false
 			r.log.Info("mirror: a standby is in sync", "peer", id, "position", k.progress.position.String())
@@ -257,16 +202,11 @@ func (k *link) letLeadGoOnLocked() {
 // membersKnowLocked reports whether the members that stay know the proposed set, and no node relies on what they have said before that.
 func (g *reign) membersKnowLocked(now time.Time) bool {
 	for id, k := range g.links {
-		if k.set.member && g.sets.proposed.Has(id) && !k.knowsLocked(g.sets.proposed, now) {
+		if k.set.member && g.sets.proposed.Has(id) && !k.set.vouchesFor(g.sets.proposed, now) {
 			return false
 		}
 	}
 	return true
-}
-
-// knowsLocked reports whether the standby knows a set, and what it has said before is void.
-func (k *link) knowsLocked(record Record, now time.Time) bool {
-	return k.set.acknowledged >= record.Version && !now.Before(k.set.trustedFrom)
 }
 
 // recordedLocked reports whether all members know the proposed record, and no standby that it leaves out can take itself for a member.
@@ -275,7 +215,7 @@ func (r *Replicator) recordedLocked(g *reign, now time.Time) bool {
 		return false
 	}
 	for id, k := range g.links {
-		if !g.sets.proposed.Has(id) && k.believesLocked() && !k.knowsToBeOutLocked(g.sets.proposed, now) {
+		if !g.sets.proposed.Has(id) && k.set.mayClaimMembership() && !k.knowsToBeOutLocked(g.sets.proposed, now) {
 			return false
 		}
 	}
@@ -288,7 +228,7 @@ func (r *Replicator) knownLocked(g *reign) bool {
 		return false
 	}
 	for id, k := range g.links {
-		if g.sets.proposed.Has(id) && k.set.acknowledged < g.sets.proposed.Version {
+		if g.sets.proposed.Has(id) && !k.set.hasAcknowledged(g.sets.proposed) {
 			return false
 		}
 	}

@@ -232,19 +232,19 @@ func (r *Replicator) expire(now time.Time) time.Duration {
 	}
 	r.reign.markLocked(now, r.config.LagTimeout/8)
 	for _, k := range r.reign.links {
-		if r.reign.countsLocked(k) && k.stream != nil {
+		if k.set.counts() && k.stream != nil {
 			soon(k.paceLocked(now))
 		}
-		silence := k.silenceLocked(now)
+		silence := k.pulse.silence(now)
 		if silence == 0 {
 			continue
 		}
-		soon(k.limitLocked() - silence)
+		soon(k.underway.silenceLimit(r.config.LagTimeout) - silence)
 		soon(r.config.aloneAfter() - silence)
 		for _, other := range r.reign.links {
 			soon(other.set.trustedFrom.Sub(now)) // then it may be left out
 		}
-		if silence >= k.limitLocked() {
+		if k.overdueLocked(now) {
 			k.expelLocked()
 		}
 	}

@@ -76,7 +76,7 @@ func (r *Replicator) Status() Status {
 		switch {
 		case p.LagEntries == 0:
 		case k.followsLocked():
-			p.Lag = k.silenceLocked(time.Now())
+			p.Lag = k.pulse.silence(time.Now())
 		default:
 			p.Lag = time.Since(k.pulse.partedAt)
 		}
