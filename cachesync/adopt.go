@@ -112,7 +112,7 @@ func (k *link) pullBeyond(ctx context.Context, offering *offering) (int, error) 
 		silence.Stop() // writing it may take longer
 		defer silence.Reset(k.r.config.LagTimeout)
 		for i := range c.Entries {
-			taken, err := k.adoptEntry(offering, &c.Entries[i])
+			taken, err := k.r.adoptEntry(k.reign.term, offering, &c.Entries[i])
 			if err != nil {
 				return err
 			}
@@ -132,30 +132,30 @@ func (k *link) pullBeyond(ctx context.Context, offering *offering) (int, error) 
 // adoptEntry writes what is news of one message that the standby has in flight, as if it had come in now, and reports whether
 // that is the message itself. It need not be committed before the standby loses its own: the snapshot that takes the place of
 // that has it.
-func (k *link) adoptEntry(o *offering, e *cluster.Entry) (taken bool, err error) {
-	k.r.mu.Lock()
-	defer k.r.mu.Unlock()
-	g := k.r.leadingLocked(k.reign.term)
+func (r *Replicator) adoptEntry(term cluster.Term, o *offering, e *cluster.Entry) (taken bool, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	g := r.leadingLocked(term)
 	if g == nil {
 		return false, errReignEnd
 	}
-	ops, taken, err := k.r.newsLocked(o, e)
+	ops, taken, err := r.newsLocked(o, e)
 	if len(ops) == 0 {
 		return false, err
 	}
-	id, index := e.MessageID, k.r.table.Position().Index+1
+	id, index := e.MessageID, r.table.Position().Index+1
 	for i := range ops[:len(ops)-1] {
-		k.r.writeLocked(g, ops[i], true, nil)
+		r.writeLocked(g, ops[i], true, nil)
 	}
-	k.r.writeLocked(g, ops[len(ops)-1], false, func(result cluster.CommitResult, _ error) {
+	r.writeLocked(g, ops[len(ops)-1], false, func(result cluster.CommitResult, _ error) {
 		if result == cluster.Committed {
-			k.r.tellAdopted(g, id, index)
+			r.tellAdopted(g, id, index)
 		}
 	})
 	for _, other := range g.links {
 		other.wakeUp()
 	}
-	k.r.journal.goLocked()
+	r.journal.goLocked()
 	return taken, nil
 }
 

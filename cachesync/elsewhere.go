@@ -148,7 +148,7 @@ func idsOf(finished []ledger.Finished) (ids []string) {
 
 // conclude has the table know what was finished, and tells the host.
 func (k *link) conclude(o *offering, position cluster.Position) error {
-	marked, err := k.remember(o.ops(k.r.config.Limits))
+	marked, err := k.r.remember(k.reign, o.ops(k.r.config.Limits))
 	if err != nil {
 		return err
 	}
@@ -195,23 +195,22 @@ func fitting(finished []ledger.Finished) int {
 
 // remember writes what was finished elsewhere, and returns the index of each change. They need not be committed before the
 // standby loses its own: the snapshot that takes the place of that has them.
-func (k *link) remember(ops []cluster.Op) (written []uint64, err error) {
+func (r *Replicator) remember(g *reign, ops []cluster.Op) (written []uint64, err error) {
 	for _, op := range ops {
-		k.r.mu.Lock()
-		g := k.r.leadingLocked(k.reign.term)
-		if g == nil {
-			k.r.mu.Unlock()
+		r.mu.Lock()
+		if r.leadingLocked(g.term) != g {
+			r.mu.Unlock()
 			return nil, errReignEnd
 		}
-		k.r.writeLocked(g, op, true, nil)
-		written = append(written, k.r.table.Position().Index)
-		k.r.mu.Unlock()
+		r.writeLocked(g, op, true, nil)
+		written = append(written, r.table.Position().Index)
+		r.mu.Unlock()
 	}
-	k.r.mu.Lock()
-	defer k.r.mu.Unlock()
-	for _, other := range k.reign.links {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, other := range g.links {
 		other.wakeUp()
 	}
-	k.r.journal.goLocked()
+	r.journal.goLocked()
 	return written, nil
 }

@@ -249,7 +249,7 @@ func askAll(ctx context.Context, g *reign, asked []*link) ([]offer, error) {
 	var offers []offer
 	for _, k := range asked {
 		select {
-		case answer, answered := <-k.answer:
+		case answer, answered := <-k.first.answer:
 			if answered {
 				offers = append(offers, offer{k, answer})
 			}
@@ -387,7 +387,7 @@ func (r *Replicator) awaitStandbys(ctx context.Context, g *reign, offers []offer
 	defer timeout.Stop()
 	for _, o := range offers {
 		select {
-		case <-o.link.tried:
+		case <-o.link.first.settled:
 		case <-timeout.C:
 			return nil
 		case <-g.ctx.Done():

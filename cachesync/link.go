@@ -33,13 +33,8 @@ type link struct {
 	reign *reign
 	peer  string
 	// wake is signalled when there may be something to send.
-	wake chan struct{}
-	// answer gets the first answer, and is closed if the first attempt fails.
-	answer chan Answer
-	// tried is closed when the peer is in sync for the first time, or when the first attempt has failed.
-	tried     chan struct{}
-	triedOnce sync.Once
-	asked     bool // the first attempt is over; only run uses it
+	wake      chan struct{}
+	first     firstAttempt
 	complaint string
 
 	// The rest is guarded by Replicator.mu. stream is nil while the peer is not connected.
@@ -67,10 +62,9 @@ type lane struct {
 func newLink(r *Replicator, g *reign, peer string) *link {
 	return &link{
 		r: r, reign: g, peer: peer,
-		wake:   make(chan struct{}, 1),
-		answer: make(chan Answer, 1),
-		tried:  make(chan struct{}),
-		pulse:  pulse{partedAt: time.Now()},
+		wake:  make(chan struct{}, 1),
+		first: firstAttempt{answer: make(chan Answer, 1), settled: make(chan struct{})},
+		pulse: pulse{partedAt: time.Now()},
 	}
 }
 
@@ -84,26 +78,20 @@ func (k *link) wakeUp() {
 	}
 }
 
-func (k *link) settleTried() { k.triedOnce.Do(func() { close(k.tried) }) }
-
 // longestRest bounds the pause before a standby that could not keep up is tried again.
 const longestRest = time.Minute
 
 // run is the link's goroutine.
 func (k *link) run() {
-	defer k.settleTried()
+	defer k.first.settle()
 	pause, hurried := redialFirst, false
 	for {
 		begun := time.Now()
 		connected, err := k.runStream()
-		if !k.asked {
-			k.asked = true
-			close(k.answer)
-			if errors.Is(err, errNoAnswer) {
-				k.r.log.Warn("mirror: a peer does not answer, the term is sealed without it", "peer", k.peer, "waited", k.r.config.SealTimeout)
-			}
+		if k.first.fail() && errors.Is(err, errNoAnswer) {
+			k.r.log.Warn("mirror: a peer does not answer, the term is sealed without it", "peer", k.peer, "waited", k.r.config.SealTimeout)
 		}
-		k.settleTried()
+		k.first.settle()
 		if k.reign.ctx.Err() != nil || !k.report(err) {
 			return
 		}
@@ -159,11 +147,11 @@ func (k *link) report(err error) bool {
 func (k *link) runStream() (connected bool, err error) {
 	ctx, cancel := context.WithCancelCause(k.reign.ctx)
 	defer cancel(nil)
-	patience := k.r.config.LagTimeout
-	if !k.asked {
-		patience = k.r.config.SealTimeout
+	timeout := k.r.config.LagTimeout
+	if !k.first.over {
+		timeout = k.r.config.SealTimeout
 	}
-	timer := time.AfterFunc(patience, func() { cancel(errNoAnswer) })
+	timer := time.AfterFunc(timeout, func() { cancel(errNoAnswer) })
 	hello := Hello{Node: k.r.config.NodeID, Term: k.reign.term}
 	stream, answer, err := k.r.peers.Replicate(ctx, k.peer, hello)
 	if !timer.Stop() {
@@ -173,10 +161,7 @@ func (k *link) runStream() (connected bool, err error) {
 		k.refused(err)
 		return false, err
 	}
-	if !k.asked {
-		k.asked = true
-		k.answer <- answer
-	}
+	k.first.answered(answer)
 	select {
 	case <-k.reign.opened:
 	case <-ctx.Done():

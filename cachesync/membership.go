@@ -195,7 +195,7 @@ func (r *Replicator) takeEffectLocked(g *reign, now time.Time) {
 // letLeadGoOnLocked lets Lead continue when a standby is in the set and has the beginning of the term.
 func (k *link) letLeadGoOnLocked() {
 	if k.set.member && k.reign.sets.effective.Version > 0 && k.progress.has > k.reign.base.Index {
-		k.settleTried()
+		k.first.settle()
 	}
 }
 
