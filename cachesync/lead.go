@@ -352,7 +352,8 @@ func (r *Replicator) open(g *reign, offers []offer) error {
 		r.journal.goLocked()
 	}
 	members, last := r.firstSetLocked(offers)
-	g.sets.effective, g.sets.inherited = Record{Term: g.term, Members: members}, last.Members
+	g.sets.effective = Record{InSyncSet: cluster.InSyncSet{Term: g.term, Members: members}}
+	g.sets.inherited = last.Members
 	for _, id := range g.sets.effective.Members {
 		// A member that has not answered is waited for as if it had fallen silent now.
 		r.linkToLocked(g, id)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // The in-sync set, as its master keeps it.
@@ -139,7 +141,8 @@ func (r *Replicator) reviewLocked(g *reign) {
 // proposeLocked makes a new record and has all nodes told of it.
 func (r *Replicator) proposeLocked(g *reign, members []string) {
 	g.sets.proposed = Record{
-		Term: g.term, Version: g.sets.proposed.Version + 1, Members: members, AloneAfter: r.config.aloneAfter(),
+		InSyncSet:  cluster.InSyncSet{Term: g.term, Version: g.sets.proposed.Version + 1, Members: members},
+		AloneAfter: r.config.aloneAfter(),
 	}
 	r.promise.Record = g.sets.proposed
 	r.journal.promisedLocked(r.promise)

@@ -74,7 +74,7 @@ func (b *ballot) keep(id string, record cachesync.Record) bool {
 
 // lets reports whether a voter has nothing against a node as a master.
 func (v *voter) lets(s cluster.MirrorState) bool {
-	return v.set.IsZero() || s.Recorded && !(cachesync.Record{Term: s.SetTerm, Version: s.SetVersion}).Less(v.set)
+	return v.set.IsZero() || s.Recorded && v.set.Stamp().Compare(cluster.SetStamp{Term: s.SetTerm, Version: s.SetVersion}) <= 0
 }
 
 // letting counts the voters that would let a node lead, of those that reached is true for.

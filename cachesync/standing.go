@@ -51,7 +51,7 @@ func (r *Replicator) inSyncLocked(now time.Time) bool {
 func (r *Replicator) nobodyWentOnLocked(record Record, now time.Time) bool {
 	words := make(map[string]Word)
 	for _, peer := range r.peers.Known() {
-		if record.Less(Record{Term: peer.Word.Term, Version: peer.Word.Version}) {
+		if record.Stamp().Compare(cluster.SetStamp{Term: peer.Word.Term, Version: peer.Word.Version}) < 0 {
 			return false // that stays true however long ago it was said
 		}
 		if now.Sub(peer.Asked) < wordLife(r.config) {

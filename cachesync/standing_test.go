@@ -231,7 +231,7 @@ func TestMasterWaitsForRecordsOfThoseThatStay(t *testing.T) {
 		if strings.Join(after.Members, " ") != "a c" || !record.Less(after) {
 			t.Errorf("the set is %v after %v", after, record)
 		}
-		if got := c.Status().Record; got.Compare(after) != 0 || got.Term != term(1, "a") {
+		if got := c.Status().Record; got.Stamp().Compare(after.Stamp()) != 0 || got.Term != term(1, "a") {
 			t.Errorf("c knows %v, a has committed with %v", got, after)
 		}
 	})

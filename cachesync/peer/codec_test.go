@@ -78,7 +78,7 @@ func TestBatchesSurviveTheWire(t *testing.T) {
 			{Position: at(5), Op: cluster.Op{Kind: cluster.OpHeld, MessageID: "m", Reason: "why"}},
 		},
 		Member: true, Committed: at(2),
-		Record: &cachesync.Record{Term: term, Version: 3, Members: []string{"a", "b"}, AloneAfter: time.Second},
+		Record: &cachesync.Record{InSyncSet: cluster.InSyncSet{Term: term, Version: 3, Members: []string{"a", "b"}}, AloneAfter: time.Second},
 	}
 	var encoder batchEncoder // one for all, as in a stream
 	for _, want := range []cachesync.Batch{large, {}, {Member: true}, {Entries: large.Entries[1:2]}, large} {

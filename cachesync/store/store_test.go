@@ -165,7 +165,8 @@ func TestPromiseIsKept(t *testing.T) {
 		t.Errorf("a new store holds %+v, %v", promise, err)
 	}
 	want := cachesync.Promise{Term: cluster.Term{Number: 7, Node: "b"}, Record: cachesync.Record{
-		Term: cluster.Term{Number: 6, Node: "a"}, Version: 3, Members: []string{"a", "b"}, AloneAfter: time.Second,
+		InSyncSet:  cluster.InSyncSet{Term: cluster.Term{Number: 6, Node: "a"}, Version: 3, Members: []string{"a", "b"}},
+		AloneAfter: time.Second,
 	}}
 	if err := s.Keep(want); err != nil {
 		t.Fatal(err)

@@ -39,7 +39,7 @@ func FromRecord(r cachesync.Record) *mirrorv1.InSyncSet {
 	}
 }
 
-// ToRecord reads a message. It sorts the members, as everything that looks them up expects.
+// ToRecord reads a message. It sorts the members, as cluster.InSyncSet promises.
 func ToRecord(m *mirrorv1.InSyncSet) cachesync.Record {
 	if m == nil {
 		return cachesync.Record{}
@@ -47,7 +47,7 @@ func ToRecord(m *mirrorv1.InSyncSet) cachesync.Record {
 	members := slices.Clone(m.GetMembers())
 	slices.Sort(members)
 	return cachesync.Record{
-		Term: clusterproto.ToTerm(m.GetTerm()), Version: m.GetVersion(), Members: members,
+		InSyncSet:  cluster.InSyncSet{Term: clusterproto.ToTerm(m.GetTerm()), Version: m.GetVersion(), Members: members},
 		AloneAfter: time.Duration(m.GetAloneAfterNanos()),
 	}
 }

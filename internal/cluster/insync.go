@@ -32,8 +32,13 @@ func (s InSyncSet) Supersedes(other InSyncSet) bool {
 	return later > 0 || later == 0 && len(s.Before) < len(other.Before)
 }
 
-// String gives term/version and the members.
-func (s InSyncSet) String() string { return fmt.Sprintf("%v/%d %v", s.Term, s.Version, s.Members) }
+// String gives term/version and the members, or "none".
+func (s InSyncSet) String() string {
+	if s.IsZero() {
+		return "none"
+	}
+	return fmt.Sprintf("%v/%d %v", s.Term, s.Version, s.Members)
+}
 
 // SetStamp orders in-sync sets: by term, then by version.
 type SetStamp struct {
