@@ -162,31 +162,44 @@ type Lead struct {
 }
 
 // MirrorState is what the host must know of the mirror at any time.
+//
+// Leading says which of the other flags can be set, and what InSync means:
+//
+//	Leading  Alone  Waiting
+//	false    false  false    a standby, or a node that is about to lead; InSyncStandbys is 0 and SetBefore is empty
+//	true     false  false    a master with standbys in sync
+//	true     true   false    a master that commits without a standby (cachesync.alone=go-on)
+//	true     true   true     a master that has no standby and commits nothing (cachesync.alone=wait)
+//	true     false  true     the same with some standbys, but fewer than MinInSyncStandbys
+//
+// InSync, Recorded, Async and Stalled can each be set in every row. A standby that is InSync is also Recorded, unless its master is of a
+// build that sends no in-sync sets. The mirror on NATS servers has no in-sync sets, and sets no flag but Leading and InSync.
 type MirrorState struct {
 	Position Position
-	// InSync: as a master, everything written is committed; as a standby, this node has all that is committed. It is in the last recorded
-	// in-sync set, and its master cannot have recorded one without it.
+	// Leading says that this node writes the mirror. On such a master InSync says that everything written is committed. On a standby it
+	// says that the node has all that is committed: it is in the last recorded in-sync set, and its master cannot have recorded a later
+	// set without it.
 	InSync, Leading bool
 	// RefusedBy is the higher term that a peer knows: a master must stand down.
 	RefusedBy Term
 	// InSyncStandbys is the number of standbys that a commit waits for.
 	InSyncStandbys int
-	// SetTerm and SetVersion are those of the last recorded in-sync set that this node knows; Recorded: it is in it.
+	// SetTerm and SetVersion identify the last in-sync set that this node knows. Recorded says that this node is a member of it.
 	SetTerm    Term
 	SetVersion uint64
 	Recorded   bool
-	// SetMembers are its members, SetBefore those of the set that counts until it does. The slices are never changed.
+	// SetMembers and SetBefore are InSyncSet.Members and InSyncSet.Before of that set. The slices are never changed.
 	SetMembers, SetBefore []string
 	// Address is where the other mirrors reach this one, if they have to be told; the mirror is a PeerLearner then. Empty if they find each
 	// other by themselves.
 	Address string
-	// Alone: no standby is in sync with this master. Waiting: too few are, and nothing is committed.
+	// Alone says that no standby is in sync with this master. Waiting says that too few are, and that nothing is committed.
 	Alone, Waiting bool
-	// Async: commits wait for no standby, so no other node may have what is committed.
+	// Async says that commits wait for no standby, so this node may be the only one that has what is committed.
 	Async bool
 	// MinInSyncStandbys is how many standbys should be in sync; 0 if the mirror does not say.
 	MinInSyncStandbys int
-	// Stalled: the disk of the mirror does not answer, so that this node can commit nothing: a master must stand down.
+	// Stalled says that the mirror's disk does not answer, so this node can commit nothing: a master must stand down.
 	Stalled bool
 }
 
