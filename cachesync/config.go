@@ -23,13 +23,8 @@ const (
 // AlonePolicy says what a master does when too few standbys are in sync.
 type AlonePolicy string
 
-// The policies.
-const (
-	// GoOn: it goes on, loudly.
-	GoOn AlonePolicy = "go-on"
-	// Wait: nothing is committed until enough standbys are in sync.
-	Wait AlonePolicy = "wait"
-)
+// Wait commits nothing until enough standbys are in sync. With the other policy, "go-on", the master logs a warning and goes on.
+const Wait AlonePolicy = "wait"
 
 // Config is how a Replicator behaves.
 type Config struct {
@@ -54,12 +49,6 @@ type Config struct {
 	// MessageBytes bounds the batches and the parts of snapshots; a single large entry may exceed it.
 	MessageBytes int
 	Limits       ledger.Limits
-}
-
-// DefaultConfig returns the defaults. NodeID is empty.
-func DefaultConfig() Config {
-	values, _ := property.Read(property.For(property.CacheSync), nil) // There is nothing to be wrong.
-	return ConfigFrom(values)
 }
 
 // ConfigFrom takes the properties of the mirror. NodeID is empty.

@@ -18,6 +18,7 @@ import (
 	"github.com/understudy-ha/understudy/cachesync"
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/property"
 )
 
 // network carries the mirror between the nodes of a test, in order and without loss as TCP does, but late,
@@ -106,7 +107,8 @@ type node struct {
 }
 
 func newNetwork(t *testing.T, seed uint64, change func(*cachesync.Config)) *network {
-	config := cachesync.DefaultConfig()
+	defaults, _ := property.Read(property.For(property.CacheSync), nil) // No property is set, so none is wrong.
+	config := cachesync.ConfigFrom(defaults)
 	if change != nil {
 		change(&config)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/understudy-ha/understudy/cachesync/peer"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/leaktest"
+	"github.com/understudy-ha/understudy/internal/property"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -86,7 +87,8 @@ func startStored(t testing.TB, a ether, id string, kept cachesync.Store, change 
 	config := peer.DefaultConfig()
 	config.NodeID, config.Cluster, config.BootID, config.Listen = id, "test", fmt.Sprint(id, "-", time.Now().UnixNano()), "127.0.0.1:0"
 	config.Interval = 50 * time.Millisecond
-	mirror := cachesync.DefaultConfig()
+	defaults, _ := property.Read(property.For(property.CacheSync), nil) // No property is set, so none is wrong.
+	mirror := cachesync.ConfigFrom(defaults)
 	mirror.NodeID = id
 	if change != nil {
 		change(&config, &mirror)

@@ -22,11 +22,8 @@ import (
 // Store says where the table is kept.
 type Store string
 
-// The stores.
-const (
-	InMemory Store = "memory"
-	OnDisk   Store = "disk"
-)
+// OnDisk keeps the table in the node's data folder. With the other store, "memory", it ends with the process.
+const OnDisk Store = "disk"
 
 // Config is what the plugin reads from the properties.
 type Config struct {
@@ -58,12 +55,6 @@ type Config struct {
 	Election netip.AddrPort
 	// Notices are what ehcache.xml says and cannot be honoured as it is.
 	Notices []string
-}
-
-// DefaultConfig returns the defaults. Names are empty.
-func DefaultConfig() Config {
-	values, _ := property.Read(property.For(property.CacheSync), nil) // There is nothing to be wrong.
-	return fromValues(values)
 }
 
 // ConfigFromProperties reads the properties that the user has set, ehcache.xml, if there is one, for the others, and the

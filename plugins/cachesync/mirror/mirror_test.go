@@ -234,9 +234,19 @@ func TestFaultsNameTheirKeys(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "cachesync.tls.cert") || !strings.Contains(err.Error(), "/no/cert.pem") {
 		t.Errorf("without the certificate: %v", err)
 	}
-	if err := DefaultConfig().Validate(); err == nil || strings.Contains(err.Error(), "cachesync.") {
+	if err := defaults(t).Validate(); err == nil || strings.Contains(err.Error(), "cachesync.") {
 		t.Errorf("the defaults lack only names, but: %v", err)
 	}
+}
+
+// defaults is the configuration when no property is set.
+func defaults(t *testing.T) Config {
+	t.Helper()
+	c, err := ConfigFromProperties(contract.MirrorConfig{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
 }
 
 func TestProperties(t *testing.T) {
@@ -252,7 +262,7 @@ func TestProperties(t *testing.T) {
 	if err := c.Validate(); err != nil {
 		t.Fatal(err)
 	}
-	want := DefaultConfig()
+	want := defaults(t)
 	want.Cluster, want.Mirror.NodeID = "c", "n"
 	want.Group, want.Port, want.Interface, want.TTL, want.Listen = netip.MustParseAddr("239.1.2.3"), 5000, "eth9", 3, "[::1]:0"
 	want.Mirror.Mode, want.Mirror.LagTimeout = "async", 1500*time.Millisecond
