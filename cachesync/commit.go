@@ -10,21 +10,23 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// Settle is told the fate of a change. It must not wait for another commit.
+// Settle is the callback that receives the result of a change. It must not wait for another commit.
 type Settle func(cluster.CommitResult, error)
 
-// callerLimit is how much a caller of Commit, or the goroutine that has received an acknowledgement, sends itself, when the line is idle.
-// It fits into the send buffer that Linux gives a new connection (at least 46 KiB), so that they do not wait for a peer that
-// has just stopped: neither a put nor the answers to those that the acknowledgement has committed.
+// callerLimit is how many bytes the caller of Commit, or the goroutine that has received an acknowledgement, sends itself. So much fits into
+// the send buffer that Linux gives a new connection (at least 46 KiB). A standby that has just stopped reading therefore blocks neither
+// Commit nor the callbacks that the acknowledgement has made due.
 const callerLimit = 32 << 10
 
-// Commit queues one change and returns at once, unless more than Config.Backlog waits for a standby in sync. Changes are
-// applied in the order of the calls. settle is called once, from any goroutine and maybe before Commit returns, in
-// the order of the log, when the change is committed or refused; with quiet only if it is refused, and it may be nil.
-// A change that writes nothing (the message is in flight already, or was done before) is settled when that is
-// committed. While the store can write nothing new messages are refused with NoRoom; changes of those in flight wait.
+// Commit queues one change and returns at once, unless more than Config.Backlog waits for the store or for a standby in sync. Changes are
+// applied in the order of the calls.
 //
-// A change with Op.More goes to the standbys together with the next one; if none follows, with the next sign of life.
+// settle is called once, when the change is committed or refused; with quiet only if it is refused. It may be nil. The calls come in the
+// order of the log, from any goroutine, perhaps before Commit returns. A change that writes nothing, because the message is in flight
+// already or was done before, is settled when the log that says so is committed. While the store cannot write, new messages are refused
+// with NoRoom, and changes of messages in flight wait.
+//
+// A change with Op.More goes to the standbys together with the next change, or with the next heartbeat if none follows.
 func (r *Replicator) Commit(term cluster.Term, op cluster.Op, quiet bool, settle Settle) {
 	switch op.Kind {
 	case cluster.OpElsewhere:
@@ -37,7 +39,7 @@ func (r *Replicator) Commit(term cluster.Term, op cluster.Op, quiet bool, settle
 		}
 	}
 	more := op.More
-	op.More = false // it is no part of the change
+	op.More = false // a hint for sending, which does not go into the log
 	r.mu.Lock()
 	g := r.leadingLocked(term)
 	if g != nil {
@@ -49,7 +51,7 @@ func (r *Replicator) Commit(term cluster.Term, op cluster.Op, quiet bool, settle
 				k.pumpLocked(false, callerLimit)
 			}
 		}
-		r.writeOnLocked(g, more)
+		r.flushJournalLocked(g, more)
 	}
 	r.mu.Unlock()
 	if g != nil {
@@ -69,15 +71,15 @@ func (r *Replicator) refuse(refusal settlement) {
 	}
 }
 
-// writeOnLocked has what has gathered for the store written, unless a batch is under way to a standby that counts, or
-// more follows: then it is written when the next one is sent, so that what is committed together is written together, here and
-// there.
-func (r *Replicator) writeOnLocked(g *reign, more bool) {
+// flushJournalLocked starts writing the queued changes to this node's store, unless they are about to go to a standby that commits wait
+// for: a batch is under way to it, or more changes follow. Then pumpLocked starts the write when it sends them, so that master and standby
+// write the same changes with one fsync each.
+func (r *Replicator) flushJournalLocked(g *reign, more bool) {
 	if g.gathering > 0 {
 		return
 	}
 	for _, k := range g.links {
-		if r.config.Mode == Sync && k.set.counts() && k.stream != nil && k.stream.ready && !k.stream.farewell && (more || !k.underway.idle()) {
+		if r.config.Mode == Sync && k.set.counts() && k.stream != nil && k.stream.ready && !k.stream.closing && (more || !k.underway.idle()) {
 			return
 		}
 	}
@@ -87,8 +89,8 @@ func (r *Replicator) writeOnLocked(g *reign, more bool) {
 // gathers reports whether commits cost an fsync here and at the standbys.
 func (r *Replicator) gathers() bool { return r.journal.store != nil && r.config.Mode == Sync }
 
-// gatherLocked settles what is committed, with the lock released meanwhile, so that the callers that have waited for it go on. What they
-// write at once then shares an fsync; else the first of them would have one for itself, and the others wait for two.
+// gatherLocked settles the committed changes and yields, with the lock released, so that their callers can write their next changes before
+// a batch is sent. Those changes then share an fsync; otherwise the first would have an fsync to itself, and the others would wait for two.
 func (r *Replicator) gatherLocked(g *reign) {
 	g.gathering++
 	r.mu.Unlock()
@@ -106,11 +108,11 @@ func (r *Replicator) gatherLocked(g *reign) {
 		k.pumpLocked(false, callerLimit)
 	}
 	if r.journal.written < r.journal.queued {
-		r.writeOnLocked(g, false)
+		r.flushJournalLocked(g, false)
 	}
 }
 
-// settleWritten follows a write to the store.
+// settleWritten settles the changes that a write to the store has committed.
 func (r *Replicator) settleWritten() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -141,12 +143,12 @@ func (r *Replicator) leadingLocked(term cluster.Term) *reign {
 	return g
 }
 
-// writeLocked decides on an operation, writes it and wakes the links.
+// writeLocked has the ledger judge a change, appends it to table, log and journal if it is accepted, and queues its callback.
 func (r *Replicator) writeLocked(g *reign, op cluster.Op, quiet bool, settle Settle) {
 	if op.Time.IsZero() {
 		op.Time = time.Now()
 	}
-	op.Time = op.Time.UTC().Truncate(time.Millisecond) // as the standbys hear it
+	op.Time = op.Time.UTC().Truncate(time.Millisecond) // the precision of the protocol, so that all tables are equal
 	w := waiting{settle: settle, quiet: quiet, result: cluster.Committed}
 	verdict, err := r.table.Decide(&op)
 	switch verdict {
@@ -171,14 +173,15 @@ func (r *Replicator) writeLocked(g *reign, op cluster.Op, quiet bool, settle Set
 
 // waiting is a change that is not settled yet.
 type waiting struct {
-	index  uint64 // of the log entry that must be committed before
+	index  uint64 // the change is settled when the log is committed up to here
 	settle Settle
 	quiet  bool
 	result cluster.CommitResult
 	err    error
 }
 
-// advanceLocked commits what this node's store and every standby that counts have, and drops from the log what no link needs any more.
+// advanceLocked commits the log as far as this node's store and every standby that commits wait for have it, and settles those changes. It
+// drops the entries that no link needs any more, and wakes the callers that wait for room in the backlog.
 func (g *reign) advanceLocked(r *Replicator) {
 	committed, owed, needed := g.durableLocked(r), g.log.last(), g.log.last()
 	for _, k := range g.links {
@@ -186,12 +189,12 @@ func (g *reign) advanceLocked(r *Replicator) {
 		switch {
 		case counts && !k.progress.behind && !k.pulse.processEnded:
 			needed = min(needed, k.progress.floor)
-			// A standby that is away takes nothing, and when it comes back it may have messages to hand over first. But in async mode it
-			// is all that bounds the log.
+			// A disconnected standby does not make Commit block: when it returns, the master may first have to write the messages that
+			// only this standby has. In async mode it does, because nothing else bounds the log there.
 			if k.stream != nil || r.config.Mode == Async {
 				owed = min(owed, k.progress.floor)
 			}
-		case k.stream == nil || k.stream.farewell || k.progress.foreign:
+		case k.stream == nil || k.stream.closing || k.progress.foreign: // no log is kept for it
 		case k.progress.outrun(&g.log):
 			k.outrunLocked()
 		default:
@@ -202,7 +205,7 @@ func (g *reign) advanceLocked(r *Replicator) {
 		}
 	}
 	if g.shortLocked(r) || g.sets.effective.Version == 0 {
-		// The first set of a term leaves out the master of the term before, which must not take itself for a member any more.
+		// Nothing is committed with too few members, nor before the term's first set has left out the previous master.
 		committed = g.committed
 	}
 	g.log.dropTo(needed)
@@ -228,7 +231,7 @@ func (g *reign) advanceLocked(r *Replicator) {
 	g.waiting.drop(n)
 }
 
-// abandonLocked refuses what is not committed.
+// abandonLocked refuses the changes that are not committed when the reign ends.
 func (g *reign) abandonLocked(s *settler) {
 	for _, w := range g.waiting.all() {
 		s.add(settlement{w.settle, cluster.NotLeading, fmt.Errorf("%w: %v", ErrNotLeading, g.term)})

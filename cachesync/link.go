@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
+// The pause between two attempts to connect doubles from redialFirst to redialLast.
 const (
 	redialFirst = 50 * time.Millisecond
 	redialLast  = time.Second
@@ -26,16 +27,19 @@ var (
 	errSlow     = errors.New("behind for longer than cachesync.lag.timeout")
 )
 
-// link is the line from the master to one standby. It dials, sends what the standby lacks, and dials again
-// when that fails, as long as the reign lasts and the peer is known or commits wait for it.
+// link replicates the master's log to one standby. It connects, sends what the standby lacks, and connects again when the stream breaks.
+// It lasts until the reign ends, or until the peer is no longer known and commits do not wait for it.
+//
+// The link does the I/O and combines the verdicts of its parts. Each part has a file, link_*.go, and knows nothing of the link.
 type link struct {
 	r     *Replicator
 	reign *reign
 	peer  string
 	// wake is signalled when there may be something to send.
-	wake      chan struct{}
-	first     firstAttempt
-	complaint string
+	wake  chan struct{}
+	first firstAttempt
+	// loggedRefusal is the last reason for a refusal that was logged. Only the link's goroutine uses it.
+	loggedRefusal string
 
 	// The rest is guarded by Replicator.mu. stream is nil while the peer is not connected.
 
@@ -44,19 +48,21 @@ type link struct {
 	progress logProgress
 	pulse    pulse
 	underway underway
-	snapshot *ledger.Snapshot // still to be sent
+	snapshot *ledger.Snapshot // nil unless a snapshot has yet to be sent
 }
 
-// lane is one stream of a link.
+// lane is the state of a link's current stream.
 type lane struct {
 	cancel context.CancelCauseFunc
 	out    Stream
-	// ready: everything but batches has been sent. sending: a goroutine sends, and batch belongs to it.
-	ready, sending bool
-	batch          Batch
-	// farewell: the stream ends because the standby is silent, or lacks what is not in the log any more; it is told if the
-	// master goes on without it, and the line still carries anything.
-	farewell bool
+	// ready is set once the first batch and the snapshot, if any, have been sent. From then on any goroutine may send batches.
+	ready bool
+	// sending is set while a goroutine sends; batch belongs to that goroutine.
+	sending bool
+	batch   Batch
+	// closing is set when the master ends the stream, because the standby is silent or needs more of the log than is kept. The only
+	// message that may still be sent is an in-sync set that leaves the standby out.
+	closing bool
 }
 
 func newLink(r *Replicator, g *reign, peer string) *link {
@@ -81,10 +87,10 @@ func (k *link) wakeUp() {
 // longestRest bounds the pause before a standby that could not keep up is tried again.
 const longestRest = time.Minute
 
-// run is the link's goroutine.
+// run is the link's goroutine: it runs one stream after the other, with a pause between failed attempts.
 func (k *link) run() {
 	defer k.first.settle()
-	pause, hurried := redialFirst, false
+	pause, redialledAtOnce := redialFirst, false
 	for {
 		begun := time.Now()
 		connected, err := k.runStream()
@@ -92,39 +98,41 @@ func (k *link) run() {
 			k.r.log.Warn("mirror: a peer does not answer, the term is sealed without it", "peer", k.peer, "waited", k.r.config.SealTimeout)
 		}
 		k.first.settle()
-		if k.reign.ctx.Err() != nil || !k.report(err) {
+		if k.reign.ctx.Err() != nil || !k.retryAfter(err) {
 			return
 		}
 		if connected {
 			pause = redialFirst
 		}
 		if k.progress.keepExhausted && errors.Is(err, errOutrun) {
-			// What was in vain is not begun again at once: half of the line is left to others, and it joins soon after there is less work.
+			// Another attempt would fail, too, while so much is written. Pausing for as long as this one took leaves half of the
+			// bandwidth to others, and still lets the standby join soon after the load has fallen.
 			if !sleep(k.reign.ctx, min(time.Since(begun), longestRest)) {
 				return
 			}
 			continue
 		}
-		if connected && !hurried {
-			// Dialled again at once, a process that has ended is known as such.
-			hurried = true
+		if connected && !redialledAtOnce {
+			// Connect again at once: if the standby's process has ended, the refused connection proves it.
+			redialledAtOnce = true
 			continue
 		}
-		if hurried = false; !sleep(k.reign.ctx, pause) {
+		if redialledAtOnce = false; !sleep(k.reign.ctx, pause) {
 			return
 		}
 		pause = min(2*pause, redialLast)
 	}
 }
 
-// report logs once what is wrong, and returns whether to try again. It does not if the peer has gone for good.
-func (k *link) report(err error) bool {
+// retryAfter takes note of why a stream has failed, and reports whether to connect again. If not, it removes the link from the reign: the
+// peer is no longer known, and commits do not wait for it.
+func (k *link) retryAfter(err error) bool {
 	var refused *RefusedError
-	if errors.As(err, &refused) && refused.Term.IsZero() && k.complaint != refused.Reason {
-		k.complaint = refused.Reason
+	if errors.As(err, &refused) && refused.Term.IsZero() && k.loggedRefusal != refused.Reason {
+		k.loggedRefusal = refused.Reason
 		k.r.log.Warn("mirror: a peer does not want to follow", "peer", k.peer, "reason", refused.Reason)
 	}
-	// Looked at with the lock, so that a peer that comes back now either keeps this link or is given a new one.
+	// Decide under the lock, so that a peer that returns just now either keeps this link or gets a new one.
 	k.r.mu.Lock()
 	defer k.r.mu.Unlock()
 	if errors.Is(err, ErrGone) {
@@ -201,8 +209,8 @@ func (k *link) snapshotLocked() {
 	k.progress.beginSnapshot(k.snapshot.Position().Index, k.r.table.Bytes())
 }
 
-// outrunLocked ends the stream of a standby that commits do not wait for, if too much of the log would have to be kept for it. The link
-// connects again, with a newer snapshot.
+// outrunLocked ends the stream of a standby that commits do not wait for, because it needs more of the log than may be kept. The link
+// connects again and sends a newer snapshot.
 func (k *link) outrunLocked() {
 	behind := k.reign.log.last() - k.progress.floor
 	if k.progress.keepMore(k.r.config.Backlog) {
@@ -211,7 +219,7 @@ func (k *link) outrunLocked() {
 		k.r.log.Warn("mirror: more is written than a node can take that joins; it is given a rest, and tried again for as long as there is so much work",
 			"peer", k.peer, "behind", behind)
 	}
-	k.stream.farewell = true
+	k.stream.closing = true
 	if k.stream.cancel != nil {
 		k.stream.cancel(errOutrun)
 	}
@@ -224,7 +232,7 @@ func (k *link) replicate(ctx context.Context, cancel context.CancelCauseFunc, st
 		k.r.mu.Unlock()
 		return errReignEnd
 	}
-	if k.stream == nil || k.stream.farewell {
+	if k.stream == nil || k.stream.closing {
 		k.beginStreamLocked(position)
 		k.r.reviewLocked(k.reign)
 	}
@@ -236,7 +244,7 @@ func (k *link) replicate(ctx context.Context, cancel context.CancelCauseFunc, st
 	if err := k.send(ctx, stream, position); !errors.Is(err, io.EOF) {
 		cancel(err)
 	}
-	// After an EOF the receiving half knows why, and ends by itself.
+	// After io.EOF the receiving goroutine learns why the stream has ended, and returns by itself.
 	receiving.Wait()
 	cause := context.Cause(ctx)
 	k.refused(cause)
@@ -244,7 +252,7 @@ func (k *link) replicate(ctx context.Context, cancel context.CancelCauseFunc, st
 	return cause
 }
 
-// detach ends a stream. If commits wait for the standby they continue to do so, until it is back or out of the in-sync set.
+// detach forgets a stream that has ended. If commits wait for the standby, they go on waiting until it is back or out of the in-sync set.
 func (k *link) detach() {
 	k.r.mu.Lock()
 	defer k.r.mu.Unlock()
@@ -258,13 +266,14 @@ func (k *link) detach() {
 	}
 }
 
-// expelLocked ends the stream of a silent standby. The link connects again.
+// expelLocked ends the stream of a silent standby. The stream gets a quarter of the lag timeout to carry the set that leaves the standby
+// out. The link connects again.
 func (k *link) expelLocked() {
 	lane := k.stream
-	if lane == nil || lane.farewell || lane.cancel == nil {
+	if lane == nil || lane.closing || lane.cancel == nil {
 		return
 	}
-	lane.farewell = true
+	lane.closing = true
 	k.r.journal.goLocked()
 	k.wakeUp()
 	time.AfterFunc(k.r.config.LagTimeout/4, func() { lane.cancel(errSilent) })

@@ -10,8 +10,8 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// send is the sending half of a stream: what the in-sync set is, the snapshot if there is one, then batches, signs of
-// life between.
+// send is the sending half of a stream. It sends the in-sync set, takes over what only the standby has (adopt.go), sends the snapshot if
+// one is needed, and then batches until the stream ends.
 func (k *link) send(ctx context.Context, stream Stream, position cluster.Position) error {
 	var batch Batch
 	if err := k.sendFirst(stream, &batch); err != nil {
@@ -26,38 +26,38 @@ func (k *link) send(ctx context.Context, stream Stream, position cluster.Positio
 	return k.feed(ctx)
 }
 
-// feed keeps a stream going until it ends. A batch is sent by the goroutine that has something to send, so that no other one has to be
-// woken for it; this goroutine sends signs of life, and what is left to it.
+// feed sends heartbeats, which are empty batches, and the batches that other goroutines leave to it, until the stream ends. Most batches
+// are sent by the goroutine that has written the entries or received an acknowledgement, which spares waking this one.
 func (k *link) feed(ctx context.Context) error {
 	r := k.r
-	// The standby hears at least every quarter of the lag timeout.
-	pulse := r.config.LagTimeout / 8
-	life := time.NewTicker(pulse)
-	defer life.Stop()
+	// A tick is skipped if a message was sent within the interval, so the standby gets one at least every quarter of the lag timeout.
+	interval := r.config.LagTimeout / 8
+	heartbeat := time.NewTicker(interval)
+	defer heartbeat.Stop()
 	r.mu.Lock()
 	lane := k.stream
 	lane.ready = true
 	r.mu.Unlock()
 	for due := false; ; {
 		r.mu.Lock()
-		if lane.farewell && !lane.sending {
+		if lane.closing && !lane.sending {
 			lane.sending = true
-			out := k.setDueLocked() && !k.reign.sets.proposed.Has(k.peer)
+			leftOut := k.setDueLocked() && !k.reign.sets.proposed.Has(k.peer)
 			k.fillLocked(&lane.batch)
 			r.mu.Unlock()
-			if out {
-				// The standby may be deaf; its stream ends anyway. Anything else would deceive it: it takes a message for a
-				// sign that its last answer has arrived.
+			if leftOut {
+				// An error does not matter: the stream ends anyway. No other batch may be sent here, because a standby takes each message
+				// as proof that the master has received its previous acknowledgement.
 				_ = lane.out.SendBatch(&lane.batch)
 			}
 			return errSilent
 		}
-		k.pumpLocked(due && time.Since(k.underway.sentAt) >= pulse, math.MaxInt)
+		k.pumpLocked(due && time.Since(k.underway.sentAt) >= interval, math.MaxInt)
 		r.mu.Unlock()
 		select {
 		case <-k.wake:
 			due = false
-		case <-life.C:
+		case <-heartbeat.C:
 			due = true
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -65,62 +65,62 @@ func (k *link) feed(ctx context.Context) error {
 	}
 }
 
-// pumpLocked sends what the standby lacks while there is room in the window. The lock is released meanwhile. If another goroutine is
-// sending it does nothing: that one finds what is new. More than limit bytes are left to the link's own goroutine, because the line may not
-// take them at once. With life a batch is sent even if it is empty.
-func (k *link) pumpLocked(life bool, limit int) {
+// pumpLocked sends what the standby lacks while the window has room, and releases the lock during each send. If another goroutine is
+// sending, it returns at once: that goroutine will find the new entries. If more than limit bytes are unsent, it wakes the link's
+// goroutine instead, because the send might block. With heartbeat it sends a batch even if there is nothing new.
+func (k *link) pumpLocked(heartbeat bool, limit int) {
 	lane := k.stream
 	if lane == nil || !lane.ready || lane.sending {
 		return
 	}
 	lane.sending = true
-	// While it sent, the stream may have broken and the next one begun.
-	for k.stream == lane && k.readyLocked(life) {
+	// While the lock was released, the stream may have broken and the next one begun.
+	for k.stream == lane && k.readyLocked(heartbeat) {
 		if k.progress.unsent(&k.reign.log) > limit {
 			k.wakeUp()
 			break
 		}
-		life = false
+		heartbeat = false
 		k.fillLocked(&lane.batch)
 		k.noteSentLocked(k.takeLocked(&lane.batch), &lane.batch)
-		k.r.journal.goLocked() // what the standby writes now is written here at the same time
+		k.r.journal.goLocked() // master and standby write the batch to their stores at the same time
 		k.r.mu.Unlock()
 		err := lane.out.SendBatch(&lane.batch)
 		clear(lane.batch.Entries)
 		k.r.mu.Lock()
 		if err != nil {
-			if !errors.Is(err, io.EOF) { // then the receiving half knows why
+			if !errors.Is(err, io.EOF) { // after io.EOF the receiving half reports the cause
 				lane.cancel(err)
 			}
 			break
 		}
 	}
 	lane.sending = false
-	if lane.farewell {
+	if lane.closing {
 		k.wakeUp()
 	}
 }
 
 // readyLocked reports whether there is something to send, and room for it.
-func (k *link) readyLocked(life bool) bool {
+func (k *link) readyLocked(heartbeat bool) bool {
 	g := k.reign
-	if k.r.reign != g || k.stream == nil || k.stream.farewell || !k.underway.hasRoom() {
+	if k.r.reign != g || k.stream == nil || k.stream.closing || !k.underway.hasRoom() {
 		return false
 	}
-	if g.gathering > 0 && !life {
+	if g.gathering > 0 && !heartbeat {
 		return false
 	}
-	return k.progress.next <= g.log.last() || k.set.unaware || k.setDueLocked() || life
+	return k.progress.next <= g.log.last() || k.set.unaware || k.setDueLocked() || heartbeat
 }
 
-// sendFirst tells a standby whether it is in the in-sync set, since it cannot rely on what an earlier master has told it. What the standby
-// lacks goes with it, except a snapshot, and except for a standby that was too slow to answer: that must hear first that it is left out, or
-// commits would wait for it for ever.
+// sendFirst sends the first batch of a stream. It tells the standby whether it is in the in-sync set, since the standby cannot rely on
+// what an earlier master has said. The batch carries no entries if a snapshot follows, if the stream is closing, or if the standby is
+// slow. A slow standby must learn quickly that it is left out, or commits would wait for it for ever.
 func (k *link) sendFirst(stream Stream, batch *Batch) error {
 	k.r.mu.Lock()
 	k.fillLocked(batch)
 	size := 0
-	if k.snapshot == nil && !k.stream.farewell && !k.pulse.slow() {
+	if k.snapshot == nil && !k.stream.closing && !k.pulse.slow() {
 		size = k.takeLocked(batch)
 	}
 	k.noteSentLocked(size, batch)
@@ -130,12 +130,12 @@ func (k *link) sendFirst(stream Stream, batch *Batch) error {
 	return err
 }
 
-// snapshotPart bounds the parts of a snapshot. Larger ones are hardly faster, and keep other programs of the machine waiting: on
-// two busy cores the p99 of puts under a snapshot was half of that with 1 MiB.
+// snapshotPart bounds the parts of a snapshot. Larger parts are hardly faster and delay other work on the machine: on two busy cores, the
+// p99 of commits during a snapshot was twice as high with 1 MiB.
 const snapshotPart = 256 << 10
 
-// joinerBatch bounds the batches for a standby that commits do not wait for, for the same reason; but not if an answer takes longer than
-// farAway, because then it would get less than the line carries.
+// joinerBatch bounds the batches for a standby that commits do not wait for, for the same reason. It does not apply from a round trip
+// of farAway on, where small batches would leave bandwidth unused.
 const (
 	joinerBatch = 128 << 10
 	farAway     = 5 * time.Millisecond
@@ -161,7 +161,7 @@ func (k *link) sendSnapshot(ctx context.Context, stream Stream) error {
 	return nil
 }
 
-// awaitWindow waits for room in the window and books a message of that size.
+// awaitWindow waits for room in the window, and notes a message of that size as under way.
 func (k *link) awaitWindow(ctx context.Context, size int) error {
 	for {
 		k.r.mu.Lock()
@@ -181,7 +181,7 @@ func (k *link) awaitWindow(ctx context.Context, size int) error {
 	}
 }
 
-// noteSentLocked notes a message that is about to be sent.
+// noteSentLocked notes a message that is about to be sent. batch is nil for a part of a snapshot.
 func (k *link) noteSentLocked(size int, batch *Batch) {
 	m := message{bytes: size}
 	if batch != nil && batch.Record != nil {
@@ -211,9 +211,9 @@ func (k *link) fillLocked(b *Batch) {
 	}
 }
 
-// setDueLocked reports whether the standby has to hear of another in-sync set. A standby that has come back with less than it had is not
-// told that it is in one, because it will be left out soon. A standby that joins is told last: it could take over by that set, and by then
-// the others must not go by the one before.
+// setDueLocked reports whether the proposed in-sync set is to be sent now. A standby that needs a snapshot is not sent a set that has it,
+// because it will be left out soon. A joining standby gets the set last: it could take over on the strength of that set, and by then no
+// other member may go by the previous one.
 func (k *link) setDueLocked() bool {
 	proposed := &k.reign.sets.proposed
 	if k.set.sent >= proposed.Version || k.progress.behind && proposed.Has(k.peer) {
@@ -246,8 +246,8 @@ func (k *link) receive(stream Stream) error {
 	}
 }
 
-// acknowledge takes the answer to the oldest message, sends the next one and settles what is committed. With a store it settles first: see
-// gatherLocked.
+// acknowledge handles the acknowledgement of the oldest message, sends the next batch, and settles the changes that are now committed.
+// With a store it settles first: see gatherLocked.
 func (k *link) acknowledge(position cluster.Position) error {
 	r := k.r
 	r.mu.Lock()
@@ -284,13 +284,13 @@ func (k *link) acknowledgeLocked(position cluster.Position) error {
 	}
 	k.progress.position = position
 	if !k.stream.ready {
-		k.wakeUp() // a snapshot may be under way, which waits for answers
+		k.wakeUp() // sendSnapshot or attend may wait for room in the window
 	}
 	review := k.set.acknowledge(answered, g.term, k.pulse.staleWordExpires(now, wordLife(*config)))
-	if ours && !k.stream.farewell && k.progress.acknowledge(position.Index) {
+	if ours && !k.stream.closing && k.progress.acknowledge(position.Index) {
 		nearlyCaughtUp := k.progress.kept(&g.log) <= config.MessageBytes // one batch would bring it up to date
 		if !k.set.joining && nearlyCaughtUp && k.progress.keepsUp(g.marks.all(), now, config.LagTimeout) {
-			// From here on commits wait for it, so that what it lacks can only shrink.
+			// From here on commits wait for the standby, so that it cannot fall behind again.
 			k.set.joining, k.pulse.slowFrom, review = true, time.Time{}, true
 			k.progress.keep = config.Backlog
 		}
@@ -301,7 +301,7 @@ func (k *link) acknowledgeLocked(position cluster.Position) error {
 	if review {
 		k.r.reviewLocked(g)
 		for _, other := range g.links {
-			other.wakeUp() // a standby that joins may be told now
+			other.wakeUp() // the set may be due for a joining standby now
 		}
 	}
 	return nil

@@ -178,8 +178,9 @@ func TestStandbyThatComesBackAtOnceIsLinkedAgain(t *testing.T) {
 	lead(t, a, 1)
 	var once sync.Once
 	again := make(chan *node, 1)
+	const decider = "(*link).retryAfter"
 	comeBack := func() {
-		if !calledBy("(*link).report") {
+		if !calledBy(decider) {
 			return
 		}
 		once.Do(func() {
@@ -189,7 +190,11 @@ func TestStandbyThatComesBackAtOnceIsLinkedAgain(t *testing.T) {
 	}
 	a.asked.Store(&comeBack)
 	net.kill(b)
-	b = <-again
+	select {
+	case b = <-again:
+	case <-time.After(20 * time.Second):
+		t.Fatalf("%s has not asked for the known peers; has it been renamed?", decider)
+	}
 	for deadline := time.Now().Add(20 * time.Second); !b.State().InSync; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("the master has no link to it")

@@ -16,14 +16,14 @@ type Session struct {
 	r        *Replicator
 	hello    Hello
 	answer   Answer
-	restorer *ledger.Restorer // within a snapshot
-	// answered is when the last message was answered, or a little before.
+	restorer *ledger.Restorer // collects the parts of a snapshot; nil between snapshots
+	// answered is when this node acknowledged the last message, or a little earlier.
 	answered time.Time
 }
 
-// Accept answers a master's hello: with a session that replaces an older one, or with a *RefusedError if
-// this node knows a higher term. Once a term has been accepted no lower one is, and a node that leads a
-// lower one stops. With a store that is on disk before the answer; while that can write nothing nobody is accepted.
+// Accept answers a master's hello with a session, which replaces any older one, or with a *RefusedError if this node knows a higher term.
+// Once a term is accepted, all lower terms are refused, and this node stops leading a lower one. With a store the accepted term is on disk
+// before Accept returns; while the store cannot write, every hello that needs a write is refused.
 func (r *Replicator) Accept(hello Hello) (*Session, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -35,7 +35,7 @@ func (r *Replicator) Accept(hello Hello) (*Session, error) {
 		r.promise.Term = hello.Term
 		r.journal.promisedLocked(r.promise)
 	}
-	// What is told of the table must be on disk, too, and the session before may still add to it.
+	// The position in the answer must be on disk, too. The previous session may still add to the table while this one waits.
 	for r.journal.written < r.journal.queued {
 		fault := r.journal.fault()
 		if fault == nil {
@@ -45,12 +45,12 @@ func (r *Replicator) Accept(hello Hello) (*Session, error) {
 		case r.journal.failed != nil:
 			return nil, r.journal.failed
 		case fault != nil:
-			// The master does not wait, and comes again.
+			// Refuse instead of keeping the master waiting; it will connect again.
 			return nil, &RefusedError{Peer: r.config.NodeID, Reason: fault.Error()}
 		}
 	}
 	if err := r.acceptableLocked(hello); err != nil {
-		return nil, err // things have changed while the lock was not held
+		return nil, err // awaitLocked has released the lock
 	}
 	if r.following.term != hello.Term {
 		r.following = following{master: hello.Node, term: hello.Term, whole: r.following.whole}
@@ -78,20 +78,21 @@ func (r *Replicator) acceptableLocked(hello Hello) error {
 	return nil
 }
 
-// Answer is what the master is told first: how far this node was when the session began, and what it knows of the
-// in-sync set. Nothing but the session has changed the table since.
+// Answer is the reply to the master's hello: this node's position when the session began, and the last in-sync set that it knew. Only the
+// session has changed the table since.
 func (s *Session) Answer() Answer { return s.answer }
 
-// heardLocked notes a message: it was sent after the last answer had arrived.
+// heardLocked notes a message from the master. The message may have waited in a buffer, so it proves only that the master was alive after
+// this node's previous acknowledgement.
 func (s *Session) heardLocked() {
 	s.r.following.heard = s.answered
 	s.answered = s.r.now()
 }
 
-// Chunk takes a part of a snapshot. The table is replaced with the last one, whatever it was before: that
-// is how a node loses what nobody has sealed. It returns the position to acknowledge.
+// Chunk takes a part of a snapshot, and returns the position to acknowledge. With the last part the snapshot replaces the table. That is
+// how a node drops the changes that it had above the seal of their term.
 func (s *Session) Chunk(c *ledger.Chunk) (cluster.Position, error) {
-	// Parts are put together outside the lock; only the last one needs it for long.
+	// The parts are put together outside the lock.
 	if c.First || s.restorer == nil {
 		s.restorer = ledger.NewRestorer(s.r.config.Limits)
 	}
@@ -113,11 +114,11 @@ func (s *Session) Chunk(c *ledger.Chunk) (cluster.Position, error) {
 		s.r.movedLocked()
 	}
 	s.r.journal.partLocked(c)
-	return s.settledLocked()
+	return s.storedLocked()
 }
 
-// settledLocked waits until what was just done is in the store, and returns the position to acknowledge.
-func (s *Session) settledLocked() (cluster.Position, error) {
+// storedLocked waits until the message just applied is in the store, and returns the position to acknowledge.
+func (s *Session) storedLocked() (cluster.Position, error) {
 	position := s.r.table.Position()
 	if err := s.r.journal.awaitLocked(s.r.journal.queued); err != nil {
 		return cluster.Position{}, err
@@ -126,8 +127,8 @@ func (s *Session) settledLocked() (cluster.Position, error) {
 	return position, nil
 }
 
-// Batch applies log entries. An error means that this node cannot take them, and that the stream must end: the master comes back
-// with the same ones, and with a snapshot when it has left this node out. It returns the position to acknowledge.
+// Batch applies log entries, and returns the position to acknowledge. After an error the stream must end. The master then connects again
+// and sends the same entries, or a snapshot once it has left this node out of the in-sync set.
 func (s *Session) Batch(b *Batch) (cluster.Position, error) {
 	s.r.mu.Lock()
 	defer s.r.mu.Unlock()
@@ -154,7 +155,7 @@ func (s *Session) Batch(b *Batch) (cluster.Position, error) {
 		s.r.publishLocked()
 	}
 	answered := s.answered
-	position, err := s.settledLocked()
+	position, err := s.storedLocked()
 	if err == nil && b.Member {
 		s.r.following.whole = answered
 	}
@@ -197,8 +198,8 @@ func (s *Session) Close() {
 	}
 }
 
-// Offer gives the table to a node that this node has accepted: the whole of it, or with beyond what came in on no log
-// that the other one knows.
+// Offer returns a snapshot for the master whose hello this node has accepted. With beyond, the master's log, the snapshot has only what
+// this node has written outside that log.
 func (r *Replicator) Offer(hello Hello, beyond *ledger.Log) (*ledger.Snapshot, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

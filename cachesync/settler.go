@@ -6,7 +6,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// settlement is an answer that has to be given.
+// settlement is the result of a change, with the callback that receives it.
 type settlement struct {
 	settle Settle
 	result cluster.CommitResult
@@ -15,15 +15,14 @@ type settlement struct {
 
 func (a settlement) give() { a.settle(a.result, a.err) }
 
-// settler calls the callbacks of commits, in order, one at a time, and never with a lock of the Replicator held. It
-// has a goroutine of its own, and a caller that has just made answers due, and holds no lock, can help: that spares a switch
-// between goroutines.
+// settler calls the callbacks of changes in order, one at a time, and never with the Replicator's lock held. It has a goroutine of its own.
+// A goroutine that has just added settlements may instead run the callbacks itself, by help, which spares a switch between goroutines.
 type settler struct {
 	mu       sync.Mutex // guards what follows
 	due      []settlement
-	spare    []settlement // the memory of the last batch
+	spare    []settlement // the previous slice of due, for reuse
 	giving   bool         // callbacks are being called
-	helped   bool         // the caller that adds answers is going to help
+	helped   bool         // the goroutine that adds settlements will call help
 	stopping bool
 	ended    bool
 	wake     *sync.Cond // on mu
@@ -35,15 +34,15 @@ func newSettler() *settler {
 	return s
 }
 
-// expectHelp with true says that the caller is about to add answers and will call help afterwards, so that the settler's goroutine need not
-// be woken; false ends that. It is called with the Replicator's lock held.
+// expectHelp(true) announces that the caller will add settlements and then call help, so add need not wake the settler's goroutine.
+// expectHelp(false) ends that. Both are called with the Replicator's lock held.
 func (s *settler) expectHelp(expected bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.helped = expected
 }
 
-// add takes over an answer; it returns false if the settler has ended.
+// add queues a settlement. It returns false if the settler has ended.
 func (s *settler) add(a settlement) bool {
 	if a.settle == nil {
 		return true
@@ -60,17 +59,17 @@ func (s *settler) add(a settlement) bool {
 	return true
 }
 
-// help gives what is due, unless another goroutine does.
+// help runs the callbacks that are due, unless another goroutine is doing so. The caller must not hold the Replicator's lock.
 func (s *settler) help() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.giveLocked()
 }
 
-// giveLocked gives what is due, with the lock released meanwhile.
+// giveLocked runs the callbacks that are due, with the lock released meanwhile.
 func (s *settler) giveLocked() {
 	if s.giving {
-		return // the goroutine that gives looks again afterwards
+		return // the goroutine that runs callbacks will find the new ones
 	}
 	s.giving = true
 	for len(s.due) > 0 {
@@ -90,7 +89,7 @@ func (s *settler) giveLocked() {
 	}
 }
 
-// run settles until stop, and then what is left.
+// run is the settler's goroutine. It returns after stop, when no callback is due any more.
 func (s *settler) run() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

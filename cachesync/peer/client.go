@@ -22,14 +22,14 @@ import (
 )
 
 const (
-	// maxMessage holds the largest payload and everything that stands beside it.
+	// maxMessage bounds a protocol message: the largest payload, and room for the ids and texts that go with it.
 	maxMessage = ledger.MaxPayload + 8*ledger.MaxText
-	// windowBytes is what may be under way unread on a stream and on its connection. A fixed value spares the
-	// line the probing with which gRPC would find one.
+	// windowBytes is gRPC's flow-control window, for a stream and for its connection. A fixed value turns off the pings with which gRPC
+	// would estimate one.
 	windowBytes = 4 << 20
 )
 
-// dial makes a connection; it is established in the background, again and again, until it is closed.
+// dial makes a gRPC connection to a peer. It connects in the background, and again after each failure, until it is closed.
 func dial(address string, security credentials.TransportCredentials) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+address,
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
@@ -46,7 +46,7 @@ func dial(address string, security credentials.TransportCredentials) (*grpc.Clie
 			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: 500 * time.Millisecond},
 			MinConnectTimeout: 2 * time.Second,
 		}),
-		// gRPC allows no shorter time; what must be noticed sooner has signs of life of its own.
+		// 10 s is the least that gRPC allows. A silent standby is noticed sooner, by the heartbeats of its stream.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 2 * time.Second, PermitWithoutStream: true}),
 		grpc.WithInitialWindowSize(windowBytes),
 		grpc.WithInitialConnWindowSize(windowBytes),
@@ -65,7 +65,7 @@ func (h *Hub) Replicate(ctx context.Context, peer string, hello cachesync.Hello)
 
 // greet says hello and waits for the answer.
 func (h *Hub) greet(s *stream, hello cachesync.Hello) (cachesync.Answer, error) {
-	// A send error is explained by what is received.
+	// If the send fails, the receive below reports why.
 	_ = s.call.Send(&mirrorv1.ReplicateRequest{Body: &mirrorv1.ReplicateRequest_Hello{Hello: &mirrorv1.Hello{
 		Cluster: h.config.Cluster, NodeId: hello.Node, Term: hello.Term.Proto(), Version: version, MinVersion: minVersion,
 	}}})
@@ -80,7 +80,7 @@ func (h *Hub) greet(s *stream, hello cachesync.Hello) (cachesync.Answer, error) 
 	return cachesync.Answer{Position: clusterproto.ToPosition(reply.GetPosition()), Record: translate.ToRecord(reply.GetInSyncSet())}, nil
 }
 
-// stream is the master's end of a line.
+// stream implements cachesync.Stream on the master's end of a line.
 type stream struct {
 	peer    string
 	call    *lineCall

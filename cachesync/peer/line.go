@@ -14,15 +14,14 @@ import (
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
-// A line is a master's stream to a standby on a connection of its own: ReplicateRequest and ReplicateResponse, each with its
-// length before it. The goroutine that sends writes to the socket, and the one that waits for an answer reads from it. A
-// gRPC stream has two more goroutines at each end, which one put at a time waits for; between two processes that was a
-// third of its time.
+// A line is the TCP connection that carries a master's stream to one standby: ReplicateRequest and ReplicateResponse messages, each
+// preceded by its length. The sending goroutine writes to the socket and the receiving goroutine reads from it. A gRPC stream would add two
+// goroutines at each end, and passing through them took a third of the time of a single commit between two processes.
 
-// keepAlive finds out that a peer's machine has gone while there is nothing to send.
+// keepAlive detects a lost machine while the connection is idle.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 2 * time.Second, Count: 3}
 
-// unanswered is how long that takes. What was sent may stay unacknowledged for as long.
+// unanswered is how long keepAlive takes to give up. Data that was sent may stay unacknowledged by TCP for as long.
 const unanswered = 16 * time.Second
 
 // openLine dials a peer and says hello.
@@ -34,7 +33,7 @@ func (h *Hub) openLine(ctx context.Context, r *remote, hello cachesync.Hello) (c
 		}
 		return nil, cachesync.Answer{}, fmt.Errorf("replicate to %s: %w", r.id, err)
 	}
-	// Closed without a word: what has been written arrives, and a blocked write ends.
+	// Close the socket itself, without TLS's closing alert: what was written still arrives, and a blocked write returns.
 	context.AfterFunc(ctx, func() { _ = raw.Close() })
 	conn := raw
 	if h.identity != nil {
@@ -60,10 +59,10 @@ func (h *Hub) openLine(ctx context.Context, r *remote, hello cachesync.Hello) (c
 // lineCall is the master's end of a line.
 type lineCall struct {
 	*frames
-	first string // what goes before the first message
+	first string // the preface, until it has been sent with the first message
 }
 
-// Send fails with io.EOF if the line has ended; Recv knows why.
+// Send fails with io.EOF if the line has ended; Recv then returns the cause.
 func (c *lineCall) Send(m *mirrorv1.ReplicateRequest) error {
 	err := c.write(c.first, m)
 	c.first = ""
@@ -86,8 +85,8 @@ func (c *lineCall) Recv() (*mirrorv1.ReplicateResponse, error) {
 type lineServe struct {
 	*frames
 	raw      net.Conn
-	limit    int
-	admitted func()
+	limit    int    // of the next message: maxHello for the first one, then maxMessage
+	admitted func() // tells the door that the hello has arrived
 }
 
 func (c *lineServe) Send(m *mirrorv1.ReplicateResponse) error { return c.write("", m) }
@@ -107,14 +106,14 @@ func (c *lineServe) Recv() (*mirrorv1.ReplicateRequest, error) {
 	return m, nil
 }
 
-// linger is how long the last answer of a line may take to arrive.
+// linger is how long a standby keeps an ended line open, so that its last answer reaches the master.
 const linger = time.Second
 
 // serveLine serves a master until its line ends.
 func (s *service) serveLine(raw, conn net.Conn, admitted func()) {
-	// A peer that has gone ends in an error, too; the master knows more.
+	// Every line ends with an error, even when the master just leaves. The master reports those that matter.
 	_ = s.replicate(&lineServe{frames: newFrames(conn), raw: raw, limit: maxHello, admitted: admitted})
-	// Closed with something unread, a connection would lose the last answer on its way.
+	// Closing a socket with unread data resets the connection, which may discard the last answer. So read to the end first.
 	if half, ok := raw.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
 		_ = raw.SetDeadline(time.Now().Add(linger))
 		_, _ = io.Copy(io.Discard, raw)

@@ -23,7 +23,7 @@ import (
 // chunkBytes bounds the parts of a table that is pulled; one large message may exceed it.
 const chunkBytes = 1 << 20
 
-// service serves the replica to other nodes.
+// service answers the requests of other nodes, on lines and by gRPC, from this node's replica.
 type service struct {
 	mirrorv1.UnimplementedPeerServiceServer
 	hub     *Hub
@@ -32,12 +32,12 @@ type service struct {
 
 func newServer(s *service) *grpc.Server {
 	server := grpc.NewServer(
-		grpc.Creds(insecure.NewCredentials()), // the door has secured the connections
+		grpc.Creds(insecure.NewCredentials()), // TLS is done before gRPC gets a connection: see door
 		grpc.MaxRecvMsgSize(maxMessage),
 		grpc.MaxSendMsgSize(maxMessage),
 		grpc.InitialWindowSize(windowBytes),
 		grpc.InitialConnWindowSize(windowBytes),
-		grpc.MaxConcurrentStreams(16), // a peer has one or two; strangers get no more
+		grpc.MaxConcurrentStreams(16), // a peer needs one or two; this bounds what any other client can open
 		grpc.ConnectionTimeout(5*time.Second),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 10 * time.Second, Timeout: 2 * time.Second}),
@@ -85,7 +85,7 @@ func (s *service) replicate(call *lineServe) error {
 	}
 }
 
-// accept checks what concerns the line itself, and then asks the replica.
+// accept checks the cluster name and the protocol version of a hello, and then passes it to the replica.
 func (s *service) accept(hello *mirrorv1.Hello) (*cachesync.Session, error) {
 	if hello.GetCluster() != s.hub.config.Cluster {
 		s.hub.peers.drop(dropCluster)
@@ -109,7 +109,7 @@ func apply(session *cachesync.Session, request *mirrorv1.ReplicateRequest, term 
 	return cluster.Position{}, errors.New("neither a snapshot nor a batch")
 }
 
-// refuse ends a stream, with a message if the master must know why.
+// refuse ends a stream because of err. A *cachesync.RefusedError is sent to the master; any other error is only logged.
 func (s *service) refuse(call *lineServe, err error) error {
 	var refused *cachesync.RefusedError
 	if errors.As(err, &refused) {
@@ -121,7 +121,7 @@ func (s *service) refuse(call *lineServe, err error) error {
 	return err
 }
 
-// Announce takes what would be a datagram if there were multicast.
+// Announce receives a peer's announcement by gRPC, in a cluster that has no multicast to carry it as a datagram.
 func (s *service) Announce(_ context.Context, request *mirrorv1.AnnounceRequest) (*mirrorv1.AnnounceResponse, error) {
 	if s.hub.visits == nil {
 		return nil, status.Error(codes.FailedPrecondition, "this node finds the others by multicast: failover.socket.mode differs between the nodes")
@@ -130,7 +130,7 @@ func (s *service) Announce(_ context.Context, request *mirrorv1.AnnounceRequest)
 	return &mirrorv1.AnnounceResponse{}, nil
 }
 
-// Pull hands the whole table to a node that is about to lead.
+// Pull sends this node's table to a new master: all of it, or with Beyond only what was written outside the master's log.
 func (s *service) Pull(request *mirrorv1.PullRequest, call grpc.ServerStreamingServer[mirrorv1.PullResponse]) error {
 	if request.GetCluster() != s.hub.config.Cluster {
 		s.hub.peers.drop(dropCluster)
