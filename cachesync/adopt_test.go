@@ -233,13 +233,13 @@ func TestWhatLeadSaysIsNotToldAgain(t *testing.T) {
 			}
 			commit(t, b, 3, done(e.MessageID), cluster.Committed)
 		}
-		taken, told := adoptions(t, b), finishedElsewhere(t, b)
+		taken, reports := adoptions(t, b), finishedElsewhere(t, b)
 		time.Sleep(time.Second)
 		if got := taken(); len(got) > 0 {
 			t.Errorf("told again: %v", ids(got))
 		}
 		// What nobody can see in the entries is told all the same.
-		if all := told(); len(all) != 1 || len(all[0].InFlight) > 0 || finishedIDs(all[0].Twice) != "twice" {
+		if all := reports(); len(all) != 1 || len(all[0].InFlight) > 0 || finishedIDs(all[0].Twice) != "twice" {
 			t.Errorf("told %+v", all)
 		}
 	})
@@ -270,7 +270,7 @@ func TestRepeatIsKnownAfterReunion(t *testing.T) {
 				commit(t, b, 2, cluster.Op{Kind: cluster.OpHeld, MessageID: "released"}, cluster.Committed)
 				commit(t, b, 2, cluster.Op{Kind: cluster.OpResumed, MessageID: "released"}, cluster.Committed)
 				commit(t, b, 2, done("finished"), cluster.Committed)
-				taken, told := adoptions(t, b), finishedElsewhere(t, b)
+				taken, reports := adoptions(t, b), finishedElsewhere(t, b)
 				master := b
 				if returns {
 					net.heal()
@@ -314,7 +314,7 @@ func TestRepeatIsKnownAfterReunion(t *testing.T) {
 					}
 				}
 				// What is done here went out without a mark.
-				if all := told(); len(all) != 1 || finishedIDs(all[0].Twice) != "finished" || len(all[0].InFlight) > 0 {
+				if all := reports(); len(all) != 1 || finishedIDs(all[0].Twice) != "finished" || len(all[0].InFlight) > 0 {
 					t.Errorf("told %+v", all)
 				}
 			})

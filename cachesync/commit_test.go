@@ -21,8 +21,8 @@ func TestBacklogBlocksCommit(t *testing.T) {
 		lead(t, a, 1)
 		net.cut("a", "b")
 		begun := make(chan int, 100)
-		var told sync.WaitGroup
-		told.Add(100)
+		var pending sync.WaitGroup
+		pending.Add(100)
 		before := time.Now()
 		go func() {
 			for i := range 100 {
@@ -32,7 +32,7 @@ func TestBacklogBlocksCommit(t *testing.T) {
 					if r != cluster.Committed {
 						t.Errorf("m%d ended as %v: %v", i, r, err)
 					}
-					told.Done()
+					pending.Done()
 				})
 				begun <- i
 			}
@@ -41,7 +41,7 @@ func TestBacklogBlocksCommit(t *testing.T) {
 		if n := len(begun); n < 5 || n > 12 {
 			t.Errorf("%d commits of 1 KiB fit into 10 KiB", n)
 		}
-		told.Wait()
+		pending.Wait()
 		if waited := time.Since(before); waited < net.config.LagTimeout {
 			t.Errorf("the standby was dropped after %v", waited)
 		}
@@ -103,9 +103,9 @@ func TestQuietCommitsAreAnsweredOnlyIfRefused(t *testing.T) {
 		lead(t, a, 1)
 		a.Commit(term(1, "a"), received("m"), true, func(r cluster.CommitResult, _ error) { t.Errorf("told %v", r) })
 		a.Commit(term(1, "a"), received("n"), true, nil)
-		told := make(chan cluster.CommitResult, 1)
-		a.Commit(term(1, "a"), cluster.Op{Kind: cluster.OpDone, MessageID: "x"}, true, func(r cluster.CommitResult, _ error) { told <- r })
-		if r := <-told; r != cluster.Invalid {
+		pending := make(chan cluster.CommitResult, 1)
+		a.Commit(term(1, "a"), cluster.Op{Kind: cluster.OpDone, MessageID: "x"}, true, func(r cluster.CommitResult, _ error) { pending <- r })
+		if r := <-pending; r != cluster.Invalid {
 			t.Errorf("told %v", r)
 		}
 		if got := a.Status().Entries; got != 2 {
@@ -166,12 +166,12 @@ func TestLateSenderLeavesTheNextStreamAlone(t *testing.T) {
 		a := net.start("a")
 		net.start("b")
 		lead(t, a, 1)
-		stall := func(id string) (told chan outcome, over chan struct{}) {
-			told, over = make(chan outcome, 1), make(chan struct{})
+		stall := func(id string) (pending chan outcome, over chan struct{}) {
+			pending, over = make(chan outcome, 1), make(chan struct{})
 			net.stalls <- over
-			go func() { told <- <-begin(a, 1, received(id)) }()
+			go func() { pending <- <-begin(a, 1, received(id)) }()
 			synctest.Wait()
-			return told, over
+			return pending, over
 		}
 		one, late := stall("m1")
 		net.reset()
@@ -183,8 +183,8 @@ func TestLateSenderLeavesTheNextStreamAlone(t *testing.T) {
 		close(late)
 		synctest.Wait()
 		close(over)
-		for _, told := range []<-chan outcome{one, two, three} {
-			if o := <-told; o.result != cluster.Committed {
+		for _, pending := range []<-chan outcome{one, two, three} {
+			if o := <-pending; o.result != cluster.Committed {
 				t.Errorf("%+v", o)
 			}
 		}
@@ -410,26 +410,26 @@ func TestMoreTravelsWithTheNext(t *testing.T) {
 		lead(t, a, 1)
 		synctest.Wait()
 		before := b.State().Position
-		told := make(chan cluster.CommitResult, 1)
+		pending := make(chan cluster.CommitResult, 1)
 		ahead := func(id string) {
 			t.Helper()
 			op := received(id)
 			op.More = true
-			a.Commit(term(1, "a"), op, false, func(r cluster.CommitResult, _ error) { told <- r })
+			a.Commit(term(1, "a"), op, false, func(r cluster.CommitResult, _ error) { pending <- r })
 			synctest.Wait()
-			if now := b.State().Position; now != before || len(told) > 0 {
+			if now := b.State().Position; now != before || len(pending) > 0 {
 				t.Errorf("%s went by itself: the standby is at %v", id, now)
 			}
 		}
 		ahead("m1")
 		commit(t, a, 1, received("m2"), cluster.Committed)
-		if r := <-told; r != cluster.Committed {
+		if r := <-pending; r != cluster.Committed {
 			t.Error(r)
 		}
 		before = b.State().Position
 		ahead("m3")
 		began := time.Now()
-		if r := <-told; r != cluster.Committed || time.Since(began) > net.config.LagTimeout/4 {
+		if r := <-pending; r != cluster.Committed || time.Since(began) > net.config.LagTimeout/4 {
 			t.Errorf("%v after %v", r, time.Since(began))
 		}
 	})

@@ -83,7 +83,7 @@ func TestReturningNodeSaysWhatItHasFinished(t *testing.T) {
 				commit(t, b, 2, cluster.Op{Kind: cluster.OpHeld, MessageID: "held", Reason: "its source has it no more"}, cluster.Committed)
 				commit(t, b, 2, done("twice"), cluster.Committed)
 				commit(t, b, 2, done("kept"), cluster.Committed)
-				told, taken := finishedElsewhere(t, b), adoptions(t, b)
+				reports, taken := finishedElsewhere(t, b), adoptions(t, b)
 				net.heal()
 				if disk {
 					a = net.start("a")
@@ -92,7 +92,7 @@ func TestReturningNodeSaysWhatItHasFinished(t *testing.T) {
 				if got := taken(); len(got) > 0 {
 					t.Errorf("taken over: %v", ids(got))
 				}
-				all := told()
+				all := reports()
 				if len(all) != 1 || all[0].Peer != "a" {
 					t.Fatalf("told %+v", all)
 				}
@@ -142,13 +142,13 @@ func TestMessageThatHasComeAgainIsNotFinished(t *testing.T) {
 		net.kill(a)
 		b = net.start("b")
 		lead(t, b, 2)
-		told, taken := finishedElsewhere(t, b), adoptions(t, b)
+		reports, taken := finishedElsewhere(t, b), adoptions(t, b)
 		net.start("a")
 		time.Sleep(time.Second)
 		if got := ids(taken()); !slices.Equal(got, []string{"m"}) {
 			t.Errorf("taken over: %v", got)
 		}
-		if all := told(); len(all) > 0 {
+		if all := reports(); len(all) > 0 {
 			t.Errorf("told %+v", all)
 		}
 	})
@@ -173,10 +173,10 @@ func TestNewMessageWithAnOldIDIsNotFinished(t *testing.T) {
 		commit(t, b, 2, received("repeated"), cluster.Committed)
 		time.Sleep(2 * time.Minute)
 		commit(t, b, 2, received("reused"), cluster.Committed)
-		told := finishedElsewhere(t, b)
+		reports := finishedElsewhere(t, b)
 		net.start("a")
 		time.Sleep(time.Second)
-		if all := told(); len(all) != 1 || finishedIDs(all[0].InFlight) != "repeated" {
+		if all := reports(); len(all) != 1 || finishedIDs(all[0].InFlight) != "repeated" {
 			t.Errorf("told %+v", all)
 		}
 		for _, e := range b.Table().Entries {
@@ -233,7 +233,7 @@ func TestFinishedIsToldOnce(t *testing.T) {
 			big.Payload = make([]byte, 300<<10)
 			commit(t, b, 2, big, cluster.Committed)
 		}
-		told := finishedElsewhere(t, b)
+		reports := finishedElsewhere(t, b)
 		net.slow("b", "a", 20*time.Millisecond)
 		net.heal()
 		pulls := 0
@@ -260,7 +260,7 @@ func TestFinishedIsToldOnce(t *testing.T) {
 			<-o // the first one is done, the others are no more
 		}
 		time.Sleep(10 * time.Second)
-		all := told()
+		all := reports()
 		if len(all) != 1 || finishedIDs(all[0].InFlight) != "m" || all[0].TwiceCount > 0 {
 			t.Errorf("told %+v", all)
 		}
@@ -293,10 +293,10 @@ func TestWindowKeepsMostOfItsOwn(t *testing.T) {
 		b := net.start("b")
 		lead(t, b, 2)
 		finish(b, 2, "own")
-		told := finishedElsewhere(t, b)
+		reports := finishedElsewhere(t, b)
 		net.start("a")
 		time.Sleep(3 * time.Second)
-		if all := told(); len(all) != 1 || all[0].Unknown != window {
+		if all := reports(); len(all) != 1 || all[0].Unknown != window {
 			t.Errorf("told %+v", all)
 		}
 		for id, want := range map[string]cluster.CommitResult{
@@ -341,10 +341,10 @@ func TestFinishedElsewhereOutlivesTheMaster(t *testing.T) {
 		// a comes back once more with what it had when it came back first.
 		net.kill(a)
 		net.disks["a"] = old
-		told := finishedElsewhere(t, c)
+		reports := finishedElsewhere(t, c)
 		net.start("a")
 		time.Sleep(2 * time.Second)
-		if all := told(); len(all) > 0 {
+		if all := reports(); len(all) > 0 {
 			t.Errorf("told %+v", all)
 		}
 		commit(t, c, 3, received("m"), cluster.DoneBefore)
@@ -417,10 +417,10 @@ func TestReturningNodeHasFinishedMoreThanTheBacklog(t *testing.T) {
 		net.kill(a)
 		b := net.start("b")
 		lead(t, b, 2)
-		told := finishedElsewhere(t, b)
+		reports := finishedElsewhere(t, b)
 		a = net.start("a")
 		time.Sleep(10 * time.Second)
-		if all := told(); len(all) != 1 || all[0].Unknown != messages {
+		if all := reports(); len(all) != 1 || all[0].Unknown != messages {
 			t.Errorf("told %+v", all)
 		}
 		if s := a.State(); !s.InSync || s.Position != b.State().Position {

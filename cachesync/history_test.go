@@ -154,10 +154,10 @@ func (s *story) askStale(p *node, number uint64) {
 }
 
 func (s *story) commit(p *node, number uint64, q request) {
-	told := s.begin(q)
+	finish := s.begin(q)
 	op := cluster.Op{Kind: q.kind, MessageID: q.id, WorkflowID: "w", Step: q.step}
 	p.Commit(term(number, p.id), op, false, func(r cluster.CommitResult, _ error) {
-		told(reply{result: r, known: r != cluster.NotLeading})
+		finish(reply{result: r, known: r != cluster.NotLeading})
 	})
 }
 

@@ -190,13 +190,13 @@ func (v *voting) check() {
 		if s := p.State(); !s.Recorded || len(v.ballot.letting(p, func(string) bool { return true })) < v.majority {
 			continue
 		}
-		held := make(map[string]bool)
+		inTable := make(map[string]bool)
 		for _, e := range p.Table().Entries {
-			held[e.MessageID] = true
+			inTable[e.MessageID] = true
 		}
 		v.mu.Lock()
 		for message := range v.committed {
-			if !held[message] {
+			if !inTable[message] {
 				v.mu.Unlock()
 				v.violate("a majority would let %s lead, and it lacks %s: %+v", p.id, message, p.State())
 			}

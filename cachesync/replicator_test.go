@@ -43,11 +43,11 @@ type outcome struct {
 
 // begin commits and returns where the outcome will come. A second answer would block and be found by goleak.
 func begin(p *node, number uint64, op cluster.Op) <-chan outcome {
-	told := make(chan outcome)
+	pending := make(chan outcome)
 	buffer := make(chan outcome, 1)
 	p.Commit(term(number, p.id), op, false, func(r cluster.CommitResult, err error) { buffer <- outcome{r, err} })
-	go func() { told <- <-buffer }()
-	return told
+	go func() { pending <- <-buffer }()
+	return pending
 }
 
 func commit(t *testing.T, p *node, number uint64, op cluster.Op, want cluster.CommitResult) {
@@ -129,8 +129,8 @@ func TestSilentStandbyIsLeftBehindAndComesBack(t *testing.T) {
 		lead(t, a, 1)
 		net.cut("a", "b")
 		before := time.Now()
-		told := begin(a, 1, received("m1"))
-		if got := <-told; got.result != cluster.Committed {
+		pending := begin(a, 1, received("m1"))
+		if got := <-pending; got.result != cluster.Committed {
 			t.Fatalf("ended as %v", got.result)
 		}
 		if waited := time.Since(before); waited < net.config.LagTimeout || waited > net.config.LagTimeout*5/4 {
@@ -159,11 +159,11 @@ func TestBrokenStreamReleasesCommitsAtOnce(t *testing.T) {
 		a, b := net.start("a"), net.start("b")
 		lead(t, a, 1)
 		net.cut("a", "b")
-		told := begin(a, 1, received("m"))
+		pending := begin(a, 1, received("m"))
 		synctest.Wait()
 		before := time.Now()
 		net.kill(b)
-		if got := <-told; got.result != cluster.Committed || time.Since(before) > 0 {
+		if got := <-pending; got.result != cluster.Committed || time.Since(before) > 0 {
 			t.Errorf("ended as %v after %v", got.result, time.Since(before))
 		}
 	})
@@ -260,10 +260,10 @@ func TestWatchWakesUp(t *testing.T) {
 		lead(t, nodes[0], 1)
 		ctx, cancel := context.WithCancel(t.Context())
 		var watching sync.WaitGroup
-		var told [2]atomic.Uint64
+		var watched [2]atomic.Uint64
 		for i, n := range nodes {
 			watching.Go(func() {
-				_ = n.Watch(ctx, func(s cluster.MirrorState) { told[i].Store(s.Position.Index) })
+				_ = n.Watch(ctx, func(s cluster.MirrorState) { watched[i].Store(s.Position.Index) })
 			})
 		}
 		for i := range 10 {
@@ -271,7 +271,7 @@ func TestWatchWakesUp(t *testing.T) {
 			commit(t, nodes[0], 1, received(fmt.Sprint(i)), cluster.Committed)
 			time.Sleep(time.Millisecond)
 			for i, n := range nodes {
-				if got, want := told[i].Load(), n.State().Position.Index; got != want {
+				if got, want := watched[i].Load(), n.State().Position.Index; got != want {
 					t.Errorf("the watcher of %s knows of %d, it is at %d", n.id, got, want)
 				}
 			}

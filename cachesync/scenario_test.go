@@ -129,7 +129,7 @@ func TestMessageFinishedLongAgoIsNotTakenUp(t *testing.T) {
 // A message is about to be produced, and that waits behind a batch that is on its way. Whenever the master dies meanwhile:
 // if the host was told that it may produce, the next master knows that the message may have been produced.
 func TestProducingBehindABatchInFlight(t *testing.T) {
-	told, untold := 0, 0
+	answered, unanswered := 0, 0
 	for after := time.Duration(0); after < 60*time.Millisecond; after += time.Millisecond {
 		synctest.Test(t, func(t *testing.T) {
 			net := newNetwork(t, uint64(after), nil)
@@ -156,13 +156,13 @@ func TestProducingBehindABatchInFlight(t *testing.T) {
 				}
 			}
 			if may {
-				told++
+				answered++
 			} else {
-				untold++
+				unanswered++
 			}
 		})
 	}
-	if told == 0 || untold == 0 {
-		t.Errorf("%d times the host was told, %d times it was not: that shows nothing", told, untold)
+	if answered == 0 || unanswered == 0 {
+		t.Errorf("%d times the host was told, %d times it was not: that shows nothing", answered, unanswered)
 	}
 }

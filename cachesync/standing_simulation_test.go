@@ -187,13 +187,13 @@ func (r *trial) check() {
 			continue
 		}
 		table := p.Table()
-		held := make(map[string]bool)
+		inTable := make(map[string]bool)
 		for _, e := range table.Entries {
-			held[e.MessageID] = true
+			inTable[e.MessageID] = true
 		}
 		r.mu.Lock()
 		for id := range r.committed {
-			if !held[id] {
+			if !inTable[id] {
 				r.mu.Unlock()
 				r.violate("%s says that it is in sync and lacks %s: %+v, set %v", p.id, id, p.State(), p.Status().Record)
 			}

@@ -19,13 +19,13 @@ func TestTakeoverTakesFromTheMostComplete(t *testing.T) {
 		a, b, c := net.start("a"), net.start("b"), net.start("c")
 		lead(t, a, 1)
 		net.cut("a", "c")
-		told := begin(a, 1, received("m"))
+		pending := begin(a, 1, received("m"))
 		synctest.Wait()
 		if c.State().Position == b.State().Position {
 			t.Fatal("the cut does not cut")
 		}
 		net.kill(a) // before the lag timeout: c still counts
-		if got := <-told; got.result != cluster.NotLeading {
+		if got := <-pending; got.result != cluster.NotLeading {
 			t.Errorf("the open commit ended as %v", got.result)
 		}
 		taken := lead(t, c, 2)

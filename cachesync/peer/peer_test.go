@@ -179,9 +179,9 @@ func lead(t testing.TB, n *node, number uint64) cluster.Lead {
 // commit waits until a change of the first term is committed.
 func commit(t testing.TB, n *node, op cluster.Op) {
 	t.Helper()
-	told := make(chan cluster.CommitResult, 1)
-	n.Commit(cluster.Term{Number: 1, Node: n.id}, op, false, func(r cluster.CommitResult, _ error) { told <- r })
-	if r := <-told; r != cluster.Committed {
+	pending := make(chan cluster.CommitResult, 1)
+	n.Commit(cluster.Term{Number: 1, Node: n.id}, op, false, func(r cluster.CommitResult, _ error) { pending <- r })
+	if r := <-pending; r != cluster.Committed {
 		t.Fatalf("%v of %s: %v", op.Kind, op.MessageID, r)
 	}
 }

@@ -89,15 +89,15 @@ func boundGarbage(t testing.TB, n *node) {
 
 // oversleep sleeps for a millisecond again and again until it is told something, and returns how much too late it woke at worst.
 func oversleep(orders *bufio.Reader) (worst time.Duration) {
-	told := make(chan struct{})
+	ordered := make(chan struct{})
 	go func() {
-		defer close(told)
+		defer close(ordered)
 		_, _ = orders.ReadString('\n')
 	}()
 	for {
 		begun := time.Now()
 		select {
-		case <-told:
+		case <-ordered:
 			return worst
 		case <-time.After(time.Millisecond):
 			worst = max(worst, time.Since(begun)-time.Millisecond)

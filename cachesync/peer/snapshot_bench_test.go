@@ -19,13 +19,13 @@ func BenchmarkSnapshot(b *testing.B) {
 	one := startNode(b, waves, "one", with("a"))
 	lead(b, one, 1)
 	payload := make([]byte, size)
-	told := make(chan cluster.CommitResult, messages)
+	pending := make(chan cluster.CommitResult, messages)
 	for i := range messages {
 		op := cluster.Op{Kind: cluster.OpReceived, MessageID: fmt.Sprint("m", i), Payload: payload, Time: time.UnixMilli(1).UTC()}
-		one.Commit(cluster.Term{Number: 1, Node: "one"}, op, false, func(r cluster.CommitResult, _ error) { told <- r })
+		one.Commit(cluster.Term{Number: 1, Node: "one"}, op, false, func(r cluster.CommitResult, _ error) { pending <- r })
 	}
 	for range messages {
-		if r := <-told; r != cluster.Committed {
+		if r := <-pending; r != cluster.Committed {
 			b.Fatal(r)
 		}
 	}
@@ -59,13 +59,13 @@ func BenchmarkSnapshotUnderLoad(b *testing.B) {
 	awaitPeers(b, one, 1)
 	lead(b, one, 1)
 	term := cluster.Term{Number: 1, Node: "one"}
-	told := make(chan cluster.CommitResult, messages)
+	pending := make(chan cluster.CommitResult, messages)
 	for i := range messages {
 		op := cluster.Op{Kind: cluster.OpReceived, MessageID: fmt.Sprint("m", i), Payload: make([]byte, size), Time: time.UnixMilli(1).UTC()}
-		one.Commit(term, op, false, func(r cluster.CommitResult, _ error) { told <- r })
+		one.Commit(term, op, false, func(r cluster.CommitResult, _ error) { pending <- r })
 	}
 	for range messages {
-		if r := <-told; r != cluster.Committed {
+		if r := <-pending; r != cluster.Committed {
 			b.Fatal(r)
 		}
 	}

@@ -62,11 +62,11 @@ func (l lines) Write(line []byte) (int, error) {
 
 // TestUnreachableIsSaid: once, with what to do, and it keeps nobody from the others.
 func TestUnreachableIsSaid(t *testing.T) {
-	gone, err := net.Listen("tcp", "127.0.0.1:0")
+	closed, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := gone.Close(); err != nil {
+	if err := closed.Close(); err != nil {
 		t.Fatal(err)
 	}
 	log := make(lines, 2*peer.Attempts)
@@ -77,7 +77,7 @@ func TestUnreachableIsSaid(t *testing.T) {
 		t.Fatal(err)
 	}
 	visits := peer.VisitsOf(hub)
-	hub.Learn([]string{gone.Addr().String()})
+	hub.Learn([]string{closed.Addr().String()})
 	for i := range 2 * peer.Attempts {
 		if err := visits.Send(fmt.Append(nil, "letter ", i)); err != nil {
 			t.Fatal(err)
@@ -98,5 +98,5 @@ func TestUnreachableIsSaid(t *testing.T) {
 	if visits.Send(nil) == nil {
 		t.Error("sent after the end")
 	}
-	hub.Learn([]string{gone.Addr().String()}) // goleak would find who is still told
+	hub.Learn([]string{closed.Addr().String()}) // goleak would find who is still told
 }

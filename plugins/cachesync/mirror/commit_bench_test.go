@@ -146,8 +146,8 @@ func commits(b *testing.B, plugin string) func(writer int) func() time.Duration 
 			result := <-settled
 			took := time.Since(begun)
 			master.Commit(b.Context(), term, contract.Op{Kind: contract.OpReleased, MessageID: id, Time: begun}, false, settle)
-			if gone := <-settled; result != contract.Committed || gone != contract.Committed {
-				b.Errorf("committed: %v, taken out: %v", result, gone)
+			if released := <-settled; result != contract.Committed || released != contract.Committed {
+				b.Errorf("committed: %v, taken out: %v", result, released)
 			}
 			return took
 		}

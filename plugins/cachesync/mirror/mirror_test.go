@@ -107,9 +107,9 @@ func commit(m *mirror, term contract.Term, op contract.Op) (contract.CommitResul
 		result contract.CommitResult
 		err    error
 	}
-	told := make(chan outcome, 1)
-	m.Commit(context.Background(), term, op, false, func(result contract.CommitResult, err error) { told <- outcome{result, err} })
-	o := <-told
+	pending := make(chan outcome, 1)
+	m.Commit(context.Background(), term, op, false, func(result contract.CommitResult, err error) { pending <- outcome{result, err} })
+	o := <-pending
 	return o.result, o.err
 }
 
@@ -349,8 +349,8 @@ func TestAddresses(t *testing.T) {
 		}
 	}
 	for _, spec := range []string{properties["cachesync.interface"], "127.0.0.1", "127.0.0.0/8"} {
-		if listen, told, err := (Config{Interface: spec}).place(); listen.String() != "127.0.0.1" || told != listen || err != nil {
-			t.Errorf("%s means %v, told as %v, %v", spec, listen, told, err)
+		if listen, advertised, err := (Config{Interface: spec}).place(); listen.String() != "127.0.0.1" || advertised != listen || err != nil {
+			t.Errorf("%s means %v, told as %v, %v", spec, listen, advertised, err)
 		}
 	}
 	if _, _, err := (Config{Interface: "no such interface"}).place(); err == nil || !strings.Contains(err.Error(), "cachesync.interface") {
@@ -398,8 +398,8 @@ func TestWithoutMulticast(t *testing.T) {
 // TestPlaceWithoutMulticast: what is told of the election's place holds for the mirror, unless it has an interface of its own.
 func TestPlaceWithoutMulticast(t *testing.T) {
 	for name, test := range map[string]struct {
-		more         map[string]string
-		listen, told string
+		more               map[string]string
+		listen, advertised string
 	}{
 		"translated":           {map[string]string{"failover.tcp.host": "198.51.100.7"}, ":0", "198.51.100.7"},
 		"an interface":         {map[string]string{"failover.tcp.host": "198.51.100.7", "cachesync.interface": "127.0.0.0/8"}, "127.0.0.1:0", "127.0.0.1"},
@@ -418,8 +418,8 @@ func TestPlaceWithoutMulticast(t *testing.T) {
 			t.Errorf("%s: unicast %+v", name, config.Unicast)
 		}
 		p, err := config.peerConfig("boot")
-		if err != nil || p.Listen != test.listen || p.Advertise != test.told {
-			t.Errorf("%s: listens at %q, told as %q, %v; want %q, %q", name, p.Listen, p.Advertise, err, test.listen, test.told)
+		if err != nil || p.Listen != test.listen || p.Advertise != test.advertised {
+			t.Errorf("%s: listens at %q, told as %q, %v; want %q, %q", name, p.Listen, p.Advertise, err, test.listen, test.advertised)
 		}
 	}
 }

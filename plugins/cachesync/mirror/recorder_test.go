@@ -27,9 +27,9 @@ func TestRecords(t *testing.T) {
 		if _, err := m.Lead(t.Context(), term); err != nil {
 			t.Fatal(err)
 		}
-		told := make(chan contract.CommitResult, 1)
+		pending := make(chan contract.CommitResult, 1)
 		m.Commit(t.Context(), term, contract.Op{Kind: contract.OpReceived, MessageID: "m" + term.String(), Payload: []byte("p"), Time: time.Unix(1, 0)}, false,
-			func(result contract.CommitResult, _ error) { told <- result })
+			func(result contract.CommitResult, _ error) { pending <- result })
 		var set contract.MirrorState
 		await(t, m, func(s contract.MirrorState) bool {
 			set = s
@@ -47,14 +47,14 @@ func TestRecords(t *testing.T) {
 			t.Errorf("it is committed before the set is recorded: %+v, %v", s.State, err)
 		}
 		select {
-		case result := <-told:
+		case result := <-pending:
 			t.Errorf("%v before the set is recorded", result)
 		default:
 		}
 		if err := m.Recorded(t.Context(), term, set.SetVersion); err != nil {
 			t.Fatal(err)
 		}
-		if result := <-told; result != contract.Committed {
+		if result := <-pending; result != contract.Committed {
 			t.Errorf("the commit ended as %v", result)
 		}
 	}
