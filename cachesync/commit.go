@@ -3,7 +3,6 @@ package cachesync
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"time"
 
 	"github.com/understudy-ha/understudy/cachesync/ledger"
@@ -75,54 +74,12 @@ func (r *Replicator) refuse(refusal settlement) {
 // for: a batch is under way to it, or more changes follow. Then pumpLocked starts the write when it sends them, so that master and standby
 // write the same changes with one fsync each.
 func (r *Replicator) flushJournalLocked(g *reign, more bool) {
-	if g.gathering > 0 {
-		return
-	}
 	for _, k := range g.links {
 		if r.config.Mode == Sync && k.set.counts() && k.stream != nil && k.stream.ready && !k.stream.closing && (more || !k.underway.idle()) {
 			return
 		}
 	}
 	r.journal.goLocked()
-}
-
-// gathers reports whether commits cost an fsync here and at the standbys.
-func (r *Replicator) gathers() bool { return r.journal.store != nil && r.config.Mode == Sync }
-
-// gatherLocked settles the committed changes and yields, with the lock released, so that their callers can write their next changes before
-// a batch is sent. Those changes then share an fsync; otherwise the first would have an fsync to itself, and the others would wait for two.
-func (r *Replicator) gatherLocked(g *reign) {
-	g.gathering++
-	r.mu.Unlock()
-	r.settler.help()
-	runtime.Gosched()
-	r.mu.Lock()
-	if g.gathering--; g.gathering > 0 {
-		return
-	}
-	if r.reign != g {
-		r.journal.goLocked()
-		return
-	}
-	for _, k := range g.links {
-		k.pumpLocked(false, callerLimit)
-	}
-	if r.journal.written < r.journal.queued {
-		r.flushJournalLocked(g, false)
-	}
-}
-
-// settleWritten settles the changes that a write to the store has committed.
-func (r *Replicator) settleWritten() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if g := r.reign; g != nil && g.stage == leading && r.gathers() {
-		r.gatherLocked(g)
-		return
-	}
-	r.mu.Unlock()
-	r.settler.help()
-	r.mu.Lock()
 }
 
 // leadingLocked returns the reign of a term once its backlog has room, or nil if this node does not lead in that term.

@@ -24,7 +24,6 @@ type reign struct {
 	owed      int // size of what a connected standby that commits wait for has not acknowledged
 	marks     fifo[mark]
 	committed uint64
-	gathering int // how many are in gatherLocked; nothing but signs of life is sent meanwhile
 	waiting   fifo[waiting]
 	links     map[string]*link
 	sets      inSyncSets

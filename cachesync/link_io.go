@@ -107,9 +107,6 @@ func (k *link) readyLocked(heartbeat bool) bool {
 	if k.r.reign != g || k.stream == nil || k.stream.closing || !k.underway.hasRoom() {
 		return false
 	}
-	if g.gathering > 0 && !heartbeat {
-		return false
-	}
 	return k.progress.next <= g.log.last() || k.set.unaware || k.setDueLocked() || heartbeat
 }
 
@@ -247,18 +244,12 @@ func (k *link) receive(stream Stream) error {
 }
 
 // acknowledge handles the acknowledgement of the oldest message, sends the next batch, and settles the changes that are now committed.
-// With a store it settles first: see gatherLocked.
 func (k *link) acknowledge(position cluster.Position) error {
 	r := k.r
 	r.mu.Lock()
 	r.settler.expectHelp(true)
 	err := k.acknowledgeLocked(position)
 	r.settler.expectHelp(false)
-	if err == nil && r.gathers() {
-		r.gatherLocked(k.reign)
-		r.mu.Unlock()
-		return nil
-	}
 	if err == nil {
 		k.pumpLocked(false, callerLimit)
 	}

@@ -130,7 +130,7 @@ func (r *Replicator) Run(ctx context.Context) error {
 		r.settler.run()
 	}()
 	if r.journal.store != nil {
-		go r.journal.run(r.settleWritten)
+		go r.journal.run(r.settler.help)
 	}
 	r.watchOver(ctx)
 
