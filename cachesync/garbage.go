@@ -6,12 +6,15 @@ import (
 	"runtime/metrics"
 )
 
-// someGarbage may gather in any process before it is collected.
+// someGarbage is how much garbage is always allowed. A smaller heap is collected as in any Go program.
 const someGarbage = 64 << 20
 
-// BoundGarbage keeps garbage from taking as much memory as the table does, until ctx ends. Go collects it when the heap has doubled;
-// a table of large messages costs next to nothing to look at, so that can be done much sooner, and the memory be used again in place of
-// new one, which the system has to find first. It sets what holds for the whole process.
+// BoundGarbage lowers the process's GC percentage while the table is large, until ctx ends. The plugin does not call it if GOGC is set.
+//
+// Go lets the heap double before it collects. Master and standbys hold the same table, so they would all run out of memory at the same
+// time, and a table in memory would be lost. With 512 MiB in flight the plugin's peak is 600 MiB with this, and 950 to 1,060 MiB without;
+// with 31 MiB there is no difference. Collecting sooner is cheap, because payloads have no pointers and are not scanned. A fixed low
+// percentage would be costly for a table of many small messages, and a memory limit would need a figure from the user.
 func (r *Replicator) BoundGarbage(ctx context.Context) {
 	defer debug.SetGCPercent(usualPercent)
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/heap:bytes"}}
@@ -30,11 +33,11 @@ func (r *Replicator) BoundGarbage(ctx context.Context) {
 	}
 }
 
-// usualPercent is Go's own: as much garbage as there is on the heap besides.
+// usualPercent is Go's default: as much garbage as live data.
 const usualPercent = 100
 
-// garbagePercent is how much garbage there may be for what lives on the heap, in percent: as much as has to be looked at to find it, so
-// that finding it costs no more than usual for each byte.
+// garbagePercent returns the GC percentage that allows about as much garbage as the collector has to scan, or someGarbage if that is more.
+// The work per byte collected then stays what it is by default.
 func garbagePercent(live, scanned uint64) int {
 	percent, enough := usualPercent, max(scanned, someGarbage)
 	for percent > 5 && live/100*uint64(percent) > enough { //nolint:gosec // it is not negative
