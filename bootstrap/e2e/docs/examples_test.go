@@ -1,14 +1,15 @@
-// Package docs_test runs the examples of the manual, README.md and docs, on one cluster of three real nodes on loopback:
+// Package docs_test runs the examples of the manual, README.md and docs, with real nodes on loopback:
 //
-//   - console: each line that begins with a prompt is run in the folder of a node, by bash. The prompt says where: node-1$, master$,
-//     standby$, or $ for any node. A line of output that the page shows must begin with a word that the command has printed, and a command must
-//     succeed, unless the page shows its error.
+//   - console: each line that begins with a prompt is run by bash, in the folder of a node of one cluster of three. The prompt says where:
+//     node-1$, master$, standby$, or $ for any node. A line of output that the page shows must begin with a word that the command has printed,
+//     and a command must succeed, unless the page shows its error. etcdctl has a server of its own. An example with a name needs another
+//     setting than that cluster: see recipes_test.go.
 //   - properties and yaml: bootstrap -configcheck finds nothing wrong with them. A part of an adapter file is completed. What is named
 //     adapter.yaml is what the cluster runs from then on.
-//     etcdctl has a server of its own.
 //   - go: it is written into the node's folder under its name, for the commands that follow.
+//   - ini, sql, xml and json: see formats_test.go.
 //
-// Folders, interfaces and ports of the pages are replaced by those of the test.
+// Any other example must be listed in notrun_test.go. Folders, interfaces and ports of the pages are replaced by those of the test.
 package docs_test
 
 import (
@@ -18,6 +19,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -38,9 +40,14 @@ import (
 // patience bounds every wait.
 const patience = 3 * time.Minute
 
+// token is an operator's login at every node, and $TOKEN in the examples.
+const token = "0123456789abcdef0123456789abcdef"
+
 // stage is the cluster that the examples run on.
 type stage struct {
 	*cluster.Cluster
+	// checkout stands for a clone of the project, with the binaries in its dist folder.
+	checkout string
 	binaries cluster.Binaries
 	// scratch is a node's folder in which examples are checked, and nothing runs.
 	scratch string
@@ -63,7 +70,11 @@ func TestExamples(t *testing.T) {
 	for _, page := range pages {
 		t.Run(strings.TrimSuffix(filepath.Base(page.name), ".md"), func(t *testing.T) {
 			for _, block := range page.blocks() {
-				if !t.Run("line "+strconv.Itoa(block.line), func(t *testing.T) { s.run(t, block) }) && block.language == "console" {
+				run := runner(block)
+				if run == nil { // TestNoExampleIsLeftOut sees that it is listed
+					continue
+				}
+				if !t.Run("line "+strconv.Itoa(block.line), func(t *testing.T) { run(s, t, block) }) && block.language == "console" {
 					t.FailNow() // what follows may need it
 				}
 			}
@@ -87,7 +98,7 @@ func (s *stage) checkSettings(t *testing.T, page string) {
 	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	out, _ := s.shell(t, s.scratch, "bin/bootstrap -configcheck bootstrap.properties")
+	out, _ := shell(t, s.scratch, "bin/bootstrap -configcheck bootstrap.properties")
 	lists := settings.FindAllStringSubmatch(out, -1)
 	if len(lists) != 3 {
 		t.Fatal("which settings are there?", out)
@@ -110,14 +121,14 @@ var (
 // checkHelp looks for each command and flag that the program has on the page about them.
 func (s *stage) checkHelp(t *testing.T, page string) {
 	t.Helper()
-	out, _ := s.shell(t, s.scratch, "bin/bootstrap no-such-command")
+	out, _ := shell(t, s.scratch, "bin/bootstrap no-such-command")
 	found := commandList.FindStringSubmatch(out)
 	if found == nil {
 		t.Fatal("which commands are there?", out)
 	}
 	for waiting := strings.Split(found[1], ", "); len(waiting) > 0; waiting = waiting[1:] {
 		name := waiting[0]
-		help, err := s.shell(t, s.scratch, "bin/bootstrap "+name+" --help")
+		help, err := shell(t, s.scratch, "bin/bootstrap "+name+" --help")
 		if err != nil {
 			t.Fatal(err, help)
 		}
@@ -141,20 +152,17 @@ func (s *stage) checkHelp(t *testing.T, page string) {
 func newStage(t *testing.T, page page) *stage {
 	t.Helper()
 	dir := t.TempDir()
-	s := &stage{own: map[string]*strings.Replacer{}}
-	var err error
-	if s.binaries, err = build(t.Context(), filepath.Join(dir, "dist")); err != nil {
-		t.Fatal(err)
-	}
-	http, receiver := freeport.For(t), freeport.For(t)
-	s.shared = strings.NewReplacer("cp README.md dist/in", "cp $ROOT/README.md "+filepath.Join(dir, "dist", "in"), "/srv/", filepath.Join(dir, "srv")+"/", "eth0", "lo",
+	s := &stage{checkout: filepath.Join(dir, "checkout"), own: map[string]*strings.Replacer{}}
+	s.makeDist(t)
+	http, receiver, collector := freeport.For(t), freeport.For(t), freeport.For(t)
+	s.shared = strings.NewReplacer("/srv/", filepath.Join(dir, "srv")+"/", "eth0", "lo",
 		"0.0.0.0:8080", fmt.Sprint("127.0.0.1:", http), "127.0.0.1:8080", fmt.Sprint("127.0.0.1:", http),
-		"127.0.0.1:8081", fmt.Sprint("127.0.0.1:", receiver))
+		"127.0.0.1:8081", fmt.Sprint("127.0.0.1:", receiver), "collector:4318", fmt.Sprint("127.0.0.1:", collector))
 
 	properties := map[string]string{"failover.delay": "200", "failover.interface": ""}
 	adapter := ""
 	for _, block := range page.blocks() {
-		switch block.file {
+		switch block.name {
 		case "bootstrap.properties":
 			for line := range strings.Lines(block.text) {
 				key, value, given := strings.Cut(strings.TrimSpace(line), "=")
@@ -166,6 +174,7 @@ func newStage(t *testing.T, page page) *stage {
 			adapter = s.shared.Replace(block.text)
 		}
 	}
+	var err error
 	s.Cluster, err = cluster.New(cluster.Options{
 		Dir: filepath.Join(dir, "cluster"), Binaries: s.binaries, Nodes: 3, Properties: properties, Adapter: adapter,
 	})
@@ -190,6 +199,11 @@ func newStage(t *testing.T, page page) *stage {
 		t.Fatal(err)
 	}
 	s.furnish(t, s.scratch)
+	for _, node := range s.Nodes {
+		if err := os.WriteFile(node.ConfigFile("operators.key"), []byte("bob "+token+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
 	return s
 }
 
@@ -207,26 +221,35 @@ func writeModule(dir string) error {
 	return errors.Join(os.WriteFile(filepath.Join(dir, "go.mod"), []byte(text), 0o644), os.WriteFile(filepath.Join(dir, "go.sum"), sums, 0o644))
 }
 
-// build fills a folder as make dist and make run do; with the binaries of UNDERSTUDY_DIST, if that names such a folder.
-func build(ctx context.Context, dist string) (binaries cluster.Binaries, err error) {
-	if err := os.MkdirAll(filepath.Join(dist, "in"), 0o755); err != nil {
-		return binaries, err
+// makeDist fills the checkout with links to the project's files, and runs make dist there. If UNDERSTUDY_DIST names a folder that make dist
+// has filled, the binaries are copied from that.
+func (s *stage) makeDist(t *testing.T) {
+	t.Helper()
+	top, err1 := filepath.Abs(root)
+	entries, err2 := os.ReadDir(root)
+	err := errors.Join(err1, err2, os.Mkdir(s.checkout, 0o755))
+	for _, entry := range entries {
+		if name := entry.Name(); name != "dist" && !strings.HasPrefix(name, ".") {
+			err = errors.Join(err, os.Symlink(filepath.Join(top, name), filepath.Join(s.checkout, name)))
+		}
 	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	dist := filepath.Join(s.checkout, "dist")
 	if made := os.Getenv("UNDERSTUDY_DIST"); made != "" {
-		if err := os.CopyFS(dist, os.DirFS(made)); err != nil {
-			return binaries, err
+		for name, from := range map[string]string{"bin": made + "/bin", "lib": made + "/lib", "config": top + "/bootstrap/example"} {
+			err = errors.Join(err, os.CopyFS(filepath.Join(dist, name), os.DirFS(from)))
 		}
-		return cluster.InDist(dist)
-	}
-	if binaries, err = cluster.Build(ctx, dist); err != nil {
-		return binaries, err
-	}
-	for _, agent := range []string{"metrics", "trace", "nats", "etcd", "kubernetes"} {
-		if err := cluster.BuildCommand(ctx, filepath.Join(binaries.Lib, agent), "plugins/"+agent); err != nil {
-			return binaries, err
+		if err != nil {
+			t.Fatal(err)
 		}
+	} else if out, err := exec.CommandContext(t.Context(), "make", "-C", s.checkout, "dist").CombinedOutput(); err != nil {
+		t.Fatalf("make dist: %v\n%s", err, out)
 	}
-	return binaries, cluster.WriteChecksums(binaries.Lib)
+	if s.binaries, err = cluster.InDist(dist); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // furnish gives a node's folder the bin and lib that users have there.
@@ -239,53 +262,62 @@ func (s *stage) furnish(t *testing.T, dir string) {
 	}
 }
 
-func (s *stage) run(t *testing.T, block block) {
-	t.Helper()
-	switch block.language {
-	case "console":
-		s.console(t, block.text)
-	case "properties":
-		if block.file == "" { // else it is that of the cluster
-			s.checkProperties(t, block.text)
-		}
-	case "yaml":
-		s.checkYAML(t, block)
-	case "go":
-		if block.file != "" { // else it is a part of one
-			s.write(t, block)
-		}
-	case "ini":
-		if block.file != "" { // as above
-			s.checkUnit(t, block)
-		}
-	case "sh":
-		script := filepath.Join(s.scratch, "config", block.file)
-		if err := os.WriteFile(script, []byte(block.text), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if out, err := s.shell(t, s.scratch, "bash -n "+script); err != nil {
-			t.Errorf("%v: %s", err, out)
-		}
-	case "text", "json", "xml", "sql": // shown, and not run
-	default:
-		t.Errorf("an example in %q is run by nobody; say what it is behind the backquotes", block.language)
+// runner returns the function that runs or checks an example, or nil if there is none.
+func runner(b block) func(*stage, *testing.T, block) {
+	if excuseFor(b.text) != nil && b.language != "sh" { // a script that is not run is still wanted by the properties that name it
+		return nil
 	}
+	runners := map[string]func(*stage, *testing.T, block){
+		"console":                       (*stage).onCluster,
+		"console checkout":              (*stage).inCheckout,
+		"console dist":                  (*stage).inDist,
+		"console init":                  (*stage).onNewMachines,
+		"console kubernetes":            (*stage).inKubernetes,
+		"console stopped":               (*stage).onStoppedCluster,
+		"properties *":                  (*stage).checkProperties,
+		"yaml *":                        (*stage).checkYAML,
+		"go */*.go":                     (*stage).write,
+		"sh move-address":               (*stage).checkScript,
+		"ini *.service":                 (*stage).checkUnit,
+		"ini override.conf":             (*stage).checkDropIn,
+		"sql":                           (*stage).runTransaction,
+		"xml META-INF/profiler-aop.xml": (*stage).checkWeave,
+		"xml order.xml":                 (*stage).write,
+		"json order.xml":                (*stage).convertXML,
+		"json takeover-report":          (*stage).checkReport,
+	}
+	for pattern, run := range runners {
+		language, name, _ := strings.Cut(pattern, " ")
+		if matches, _ := path.Match(name, b.name); matches && language == b.language {
+			return run
+		}
+	}
+	return nil
 }
 
 // write puts a file of the page where the commands that follow it find it: into the folder of each node.
 func (s *stage) write(t *testing.T, block block) {
 	t.Helper()
 	for _, node := range s.Nodes {
-		file := filepath.Join(node.Dir, filepath.FromSlash(block.file))
-		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(block.text), 0o644)); err != nil {
-			t.Fatal(err)
-		}
+		writeFile(t, filepath.Join(node.Dir, filepath.FromSlash(block.name)), block.text)
+	}
+}
+
+// writeFile writes a file, and makes its folder if need be.
+func writeFile(t *testing.T, file, text string) {
+	t.Helper()
+	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o644)); err != nil {
+		t.Fatal(err)
 	}
 }
 
 // checkProperties checks lines of a bootstrap.properties.
-func (s *stage) checkProperties(t *testing.T, text string) {
+func (s *stage) checkProperties(t *testing.T, block block) {
 	t.Helper()
+	if block.name != "" { // the cluster runs with it
+		return
+	}
+	text := block.text
 	if !strings.Contains(text, "cluster.name") {
 		text = "cluster.name=orders\n" + text
 	}
@@ -327,15 +359,11 @@ func (s *stage) checkYAML(t *testing.T, block block) {
 		t.Fatal(err)
 	}
 	whole, ours := complete(content)
-	if !ours { // a file of another program
-		if metric.MatchString(text) {
-			s.checkMetrics(t, text)
+	if !ours {
+		if block.name == "" {
+			t.Fatal("this is no part of an adapter file; name it behind the backquotes, and use it in an adapter file that follows")
 		}
-		if block.file != "" {
-			if err := os.WriteFile(filepath.Join(s.scratch, "config", block.file), []byte(text), 0o644); err != nil {
-				t.Fatal(err)
-			}
-		}
+		writeFile(t, filepath.Join(s.scratch, "config", block.name), text)
 		return
 	}
 	if whole != nil {
@@ -346,7 +374,7 @@ func (s *stage) checkYAML(t *testing.T, block block) {
 		text = string(written)
 	}
 	s.check(t, "cluster.name=orders\n", text)
-	if block.file != "adapter.yaml" || !s.Nodes[0].Running() {
+	if block.name != "adapter.yaml" || !s.Nodes[0].Running() {
 		return
 	}
 	for _, node := range s.Nodes {
@@ -392,41 +420,6 @@ func complete(content any) (whole map[string]any, ours bool) {
 	return map[string]any{"adapter": map[string]any{"id": "orders", "channels": channels}}, true
 }
 
-// checkUnit checks a unit of systemd, where that is installed.
-func (s *stage) checkUnit(t *testing.T, block block) {
-	t.Helper()
-	unit := filepath.Join(s.scratch, block.file)
-	if err := os.WriteFile(unit, []byte(strings.ReplaceAll(block.text, "/opt/understudy", s.scratch)), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := exec.LookPath("systemd-analyze"); err != nil {
-		t.Skip("systemd is not installed")
-	}
-	if out, err := exec.CommandContext(within(t), "systemd-analyze", "verify", unit).CombinedOutput(); strings.Contains(string(out), block.file) {
-		t.Errorf("%v: %s", err, out)
-	}
-}
-
-var metric = regexp.MustCompile(`understudy_\w+`)
-
-// checkMetrics looks for the metrics of a text among those of the nodes.
-func (s *stage) checkMetrics(t *testing.T, text string) {
-	t.Helper()
-	var has strings.Builder
-	for _, node := range s.Nodes {
-		out, err := s.shell(t, node.Dir, s.own[node.ID].Replace("curl -sSf http://127.0.0.1:9464/metrics"))
-		if err != nil {
-			t.Fatal(err, out)
-		}
-		has.WriteString(out)
-	}
-	for _, name := range metric.FindAllString(text, -1) {
-		if !strings.Contains(has.String(), name+"{") && !strings.Contains(has.String(), name+" ") {
-			t.Errorf("no node has the metric %s", name)
-		}
-	}
-}
-
 var (
 	folder  = regexp.MustCompile(`directory: *"?([^\s,"}]+)`)
 	unknown = regexp.MustCompile(`(?m)^.*(not a key|did you mean).*$`)
@@ -453,7 +446,7 @@ func (s *stage) check(t *testing.T, properties, adapter string, options ...strin
 			t.Fatal(err)
 		}
 	}
-	out, err := s.shell(t, s.scratch, "bin/bootstrap "+strings.Join(options, " ")+" -configcheck bootstrap.properties")
+	out, err := shell(t, s.scratch, "bin/bootstrap "+strings.Join(options, " ")+" -configcheck bootstrap.properties")
 	if err != nil || unknown.MatchString(out) {
 		t.Errorf("%v: %s\n%s%s", err, out, properties, adapter)
 	}
@@ -468,25 +461,39 @@ var (
 	plain = regexp.MustCompile(`^[A-Za-z]+:?$`)
 )
 
-// console runs the commands of an example, and looks for what the page says that they print.
-func (s *stage) console(t *testing.T, text string) {
+// onCluster runs an example on the nodes of the cluster.
+func (s *stage) onCluster(t *testing.T, block block) {
 	t.Helper()
-	if strings.Contains(text, "$ etcdctl") {
+	if strings.Contains(block.text, "$ etcdctl") {
 		t.Setenv("PATH", filepath.Dir(testserver.Program(t, "etcdctl"))+":"+os.Getenv("PATH"))
 		t.Setenv("ETCDCTL_ENDPOINTS", testserver.StartEtcd(t, 1).Members[0].URL)
 	}
+	console(t, block.text, func(where, line string) (string, error) { return s.command(t, where, line) })
+	s.copyKeys(t)
+}
+
+// console gives each command of an example to run, with the name in its prompt, and looks for what the page says that it prints.
+func console(t *testing.T, text string, run func(where, line string) (string, error)) {
+	t.Helper()
 	out := ""
 	var failed error
 	where := ""
 	for line := range strings.Lines(text) {
 		line = strings.TrimRight(line, "\n")
+		if excuseFor(line) != nil {
+			continue
+		}
 		if found := prompt.FindStringSubmatch(line); found != nil {
 			if failed != nil {
 				t.Fatalf("%s: %v\n%s", where, failed, out)
 			}
 			where = line
-			out, failed = s.command(t, found[1], found[2])
+			out, failed = run(found[1], found[2])
+			t.Logf("%s\n%s", line, out)
 			continue
+		}
+		if where == "" {
+			t.Fatalf("%q is neither a command behind a prompt nor its output", line)
 		}
 		word, _, _ := strings.Cut(strings.TrimSpace(line), " ")
 		if plain.MatchString(word) && !strings.Contains(out, word) {
@@ -499,7 +506,6 @@ func (s *stage) console(t *testing.T, text string) {
 	if failed != nil {
 		t.Errorf("%s: %v\n%s", where, failed, out)
 	}
-	s.copyKeys(t)
 }
 
 // copyKeys gives all nodes the keys and certificates that were made on the first one.
@@ -524,12 +530,11 @@ func (s *stage) command(t *testing.T, where, line string) (string, error) {
 	t.Helper()
 	node := s.Node(where)
 	if options := start.FindStringSubmatch(line); options != nil && !strings.Contains(line, "-configcheck") {
-		if node == nil || node.Running() { // a node that the cluster does not have
-			return s.shell(t, s.scratch, strings.Replace(line, "bin/bootstrap", "bin/bootstrap -configcheck", 1))
+		if node == nil { // the witness, whose properties have just been checked
+			startNode(t, s.scratch, "exec "+line, "-Ddata.dir="+t.TempDir(), "-Dfailover.port="+strconv.Itoa(freeport.For(t)))
+			return "", nil
 		}
-		own := s.own[node.ID]
-		return "", node.Start(append(strings.Fields(options[1]), "-Dmanagement.listen="+own.Replace("127.0.0.1:9180"),
-			"-agent:metrics=listen="+own.Replace("127.0.0.1:9464"))...)
+		return "", s.start(node, strings.Fields(options[1])...)
 	}
 	if s.master == nil && s.Nodes[0].Running() {
 		var err error
@@ -546,25 +551,43 @@ func (s *stage) command(t *testing.T, where, line string) (string, error) {
 	if moves.MatchString(line) {
 		s.master = nil
 	}
-	return s.shell(t, node.Dir, s.own[node.ID].Replace(s.shared.Replace(line)))
+	return shell(t, node.Dir, s.own[node.ID].Replace(s.shared.Replace(line)))
 }
 
-// prelude stands in for what is not on every machine, or must not be done to it.
+// start starts a node of the cluster, with all that the pages about monitoring ask of it.
+func (s *stage) start(node *cluster.Node, options ...string) error {
+	own := s.own[node.ID]
+	return node.Start(append(options, "-Dmanagement.listen="+own.Replace("127.0.0.1:9180"), "-Dmanagement.token.file=operators.key",
+		"-agent:metrics=listen="+own.Replace("127.0.0.1:9464"))...)
+}
+
+// prelude stands in for what is not on every machine, or must not be done to it. A test that runs in a pod must not label that pod.
 const prelude = `set -o pipefail
-make() { command make -n -C "$ROOT" "$@" >/dev/null; }
+unset KUBERNETES_SERVICE_HOST
+TOKEN=` + token + `
 sudo() { if [ "$1" = -u ]; then shift 2; fi; "$@"; }
+scp() { cp "$1" "../${2%:}"; }
 `
 
-func (s *stage) shell(t *testing.T, dir, line string) (string, error) {
+func shell(t *testing.T, dir, line string) (string, error) {
 	t.Helper()
-	top, err := filepath.Abs(root)
-	if err != nil {
-		t.Fatal(err)
-	}
 	cmd := exec.CommandContext(within(t), "bash", "-c", prelude+line)
-	cmd.Dir, cmd.Env, cmd.WaitDelay = dir, append(os.Environ(), "ROOT="+top), time.Second
+	cmd.Dir, cmd.WaitDelay = dir, time.Second
 	out, err := cmd.CombinedOutput()
 	return string(out), err
+}
+
+// eventually waits until try succeeds.
+func eventually(t *testing.T, what string, try func() error) {
+	t.Helper()
+	ctx := within(t)
+	for err := try(); err != nil; err = try() {
+		select {
+		case <-ctx.Done():
+			t.Fatalf("this does not happen: %s: %v", what, err)
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
 }
 
 func within(t *testing.T) context.Context {

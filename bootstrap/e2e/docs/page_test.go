@@ -17,10 +17,11 @@ type page struct {
 	name, text string
 }
 
-// block is a fenced example. Behind the three backquotes stand its language and, for some, the name of the file that it shows.
+// block is a fenced example. Behind the three backquotes stand its language and, for some, a name: of the file that it shows, or of
+// the setting that its commands need.
 type block struct {
 	line           int
-	language, file string
+	language, name string
 	text           string
 }
 
@@ -63,7 +64,7 @@ func (p page) blocks() (blocks []block) {
 		begin := fence.FindStringSubmatch(line)
 		switch {
 		case open == nil && begin != nil:
-			open, indent = &block{line: i + 1, language: begin[2], file: begin[3]}, begin[1]
+			open, indent = &block{line: i + 1, language: begin[2], name: begin[3]}, begin[1]
 		case open != nil && strings.TrimSpace(line) == "```":
 			blocks = append(blocks, *open)
 			open = nil
