@@ -86,10 +86,17 @@ func (a *AgentLink) askBefore(ctx context.Context, at profiler.Joinpoint) error 
 	if errors.As(err, &veto) {
 		return fmt.Errorf("agent %s: %w", a.name, err)
 	}
-	if err != nil {
+	if err != nil && !a.awaitsPromotion(at, err) {
 		a.passBy(ctx, "before", at, err)
 	}
 	return nil
+}
+
+// awaitsPromotion reports whether a call has timed out for a good reason. For hosts of the first release an election plugin holds the
+// adapter's start back until the node is master. It therefore does not answer if the node has lost the role again before the call arrived.
+func (a *AgentLink) awaitsPromotion(at profiler.Joinpoint, err error) bool {
+	return at.Kind == profiler.KindAdapter && at.Transition == profiler.TransitionStart && slices.Contains(a.observed, at.Kind) &&
+		errors.Is(err, context.DeadlineExceeded)
 }
 
 // LeftAlone is since when the agent is not asked for a while, because it has not answered a hook; zero if it is asked.

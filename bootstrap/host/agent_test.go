@@ -209,3 +209,22 @@ func TestObserverIsNotWaitedFor(t *testing.T) {
 		}
 	})
 }
+
+// An election plugin answers the adapter's start only on the master. If the role is lost at once, the plugin is healthy all the same.
+func TestObserverThatAwaitsAPromotionIsNotLeftAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var said strings.Builder
+		interests := []contract.Interest{{Kind: profiler.KindAdapter, Lifecycle: true, Observes: true}}
+		link := host.NewAgentLink("failover", interests, slog.New(slog.NewTextHandler(&said, nil)))
+		link.Up(hanging())
+		for _, transition := range []profiler.Transition{profiler.TransitionStart, profiler.TransitionStop} {
+			if err := link.Before(t.Context(), profiler.Joinpoint{Kind: profiler.KindAdapter, ID: "a", Path: "a", Transition: transition}); err != nil {
+				t.Error(err)
+			}
+			link.Flush(t.Context())
+			if alone := !link.LeftAlone().IsZero(); alone != (transition == profiler.TransitionStop) || alone != (said.Len() > 0) {
+				t.Errorf("no answer to %s: left alone %v, logged %q", transition, alone, &said)
+			}
+		}
+	})
+}
