@@ -97,6 +97,8 @@ type node struct {
 		vote election.Vote
 		term uint64
 	}
+	// restored: the node has got an earlier disk back, and so may have forgotten terms.
+	restored bool
 	// twinBoot is that of the last twin, or of its own last life, if that was on another disk.
 	twinBoot uint64
 	// wall is by how much the clock on the wall was set. suspended is resumeAt if the whole machine stands still until then.

@@ -76,7 +76,7 @@ func (c *testCluster) meddle(w world) {
 		if n.earlier.term > 0 && c.spares(n) {
 			c.kill(n)
 			c.emptyDisk(n)
-			n.savedVote, n.savedTerm = n.earlier.vote, n.earlier.term
+			n.savedVote, n.savedTerm, n.restored = n.earlier.vote, n.earlier.term, true
 			c.start(n)
 		}
 	case 2, 3, 4:
@@ -116,13 +116,14 @@ func (c *testCluster) meddle(w world) {
 	}
 }
 
-// spares reports whether a node's disk can be lost: by any list of voters that somebody has, it is that of a minority.
+// spares reports whether a node's disk can be lost: by the list of voters of each node, only a minority has lost its disk then. An earlier
+// disk that has come back counts as lost until it knows the last term in which a node has worked.
 func (c *testCluster) spares(n *node) bool {
 	for _, other := range c.nodes {
 		kept := 0
 		v := other.savedVote.Voters
 		for _, id := range v.IDs {
-			if other := c.node(id); other != n && v.Counts(id, other.savedVote.Disk) {
+			if other := c.node(id); other != n && v.Counts(id, other.savedVote.Disk) && (!other.restored || other.savedTerm >= c.worked.Number) {
 				kept++
 			}
 		}
