@@ -53,7 +53,7 @@ func (r *Replicator) Accept(hello Hello) (*Session, error) {
 		return nil, err // awaitLocked has released the lock
 	}
 	if r.following.term != hello.Term {
-		r.following = following{master: hello.Node, term: hello.Term, whole: r.following.whole}
+		r.following = following{master: hello.Node, term: hello.Term, complete: r.following.complete}
 	}
 	s := &Session{r: r, hello: hello, answer: Answer{Position: r.table.Position(), Record: r.promise.Record}, answered: r.now()}
 	r.following.session = s
@@ -157,7 +157,7 @@ func (s *Session) Batch(b *Batch) (cluster.Position, error) {
 	answered := s.answered
 	position, err := s.storedLocked()
 	if err == nil && b.Member {
-		s.r.following.whole = answered
+		s.r.following.complete = answered
 	}
 	return position, err
 }

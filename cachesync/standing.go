@@ -18,13 +18,13 @@ type following struct {
 	// in a buffer, for example while this process was stopped; but each one was sent after the acknowledgement of the one
 	// before had arrived, so it was sent after that one was given.
 	heard time.Time
-	// whole is when this node has certainly had all that was committed.
-	whole time.Time
+	// complete is the last time at which this node certainly had all that was committed.
+	complete time.Time
 	// legacy: the master knows no records and has said that commits wait for this node.
 	legacy bool
 }
 
-// wordLife is how long what a peer has said is taken for true.
+// wordLife is how long the last Word of a peer counts as current.
 func wordLife(c Config) time.Duration { return c.LagTimeout / 4 }
 
 // hearsLocked reports whether the master has been heard within the lag timeout.

@@ -65,8 +65,8 @@ func (r *Replicator) Status() Status {
 		if !r.following.heard.IsZero() {
 			s.Heard = max(0, r.now().Sub(r.following.heard))
 		}
-		if !r.following.whole.IsZero() {
-			s.Lag = max(0, r.now().Sub(r.following.whole))
+		if !r.following.complete.IsZero() {
+			s.Lag = max(0, r.now().Sub(r.following.complete))
 		}
 		return s
 	}

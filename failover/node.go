@@ -231,7 +231,7 @@ func (n *Node) receive(ctx context.Context, packet Packet) bool {
 		n.learn(msg.About)
 	}
 	if _, claims := msg.Body.(election.Claim); claims && msg.From != n.cfg.NodeID {
-		n.lookAfterHost(ctx)
+		n.checkOwnHost(ctx)
 	}
 	n.step(election.Received{At: n.clock() - max(time.Since(packet.Received), 0), Message: &msg})
 	if msg.From != n.cfg.NodeID {
@@ -240,11 +240,10 @@ func (n *Node) receive(ctx context.Context, packet Packet) bool {
 	return true
 }
 
-// lookAfterHost makes sure that a master does not object to a claim for a host that is gone: this process lives a few
-// milliseconds longer. Another node may claim because the host's port refused a connection. This node then looks at the same port,
-// and finds the same, even if it has not heard of the death yet. A firewall that also refuses connections on the host's own machine
-// leaves those that there are, and so the objection.
-func (n *Node) lookAfterHost(ctx context.Context) {
+// checkOwnHost tests whether the host of this master still lives, before the master objects to another node's claim. The plugin outlives
+// its host by a few milliseconds, and the other node may have noticed the death first, at the host's liveness port. So this node looks at the
+// same port. A firewall that refuses new connections does not feign a death here: the connection that is open stays.
+func (n *Node) checkOwnHost(ctx context.Context) {
 	own := n.machine.Watch()
 	if n.watcher != nil && own.Term.Node == n.cfg.NodeID && !own.Term.IsZero() && n.watcher.GoneNow(ctx, own) {
 		n.step(election.PeerGone{At: n.clock(), Watch: own})
@@ -361,7 +360,7 @@ func (n *Node) State() (State, <-chan struct{}) { return n.front.State() }
 // shows that this node's loop is alive.
 func (n *Node) Report(ctx context.Context, host cluster.HostReport) (State, error) {
 	var state State
-	host = speakable(host)
+	host = fitForWire(host)
 	err := n.front.Do(ctx, func() {
 		n.reportedAt = n.clock()
 		n.step(election.HostChanged{At: n.reportedAt, Host: host})
@@ -370,9 +369,9 @@ func (n *Node) Report(ctx context.Context, host cluster.HostReport) (State, erro
 	return state, err
 }
 
-// speakable is a host's report without what the other nodes would refuse to read: the reason may be as long as a path, and
+// fitForWire returns a host's report without what the other nodes would refuse to read: the reason may be as long as a path, and
 // the later term may come from a receiver whose state is corrupt.
-func speakable(host cluster.HostReport) cluster.HostReport {
+func fitForWire(host cluster.HostReport) cluster.HostReport {
 	if !wire.SpeakableTerm(host.Later.Number, host.Later.Node) {
 		host.Later = cluster.Term{}
 	}

@@ -178,7 +178,7 @@ func (d *door) secure(raw net.Conn) (net.Conn, []byte, error) {
 		if err := tcp.SetKeepAliveConfig(keepAlive); err != nil {
 			return nil, nil, err
 		}
-		limitUnanswered(tcp, unanswered)
+		limitUnanswered(tcp, deadPeerTimeout)
 	}
 	conn := raw
 	if d.identity != nil {

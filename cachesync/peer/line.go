@@ -21,8 +21,8 @@ import (
 // keepAlive detects a lost machine while the connection is idle.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 2 * time.Second, Count: 3}
 
-// unanswered is how long keepAlive takes to give up. Data that was sent may stay unacknowledged by TCP for as long.
-const unanswered = 16 * time.Second
+// deadPeerTimeout is how long keepAlive takes to give up. Data that was sent may stay unacknowledged by TCP for as long.
+const deadPeerTimeout = 16 * time.Second
 
 // openLine dials a peer and says hello.
 func (h *Hub) openLine(ctx context.Context, r *remote, hello cachesync.Hello) (cachesync.Stream, cachesync.Answer, error) {

@@ -10,7 +10,7 @@ import (
 // A life is one run of a node's process. Its boot number is its start time, so a later life has a greater number. Of two lives of one node id
 // the other nodes hear only the later one. Two lives meet when two processes use one id, by mistake or after a copy of the data folder, and
 // when a node has lost its disk while its clock is behind. The life with the smaller number is then unheard: it must not lead, and it takes a
-// greater number when the other life has been silent for S.
+// greater number when the other life has been silent for the detection time.
 
 // identity is this node's id and boot number, and what it knows of a later life of that id.
 type identity struct {
@@ -86,7 +86,7 @@ func (i *identity) renewalAt(notBefore time.Duration) time.Duration {
 }
 
 // renew takes a boot number above that of the later life if that is due, and reports whether it has. Two running processes cannot outbid
-// each other more than once in S, because each has to miss the other for so long.
+// each other more than once per detection time, because each has to miss the other for so long.
 func (i *identity) renew(now, notBefore time.Duration) bool {
 	if at := i.renewalAt(notBefore); at == never || now < at {
 		return false

@@ -42,7 +42,7 @@ func (m *Machine) observe(at time.Duration, term cluster.Term, sequence uint64, 
 		return
 	}
 	if term.Node == m.ended.term.Node && term.Number < m.ended.term.Number && m.now < m.ended.at+m.cfg.Suspicion() {
-		return // A late message of an earlier term of the same node. After S it may come from a node that has lost its disk.
+		return // A late message of an earlier term of the same node. After the detection time it may come from a node that has lost its disk.
 	}
 	if term == m.ended.term {
 		m.ended.term = cluster.Term{} // A later heartbeat shows that the term has not ended.

@@ -7,9 +7,10 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// A voter that acknowledges a heartbeat promises to grant no claim for S. The promises of a majority are the master's lease. The lease counts
-// from the sending of the heartbeat and is shorter than S by what the clocks of both sides may be wrong, so it has ended, by any clock, before
-// a voter of that majority may grant another claim. Without a quorum the lease lasts for S from the last heartbeat.
+// A voter that acknowledges a heartbeat promises to grant no claim for the detection time. The promises of a majority are the master's
+// lease. The lease counts from the sending of the heartbeat and is shorter than the detection time by what the clocks of both sides may be
+// wrong, so it has ended, by any clock, before a voter of that majority may grant another claim. Without a quorum the lease lasts for the
+// detection time from the last heartbeat.
 
 // leaseState says whether a master's host may work.
 type leaseState uint8
@@ -143,8 +144,9 @@ func (m *Machine) freeAt() time.Duration {
 	return m.promise.freeAt(m.ended.term, m.masterHost.gone)
 }
 
-// acknowledge answers a heartbeat. The promise lasts for the longer of both nodes' S. It is on disk, with all that the heartbeat carries,
-// before the answer is sent. A node that has acknowledged a later term, or granted one in which another node may lead, does not answer.
+// acknowledge answers a heartbeat. The promise lasts for the longer detection time of the two nodes. It is on disk, with all that the
+// heartbeat carries, before the answer is sent. A node that has acknowledged a later term, or granted one in which another node may lead,
+// does not answer.
 func (m *Machine) acknowledge(beat Heartbeat) {
 	if !m.quorum() || m.role.is(Master) {
 		return
@@ -166,8 +168,8 @@ func (m *Machine) acknowledge(beat Heartbeat) {
 	m.sendTo(beat.Term.Node, Ack{Term: beat.Term, Sequence: beat.Sequence, Voters: m.vote.Voters.Stamp})
 }
 
-// receiveAck counts the acknowledgement of a heartbeat. One that is given with a disk that is on no list is dropped, so that it does not
-// replace what the same node has acknowledged with the disk that counts.
+// receiveAck counts the acknowledgement of a heartbeat. It ignores one from a node whose vote file is not the enrolled one, so that what
+// the node has acknowledged with its enrolled vote file still counts.
 func (m *Machine) receiveAck(p *peer, disk uint64, a Ack) {
 	master := m.role.master()
 	if !m.quorum() || master == nil || a.Term != master.term {

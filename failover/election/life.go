@@ -7,7 +7,7 @@ import (
 )
 
 // A master whose heartbeats do not come may be at work all the same, and only its datagrams not arrive here. So before it is
-// missed its host is asked, at its liveness socket: that knows until when its gate is open. Since that is never later than S
+// missed its host is asked, at its liveness socket: that knows until when its gate is open. Since that is never later than the detection time
 // after the last heartbeat that was sent, a master that has stopped is replaced no later than without the question.
 
 // masterHost is what is known of the master's host beside its heartbeats.
@@ -92,8 +92,8 @@ func (m *Machine) askHost() {
 	}
 }
 
-// peerLives takes in what a master's host has answered. The answer counts from the moment of the question, for S at most, and only for the
-// term that was asked about: anything more is left to heartbeats, which can be authenticated.
+// peerLives takes in what a master's host has answered. The answer counts from the moment of the question, for the detection time at most,
+// and only for the term that was asked about: anything more is left to heartbeats, which can be authenticated.
 func (m *Machine) peerLives(e PeerLives) {
 	l := &m.leader
 	until := e.Asked + min(m.cfg.certain(e.Open), m.patience(e.Watch.Term.Node))

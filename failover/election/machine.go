@@ -54,7 +54,7 @@ type Config struct {
 	Introduce bool
 }
 
-// Lease is how long an acknowledgement of a majority is good for: S less what both clocks may be wrong.
+// Lease is how long an acknowledgement of a majority is good for: the detection time less what both clocks may be wrong.
 func (c Config) Lease() time.Duration { return c.certain(c.Suspicion()) }
 
 // certain shortens a duration by the drift of two clocks: when the result has passed here, d has not yet passed on the other node.
@@ -62,7 +62,7 @@ func (c Config) certain(d time.Duration) time.Duration {
 	return time.Duration(float64(d) * (1 - c.Drift) / (1 + c.Drift))
 }
 
-// Suspicion is how long a master may be silent: S in the documents.
+// Suspicion is the detection time: how long a master may be silent.
 func (c Config) Suspicion() time.Duration { return c.Delay * time.Duration(c.Retries) }
 
 // Stagger is how much later each next candidate claims: longer than a claim needs to arrive (a fraction of a

@@ -16,7 +16,8 @@ type peer struct {
 	id             string
 	boot, sequence uint64
 	at             time.Duration
-	// patience is how long it may be silent: S, or its own S if that is longer, as it is while the settings are changed node by node.
+	// patience is how long it may be silent: the detection time, or the peer's own if that is longer, as it is while the settings are changed
+	// node by node.
 	patience time.Duration
 	// behindOthersUntil: its mastership has just ended, so until then no claim waits for its answer, unless it has shown that it stays.
 	behindOthersUntil time.Duration
@@ -77,7 +78,7 @@ func (l *peerList) add(p *peer, now time.Duration) bool {
 	return true
 }
 
-// patience is how long another node may be silent; S for a node that was never heard.
+// patience is how long another node may be silent; the detection time for a node that was never heard.
 func (m *Machine) patience(id string) time.Duration {
 	if p := m.peers.find(id); p != nil {
 		return p.patience

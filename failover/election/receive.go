@@ -198,7 +198,7 @@ func (m *Machine) hearOut(c Claim) {
 }
 
 // hasGrantedBetter reports whether this voter has just granted a better claim. If it granted this one as well, it could not acknowledge the
-// winner of the better one, and no node could work for S.
+// winner of the better one, and no node could work for the detection time.
 func (m *Machine) hasGrantedBetter(c Claim) bool {
 	h := m.turn.passed
 	return m.quorum() && h.granted && m.now < h.until && h.claim.Term.Node != c.Term.Node && !m.isSuccessor(c.Term.Node) &&

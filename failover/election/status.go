@@ -75,7 +75,7 @@ func (m *Machine) Quorum() (q Quorum, ok bool) {
 	return q, true
 }
 
-// unacknowledged reports whether a voter that this master hears has not acknowledged it for S.
+// unacknowledged reports whether a voter that this master hears has not acknowledged it for the detection time.
 func (m *Machine) unacknowledged(master *mastership, id string) bool {
 	return m.peers.hears(id, m.now) && m.now-max(master.support.Of(id).At, m.role.since) > m.cfg.Suspicion()
 }

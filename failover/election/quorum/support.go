@@ -117,5 +117,5 @@ func (s *Support) HasBeat(v Voters, sequence uint64, masterHasIt bool) bool {
 	})
 }
 
-// isMaster reports whether a voter of a list is the master, with the disk that counts there.
+// isMaster reports whether a voter of a list is the master, with the vote file that is enrolled there.
 func (s *Support) isMaster(v Voters, id string) bool { return id == s.master && v.Counts(id, s.disk) }
