@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -171,24 +170,11 @@ func (s *setup) checkElection(sound bool) error {
 		err = nil
 	}
 	if election.SocketMode == failover.TCP {
-		options := tcp.OptionsFrom(election)
-		err = errors.Join(err, options.Validate())
-		faults = append(faults, s.checkElectionPort(options))
+		err = errors.Join(err, tcp.OptionsFrom(election).Validate())
+		// At all addresses: to find the one that the node would take, the names of its peers would have to be looked up.
+		faults = append(faults, s.checkListen("failover.tcp.port", ":"+strconv.Itoa(election.TCPPort)))
 	}
 	return errors.Join(append(faults, s.placedAll(err))...)
-}
-
-// checkElectionPort tries the TCP port of the election at the address that the node would take.
-func (s *setup) checkElectionPort(options tcp.Options) error {
-	place, err := options.Locate()
-	if err != nil {
-		return nil //nolint:nilerr // Wrong options are named by the caller; a network that is down may be up at the start.
-	}
-	host := ""
-	if place.Listen.IsValid() {
-		host = place.Listen.String()
-	}
-	return s.checkListen("failover.tcp.port", net.JoinHostPort(host, strconv.Itoa(options.Port)))
 }
 
 // warnOfQuorumWithoutElection warns of a node that has the properties of a cluster, but no plugin that could hold an election. That
