@@ -131,6 +131,7 @@ func (b *builder) source(w *workflow) source {
 	lateResult := w.cfg.Acknowledge == AcknowledgeLate && w.errorPolicy.untilSuccess // with an on-error the file says how a failure ends
 	switch {
 	case !traits.Forgets:
+		s.sender = senderAbsent
 	case !traits.Transient && (b.answers(w.cfg) || lateResult):
 		s.sender = senderWantsResult
 	default:
