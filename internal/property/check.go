@@ -14,8 +14,8 @@ import (
 	"unicode"
 )
 
-// Check reports what is wrong with a value. An empty one is right where there is no default, and where it is text of any kind or a number with
-// a fraction, and stands for the default.
+// Check reports what is wrong with a value. An empty one stands for the default. It is right where there is no default, where that is a
+// duration of zero, and where the value is text of any kind or a number with a fraction.
 func (p Property) Check(value string) error {
 	if value == "" && p.optional() {
 		return nil
@@ -30,7 +30,7 @@ func (p Property) Check(value string) error {
 
 // optional reports whether the property may be set to nothing.
 func (p Property) optional() bool {
-	return p.Default == "" || slices.Contains([]Type{Text, Name, Number, Address, Peers, Servers, Command, Plugins}, p.Type)
+	return p.Default == "" || p.Default == "0s" || slices.Contains([]Type{Text, Name, Number, Address, Peers, Servers, Command, Plugins}, p.Type)
 }
 
 func (p Property) checkType(value string) error {

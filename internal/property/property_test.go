@@ -56,6 +56,7 @@ func TestCheck(t *testing.T) {
 		{"failover.retries", "2", `"2" is not allowed; want a whole number from 3 to 1000`},
 		{"failover.retries", "", `"" is not allowed`},
 		{"failover.members", "", ""},
+		{"failover.preempt.delay", "", ""},
 		{"failover.members", "1", "1 is no quorum"},
 		{"failover.socket.mode", "TCP", ""},
 		{"failover.preempt", "yes", `"yes" is not allowed; want true or false`},
