@@ -107,7 +107,7 @@ const NodeIDFile = "node-id"
 // keyFile resolves failover.key.file: without its key a node is a stranger. What has to be in it, and who may read it, is the
 // keyring's matter; -configcheck asks it.
 func (l *loader) keyFile() {
-	l.config.FailoverKeyFile = l.readable(keyFileKey, "; bootstrap keygen makes one", "; want a key file")
+	l.config.FailoverKeyFile = l.readable(keyFileKey, "; copy it from a node of the cluster; for a new cluster bootstrap keygen makes one", "; want a key file")
 }
 
 // electionFiles resolves the logins and certificates that an election on servers of others has.

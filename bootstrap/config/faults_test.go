@@ -106,7 +106,7 @@ func TestFaults(t *testing.T) {
 		}},
 
 		{"a key file that is not there", props("failover.key.file=cluster.keys"), config.Options{}, []string{
-			at + `failover.key.file: "cluster.keys" was not found; looked for DIR/config/cluster.keys, DIR/cluster.keys; bootstrap keygen makes one`,
+			at + `failover.key.file: "cluster.keys" was not found; looked for DIR/config/cluster.keys, DIR/cluster.keys; copy it from a node of the cluster; for a new cluster bootstrap keygen makes one`,
 		}},
 		{"a login that is not there", props("profiler.plugin.factory=etcd", "etcd.login.file=login", "etcd.ca.file=bootstrap.properties"), config.Options{}, []string{
 			`bootstrap.properties:2: etcd.login.file: "login" was not found; looked for DIR/config/login, DIR/login`,
