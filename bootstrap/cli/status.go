@@ -323,6 +323,9 @@ func termText(t *clusterv1.Term) string {
 func printWork(w io.Writer, s *controlv1.StatusResponse) error {
 	workflows := s.Workflows
 	title := ""
+	if len(s.Others) > 0 && !s.GateOpen {
+		title = "on this node, which does not work; no master has answered:\n"
+	}
 	for _, other := range s.Others {
 		if other.Status != nil && other.NodeId == s.MasterId && len(other.Status.Workflows) > 0 {
 			workflows, title = other.Status.Workflows, "on "+other.NodeId+", which leads:\n"

@@ -104,3 +104,28 @@ func TestOwnMirrorWhileTheMasterIsSilent(t *testing.T) {
 		}
 	}
 }
+
+// While the master is silent, a standby shows what the other standby says of itself, and says whose workflows it lists.
+func TestStatusWhileTheMasterIsSilent(t *testing.T) {
+	heard := int64(2 * time.Second)
+	unsure := &cachesyncv1.MirrorState{SetMembers: []string{"a", "b", "c"}}
+	s := &controlv1.StatusResponse{
+		NodeId: "a", MasterId: "c", Workflows: []*controlv1.WorkflowStatus{{Channel: "files", Id: "w"}},
+		Election: &failoverv1.StatusResponse{Peers: []*failoverv1.PeerStatus{{NodeId: "b"}}},
+		Mirror: &cachesyncv1.StatusResponse{
+			HeardNanos: &heard, State: unsure, Peers: []*cachesyncv1.PeerStatus{{NodeId: "b", Connected: true, Acknowledged: position(1, 7)}},
+		},
+	}
+	s.Others = append(s.Others, &controlv1.NodeStatus{
+		NodeId: "b", Status: &controlv1.StatusResponse{NodeId: "b", Mirror: &cachesyncv1.StatusResponse{HeardNanos: &heard, State: unsure}},
+	})
+	for _, row := range nodeRows(s, time.Time{}) {
+		if row.mirror != "NOT SURE, master silent" {
+			t.Errorf("the mirror of %s: %q", row.id, row.mirror)
+		}
+	}
+	var out strings.Builder
+	if err := printWork(&out, s); err != nil || !strings.Contains(out.String(), "on this node, which does not work") {
+		t.Errorf("%v\n%s", err, &out)
+	}
+}

@@ -51,7 +51,10 @@ func nodeRows(s *controlv1.StatusResponse, now time.Time) []nodeRow {
 		row := nodeRow{p.NodeId, rowRole(p, s.PatienceNanos), peerHealth(p, s), cell(mirrors[p.NodeId]), "-", "-"}
 		if said := own[p.NodeId]; said != nil {
 			row = ownRow(said, now)
-			row.mirror = cell(mirrors[p.NodeId]) // the master also knows how far it is behind
+			// The master knows how far each standby is behind. A standby has only hearsay of the others, so their own word counts.
+			if view := mirrors[p.NodeId]; s.GetMirror().GetState().GetLeading() || row.mirror == "-" || strings.HasPrefix(view, row.mirror) {
+				row.mirror = cell(view)
+			}
 		}
 		list = append(list, row)
 	}
