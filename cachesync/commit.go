@@ -162,7 +162,7 @@ func (g *reign) advanceLocked(r *Replicator) {
 		}
 	}
 	if g.shortLocked(r) || g.sets.effective.Version == 0 {
-		// Nothing is committed with too few members, nor before the term's first set has left out the previous master.
+		// Nothing is committed with too few members, nor before this term's first in-sync set, which excludes the old master, is in force.
 		committed = g.committed
 	}
 	g.log.dropTo(needed)

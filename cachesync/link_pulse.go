@@ -63,13 +63,13 @@ func (p *pulse) silence(now time.Time) time.Duration {
 	return now.Sub(p.silentFrom)
 }
 
-// staleWordExpires returns the time from which no other node relies on a Word that the standby has given before now. A Word is relied
-// on for life. If the standby has heard the master for all that time, each such Word says Attached, and so promises nothing.
-func (p *pulse) staleWordExpires(now time.Time, life time.Duration) time.Time {
-	if !p.steadyFrom.IsZero() && !p.steadyFrom.After(now.Add(-life)) {
+// staleWordExpires returns the time from which no other node relies on a Word that the standby has given before now. Nodes rely on a
+// Word for validFor. If the standby has heard the master for all that time, each such Word says Attached, and so promises nothing.
+func (p *pulse) staleWordExpires(now time.Time, validFor time.Duration) time.Time {
+	if !p.steadyFrom.IsZero() && !p.steadyFrom.After(now.Add(-validFor)) {
 		return now
 	}
-	return now.Add(life)
+	return now.Add(validFor)
 }
 
 // slow reports whether the standby is slow.

@@ -258,7 +258,7 @@ func (n *Node) admit(datagram *failoverv1.Datagram) error {
 	fresh, err := n.replay.Admit(datagram.GetNodeId(), datagram.GetBootId(), datagram.GetSequence())
 	if fresh {
 		if err := n.store.SaveBoots(n.replay.Boots()); err != nil && n.quiet.First("save boots", n.clock()) {
-			n.log.Warn("that a node has been started could not be saved: after a restart of this one recordings of its earlier life may be believed for a while", "error", err)
+			n.log.Warn("a peer's boot number could not be saved: after a restart this node may accept replays of the peer's old datagrams for a while", "error", err)
 		}
 	}
 	return err

@@ -66,7 +66,7 @@ func (t *terms) take(r contract.RoleReport) {
 	switch r.Role {
 	case contract.RoleMaster:
 		t.led = r.Term
-	case 0: // There is no session: the next one may say the same once more, and the work begin again.
+	case 0: // No session. Forget the term: the next session may promote this node in it again.
 		t.led = contract.Term{}
 	}
 }

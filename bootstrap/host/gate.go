@@ -150,8 +150,8 @@ func (g *Gate) Renew(term contract.Term, asOf, validUntil time.Duration) {
 	}
 }
 
-// Keep notes that the election keeps the role of a term although there is no lease: the gate stays shut, and may be opened again. How
-// long that may go on is the election's to say.
+// Keep notes that this node is still the master of a term, but has no lease. The gate stays shut until the election renews the lease or
+// demotes the node.
 func (g *Gate) Keep(term contract.Term, asOf time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -168,8 +168,8 @@ func (m *Machine) acknowledge(beat Heartbeat) {
 	m.sendTo(beat.Term.Node, Ack{Term: beat.Term, Sequence: beat.Sequence, Voters: m.vote.Voters.Stamp})
 }
 
-// receiveAck counts the acknowledgement of a heartbeat. It ignores one from a node whose vote file is not the enrolled one, so that what
-// the node has acknowledged with its enrolled vote file still counts.
+// receiveAck counts the acknowledgement of a heartbeat. It ignores one from a voter whose data folder was replaced: that must not
+// overwrite the voter's earlier, valid acknowledgement.
 func (m *Machine) receiveAck(p *peer, disk uint64, a Ack) {
 	master := m.role.master()
 	if !m.quorum() || master == nil || a.Term != master.term {
