@@ -323,7 +323,7 @@ func termText(t *clusterv1.Term) string {
 func printWork(w io.Writer, s *controlv1.StatusResponse) error {
 	workflows := s.Workflows
 	title := ""
-	if len(s.Others) > 0 && !s.GateOpen {
+	if len(s.Others) > 0 && s.Role != failoverv1.Role_ROLE_MASTER {
 		title = "on this node, which does not work; no master has answered:\n"
 	}
 	for _, other := range s.Others {
