@@ -50,8 +50,8 @@ CORES      := ./failover/election ./failover/wire ./failover/interlok/rules ./ca
 ENGINES    := ./internal/testserver ./plugins/lease/... ./plugins/nats ./plugins/etcd ./plugins/kubernetes
 CONCURRENT := $$(go list ./... | grep -v -e /bootstrap/e2e $(CORES:.%=-e '%$$'))
 # The stories with real nodes that prove the main job: a master killed and one stopped under load, a handover, a mirror that survives the
-# whole cluster, failed messages, and the configuration's faults.
-STORIES := TestStory$$|TestExample$$|TestHandover$$|TestDiskSurvivesTheCluster|TestFailedMessagesOutliveTheirNode|TestWrongConfiguration
+# whole cluster, failed messages, and the configuration's faults. The rules for imports are checked with them.
+STORIES := TestStory$$|TestExample$$|TestHandover$$|TestDiskSurvivesTheCluster|TestFailedMessagesOutliveTheirNode|TestWrongConfiguration|TestImports$$
 
 # $(call go-test,FLAGS,PACKAGES) is go test; -vet=off, because make lint has go vet. With REPEAT=1, which CI sets, a test that has failed runs once more, alone: if it passes then, it is
 # listed as unreliable, which is a fault of the test to mend, but keeps nobody's work back.

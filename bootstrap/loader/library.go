@@ -14,8 +14,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/understudy-ha/understudy/internal/property"
 )
 
 // Policy says what is done about checksums.
@@ -41,7 +39,7 @@ type Options struct {
 	BuiltIn []string
 	// Checksums is Auto if empty.
 	Checksums Policy
-	// StartTimeout is how long a plugin may take from its start to its first answer; 0 is the default of plugin.start.timeout.
+	// StartTimeout is how long a plugin may take from its start to its first answer: plugin.start.timeout. It must be set.
 	StartTimeout time.Duration
 	// SocketDir is where the plugins' unix sockets go, below the node's data folder. It is made if it is not
 	// there, with mode 0700. If its path is too long for a socket, or it is empty, a temporary folder is used.
@@ -82,9 +80,6 @@ func Open(options Options) (*Library, error) {
 func Look(options Options) (*Folder, error) {
 	if options.Checksums == "" {
 		options.Checksums = Auto
-	}
-	if options.StartTimeout == 0 {
-		options.StartTimeout = property.Defaults(property.Host).Duration("plugin.start.timeout")
 	}
 	if options.Logger == nil {
 		options.Logger = slog.Default()

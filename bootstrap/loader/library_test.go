@@ -73,6 +73,9 @@ func open(t testing.TB, options loader.Options) *loader.Library {
 	if options.Logger == nil {
 		options.Logger = slog.New(slog.DiscardHandler)
 	}
+	if options.StartTimeout == 0 {
+		options.StartTimeout = startTimeout
+	}
 	library, err := loader.Open(options)
 	if err != nil {
 		t.Fatal(err)
@@ -433,6 +436,7 @@ func TestSocketFolderWithALongPath(t *testing.T) {
 		}
 	}
 	options := loader.Options{Dir: lib(t, "agent"), SocketDir: filepath.Join(t.TempDir(), strings.Repeat("x", 100)), Checksums: loader.Off}
+	options.StartTimeout = startTimeout
 	if _, err := loader.Open(options); err != nil { // and it is never closed
 		t.Fatal(err)
 	}

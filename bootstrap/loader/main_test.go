@@ -150,7 +150,7 @@ func TestMain(m *testing.M) {
 
 // beHost launches a plugin that starts a child, prints the process ids of both, and waits to be killed.
 func beHost(lib string) {
-	library, err := loader.Open(loader.Options{Dir: lib, Checksums: loader.Off})
+	library, err := loader.Open(loader.Options{Dir: lib, Checksums: loader.Off, StartTimeout: startTimeout})
 	if err != nil {
 		panic(err)
 	}
@@ -225,3 +225,6 @@ func sumOf(t testing.TB, dir string, names ...string) string {
 	}
 	return list.String()
 }
+
+// startTimeout is for plugins that are expected to start.
+const startTimeout = 10 * time.Second

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/cachesync"
+	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/cachesync/peer"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/leaktest"
-	"github.com/understudy-ha/understudy/internal/property"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -87,9 +87,10 @@ func startStored(t testing.TB, a ether, id string, kept cachesync.Store, change 
 	config := peer.DefaultConfig()
 	config.NodeID, config.Cluster, config.BootID, config.Listen = id, "test", fmt.Sprint(id, "-", time.Now().UnixNano()), "127.0.0.1:0"
 	config.Interval = 50 * time.Millisecond
-	defaults, _ := property.Read(property.For(property.CacheSync), nil) // No property is set, so none is wrong.
-	mirror := cachesync.ConfigFrom(defaults)
-	mirror.NodeID = id
+	mirror := cachesync.Config{
+		NodeID: id, Mode: "sync", Alone: "go-on", MinInSync: 1, LagTimeout: 2 * time.Second, SealTimeout: 500 * time.Millisecond,
+		Limits: ledger.Limits{DedupeCount: 100_000, DedupeTime: 24 * time.Hour}, Backlog: 64 << 20, MessageBytes: 1 << 20,
+	}
 	if change != nil {
 		change(&config, &mirror)
 	}
