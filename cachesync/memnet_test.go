@@ -107,8 +107,7 @@ type node struct {
 }
 
 func newNetwork(t *testing.T, seed uint64, change func(*cachesync.Config)) *network {
-	defaults, _ := property.Read(property.For(property.CacheSync), nil) // No property is set, so none is wrong.
-	config := cachesync.ConfigFrom(defaults)
+	config := cachesync.ConfigFrom(property.Defaults(property.CacheSync))
 	if change != nil {
 		change(&config)
 	}
