@@ -201,8 +201,8 @@ type consumer struct {
 	input      chan *adapter.Delivery
 	redelivers bool
 	rescanned  chan struct{}
-	// undelivered is that of Recognize.
-	undelivered func(id string) bool
+	// history is that of the context of Open.
+	history adapter.History
 	// again delivers what was given back.
 	again bool
 	// opening is done by Open, if it is set.
@@ -242,6 +242,7 @@ func outcome(failure error) string {
 }
 
 func (c *consumer) Open(ctx context.Context) error {
+	c.history = adapter.HistoryIn(ctx)
 	if c.opening != nil {
 		c.opening(ctx)
 	}
@@ -278,8 +279,6 @@ func (c *consumer) Redelivers() bool            { return c.redelivers }
 type rescanner struct{ *consumer }
 
 func (r rescanner) Rescanned() <-chan struct{} { return r.rescanned }
-
-func (r rescanner) Recognize(undelivered func(id string) bool) { r.undelivered = undelivered }
 
 type service struct {
 	world *world

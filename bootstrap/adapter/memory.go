@@ -46,9 +46,10 @@ func VacancyIn(ctx context.Context) Vacancy {
 	return v
 }
 
-// consumerContext adds to ctx what Consumer.Open can ask for: forms, vacancy and, with a mirror, the Memory.
+// consumerContext adds to ctx what Consumer.Open can ask for: forms, history, vacancy and, with a mirror, the Memory.
 func (r *run) consumerContext(ctx context.Context) context.Context {
 	ctx = WithForms(ctx, r.understood)
+	ctx = WithHistory(ctx, runHistory{idle: &r.idle, finished: r.Finished})
 	ctx = WithVacancy(ctx, Vacancy{Since: r.VacantSince, Mirrored: !r.Unmirrored})
 	if r.Unmirrored {
 		return ctx

@@ -84,14 +84,6 @@ type Rescanner interface {
 	Rescanned() <-chan struct{}
 }
 
-// Recognizer is a Consumer that gives its messages new ids, and has to know which ids of older deliveries may still come.
-// It is found by assertion.
-type Recognizer interface {
-	// Recognize is called before the first Receive. undelivered reports whether a message with this id was in flight when this
-	// mastership began and has not been delivered since. It may be called at any time, from any goroutine.
-	Recognize(undelivered func(messageID string) bool)
-}
-
 // Service changes messages. Process may be called from as many goroutines as the workflow has in flight.
 type Service interface {
 	// Process takes the batch over. No batches back means that the message was filtered; several that it was
@@ -323,6 +315,8 @@ type Run struct {
 	Forms func() Forms
 	// InFlight is what the mirror held when the term was sealed.
 	InFlight []Entry
+	// Finished reports whether the mirror remembers a message as done, and changes nothing. nil means that it remembers none.
+	Finished func(ctx context.Context, messageID string) (bool, error)
 	// VacantSince is the last sign of life of the previous master; zero if there was none. No node is known to have worked since.
 	VacantSince time.Time
 	// Succeeds says that another node led last. That node may have finished messages of this node's store so long ago that the mirror

@@ -74,9 +74,6 @@ func (r *run) prepare(u *unit) *loop {
 	if u.workflow.gathers > 0 {
 		l.slots = newGatherSlots(u.cfg.Pool)
 	}
-	if c, ok := u.workflow.consumer.(Recognizer); ok {
-		c.Recognize(r.idle.isUndelivered)
-	}
 	l.ctx, l.cancel = context.WithCancelCause(r.ctx)
 	l.receiving, l.stopReceiving = context.WithCancel(l.ctx)
 	context.AfterFunc(r.receiving, l.stopReceiving)

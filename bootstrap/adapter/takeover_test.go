@@ -130,12 +130,12 @@ func TestTakeoverWithSource(t *testing.T) {
 			w.expect(t, "mirror producing b", "produce files/w/producer B as b", "mirror done b",
 				"mirror producing a", "produce files/w/producer A as a", "mirror done a")
 			// A file that a slow old master gives back now has to get the id that the mirror knows.
-			if known := w.source().undelivered; !known("a") || !known("b") || known("c") {
+			if known := w.source().history.Undelivered; !known("a") || !known("b") || known("c") {
 				t.Error("what was replayed would be taken for new when its source has it after all")
 			}
 			w.source().put("a")
 			synctest.Wait()
-			if w.source().undelivered("a") || w.number("produce files/w/producer A as a") != 1 {
+			if w.source().history.Undelivered("a") || w.number("produce files/w/producer A as a") != 1 {
 				t.Error(w.calls())
 			}
 			stop(t, a)

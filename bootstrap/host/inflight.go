@@ -59,3 +59,12 @@ func (n *Node) Finished(ctx context.Context, ids []string, before contract.HeldM
 	}
 	return finished, held, err
 }
+
+// isFinished reports whether this node's mirror remembers a message as done. A mirror that cannot be asked for that remembers none.
+func (n *Node) isFinished(ctx context.Context, id string) (bool, error) {
+	finished, _, err := n.Finished(ctx, []string{id}, contract.HeldMessages{})
+	if errors.Is(err, ErrNoMirror) {
+		return false, nil
+	}
+	return len(finished) > 0, err
+}

@@ -110,9 +110,11 @@ type workload struct {
 }
 
 var (
-	_ host.Workload = (*workload)(nil)
-	_ host.Failing  = (*workload)(nil)
-	_ host.Pausable = (*workload)(nil)
+	_ host.Workload  = (*workload)(nil)
+	_ host.Failing   = (*workload)(nil)
+	_ host.Pausable  = (*workload)(nil)
+	_ host.Taker     = (*workload)(nil)
+	_ host.Concluder = (*workload)(nil)
 )
 
 // PausesAtGate implements host.Pausable: an adapter's messages wait at the gate.

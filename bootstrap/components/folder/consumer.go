@@ -20,15 +20,12 @@ type Consumer struct {
 	scan *scan // guarded by mu; nil when not open
 	// rescanned is the last scan's, or a channel that is never closed.
 	rescanned <-chan struct{} // guarded by mu
-	// awaited is that of Recognize, or nil; guarded by mu.
-	awaited func(messageID string) bool
 }
 
 var (
-	_ adapter.Consumer   = (*Consumer)(nil)
-	_ adapter.Rescanner  = (*Consumer)(nil)
-	_ adapter.Recognizer = (*Consumer)(nil)
-	_ adapter.Connector  = (*Consumer)(nil)
+	_ adapter.Consumer  = (*Consumer)(nil)
+	_ adapter.Rescanner = (*Consumer)(nil)
+	_ adapter.Connector = (*Consumer)(nil)
 )
 
 // NewConsumer touches nothing yet.
@@ -53,11 +50,10 @@ func (c *Consumer) Open(ctx context.Context) error {
 		}
 	}
 	scan := newScan(c.config)
-	scan.forms = adapter.FormsIn(ctx)
+	scan.forms, scan.history, scan.afterReleased = adapter.FormsIn(ctx), adapter.HistoryIn(ctx), followsReleased(ctx)
 	if c.config.Watch {
 		scan.watch = newWatch(c.config.Logger)
 	}
-	scan.awaited = c.awaited
 	c.config.Claims.open(scan)
 	if err := scan.begin(); err != nil {
 		c.config.Claims.close(scan)
@@ -116,14 +112,4 @@ func (c *Consumer) Rescanned() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.rescanned
-}
-
-// Recognize has files that an older build gave back claimed under the ids that they had: see the top of the package.
-func (c *Consumer) Recognize(awaited func(messageID string) bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.awaited = awaited
-	if c.scan != nil {
-		c.scan.awaited = awaited // before its first Receive
-	}
 }

@@ -122,33 +122,6 @@ func TestConsumerTakesUpFilesOfADeadNode(t *testing.T) {
 	expectNames(t, dir, "other.txt.wip")
 }
 
-// Masters of older builds claim a file as NAME.wip, and give it its name back when they stop, also after the next master has listed the
-// folder. The mirror has its message then, so it goes on under its id, before what is new.
-func TestConsumerRecognizesFilesThatOlderBuildsGiveBack(t *testing.T) {
-	dir := t.TempDir()
-	write(t, join(dir, "b.wip"), "in flight")
-	before := openConsumer(t, consumerConfig(dir))
-	id := receive(t, before).MessageID
-	must(t, before.Close(t.Context()))
-
-	write(t, join(dir, "a"), "new")
-	next := openConsumer(t, consumerConfig(dir))
-	next.Recognize(func(messageID string) bool { return messageID == id })
-	must(t, os.Rename(join(dir, "b.wip"), join(dir, "b")))
-	again := receive(t, next)
-	if again.MessageID != id {
-		t.Errorf("%q comes before what was in flight", content(t, again))
-	}
-	must(t, next.Close(t.Context()))
-	if found := claimed(t, dir, "b"); found != join(dir, "b.wip") {
-		t.Errorf("claimed as %s", found)
-	}
-	next = openConsumer(t, consumerConfig(dir))
-	if d := receive(t, next); d.MessageID != id {
-		t.Errorf("after another takeover: %q", content(t, d))
-	}
-}
-
 // A file that is put into the folder is new, however much it looks like what was there before.
 func TestTheSameFileAgainIsANewMessage(t *testing.T) {
 	dir, elsewhere := t.TempDir(), t.TempDir()

@@ -21,7 +21,7 @@
 //
 // A file stays claimed until its message is done or stored, also when it fails, and over a stop. The next consumer of the folder takes up
 // the claimed files first. Older builds claim orders.csv as orders.csv.wip, and give it its name back when they stop. So an unclaimed file is
-// claimed in that form if the mirror expects the id that it had then (see Consumer.Recognize).
+// claimed in that form if the mirror knows the id that it had then, see scan.keepsID.
 //
 // # What is deleted
 //

@@ -58,10 +58,10 @@ type scan struct {
 	watch *watch
 	// wake interrupts the wait for the next pass.
 	wake chan struct{}
-	// awaited is that of Consumer.Recognize, or nil.
-	awaited func(messageID string) bool
-	// forms is that of the context of Consumer.Open.
-	forms func() adapter.Forms
+	// forms and history are those of the context of Consumer.Open; for afterReleased see followsReleased.
+	forms         func() adapter.Forms
+	history       adapter.History
+	afterReleased bool
 
 	// listing guards walk against Close, which may come while next is still returning.
 	listing sync.Mutex
@@ -75,6 +75,8 @@ type scan struct {
 	subTrouble map[string]string
 	strangers  map[string]stranger
 	leftovers  leftovers
+	// inherited are the entries that inherit has noted, until they are claimed.
+	inherited map[string]struct{}
 
 	mu      sync.Mutex
 	files   map[string]*file    // guarded by mu
@@ -96,6 +98,7 @@ func newScan(config ConsumerConfig) *scan {
 	return &scan{
 		config: config, rescanned: make(chan struct{}), wake: make(chan struct{}, 1), files: map[string]*file{},
 		claimed: map[string]int{}, strangers: map[string]stranger{}, waiting: map[string]struct{}{"": {}},
+		inherited: map[string]struct{}{},
 	}
 }
 
@@ -115,7 +118,7 @@ func (s *scan) next(ctx context.Context) (*adapter.Delivery, error) {
 			}
 			entry := s.queue[0]
 			s.queue = s.queue[1:]
-			if delivery := s.offer(entry); delivery != nil {
+			if delivery := s.offer(ctx, entry); delivery != nil {
 				s.worked = true
 				return delivery, nil
 			}
@@ -236,6 +239,7 @@ func (s *scan) sort(entries []string) (claimed, free []string) {
 			known = s.files[entry]
 			claimed = append(claimed, entry)
 		default:
+			s.inherit(entry)
 			free = append(free, entry)
 		}
 		if known != nil {

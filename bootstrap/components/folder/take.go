@@ -31,7 +31,7 @@ const metaCharset = "charset"
 var errChanged = errors.New("changed while it was read")
 
 // offer claims a file, or takes one that is claimed, and returns it as a delivery, or nil if it cannot be delivered now.
-func (s *scan) offer(entry string) *adapter.Delivery {
+func (s *scan) offer(ctx context.Context, entry string) *adapter.Delivery {
 	known, claimed := s.known(entry), isClaimed(entry)
 	if known.state == inFlight || known.state == paused && time.Now().Before(known.until) {
 		return nil
@@ -48,7 +48,9 @@ func (s *scan) offer(entry string) *adapter.Delivery {
 	case errors.Is(err, fs.ErrNotExist) && claimed:
 		// A master of an older build has just given it its name back. The next pass may be far away, and this message was in flight.
 		s.forget(entry)
-		return s.offer(strings.TrimSuffix(entry, claimSuffix))
+		back := strings.TrimSuffix(entry, claimSuffix)
+		s.inherit(back)
+		return s.offer(ctx, back)
 	case errors.Is(err, fs.ErrNotExist):
 		s.forget(entry) // another consumer was faster
 	case known.state == refused && known.seen == found: // was reported; found is empty if it cannot be looked at
@@ -74,7 +76,7 @@ func (s *scan) offer(entry string) *adapter.Delivery {
 	case claimed:
 		return s.deliver(entry, found, false)
 	default:
-		claim, ok := s.claim(entry, found)
+		claim, ok := s.claim(ctx, entry, found)
 		if !ok {
 			return nil
 		}
@@ -146,11 +148,18 @@ func (s *scan) moveAway(entry string, found info) {
 }
 
 // claim renames a file, so that it is this consumer's, and returns its new entry.
-func (s *scan) claim(entry string, found info) (claim string, ok bool) {
+func (s *scan) claim(ctx context.Context, entry string, found info) (claim string, ok bool) {
+	keepsID, err := s.keepsID(ctx, entry, found)
+	if err != nil {
+		if ctx.Err() == nil {
+			s.postpone(entry, found, err)
+		}
+		return "", false
+	}
 	name := originalName(entry)
 	claim, marked := entry+claimSuffix, claimedName(name, randomName()[:12], &s.config.Filter, s.forms())
-	err := renameNew(s.path(entry), s.path(claim))
-	if err == nil && marked != claim && (s.awaited == nil || !s.awaited(found.messageID(s.path(entry)))) && !distinguish(s.path(claim), found) {
+	err = renameNew(s.path(entry), s.path(claim))
+	if err == nil && marked != claim && !keepsID && !distinguish(s.path(claim), found) {
 		if err = os.Rename(s.path(claim), s.path(marked)); err == nil { // nobody has a file of that name
 			claim = marked
 		}
@@ -162,6 +171,7 @@ func (s *scan) claim(entry string, found info) (claim string, ok bool) {
 	}
 	switch {
 	case err == nil:
+		delete(s.inherited, entry)
 		s.config.Claims.take(s.path(claim), s)
 		s.mu.Lock()
 		delete(s.files, entry)
@@ -277,7 +287,7 @@ func (s *scan) settle(entry string, found info, failure error) error {
 		return nil //nolint:nilerr // The failure is what has been settled.
 	}
 	path := s.path(entry)
-	switch err := removeUnchanged(path, found); {
+	switch err := removeDone(path, found); {
 	case err == nil:
 		s.forget(entry)
 	case errors.Is(err, errChanged):
