@@ -20,7 +20,10 @@ import (
 // a standby.
 func TestMasterFrozen(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, cluster.Options{Nodes: 3})
+	// A master that stops between its look at the gate and a claim makes that claim when it goes on. The file waits for orphan-after.
+	dir := t.TempDir()
+	adapter := cluster.Adapter(dir, cluster.AdapterOptions{ConsumerExtra: []string{"orphan-after: 5s"}})
+	c := newCluster(t, cluster.Options{Nodes: 3, Dir: dir, Adapter: adapter})
 	master := up(t, c)
 	journals := c.Journals()
 	want := feed(t, c, "before", 200)

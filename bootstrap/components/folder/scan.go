@@ -116,6 +116,10 @@ func (s *scan) next(ctx context.Context) (*adapter.Delivery, error) {
 				s.report(s.readOn())
 				continue
 			}
+			// This process may have stood still since the engine asked. The next master would wait OrphanAfter for a file that is claimed now.
+			if err := adapter.StillLeads(ctx); err != nil {
+				return nil, err
+			}
 			entry := s.queue[0]
 			s.queue = s.queue[1:]
 			if delivery := s.offer(ctx, entry); delivery != nil {

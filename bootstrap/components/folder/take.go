@@ -159,6 +159,9 @@ func (s *scan) claim(ctx context.Context, entry string, found info) (claim strin
 	name := originalName(entry)
 	claim, marked := entry+claimSuffix, claimedName(name, randomName()[:12], &s.config.Filter, s.forms())
 	err = renameNew(s.path(entry), s.path(claim))
+	if err == nil && adapter.StillLeads(ctx) != nil {
+		return "", false // The next master may work on the file by now. With another time or name it would be a second message.
+	}
 	if err == nil && marked != claim && !keepsID && !distinguish(s.path(claim), found) {
 		if err = os.Rename(s.path(claim), s.path(marked)); err == nil { // nobody has a file of that name
 			claim = marked
