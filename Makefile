@@ -55,7 +55,7 @@ STORIES := TestStory$$|TestExample$$|TestHandover$$|TestDiskSurvivesTheCluster|T
 
 # $(call go-test,FLAGS,PACKAGES) is go test; -vet=off, because make lint has go vet. With REPEAT=1, which CI sets, a test that has failed runs once more, alone: if it passes then, it is
 # listed as unreliable, which is a fault of the test to mend, but keeps nobody's work back.
-go-test = $(if $(REPEAT),$(GOTESTSUM) --format=pkgname --rerun-fails=1 --rerun-fails-max-failures=4 --packages="$(2)" -- $(1),go test $(1) $(2))
+go-test = $(if $(REPEAT),$(GOTESTSUM) --format=pkgname --rerun-fails=1 --rerun-fails-max-failures=4 --packages="$(2)" -- $(1) | .ci/failures-last,go test $(1) $(2))
 
 .PHONY: help
 help: ## list the targets
