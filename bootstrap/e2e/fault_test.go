@@ -2,7 +2,6 @@ package e2e_test
 
 import (
 	"fmt"
-	"os"
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/e2e/cluster"
@@ -11,24 +10,13 @@ import (
 // killPlugin is SIGKILL for a plugin of the node.
 func killPlugin(t *testing.T, node *cluster.Node, name string) {
 	t.Helper()
-	status, err := node.Status(within(t))
+	process, err := node.PluginProcess(within(t), name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, plugin := range status.GetPlugins() {
-		if plugin.GetName() != name {
-			continue
-		}
-		process, err := os.FindProcess(int(plugin.GetPid()))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := process.Kill(); err != nil {
-			t.Fatal(err)
-		}
-		return
+	if err := process.Kill(); err != nil {
+		t.Fatal(err)
 	}
-	t.Fatalf("%s has no plugin %s: %v", node.ID, name, status.GetPlugins())
 }
 
 // restarted waits until the node has started the plugin anew.

@@ -202,6 +202,20 @@ func (n *Node) Status(ctx context.Context) (*controlv1.StatusResponse, error) {
 	return status, nil
 }
 
+// PluginProcess returns the process of one of the node's plugins.
+func (n *Node) PluginProcess(ctx context.Context, name string) (*os.Process, error) {
+	status, err := n.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, plugin := range status.GetPlugins() {
+		if plugin.GetName() == name {
+			return os.FindProcess(int(plugin.GetPid()))
+		}
+	}
+	return nil, fmt.Errorf("%s has no plugin %s: %v", n.ID, name, status.GetPlugins())
+}
+
 // Leads reports whether a node says that it is master and has an open gate.
 func Leads(status *controlv1.StatusResponse) bool {
 	return status.GetRole() == failoverv1.Role_ROLE_MASTER && status.GetGateOpen()

@@ -2,7 +2,6 @@ package clusters_test
 
 import (
 	"fmt"
-	"os"
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/e2e/cluster"
@@ -30,7 +29,10 @@ func TestFilesGivenBack(t *testing.T) {
 			r.Start()
 			master := r.Settled("the released version works")
 			r.Replace("a node of this version joins", r.Others(master)[0], current)
-			election := pluginProcess(t, r, master, "failover")
+			election, err := master.PluginProcess(r.Within(), "failover")
+			if err != nil {
+				t.Fatal(err)
+			}
 			command(t, r, master, "workflow", "stop", "in-to-out")
 			for i := range files {
 				if err := r.Feed(fmt.Sprintf("order-%04d", i)); err != nil {
@@ -51,27 +53,6 @@ func TestFilesGivenBack(t *testing.T) {
 			r.Finish("a file that a released master has given back keeps its message id")
 		})
 	}
-}
-
-// pluginProcess returns the process of one of a node's plugins.
-func pluginProcess(t *testing.T, r *trial.Trial, node *cluster.Node, name string) *os.Process {
-	t.Helper()
-	status, err := node.Status(r.Within())
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, plugin := range status.GetPlugins() {
-		if plugin.GetName() != name {
-			continue
-		}
-		process, err := os.FindProcess(int(plugin.GetPid()))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return process
-	}
-	t.Fatalf("%s has no plugin %s", node.ID, name)
-	return nil
 }
 
 func command(t *testing.T, r *trial.Trial, node *cluster.Node, args ...string) {
