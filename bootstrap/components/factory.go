@@ -118,7 +118,7 @@ func New(options Options) (*Factory, error) {
 	faults := factory.readHTTP(options.After)
 	config := benthos.Config{
 		Source: factory.source(options.File), Logger: options.Logger, Dir: options.Dir, Mux: factory.mux,
-		Served: options.Mux != nil || factory.server != nil, Extend: factory.extend,
+		Served: options.Mux != nil || factory.server != nil, Extend: factory.register,
 	}
 	if options.Resources != nil {
 		var wrong []error

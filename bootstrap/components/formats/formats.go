@@ -1,5 +1,5 @@
-// Package formats reads and writes the text formats that Benthos lacks, or reads too strictly: XML, CSV as spreadsheets save it, and texts in
-// other encodings than UTF-8. Each is a processor for services, and XML and CSV are functions of mappings, too.
+// Package formats reads and writes the text formats that Benthos lacks, or reads too strictly: CSV as spreadsheets save it, and texts in
+// other encodings than UTF-8. Each is a processor for services, and CSV is a function of mappings, too.
 package formats
 
 import (
@@ -19,7 +19,6 @@ func processors() map[string]definition {
 	return map[string]definition{
 		"charset": {charsetSpec(), newCharset},
 		"csv":     {tableSpec(), newTable},
-		"xml":     {xmlSpec(), newXML},
 	}
 }
 

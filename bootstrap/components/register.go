@@ -1,0 +1,15 @@
+package components
+
+import (
+	"errors"
+	"io/fs"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/xml"
+)
+
+// register adds the components that Benthos lacks, and those that replace its own.
+func (f *Factory) register(environment *service.Environment, files fs.FS) error {
+	return errors.Join(xml.Register(environment), f.extend(environment, files))
+}
