@@ -175,6 +175,9 @@ const sample = 4096
 // unmarkedUTF16 finds UTF-16 without a mark by its zeros, which no other text has: they are the upper halves of Latin letters.
 func unmarkedUTF16(content []byte) (found encoding.Encoding, name string) {
 	head := content[:min(len(content), sample)&^1]
+	if bytes.IndexByte(head, 0) < 0 {
+		return nil, ""
+	}
 	var even, odd int
 	for i := 0; i < len(head); i += 2 {
 		if head[i] == 0 {
