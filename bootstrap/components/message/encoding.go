@@ -26,26 +26,27 @@ func Unparsed(messages service.MessageBatch) (parts uint64) {
 // than UTF-8 becomes a failure, too, although Benthos reads it: letters would silently turn into U+FFFD. unparsed is the result of
 // Unparsed before the service ran.
 func ExplainTexts(given service.MessageBatch, unparsed uint64, results []service.MessageBatch) {
-	for i, m := range given {
-		garbled := i < 64 && unparsed&(1<<i) != 0 && m.HasStructured()
-		if garbled {
-			content, err := m.AsBytes()
-			garbled = err == nil && !utf8.Valid(content)
-		}
-		for _, batch := range results {
-			for _, made := range batch {
-				failure := made.GetError()
-				if failure == nil && !garbled || origin(made, len(given)) != i {
-					continue
-				}
-				odd := describe(m)
-				switch {
-				case odd == "":
-				case failure == nil:
-					made.SetError(fmt.Errorf("the text cannot be read as JSON: %s; %s", odd, remedy))
-				default:
-					made.SetError(fmt.Errorf("%w; the text is odd: %s; %s", failure, odd, remedy))
-				}
+	for _, batch := range results {
+		for _, made := range batch {
+			i := origin(made, len(given))
+			if i < 0 || i >= len(given) {
+				continue
+			}
+			m, failure := given[i], made.GetError()
+			garbled := i < 64 && unparsed&(1<<i) != 0 && m.HasStructured()
+			if garbled {
+				content, err := m.AsBytes()
+				garbled = err == nil && !utf8.Valid(content)
+			}
+			if failure == nil && !garbled {
+				continue
+			}
+			switch odd := describe(m); {
+			case odd == "":
+			case failure == nil:
+				made.SetError(fmt.Errorf("the text cannot be read as JSON: %s; %s", odd, remedy))
+			default:
+				made.SetError(fmt.Errorf("%w; the text is odd: %s; %s", failure, odd, remedy))
 			}
 		}
 	}
