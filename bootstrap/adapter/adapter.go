@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -32,6 +33,8 @@ type Options struct {
 	// Grace is how long, after the deadline of Stop or Close, components may take to give up what was
 	// cancelled and to close; 0 means 5 s.
 	Grace time.Duration
+	// Memory is the memory budget of the node; nil means no limit.
+	Memory *budget.Budget
 }
 
 func (o Options) withDefaults() Options {

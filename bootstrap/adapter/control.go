@@ -61,7 +61,7 @@ func (a *Adapter) StartWorkflows(ctx context.Context, id string) ([]WorkflowStat
 			if u.loop != nil {
 				continue
 			}
-			u.budget = budget{}
+			u.budget = restartBudget{}
 			u.counters.lastError.Store(nil) // the operator knows the old error, and wants to see whether there is a new one
 			if err := a.startUnit(ctx, r, u); err != nil {
 				u.counters.failure(err)

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/budget"
 )
 
 // PartFailure is the failure of a service for one part of a batch.
@@ -86,5 +88,6 @@ func (e *ContentError) Unwrap() error { return e.Err }
 // IsContent reports whether a failure lies in the content of the message.
 func IsContent(err error) bool {
 	_, is := errors.AsType[*ContentError](err)
-	return is
+	_, tooLarge := errors.AsType[*budget.LimitError](err)
+	return is || tooLarge
 }

@@ -7,6 +7,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -61,6 +62,9 @@ type Delivery struct {
 	// Settle ends the delivery, once: nil acknowledges it, an error gives it back, to be delivered again if
 	// the source can do that (see Traits.Transient).
 	Settle func(ctx context.Context, failure error) error
+	// Memory is what the consumer has reserved before it read the message; the engine releases it. If it is nil, the engine reserves
+	// the size of Batch, and receives nothing more until the budget has room for that.
+	Memory *budget.Reservation
 }
 
 // Consumer is where messages come from. Receive is called from one goroutine, Settle from any.

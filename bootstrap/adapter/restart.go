@@ -27,14 +27,14 @@ type Restart struct {
 
 func (r *Restart) exceeded(failures int) bool { return r.After > 0 && failures >= r.After }
 
-// budget counts restarts.
-type budget struct {
+// restartBudget counts restarts.
+type restartBudget struct {
 	restarts []time.Time
 	pauses   *backoff.ExponentialBackOff
 }
 
 // next returns the pause before the next restart, or false if there were too many.
-func (b *budget) next(r *Restart, now time.Time) (time.Duration, bool) {
+func (b *restartBudget) next(r *Restart, now time.Time) (time.Duration, bool) {
 	recent := b.restarts[:0]
 	for _, t := range b.restarts {
 		if now.Sub(t) < r.Window {

@@ -58,7 +58,7 @@ type unit struct {
 	// shown is a copy of workflow that Status can read without the lock.
 	shown atomic.Pointer[workflow]
 	// budget counts its restarts.
-	budget budget
+	budget restartBudget
 	// limiter is nil without a throttle.
 	limiter *rate.Limiter
 }

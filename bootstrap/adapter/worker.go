@@ -10,6 +10,7 @@ import (
 	"github.com/cenkalti/backoff/v5"
 	"github.com/google/uuid"
 
+	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -40,18 +41,21 @@ type worker struct {
 	// entering is set while the worker waits for a message's id to be free. It must not look ahead then: the job that it took could
 	// enter that very flight.
 	entering bool
+	// memory is the reservation of its message; nil without a budget.
+	memory *budget.Reservation
 }
 
 // newWorker is called by the goroutine that will be the worker.
 func (l *loop) newWorker() *worker {
 	w := &worker{loop: l, pauses: newBackOff(), scope: l.run.adapter.logContext().Enter(), random: bufio.NewReaderSize(rand.Reader, 1024)}
+	w.memory = l.run.options.Memory.Empty()
 	w.renew()
 	return w
 }
 
 // renew gives the next messages a new context.
 func (w *worker) renew() {
-	w.ctx, w.cancel = context.WithCancel(context.WithValue(w.loop.ctx, workerKey{}, w))
+	w.ctx, w.cancel = context.WithCancel(context.WithValue(budget.With(w.loop.ctx, w.memory), workerKey{}, w))
 	if w.loop.slots != nil {
 		w.ctx = context.WithValue(w.ctx, gatheringKey{}, &Gathering{worker: w, last: w.loop.slots.last})
 	}

@@ -286,6 +286,7 @@ func (l *loop) handOut(jobs chan<- job, j job) bool {
 
 // leaveDelivery ends a delivery that no worker has taken. If its source cannot deliver it again, the mirror gets it first.
 func (l *loop) leaveDelivery(d *Delivery) {
+	defer d.Memory.Release()
 	w := l.newWorker()
 	defer w.end()
 	m := w.message()
@@ -336,12 +337,15 @@ func (l *loop) receive(ctx context.Context) (d *Delivery, err error) {
 		err = errors.New("the consumer returned no message and no error")
 	case err == nil:
 		d.MessageID = l.sourceID(d.MessageID)
+		l.reserve(ctx, d)
 	}
 	return d, err
 }
 
 // handle runs one job to its end.
 func (l *loop) handle(j job, w *worker) {
+	w.holdMemory(j)
+	defer w.releaseMemory()
 	c := l.workflow.counters
 	m := j.begun
 	if m == nil {

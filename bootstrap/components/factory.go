@@ -18,6 +18,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/database"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
@@ -62,6 +63,8 @@ type Options struct {
 	StateDir string
 	// After is the factory of the file before, if this one is for a reload: what both files have alike goes on.
 	After *Factory
+	// Memory is the memory budget of the node, for consumers that reserve a message before they read it. nil means no limit.
+	Memory *budget.Budget
 }
 
 // Factory makes components. It is safe for concurrent use.
@@ -346,6 +349,7 @@ func (f *Factory) readOwn(source document.Source, spec adapter.Spec, node *yaml.
 		case spec.Kind == profiler.KindConsumer:
 			result.consumer = folder.ReadConsumerConfig(fields, f.options.Dir)
 			result.consumer.Path, result.consumer.Logger, result.consumer.Claims = spec.Path, f.options.Logger, f.claims
+			result.consumer.Memory = f.options.Memory
 		default:
 			result.producer = folder.ReadProducerConfig(fields, f.options.Dir)
 			result.producer.Path, result.producer.Logger = spec.Path, f.options.Logger

@@ -213,7 +213,7 @@ var importRules = []importRule{
 		packages: []string{"bootstrap/node"},
 		ours: []string{
 			"bootstrap/config", "bootstrap/host", "bootstrap/loader", "bootstrap/management", "bootstrap/adapter", "bootstrap/command",
-			"bootstrap/components/...", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
+			"bootstrap/budget", "bootstrap/components/...", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
 			"proto/gen/...", "internal/boottime", "internal/durable", "internal/property",
 		},
 		anyThird: true,
@@ -245,14 +245,18 @@ var importRules = []importRule{
 		why:      "the shim knows a program and the time; what a mastership is comes in through an interface of command's own",
 	},
 	{
+		packages: []string{"bootstrap/budget"},
+		why:      "the memory budget counts bytes, and depends on nothing that it counts",
+	},
+	{
 		packages: []string{"bootstrap/adapter/..."},
-		ours:     []string{"bootstrap/adapter/...", "profiler", "internal/textfile"},
+		ours:     []string{"bootstrap/adapter/...", "bootstrap/budget", "profiler", "internal/textfile"},
 		third:    []string{"gopkg.in/yaml.v3", "github.com/agnivade/levenshtein", "github.com/google/uuid", "github.com/cenkalti/backoff/v5", "golang.org/x/time/rate", "golang.org/x/sync/errgroup"},
 		why:      "the engine does no I/O: components, gate and mirror come in through its ports",
 	},
 	{
 		packages: []string{"bootstrap/components/..."},
-		ours:     []string{"bootstrap/components/...", "bootstrap/adapter", "profiler", "proto/gen/...", "internal/durable"},
+		ours:     []string{"bootstrap/components/...", "bootstrap/adapter", "bootstrap/budget", "profiler", "proto/gen/...", "internal/durable"},
 		third: []string{
 			"github.com/redpanda-data/benthos/v4/...", "google.golang.org/protobuf/...", "gopkg.in/yaml.v3", "golang.org/x/sys/...",
 			"golang.org/x/text/encoding/...", "github.com/antchfx/xmlquery", "github.com/antchfx/xpath",
@@ -260,6 +264,7 @@ var importRules = []importRule{
 			"github.com/nats-io/nats.go/...", "github.com/cenkalti/backoff/v5",
 			"github.com/nsf/jsondiff", "github.com/google/uuid", "github.com/gorilla/handlers", "github.com/gorilla/websocket",
 			"golang.org/x/net/http/httpguts", "golang.org/x/oauth2/...", "github.com/jackc/pgx/v5/...", "github.com/go-sql-driver/mysql",
+			"github.com/klauspost/compress/...", "github.com/pierrec/lz4/v4",
 			"github.com/gorilla/mux", // from which Benthos takes the variables of a path
 		},
 		why: "the only package that knows Benthos knows nothing else but the engine's ports",

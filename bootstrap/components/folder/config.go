@@ -14,12 +14,15 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/charset"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 )
 
 // ConsumerConfig is what an fs consumer is made from.
 type ConsumerConfig struct {
+	// Memory is where a file is reserved before it is claimed; nil means no limit.
+	Memory *budget.Budget
 	// Path is the component's place in the adapter.
 	Path string
 	// Directory is absolute.

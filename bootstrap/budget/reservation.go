@@ -1,0 +1,99 @@
+package budget
+
+import (
+	"container/list"
+	"context"
+	"time"
+)
+
+// Reservation is the share of a Budget that one message holds. It is safe for concurrent use, and can be used again after Release. A
+// nil Reservation grants everything.
+type Reservation struct {
+	budget *Budget
+	// The fields below are guarded by budget.mu. small is the part of bytes that comes from the reserve for small messages.
+	bytes, small int64
+	// overdrawn is set once it has grown beyond the capacity. It never waits again until it is released.
+	overdrawn bool
+	// element is its place in budget.recent, nil if it is not there. since is when it was put there.
+	element *list.Element
+	since   time.Time
+}
+
+// Grow waits until the reservation has this many bytes more. It returns the error of ctx if that ends first.
+func (r *Reservation) Grow(ctx context.Context, bytes int64) error {
+	if r == nil {
+		return nil
+	}
+	return r.budget.acquire(ctx, r, bytes, false)
+}
+
+// Release returns all bytes to the budget. Calling it again does nothing.
+func (r *Reservation) Release() {
+	if r == nil {
+		return
+	}
+	b := r.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	r.clearLocked()
+	b.serveLocked()
+}
+
+// Move returns a new reservation with the bytes of r, and leaves r empty. The previous owner may then release r at any time.
+func (r *Reservation) Move() *Reservation {
+	if r == nil {
+		return nil
+	}
+	moved := r.budget.Empty()
+	moved.Absorb(r)
+	return moved
+}
+
+// Absorb adds the bytes of another reservation of the same budget to r, and leaves the other one empty. It never waits.
+func (r *Reservation) Absorb(other *Reservation) {
+	if r == nil || other == nil {
+		return
+	}
+	b := r.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	bytes, small := other.bytes, other.small
+	other.clearLocked()
+	r.bytes += small
+	r.small += small
+	b.used += small
+	b.small += small
+	if bytes > small {
+		b.addLocked(r, bytes-small)
+	}
+	b.serveLocked()
+}
+
+func (r *Reservation) clearLocked() {
+	b := r.budget
+	b.retireLocked(r)
+	b.used -= r.bytes
+	b.small -= r.small
+	if r.overdrawn {
+		b.overdrawn--
+	}
+	r.bytes, r.small, r.overdrawn = 0, 0, false
+}
+
+type reservationKey struct{}
+
+// With returns a context in which Grow uses this reservation.
+func With(ctx context.Context, r *Reservation) context.Context {
+	return context.WithValue(ctx, reservationKey{}, r)
+}
+
+// Grow is for a step that is about to make its message larger by this many bytes. ctx is the context that the step was called with.
+// Grow waits until the budget has room, and returns the error of ctx if that ends first. The bytes are released when the message is
+// finished. Outside of a workflow Grow does nothing.
+func Grow(ctx context.Context, bytes int64) error {
+	r, _ := ctx.Value(reservationKey{}).(*Reservation)
+	if r == nil {
+		return nil
+	}
+	return r.budget.acquire(ctx, r, bytes, true)
+}
