@@ -15,8 +15,10 @@ const (
 	// part 2 is the file 1001!%2F2 and no more 1001-2; fs marks the name of a claimed file where its filter leaves no room for that; the
 	// mirror keeps the types of metadata.
 	PartForms
+	// RowForms: the id of a message of the sql consumer ends with a digest of its row. Version 0.2.0 uses the key alone.
+	RowForms
 	// NewestForms are all that this version understands.
-	NewestForms = PartForms
+	NewestForms = RowForms
 )
 
 // understood returns the newest forms that every node of the cluster understands.

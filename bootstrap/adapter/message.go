@@ -78,6 +78,8 @@ type origin struct {
 	arrived time.Time
 	// settle ends the delivery; nil if there is none, or no longer.
 	settle func(context.Context, error) error
+	// fault is Delivery.Fault.
+	fault error
 	// noRedelivery says that no source will deliver the message again, so the engine has to finish it. resumed says that it continues
 	// from an entry of the mirror. They are independent: a resumed message whose source has delivered it again can be given back.
 	noRedelivery, resumed bool
@@ -246,6 +248,9 @@ func (l *loop) attempt(m *message) error {
 
 // runSteps takes the message through the remaining services, and to the producer.
 func (l *loop) runSteps(m *message) error {
+	if m.fault != nil {
+		return &stepError{step: l.workflow.cfg.Consumer.ID, err: m.fault}
+	}
 	for m.next < len(l.workflow.services) && len(m.batches) > 0 {
 		if err := l.serveWithRetries(m, &l.workflow.services[m.next]); err != nil {
 			return err

@@ -59,6 +59,9 @@ type Delivery struct {
 	// and the engine gives a new UUID.
 	MessageID string
 	Batch     Batch
+	// Fault, if not nil, is why the message must not be processed without a decision of the operator. The message fails with it before
+	// its first step, and goes to the on-error like any other.
+	Fault error
 	// Settle ends the delivery, once: nil acknowledges it, an error gives it back, to be delivered again if
 	// the source can do that (see Traits.Transient).
 	Settle func(ctx context.Context, failure error) error
