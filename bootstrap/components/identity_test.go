@@ -178,9 +178,7 @@ func TestRequestIsAcknowledgedEarly(t *testing.T) {
 		t.Errorf("%d, %d are done", response.StatusCode, w.cluster.done())
 	}
 	sink, err := net.Listen("tcp", receiver)
-	if err != nil {
-		t.Skip("somebody else has the port now:", err)
-	}
+	must(t, err)
 	connection, err := sink.Accept()
 	must(t, err)
 	text := make([]byte, 6)

@@ -233,9 +233,7 @@ func TestUnconnected(t *testing.T) {
 		t.Errorf("%d lines for one reason\n%s", n, w.log.String())
 	}
 	listener, err := net.Listen("tcp", address)
-	if err != nil {
-		t.Skip("somebody else has the port now:", err)
-	}
+	must(t, err)
 	defer listener.Close()
 	w.eventually(t, "the connection is back", func() bool { return missing() == nil && strings.Contains(w.log.String(), "connected again") })
 }
@@ -289,9 +287,7 @@ func TestStopWaitsIfNobodyElseHasIt(t *testing.T) {
 		return errors.Is(err, adapter.ErrNotRunning)
 	})
 	listener, err := net.Listen("tcp", address)
-	if err != nil {
-		t.Skip("somebody else has the port now:", err)
-	}
+	must(t, err)
 	defer listener.Close()
 	connection, err := listener.Accept()
 	must(t, err)

@@ -155,9 +155,7 @@ func TestTimedOutWriteComesOnce(t *testing.T) {
 		cancel()
 	}
 	listener, err := net.Listen("tcp", address)
-	if err != nil {
-		t.Skip("another process has the port now:", err)
-	}
+	must(t, err)
 	defer listener.Close()
 	connection, err := listener.Accept()
 	must(t, err)

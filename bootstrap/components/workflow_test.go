@@ -11,7 +11,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +20,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
+	"github.com/understudy-ha/understudy/internal/freeport"
 )
 
 // testCluster is the gate and the mirror of a node that leads, for as long as the test runs.
@@ -269,6 +269,40 @@ func TestOutputThatNeverConnects(t *testing.T) {
 	}
 }
 
+// nobody is an address at which nothing listens, and that no other test uses.
+func nobody(t *testing.T) string {
+	t.Helper()
+	return fmt.Sprintf("127.0.0.1:%d", freeport.For(t))
+}
+
+// Trap 5: an output that never connects can be closed all the same.
+func TestOutputThatNeverConnects(t *testing.T) {
+	address := nobody(t)
+	for name, text := range map[string]string{
+		"socket":    fmt.Sprintf("socket: {network: tcp, address: %q}", address),
+		"websocket": fmt.Sprintf("websocket: {url: 'ws://%s'}", address),
+		"broker":    fmt.Sprintf("broker: {outputs: [{drop: {}}, {socket: {network: tcp, address: %q}}]}", address),
+		"resource":  "resource: away",
+	} {
+		for _, writes := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, writes=%v", name, writes), func(t *testing.T) {
+				made, err := components.New(components.Options{Resources: parse(t, fmt.Sprintf("output_resources: [{label: away, websocket: {url: 'ws://%s'}}]", address))})
+				must(t, err)
+				output := producer(t, made, text)
+				must(t, output.Open(t.Context()))
+				if writes {
+					ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+					defer cancel()
+					if err := output.Produce(ctx, batch("x")); !errors.Is(err, context.DeadlineExceeded) {
+						t.Error(err)
+					}
+				}
+				must(t, errors.Join(output.Close(within(t)), made.Close(within(t))))
+			})
+		}
+	}
+}
+
 // nobody is an address where nobody listens. Where the system has more than one for itself it is this process's own, so that no
 // other process gets the port by chance.
 func nobody(t *testing.T) string {
@@ -305,9 +339,7 @@ func firstAfterGivingUp(t *testing.T, made *components.Factory) string {
 	}
 	// What was given up may still arrive: the engine marks the next attempt (TestMessagePaths), and this one arrives.
 	listener, err := net.Listen("tcp", address)
-	if err != nil {
-		t.Skip("somebody else has the port now:", err)
-	}
+	must(t, err)
 	defer listener.Close()
 	connection, err := listener.Accept()
 	must(t, err)

@@ -60,7 +60,7 @@ func TestReceiverDown(t *testing.T) {
 
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
-		t.Skip("somebody else has the port now:", err)
+		t.Fatal(err)
 	}
 	defer listener.Close()
 	for line := ""; line != "one order\n"; { // The websocket of the idle workflow may be the first to connect.

@@ -122,7 +122,7 @@ func TestPortTaken(t *testing.T) {
 	cfg := loopback(t)
 	owner, err := net.ListenPacket("udp4", fmt.Sprintf("0.0.0.0:%d", cfg.Port))
 	if err != nil {
-		t.Skip("the port was taken meanwhile")
+		t.Fatal(err)
 	}
 	defer owner.Close()
 	transport, err := multicast.Open(cfg)

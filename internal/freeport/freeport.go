@@ -6,33 +6,75 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"sync/atomic"
+	"runtime"
+	"slices"
+	"sync"
 )
 
-// The ports that Find gives. Systems hand out higher ones to programs that ask for any port, as nodes do for most of their sockets: one of
-// those would soon be in use.
+// Ports come from below the range that the system assigns to sockets without a port of their own. A process reserves them in blocks, so
+// that test programs that run at the same time never get the same port.
 const (
-	lowest = 20_000
-	count  = 12_000
+	lowest    = 20_000
+	blockSize = 50
+	blocks    = 240
 )
 
-// first is where this process begins, so that others which run at the same time are elsewhere; given counts from there.
-var (
-	first = rand.Uint32N(count)
-	given atomic.Uint32
-)
+// process is the allocator of this process.
+var process allocator
 
-// Find returns a port that is free on 127.0.0.1, neither for TCP nor for UDP, another one each time. It may be called by
-// several goroutines at once.
-func Find() (int, error) {
-	var last error
-	for range count {
-		port := lowest + int((first+given.Add(1))%count)
-		if last = try(fmt.Sprintf("127.0.0.1:%d", port)); last == nil {
+// allocator hands out the ports of its blocks in turn.
+type allocator struct {
+	mu sync.Mutex
+	// owned has the first port of each reserved block, and locks what keeps the blocks reserved until the process exits.
+	owned []int
+	locks []net.Listener
+	// next is the position of the next port in the owned blocks.
+	next int
+}
+
+// Find returns a port that is free on 127.0.0.1 for both TCP and UDP, a different one each time. It is safe for concurrent use.
+func Find() (int, error) { return process.find() }
+
+func (a *allocator) find() (int, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	err := errors.New("other processes have reserved all ports")
+	for range blocks * blockSize {
+		if a.next == len(a.owned)*blockSize && !a.reserveLocked() {
+			if len(a.owned) == 0 {
+				break
+			}
+			a.next = 0 // No block is left, so the oldest ports are used again.
+		}
+		port := a.owned[a.next/blockSize] + a.next%blockSize
+		a.next++
+		if err = try(fmt.Sprintf("127.0.0.1:%d", port)); err == nil {
 			return port, nil
 		}
 	}
-	return 0, fmt.Errorf("find a free port: %w", last)
+	return 0, fmt.Errorf("find a free port: %w", err)
+}
+
+// reserveLocked adds a block, and reports whether one was available. On Linux the reservation is an abstract socket, which has the scope
+// of the ports, a network namespace, and leaves no file. Other systems rely on the random start.
+func (a *allocator) reserveLocked() bool {
+	start := rand.IntN(blocks)
+	for i := range blocks {
+		first := lowest + (start+i)%blocks*blockSize
+		if slices.Contains(a.owned, first) {
+			continue
+		}
+		if runtime.GOOS == "linux" {
+			lock, err := net.Listen("unix", fmt.Sprintf("@understudy-freeport-%d", first))
+			if err != nil {
+				continue
+			}
+			a.locks = append(a.locks, lock)
+		}
+		a.owned = append(a.owned, first)
+		return true
+	}
+	return false
 }
 
 func try(address string) error {
@@ -47,7 +89,7 @@ func try(address string) error {
 	return errors.Join(socket.Close(), listener.Close())
 }
 
-// For is Find for a test, a testing.TB, which ends if there is none.
+// For is Find for a test, a testing.TB, which fails if there is no free port.
 func For(t interface {
 	Helper()
 	Fatal(args ...any)
