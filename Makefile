@@ -6,7 +6,9 @@ SHELL := bash
 .DEFAULT_GOAL := help
 MAKEFLAGS += --no-builtin-rules
 
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
+ifndef VERSION
+VERSION := $(shell packaging/version)
+endif
 
 BUF_VERSION                := v1.75.0
 PROTOC_GEN_GO_VERSION      := v1.36.12
@@ -15,6 +17,8 @@ PROTOC_GEN_VTPROTO_VERSION := v0.6.1-0.20240319094008-0393e58bdf10
 GOLANGCI_LINT_VERSION      := v2.15.0
 NFPM_VERSION               := v2.48.0
 GOTESTSUM_VERSION          := v1.13.0
+ACTIONLINT_VERSION         := v1.7.12
+GOVULNCHECK_VERSION        := v1.10.0
 # Servers for tests, from conda-forge.
 ETCD_VERSION               := 3.4.16
 KUBERNETES_VERSION         := 1.34.3
@@ -38,6 +42,9 @@ PROTOC_GEN_VTPROTO := $(TOOLS)/protoc-gen-go-vtproto-$(PROTOC_GEN_VTPROTO_VERSIO
 GOLANGCI_LINT      := $(TOOLS)/golangci-lint-$(GOLANGCI_LINT_VERSION)/golangci-lint
 NFPM               := $(TOOLS)/nfpm-$(NFPM_VERSION)/nfpm
 GOTESTSUM          := $(TOOLS)/gotestsum-$(GOTESTSUM_VERSION)/gotestsum
+ACTIONLINT         := $(TOOLS)/actionlint-$(ACTIONLINT_VERSION)/actionlint
+GOVULNCHECK        := $(TOOLS)/govulncheck-$(GOVULNCHECK_VERSION)/govulncheck
+RUNTESTS           := $(TOOLS)/runtests
 ETCD               := $(TOOLS)/etcd-$(ETCD_VERSION)/bin/etcd
 KUBE_APISERVER     := $(TOOLS)/kubernetes-$(KUBERNETES_VERSION)/bin/kube-apiserver
 
@@ -53,9 +60,10 @@ CONCURRENT := $$(go list ./... | grep -v -e /bootstrap/e2e $(CORES:.%=-e '%$$'))
 # whole cluster, failed messages, and the configuration's faults. The rules for imports are checked with them.
 STORIES := TestStory$$|TestExample$$|TestHandover$$|TestDiskSurvivesTheCluster|TestFailedMessagesOutliveTheirNode|TestWrongConfiguration|TestImports$$
 
-# $(call go-test,FLAGS,PACKAGES) is go test; -vet=off, because make lint has go vet. With REPEAT=1, which CI sets, a test that has failed runs once more, alone: if it passes then, it is
-# listed as unreliable, which is a fault of the test to mend, but keeps nobody's work back.
-go-test = $(if $(REPEAT),$(GOTESTSUM) --format=pkgname --rerun-fails=1 --rerun-fails-max-failures=4 --packages="$(2)" -- $(1) | .ci/failures-last,go test $(1) $(2))
+# $(call go-test,FLAGS,PACKAGES) is go test; -vet=off, because make lint runs go vet. CI sets RETRY_LOG. A failed test is then retried once
+# and listed in that file, unless the retry could hide a race, a lost or duplicated message or two masters: see internal/ci/runtests/policy.go.
+go-test = $(if $(RETRY_LOG),$(RUNTESTS) -gotestsum=$(GOTESTSUM) -log="$(RETRY_LOG)" -packages="$(2)" -- $(1),go test $(1) $(2))
+TEST_TOOLS := $(if $(RETRY_LOG),$(GOTESTSUM) $(RUNTESTS))
 
 .PHONY: help
 help: ## list the targets
@@ -77,16 +85,14 @@ $(DIST)/config/%: bootstrap/example/%
 	@cp $< $@
 
 ARCHES          ?= amd64 arm64
-# A package's version begins with a digit. It and the time are those of the commit, so that the same commit gives the same files.
-PACKAGE_VERSION := $(shell v=$$(git describe --tags --match 'v[0-9]*' 2>/dev/null) && echo $${v\#v} || echo 0.0.$$(git rev-list --count HEAD 2>/dev/null || echo 0))
 
 .PHONY: packages
 packages: $(NFPM) ## deb, rpm and tar.gz for amd64 and arm64, a container image, lists of modules and checksums, into dist/packages; ARCHES=amd64
-	for arch in $(ARCHES); do GOOS=linux GOARCH=$$arch $(MAKE) --no-print-directory dist DIST=dist/linux-$$arch EXE= VERSION=$(PACKAGE_VERSION); done
+	for arch in $(ARCHES); do GOOS=linux GOARCH=$$arch $(MAKE) --no-print-directory dist DIST=dist/linux-$$arch EXE= VERSION=$(VERSION); done
 	@mkdir -p dist/texts dist/tool
-	$(GO_BUILD:$(VERSION)'=$(PACKAGE_VERSION)') -o dist/texts/understudy ./bootstrap
+	$(GO_BUILD) -o dist/texts/understudy ./bootstrap
 	go -C packaging/tool build -buildvcs=false -o $(CURDIR)/dist/tool/ ./...
-	VERSION=$(PACKAGE_VERSION) EPOCH=$$(git log -1 --format=%ct) ARCHES="$(ARCHES)" NFPM=$(NFPM) SBOM=dist/tool/sbom IMAGE=dist/tool/image packaging/build
+	VERSION=$(VERSION) EPOCH=$$(git log -1 --format=%ct) ARCHES="$(ARCHES)" NFPM=$(NFPM) SBOM=dist/tool/sbom IMAGE=dist/tool/image packaging/build
 
 .PHONY: demo
 demo: dist ## three nodes, one killed and one stopped while 2000 files flow; KEEP=1 keeps the folder
@@ -101,24 +107,24 @@ run: dist ## one node to play with: drop a file into dist/in, see dist/out; make
 	@cd dist && exec bin/bootstrap$(EXE) -Dnode.id=node-$(NODE) -Ddata.dir=data/node-$(NODE) bootstrap.properties
 
 .PHONY: test
-test: $(if $(REPEAT),$(GOTESTSUM)) ## unit and scenario tests, and the main stories with real nodes on loopback
+test: $(TEST_TOOLS) ## unit and scenario tests, and the main stories with real nodes on loopback
 # Many packages wait for processes and connections most of the time, so more of them run at once than there are processors.
 	$(call go-test,-short -vet=off -shuffle=on -p=4,$(UNIT) ./bootstrap/e2e/docs ./bootstrap/e2e/pipelines)
 	$(call go-test,-count=1 -vet=off -parallel=4 -run='$(STORIES)',./bootstrap/e2e)
 
 .PHONY: stories
-stories: $(if $(REPEAT),$(GOTESTSUM)) ## every story with real nodes on loopback, which takes some ten minutes; TESTED=1 leaves out those of make test
+stories: $(TEST_TOOLS) ## every story with real nodes on loopback, which takes some ten minutes; TESTED=1 leaves out those of make test
 	$(call go-test,-count=1 -vet=off -parallel=4 -timeout=30m$(if $(TESTED), -skip='$(STORIES)'),$(E2E))
 
 .PHONY: servers
 servers: $(ETCD) $(KUBE_APISERVER) ## install etcd, kube-apiserver and kubectl for tests into .tools/, by micromamba; without them those tests are skipped
 
 .PHONY: engines
-engines: servers $(if $(REPEAT),$(GOTESTSUM)) ## the elections on NATS, etcd and so on, whose servers are killed, frozen and started again
+engines: servers $(TEST_TOOLS) ## the elections on NATS, etcd and so on, whose servers are killed, frozen and started again
 	$(call go-test,-count=1 -vet=off -timeout=10m,$(ENGINES))
 
 .PHONY: compat
-compat: $(if $(REPEAT),$(GOTESTSUM)) ## what the released version (b8ea75b) reads, writes and says, held against this tree with the binaries of both
+compat: $(TEST_TOOLS) ## compare this tree with each release, by running the binaries of both
 	$(call go-test,-count=1 -vet=off -timeout=20m,./bootstrap/e2e/compat/...)
 
 # Reports what has changed in the protocols since the tree in the folder AGAINST, and a node or plugin of that one would not understand.
@@ -129,7 +135,7 @@ breaking: $(BUF)
 # A program with the race detector sleeps for a second before it ends, and tests start hundreds of them.
 .PHONY: race
 race: export GORACE := atexit_sleep_ms=0
-race: $(if $(REPEAT),$(GOTESTSUM)) ## all unit tests, and the story with real nodes, under the race detector
+race: $(TEST_TOOLS) ## all unit tests, and the story with real nodes, under the race detector
 	CGO_ENABLED=1 $(call go-test,-race -vet=off -shuffle=on -p=4,$(CONCURRENT))
 	CGO_ENABLED=1 $(call go-test,-race -vet=off -short -shuffle=on,$(CORES))
 	$(call go-test,-vet=off -shuffle=on,$(CORES))
@@ -140,7 +146,7 @@ e2e: ## whole-system tests alone; as root with iproute2 also in network namespac
 	UNDERSTUDY_NETNS=1 go test -count=1 -timeout=30m -v $(E2E)
 
 .PHONY: netns
-netns: $(if $(REPEAT),$(GOTESTSUM)) ## as root, with iproute2 and nftables: clusters in network namespaces, with lost, late and cut-off traffic
+netns: $(TEST_TOOLS) ## as root, with iproute2 and nftables: clusters in network namespaces, with lost, late and cut-off traffic
 	UNDERSTUDY_NETNS=1 $(call go-test,-count=1 -vet=off -timeout=30m,./bootstrap/e2e/netns)
 
 .PHONY: bench
@@ -165,9 +171,14 @@ fuzz: ## every fuzz target, FUZZTIME=10s each
 	.ci/fuzz $(FUZZTIME)
 
 .PHONY: lint
-lint: $(GOLANGCI_LINT) $(BUF) ## golangci-lint with go vet, buf lint
+lint: $(GOLANGCI_LINT) $(BUF) $(ACTIONLINT) ## golangci-lint with go vet, buf lint, actionlint
 	$(GOLANGCI_LINT) run ./...
 	$(BUF) lint
+	$(ACTIONLINT) .github/workflows/*.yml
+
+.PHONY: vuln
+vuln: $(GOVULNCHECK) ## look for known vulnerabilities in the code that the product calls; needs the internet
+	$(GOVULNCHECK) ./...
 
 .PHONY: proto
 proto: $(BUF) $(PROTOC_GEN_GO) $(PROTOC_GEN_GO_GRPC) $(PROTOC_GEN_VTPROTO) ## generate proto/gen anew
@@ -196,6 +207,12 @@ $(NFPM):
 	GOBIN=$(@D) go install github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
 $(GOTESTSUM):
 	GOBIN=$(@D) go install gotest.tools/gotestsum@$(GOTESTSUM_VERSION)
+$(ACTIONLINT):
+	GOBIN=$(@D) go install github.com/rhysd/actionlint/cmd/actionlint@$(ACTIONLINT_VERSION)
+$(GOVULNCHECK):
+	GOBIN=$(@D) go install golang.org/x/vuln/cmd/govulncheck@$(GOVULNCHECK_VERSION)
+$(RUNTESTS): $(wildcard internal/ci/runtests/*.go)
+	go build -o $@ ./internal/ci/runtests
 # $(call conda,NAME,VERSION,PACKAGES) installs packages into a folder of .tools, in place of another version. Tests look for programs there.
 conda = command -v micromamba >/dev/null || { echo "micromamba is not installed. Tests also take programs that are on the PATH."; exit 1; }; \
 	rm -rf $(TOOLS)/$(1)-*; micromamba create -y -q --override-channels -c conda-forge -p $(TOOLS)/$(1)-$(2) $(3)

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"runtime/debug"
 	"strings"
 	"syscall"
 	"time"
@@ -18,7 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/cli"
 )
 
-// version is set by the linker. Without it the program has the version that Go has recorded.
+// version is set by the linker when make builds the program.
 var version string
 
 // echo is how long after an order to stop another one is still the same. GNU timeout gives it to the process and to its group, and so does a
@@ -26,7 +25,7 @@ var version string
 const echo = 500 * time.Millisecond
 
 func main() {
-	version := cmp.Or(version, recorded())
+	version := cmp.Or(version, cli.BuildVersion())
 	if builtin.Main(os.Args[1:], version) {
 		return
 	}
@@ -53,13 +52,4 @@ func name() string {
 		return packagedName
 	}
 	return "" // the default
-}
-
-// recorded is the version that Go writes into a program: that of the module for go install MODULE@VERSION, or the commit.
-func recorded() string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok || info.Main.Version == "" || info.Main.Version == "(devel)" {
-		return "devel"
-	}
-	return info.Main.Version
 }
