@@ -126,7 +126,7 @@ func FuzzFileStoreLoad(f *testing.F) {
 	})
 }
 
-// The files that version b8ea75b has written are read whole, and written in the same way: its nodes read them, too.
+// The files that version 0.1.0 has written are read whole, and written in the same way: its nodes read them, too.
 func TestFilesOfTheReleasedVersion(t *testing.T) {
 	files := map[string]string{
 		"vote": `{"Node":"s2","Disk":3,"Granted":{"Number":5,"Node":"s6"},"Open":[{"Term":{"Number":10,"Node":"s11"},"Boot":12}],` +

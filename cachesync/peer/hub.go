@@ -249,7 +249,7 @@ func (h *Hub) announce(ask, leaving bool) {
 		Cluster: h.config.Cluster, NodeId: h.config.NodeID, BootId: h.config.BootID, Address: h.address,
 		Ask: ask, Leaving: leaving,
 		SetTerm: h.said.Term.Proto(), SetVersion: h.said.Version, Attached: h.said.Attached, Sequence: h.sequence,
-		Lines: true, // a master of version b8ea75b uses gRPC for a node that does not say so
+		Lines: true, // a master of version 0.1.0 uses gRPC for a node that does not say so
 	}
 	for id, sequence := range h.questions {
 		message.Answers = append(message.Answers, &mirrorv1.Answered{NodeId: id, Sequence: sequence})

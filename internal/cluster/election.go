@@ -35,7 +35,7 @@ type HostReport struct {
 	MirrorKnown, NoMirror bool
 	// MirrorAddress is where the mirrors of the other nodes reach this one; empty if they need not be told.
 	MirrorAddress string
-	// Forms is a number for the newest forms of data that the host understands; the other nodes are to be told. 0: those of version b8ea75b,
+	// Forms is a number for the newest forms of data that the host understands; the other nodes are to be told. 0: those of version 0.1.0,
 	// which does not say.
 	Forms uint32
 }
