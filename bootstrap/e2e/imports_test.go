@@ -413,6 +413,8 @@ func (r importRule) allows(imported string) bool {
 		return false
 	case imported == module+"/internal/cluster":
 		return true // the words that all parts share
+	case imported == module+"/internal/redact":
+		return true // every part that reports errors must keep secrets out of them
 	case imported == module || strings.HasPrefix(imported, module+"/"):
 		return matches(r.ours, relative(imported))
 	case isStandard(imported):
