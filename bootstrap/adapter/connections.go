@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/understudy-ha/understudy/internal/redact"
 )
 
 // Connector is a Consumer or a Producer that connects by itself, and makes its callers wait until it is connected. It is found by
@@ -108,7 +110,7 @@ func (l *loop) checkConnection(c *connection) *Unconnected {
 		c.logged = true
 		l.workflow.log.Warn("there is no connection; the workflow waits for it", "step", c.at, "since", c.since.Format(time.RFC3339), "error", err)
 	}
-	return &Unconnected{Step: c.at, Since: c.since, Error: err.Error()}
+	return &Unconnected{Step: c.at, Since: c.since, Error: redact.ErrorText(err)}
 }
 
 // outOfTime is the failure of a produce that has taken longer than retry.timeout.

@@ -56,9 +56,9 @@ func parse(file string, text []byte) (*Config, error) {
 	}
 	root, err := document(file, decoded)
 	if err != nil {
-		return nil, err
+		return nil, withoutSecrets(err, string(decoded))
 	}
-	r := &reader{file: file}
+	r := &reader{file: file, texts: []string{string(decoded)}}
 	cfg := r.config(r.expand(root))
 	sum := sha256.Sum256(text)
 	if len(r.included) > 0 {
@@ -66,7 +66,7 @@ func parse(file string, text []byte) (*Config, error) {
 	}
 	cfg.File, cfg.Digest, cfg.Warnings = file, hex.EncodeToString(sum[:]), r.warnings
 	r.addResources(cfg)
-	return cfg, r.err()
+	return cfg, withoutSecrets(r.err(), r.texts...)
 }
 
 // yamlLine finds the line in an error of the YAML parser, which has it in the text only.
@@ -184,6 +184,8 @@ type reader struct {
 	resources []*yaml.Node
 	http      *yaml.Node
 	warnings  []error
+	// texts are the files that were read. secrets are the credentials that variables have put into the Benthos files.
+	texts, secrets []string
 }
 
 func (r *reader) fault(at *yaml.Node, key, format string, args ...any) {

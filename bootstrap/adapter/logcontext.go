@@ -1,6 +1,9 @@
 package adapter
 
-import "github.com/understudy-ha/understudy/profiler"
+import (
+	"github.com/understudy-ha/understudy/internal/redact"
+	"github.com/understudy-ha/understudy/profiler"
+)
 
 // LogWeaver is a Weaver that may want each log line of a message to carry its id. It is found by assertion.
 type LogWeaver interface {
@@ -33,11 +36,11 @@ func parentOf(id string, batch Batch) (parent string) {
 		return ""
 	}
 	if parent = batch.Meta(MetaParentID); parent != "" {
-		return parent
+		return redact.Shorten(parent, redact.MaxName)
 	}
 	for _, key := range [...]string{MetaMessageID, HeaderMessageID, httpHeaderMessageID} {
 		if sent := batch.Meta(key); sent != "" && sent != id {
-			return sent
+			return redact.Shorten(sent, redact.MaxName)
 		}
 	}
 	return ""

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cenkalti/backoff/v5"
 
+	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -140,8 +141,11 @@ type stepError struct {
 	byAgent bool
 }
 
-func (e *stepError) Error() string { return e.step + ": " + e.err.Error() }
+func (e *stepError) Error() string { return e.step + ": " + e.reason() }
 func (e *stepError) Unwrap() error { return e.err }
+
+// reason is the text of the failure. It is bounded, because an error can quote the whole message.
+func (e *stepError) reason() string { return redact.ErrorText(e.err) }
 
 // runToEnd carries the message to its end: done, given to an on-error, stored, given back to its source, held, or left in the mirror
 // because this node may not continue.

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/redact"
 )
 
 // acknowledge tells the source that the message is safe. It returns false if this node may not do so any more. If the source cannot be
@@ -281,6 +282,7 @@ var errHeld = errors.New("held for an operator")
 // hold keeps the message for an operator, in the mirror and, if there is a delivery, in the source. It returns
 // errHeld, or an errLeft.
 func (l *loop) hold(m *message, reason string) error {
+	reason = redact.Shorten(reason, maxReason)
 	l.workflow.log.Error("a message is held for an operator", "message-id", m.id, "reason", reason)
 	err := l.write(l.ctx, m.id, "held", func(ctx context.Context) error {
 		return l.run.Mirror.Hold(ctx, m.id, reason)

@@ -281,7 +281,7 @@ func (l *loop) produceOnce(m *message, p *producerStep, cause *stepError) (err e
 	}
 	if cause != nil {
 		b.ClearErr()
-		b.SetMeta(MetaError, cause.err.Error())
+		b.SetMeta(MetaError, cause.reason())
 		b.SetMeta(MetaErrorStep, cause.step)
 	}
 	m.produceTried = true

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
+
+	"github.com/understudy-ha/understudy/internal/redact"
 )
 
 // Restart says when a workflow is built anew because its consumer or producer fails, and what happens if that does not
@@ -153,6 +155,8 @@ type workflowFailure struct {
 	coolDown time.Duration
 }
 
-func (f *workflowFailure) Error() string           { return "workflow " + f.workflow + ": " + f.cause.Error() }
+func (f *workflowFailure) Error() string {
+	return "workflow " + f.workflow + ": " + redact.ErrorText(f.cause)
+}
 func (f *workflowFailure) Unwrap() error           { return f.cause }
 func (f *workflowFailure) CoolDown() time.Duration { return f.coolDown }

@@ -3,6 +3,8 @@ package adapter
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/understudy-ha/understudy/internal/redact"
 )
 
 type counter = atomic.Uint64
@@ -19,7 +21,7 @@ type counters struct {
 }
 
 func (c *counters) failure(err error) {
-	text := err.Error()
+	text := redact.ErrorText(err)
 	c.lastError.Store(&text)
 }
 

@@ -36,7 +36,7 @@ func (l *loop) store(m *message, failure *stepError) error {
 		l.workflow.log.Error("the new failure of a stored message could not be noted", "message-id", m.id, "error", err)
 	}
 	entry := l.entryWithoutPayload(m, cluster.EntryHeld)
-	entry.Reason, entry.Changed = failedReason(failure.step, failure.err.Error(), failed.Attempts), failed.Failed
+	entry.Reason, entry.Changed = failedReason(failure.step, failure.reason(), failed.Attempts), failed.Failed
 	mirrored, err := l.mirrorFailed(m.id, entry.Reason)
 	if err != nil {
 		return err
@@ -56,7 +56,7 @@ func (l *loop) store(m *message, failure *stepError) error {
 func (l *loop) failedRecord(m *message, failure *stepError) (f Failed, err error) {
 	f = Failed{
 		MessageID: m.id, Channel: l.workflow.channel, Workflow: l.workflow.cfg.ID, ErrorStep: failure.step,
-		Error: failure.err.Error(), Received: m.arrived, Failed: time.Now(), Attempts: 1, Term: l.run.Gate.Term(),
+		Error: failure.reason(), Received: m.arrived, Failed: time.Now(), Attempts: 1, Term: l.run.Gate.Term(),
 		PossibleDuplicate: m.possibleDuplicate || m.state == stateProducing || m.delivered > 0 || l.run.splitParts.has(m.id),
 	}
 	if m.retry != nil {

@@ -61,6 +61,8 @@ type Options struct {
 	Mux *httpserver.Mux
 	// StateDir is a folder of this node where components may keep what they want to remember; "" keeps nothing.
 	StateDir string
+	// Secrets are hidden in errors and logs, in addition to those that the factory finds.
+	Secrets []string
 	// After is the factory of the file before, if this one is for a reload: what both files have alike goes on.
 	After *Factory
 	// Memory is the memory budget of the node, for consumers that reserve a message before they read it. nil means no limit.
@@ -113,6 +115,9 @@ func New(options Options) (*Factory, error) {
 		factory.claims, factory.mux, factory.secrets, before = after.claims, after.mux, after.secrets, after.runtime
 		factory.options.After = nil
 	}
+	factory.secrets.Add(options.Secrets...)
+	factory.secrets.LearnVariables(options.Resources, options.LookupEnv)
+	factory.secrets.LearnVariables(options.HTTP, options.LookupEnv)
 	options.Logger = slog.New(factory.secrets.Handler(options.Logger.Handler()))
 	factory.options.Logger = options.Logger
 	if factory.mux == nil {
@@ -144,6 +149,7 @@ func (f *Factory) readHTTP(after *Factory) []error {
 	}
 	source := f.source(f.options.File)
 	node, faults := source.Resolve(f.options.HTTP)
+	f.secrets.Learn(node)
 	fields := document.NewFields(source, "http", node)
 	settings := httpserver.ReadConfig(fields, f.options.Dir)
 	settings.Logger = f.options.Logger
@@ -243,6 +249,7 @@ func (f *Factory) read(spec adapter.Spec) (part, []error) {
 	source := f.source(spec.File)
 	node, faults := f.resolve(spec)
 	f.secrets.Learn(node)
+	f.secrets.LearnVariables(spec.Node, f.options.LookupEnv)
 	config, wrong := f.readResolved(source, spec, node)
 	if spec.MessageID != nil {
 		var fault error
