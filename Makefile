@@ -106,6 +106,10 @@ run: dist ## one node to play with: drop a file into dist/in, see dist/out; make
 	@mkdir -p dist/in
 	@cd dist && exec bin/bootstrap$(EXE) -Dnode.id=node-$(NODE) -Ddata.dir=data/node-$(NODE) bootstrap.properties
 
+.PHONY: picture
+picture: dist ## take the README's screenshot of the web page again; needs Chromium
+	bootstrap/e2e/screenshot $(DIST) docs/web-page.png
+
 .PHONY: test
 test: $(TEST_TOOLS) ## unit and scenario tests, and the main stories with real nodes on loopback
 # Many packages wait for processes and connections most of the time, so more of them run at once than there are processors.
