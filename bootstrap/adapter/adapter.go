@@ -35,6 +35,8 @@ type Options struct {
 	Grace time.Duration
 	// Memory is the memory budget of the node; nil means no limit.
 	Memory *budget.Budget
+	// MaxMirrored is the size of the largest payload that the mirror takes; 0 if that is not known.
+	MaxMirrored int64
 }
 
 func (o Options) withDefaults() Options {

@@ -100,6 +100,8 @@ func (h *ErrorHandler) hasProducer() bool { return h != nil && !h.Store && !h.So
 type FailedConfig struct {
 	MaxMessages int
 	MaxBytes    int64
+	// DefaultBytes says that the file does not set MaxBytes, so a node with little memory may lower it.
+	DefaultBytes bool
 }
 
 // Throttle lets Count messages be received Per time, evenly, and up to Burst at once after a lull.

@@ -152,6 +152,15 @@ type givenUpError struct{ error }
 
 func (e *givenUpError) Unwrap() error { return e.error }
 
+// Starved is closed when the memory budget admits no more messages until those that wait for their batch are delivered, so that an
+// incomplete batch has to be sent.
+func (g *Gathering) Starved() <-chan struct{} {
+	if g == nil || g.worker == nil {
+		return nil
+	}
+	return g.worker.loop.run.options.Memory.Starved()
+}
+
 // Last is closed when no more messages will come, so that an incomplete batch has to be sent.
 func (g *Gathering) Last() <-chan struct{} {
 	if g == nil {

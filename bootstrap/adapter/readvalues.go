@@ -108,7 +108,7 @@ func (r *reader) metrics(v values, path string) MetricsConfig {
 
 // failed reads the limits of the failed-message store.
 func (r *reader) failed(v values, path string) FailedConfig {
-	cfg := FailedConfig{MaxMessages: defaultFailedMessages, MaxBytes: defaultFailedBytes}
+	cfg := FailedConfig{MaxMessages: defaultFailedMessages, MaxBytes: defaultFailedBytes, DefaultBytes: true}
 	n, ok := v["failed"]
 	if !ok {
 		return cfg
@@ -116,6 +116,8 @@ func (r *reader) failed(v values, path string) FailedConfig {
 	own := r.mapping(n, path, "max-messages", "max-size")
 	cfg.MaxMessages = r.number(own, path, "max-messages", defaultFailedMessages, 1, maxFailedMessages)
 	cfg.MaxBytes = r.size(own, path, "max-size", defaultFailedBytes)
+	_, set := own["max-size"]
+	cfg.DefaultBytes = !set
 	return cfg
 }
 

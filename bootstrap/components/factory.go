@@ -67,6 +67,9 @@ type Options struct {
 	After *Factory
 	// Memory is the memory budget of the node, for consumers that reserve a message before they read it. nil means no limit.
 	Memory *budget.Budget
+	// MemoryLimit is the memory of the node, and MaxMirrored the size of the largest message that its mirror takes. Survey warns of
+	// consumers that exceed them. 0 means no limit.
+	MemoryLimit, MaxMirrored int64
 }
 
 // Factory makes components. It is safe for concurrent use.
@@ -356,7 +359,7 @@ func (f *Factory) readOwn(source document.Source, spec adapter.Spec, node *yaml.
 		case spec.Kind == profiler.KindConsumer:
 			result.consumer = folder.ReadConsumerConfig(fields, f.options.Dir)
 			result.consumer.Path, result.consumer.Logger, result.consumer.Claims = spec.Path, f.options.Logger, f.claims
-			result.consumer.Memory = f.options.Memory
+			result.consumer.Memory, result.consumer.MaxMirrored = f.options.Memory, f.maxContent()
 		default:
 			result.producer = folder.ReadProducerConfig(fields, f.options.Dir)
 			result.producer.Path, result.producer.Logger = spec.Path, f.options.Logger

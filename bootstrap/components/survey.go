@@ -36,6 +36,9 @@ func (f *Factory) Survey(specs iter.Seq[adapter.Spec]) (faults, warnings []error
 		if f.runtime.Has(node, "dedupe") {
 			warnings = append(warnings, source.Fault(node.Content[0].Line, "%s: %s", spec.Kind, adviceOnDedupe))
 		}
+		if spec.Kind == profiler.KindConsumer {
+			warnings = append(warnings, f.surveySizes(source, spec, node)...)
+		}
 		failing = spec.Kind == profiler.KindConsumer && f.runtime.Has(node, "processors")
 		if slices.Contains(kinds[spec.Kind].own, spec.Type) {
 			if spec.Type == typeFS {

@@ -93,6 +93,8 @@ type Config struct {
 	LogFormat LogFormat
 	LogLevel  slog.Level
 
+	Memory Memory
+
 	// StopTimeout is how long a clean stop may take.
 	StopTimeout time.Duration
 	// PluginStartTimeout is how long a plugin may take from its launch to its first answer.

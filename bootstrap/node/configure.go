@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/internal/property"
@@ -32,6 +33,9 @@ type setup struct {
 	missing []string
 	// reattach are plugins that run already, under a debugger.
 	reattach map[string]contract.Reattachment
+	memory   memoryPlan
+	// budget is nil until the node runs, and on a node without an adapter.
+	budget *budget.Budget
 }
 
 // configure reads and checks it all. The error has every fault that was found.
@@ -41,6 +45,8 @@ func configure(ctx context.Context, options Options, checkOnly bool) (*setup, er
 	s.cfg = cfg
 	s.warnings = append(s.warnings, warnings...)
 	faults := []error{err}
+	s.memory, warnings = planMemory(cfg.Memory, systemMemory())
+	s.warnings = append(s.warnings, warnings...)
 
 	reattach, _ := options.Env(contract.EnvReattach)
 	s.reattach, err = contract.ParseReattach(reattach)
@@ -55,6 +61,7 @@ func configure(ctx context.Context, options Options, checkOnly bool) (*setup, er
 		if s.adapter != nil {
 			faults = append(faults, s.checkComponents(ctx))
 			s.checkPatterns()
+			s.warnOfFailedBytes()
 		}
 	}
 	if cfg.CacheSyncEnabled == config.ToggleOn && len(cfg.Factories) == 0 {
@@ -253,6 +260,7 @@ func (s *setup) factory(cfg *adapter.Config, log *slog.Logger, after *components
 	return components.New(components.Options{
 		File: cfg.File, Resources: cfg.Resources, HTTP: cfg.HTTP, Logger: log, LookupEnv: os.LookupEnv,
 		StateDir: filepath.Join(s.cfg.DataDir, "schedules"), After: after,
+		Memory: s.budget, MemoryLimit: s.memory.bytes, MaxMirrored: s.maxMirrored(),
 	})
 }
 

@@ -192,6 +192,7 @@ func (r *runner) ownStatus(ctx context.Context) *controlv1.StatusResponse {
 		}
 	}
 	out.Steps = stepTotals(r.weaver.Totals())
+	out.Figures = memoryFigures(r.setup.budget)
 	if factory := r.engine.first.Load(); factory != nil {
 		for _, f := range factory.Figures() {
 			labels := map[string]string{}

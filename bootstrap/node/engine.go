@@ -65,7 +65,7 @@ func (r *runner) failedStore() (*failedstore.Store, error) {
 	}
 	r.engine.mu.Lock()
 	defer r.engine.mu.Unlock()
-	limits := failedstore.Limits{MaxMessages: cfg.Failed.MaxMessages, MaxBytes: cfg.Failed.MaxBytes}
+	limits := failedstore.Limits{MaxMessages: cfg.Failed.MaxMessages, MaxBytes: r.setup.failedBytes(cfg.Failed)}
 	if r.engine.failed != nil {
 		r.engine.failed.SetLimits(limits)
 		return r.engine.failed, nil
@@ -88,7 +88,8 @@ func (r *runner) buildAdapter() (host.Workload, error) {
 	if err != nil {
 		return nil, err
 	}
-	a, err := adapter.New(cfg, r.node.Load().Guard(factory), r.weaver, r.log, adapter.Options{Failed: store, RemoveFinished: r.removeFinished})
+	options := adapter.Options{Failed: store, RemoveFinished: r.removeFinished, Memory: r.setup.budget, MaxMirrored: r.setup.maxMirrored()}
+	a, err := adapter.New(cfg, r.node.Load().Guard(factory), r.weaver, r.log, options)
 	if err != nil {
 		return nil, errors.Join(err, factory.Close(context.Background()))
 	}

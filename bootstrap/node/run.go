@@ -13,7 +13,6 @@ import (
 	"net/netip"
 	"os"
 	"os/signal"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -59,9 +58,6 @@ func Run(ctx context.Context, options Options) (err error) {
 	if err != nil {
 		return err
 	}
-	if options.MemoryLimit > 0 {
-		debug.SetMemoryLimit(options.MemoryLimit)
-	}
 	dir, err := openDataDir(s.cfg.DataDir)
 	if err != nil {
 		return err
@@ -76,6 +72,7 @@ func Run(ctx context.Context, options Options) (err error) {
 	for _, warning := range slices.Concat(s.warnings, s.missing) {
 		r.log.Warn(warning)
 	}
+	s.limitMemory(r.log)
 	r.engine.missing.Store(&s.missing)
 	return r.run(ctx, dir)
 }

@@ -50,6 +50,8 @@ func (p Property) checkType(value string) error {
 		return p.checkNumber(value)
 	case Duration:
 		return p.checkDuration(value)
+	case Size:
+		return p.checkSize(value)
 	case Group:
 		_, err := parseGroup(value)
 		return err

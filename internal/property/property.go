@@ -30,6 +30,8 @@ const (
 	Integer  Type = "integer"
 	Number   Type = "number"
 	Duration Type = "duration"
+	// Size is a number of bytes, with or without a unit (512MiB). It has a range, too.
+	Size Type = "size"
 	// Group is an IPv4 multicast address, Address is host:port, Peers is host:port;host:port.
 	Group   Type = "group"
 	Address Type = "address"
@@ -53,7 +55,7 @@ type Property struct {
 	Type Type
 	// Choices are the allowed values of a Choice, in any letter case.
 	Choices []string
-	// Min and Max bound an Integer, a Number or a Duration, written as the value is. Empty: no bound.
+	// Min and Max bound an Integer, a Number, a Duration or a Size, written as the value is. Empty: no bound.
 	Min, Max string
 	// Unit is what an Integer counts. For a Duration it is "ms" if people write this one as a bare number of milliseconds.
 	Unit string
@@ -160,7 +162,7 @@ func (p Property) Validate() error {
 		if value == "" {
 			continue
 		}
-		if !slices.Contains([]Type{Integer, Number, Duration}, p.Type) {
+		if !slices.Contains([]Type{Integer, Number, Duration, Size}, p.Type) {
 			return fmt.Errorf("%s: only numbers and durations have a range", p.Key)
 		}
 		if err := bounds.checkType(value); err != nil {
@@ -176,5 +178,5 @@ func (p Property) Validate() error {
 }
 
 func types() []Type {
-	return []Type{Text, Name, Path, Choice, Bool, Integer, Number, Duration, Group, Address, Peers, URL, Servers, Command, Probe, Plugins}
+	return []Type{Text, Name, Path, Choice, Bool, Integer, Number, Duration, Size, Group, Address, Peers, URL, Servers, Command, Probe, Plugins}
 }

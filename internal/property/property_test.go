@@ -140,6 +140,8 @@ func FuzzCheck(f *testing.F) {
 				v.Float(p.Key)
 			case property.Duration:
 				v.Duration(p.Key)
+			case property.Size:
+				v.Size(p.Key)
 			case property.Bool:
 				v.Bool(p.Key)
 			case property.Group:

@@ -107,6 +107,8 @@ func (p Property) Form() string {
 			return p.inRange("milliseconds, or a duration such as 250ms,")
 		}
 		return p.inRange("duration")
+	case Size:
+		return p.inRange("size")
 	case Group:
 		return "IPv4 multicast address"
 	case Address:

@@ -18,7 +18,7 @@ const WorkloadEnv = "workload.env."
 // Sections returns the table.
 func Sections() []Section {
 	return []Section{
-		nodeSection(), programSection(), logSection(), pluginSection(),
+		nodeSection(), memorySection(), programSection(), logSection(), pluginSection(),
 		electionSection(), quorumSection(), addressSection(), natsSection(), etcdSection(), kubernetesSection(), interlokSection(),
 		healthSection(), mirrorSection(), mirrorNetworkSection(), observerSection(),
 	}

@@ -154,6 +154,8 @@ func (g *Gatherer) Produce(ctx context.Context, batch adapter.Batch) error {
 	select {
 	case err := <-own.result:
 		return err
+	case <-workflow.Starved():
+		g.flush() //nolint:contextcheck // as above
 	case <-workflow.Last():
 		g.flush() //nolint:contextcheck // as above
 	case <-ctx.Done():

@@ -23,6 +23,8 @@ import (
 type ConsumerConfig struct {
 	// Memory is where a file is reserved before it is claimed; nil means no limit.
 	Memory *budget.Budget
+	// MaxMirrored is the size of the largest file that the mirror takes; 0 without a mirror.
+	MaxMirrored int64
 	// Path is the component's place in the adapter.
 	Path string
 	// Directory is absolute.

@@ -62,8 +62,7 @@ func (s *scan) offer(ctx context.Context, entry string) *adapter.Delivery {
 	case found.size > s.config.MaxSize && s.config.TooLarge != "":
 		s.moveAway(entry, found)
 	case found.size > s.config.MaxSize:
-		s.refuse(entry, found,
-			fmt.Errorf("has %d bytes, max-size is %d: move it away, or raise max-size, or set too-large", found.size, s.config.MaxSize))
+		s.refuse(entry, found, s.tooLarge(found.size))
 	case claimed && known.failures > 0 && known.seen.identity != found.identity:
 		// An operator mends it, and gets the time that every writer has.
 		back := s.giveBack(entry)
@@ -74,19 +73,24 @@ func (s *scan) offer(ctx context.Context, entry string) *adapter.Delivery {
 			s.pauseLocked(f)
 		})
 	case claimed:
-		return s.deliver(entry, found, false)
+		return s.withMemory(ctx, entry, found, func() *adapter.Delivery { return s.deliver(entry, found, false) })
 	default:
-		claim, ok := s.claim(ctx, entry, found)
-		if !ok {
-			return nil
-		}
-		if found, err = look(s.path(claim)); err != nil { // it is taken up as a claimed file
-			s.postpone(claim, found, err)
-			return nil
-		}
-		return s.deliver(claim, found, true)
+		return s.withMemory(ctx, entry, found, func() *adapter.Delivery { return s.claimAndDeliver(ctx, entry, found) })
 	}
 	return nil
+}
+
+func (s *scan) claimAndDeliver(ctx context.Context, entry string, found info) *adapter.Delivery {
+	claim, ok := s.claim(ctx, entry, found)
+	if !ok {
+		return nil
+	}
+	found, err := look(s.path(claim))
+	if err != nil { // it is taken up as a claimed file
+		s.postpone(claim, found, err)
+		return nil
+	}
+	return s.deliver(claim, found, true)
 }
 
 // waitsForEarlier reports whether an earlier file of the same name is claimed. The later one must not overtake it: the receiver may

@@ -1,0 +1,6 @@
+//go:build !linux
+
+package node
+
+// systemMemory finds no limit on this system.
+func systemMemory() memoryLimit { return memoryLimit{} }
