@@ -150,4 +150,6 @@ func asksForErrors(node *yaml.Node) bool {
 }
 
 // mergesParts reports whether a processor, or one inside of it, makes one part of several.
-func (r *Runtime) mergesParts(node *yaml.Node) bool { return r.Has(node, "archive") }
+func (r *Runtime) mergesParts(node *yaml.Node) bool {
+	return r.Has(node, "archive") || r.Has(node, "format_csv")
+}

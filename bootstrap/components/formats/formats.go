@@ -1,5 +1,4 @@
-// Package formats reads and writes the text formats that Benthos lacks, or reads too strictly: CSV as spreadsheets save it, and texts in
-// other encodings than UTF-8. Each is a processor for services, and CSV is a function of mappings, too.
+// Package formats has the service charset, which converts texts between encodings.
 package formats
 
 import (
@@ -18,7 +17,6 @@ type definition struct {
 func processors() map[string]definition {
 	return map[string]definition{
 		"charset": {charsetSpec(), newCharset},
-		"csv":     {tableSpec(), newTable},
 	}
 }
 

@@ -1,0 +1,86 @@
+package csv
+
+import (
+	"fmt"
+	"io"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+)
+
+var totalLabel = regexp.MustCompile(`(?i)^(grand |sub-?)?(totals?|totale|totaal|sum|summe|gesamt|gesamtsumme|gesamtbetrag|insgesamt|somme|suma)($|[\s:(])`)
+
+// isFooter decides about the last row if the option footer is not a number of rows. regular is set if all rows above are complete.
+func (t *table) isFooter(last row, regular bool) (bool, error) {
+	total, err := t.isTotal(last, regular)
+	switch {
+	case err != nil || t.footer == footerTotal:
+		return total, err
+	case total:
+		return false, fmt.Errorf("line %d looks like a total (%q): set footer: 1 to leave out the last row of every file, footer: total to "+
+			"leave it out if it looks like this, or footer: none if it is data", last.line, excerpt(last.String()))
+	case regular && len(last.cells) == 1 && len(t.names) > 1:
+		return false, fmt.Errorf("line %d, the last row, has one column instead of %d (%q): set footer: 1 if it is a footer, or footer: none "+
+			"if it is data", last.line, len(t.names), excerpt(last.String()))
+	}
+	return false, nil
+}
+
+// isTotal reports whether a row is labelled as a total, and either has the sum of a column, or has a number and lacks a cell that all
+// other rows have.
+func (t *table) isTotal(last row, regular bool) (bool, error) {
+	label := slices.IndexFunc(last.cells, func(c cell) bool { return !c.blank() })
+	if label < 0 || !totalLabel.Match(last.cells[label].trimmed()) {
+		return false, nil
+	}
+	// The sums are computed with both decimal marks, since the option is often not set if no column is converted.
+	formats := [2]numberFormat{{decimal: '.'}, {decimal: ','}}
+	sums, filled, rows := make([][2]float64, len(t.names)), make([]int, len(t.names)), 0
+	err := t.eachBodyRow(func(r row) error {
+		if r.line == last.line {
+			return io.EOF
+		}
+		if r.filled() > 0 {
+			rows++
+		}
+		for i, c := range r.cells[:min(len(r.cells), len(sums))] {
+			if c.blank() {
+				continue
+			}
+			filled[i]++
+			if last.at(i).blank() || i == label {
+				continue
+			}
+			for k, format := range formats {
+				value, _ := format.float(c)
+				sums[i][k] += value
+			}
+		}
+		return nil
+	})
+	if err != nil || rows == 0 {
+		return false, err
+	}
+	number, gap := false, false
+	for i := range sums {
+		gap = gap || regular && filled[i] == rows && last.at(i).blank()
+		for k, format := range formats {
+			value, ok := format.float(last.at(i))
+			if ok && math.Abs(value-sums[i][k]) <= 0.011+math.Abs(value)*1e-9 { // a total may be rounded
+				return true, nil
+			}
+			number = number || ok
+		}
+	}
+	// A gap is enough to ask, but not enough to leave the row out.
+	return number && gap && t.footer == footerAuto, nil
+}
+
+func (f numberFormat) float(c cell) (value float64, ok bool) {
+	text, err := f.append(nil, c.trimmed())
+	if err == nil {
+		value, err = strconv.ParseFloat(string(text), 64)
+	}
+	return value, err == nil
+}

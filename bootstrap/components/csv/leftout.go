@@ -1,0 +1,70 @@
+package csv
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+)
+
+// maxEmptyRanges bounds the log line about empty rows.
+const maxEmptyRanges = 100
+
+// leftOut records the rows of a file that are not in the result, for the log and the metadata.
+type leftOut struct {
+	rows []leftOutRow
+	// empty counts the empty rows. emptyRanges has the first and last line of each run of them.
+	empty       int
+	emptyRanges [][2]int
+}
+
+type leftOutRow struct {
+	line int
+	// kind is what the row is, for the log. meta is the key of the metadata that gets its text, or "".
+	kind, meta, text string
+}
+
+func (l *leftOut) add(line int, kind, meta, text string) {
+	l.rows = append(l.rows, leftOutRow{line: line, kind: kind, meta: meta, text: text})
+}
+
+func (l *leftOut) addEmpty(line int) {
+	l.empty++
+	if last := len(l.emptyRanges) - 1; last >= 0 && l.emptyRanges[last][1] == line-1 {
+		l.emptyRanges[last][1] = line
+	} else if len(l.emptyRanges) <= maxEmptyRanges {
+		l.emptyRanges = append(l.emptyRanges, [2]int{line, line})
+	}
+}
+
+// texts returns the rows for a key of the metadata.
+func (l *leftOut) texts(meta string) (texts []string) {
+	for _, r := range l.rows {
+		if r.meta == meta {
+			texts = append(texts, r.text)
+		}
+	}
+	return texts
+}
+
+// log writes a line for each row with content, and one line for all empty rows.
+func (l *leftOut) log(log *service.Logger) {
+	for _, r := range l.rows {
+		log.Infof("CSV: left out line %d (%s): %q", r.line, r.kind, excerpt(r.text))
+	}
+	if l.empty == 0 {
+		return
+	}
+	var lines []string
+	for i, run := range l.emptyRanges {
+		switch {
+		case i == maxEmptyRanges:
+			lines = append(lines, "...")
+		case run[0] == run[1]:
+			lines = append(lines, fmt.Sprint(run[0]))
+		default:
+			lines = append(lines, fmt.Sprintf("%d-%d", run[0], run[1]))
+		}
+	}
+	log.Infof("CSV: left out empty rows (%d in all): line %s", l.empty, strings.Join(lines, ", "))
+}
