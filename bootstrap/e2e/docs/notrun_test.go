@@ -20,6 +20,7 @@ var notRun = []excuse{
 	{"$ podman load", "it needs an engine for containers and a registry; only the image itself is tested", "packaging/check-image", "bwrap"},
 	{"#!/bin/sh\ncase", "ip and arping need root and a real network; only the script's syntax is checked", "", ""},
 	{"        node-1 (master)", "a picture", "", ""},
+	{"flowchart LR", "a picture", "", ""},
 	{"received + added =", "a formula", "bootstrap/components/workflow_test.go", "adapter.Account{"},
 	{"workload.stop.timeout  ≤", "a formula", "bootstrap/command/config_test.go", "func TestFit("},
 	{"1|<protocol version>|", "the form of a line", "plugins/contract/example/node_test.go", "func TestNodeConformance("},
