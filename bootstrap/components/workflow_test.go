@@ -275,48 +275,6 @@ func nobody(t *testing.T) string {
 	return fmt.Sprintf("127.0.0.1:%d", freeport.For(t))
 }
 
-// Trap 5: an output that never connects can be closed all the same.
-func TestOutputThatNeverConnects(t *testing.T) {
-	address := nobody(t)
-	for name, text := range map[string]string{
-		"socket":    fmt.Sprintf("socket: {network: tcp, address: %q}", address),
-		"websocket": fmt.Sprintf("websocket: {url: 'ws://%s'}", address),
-		"broker":    fmt.Sprintf("broker: {outputs: [{drop: {}}, {socket: {network: tcp, address: %q}}]}", address),
-		"resource":  "resource: away",
-	} {
-		for _, writes := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s, writes=%v", name, writes), func(t *testing.T) {
-				made, err := components.New(components.Options{Resources: parse(t, fmt.Sprintf("output_resources: [{label: away, websocket: {url: 'ws://%s'}}]", address))})
-				must(t, err)
-				output := producer(t, made, text)
-				must(t, output.Open(t.Context()))
-				if writes {
-					ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-					defer cancel()
-					if err := output.Produce(ctx, batch("x")); !errors.Is(err, context.DeadlineExceeded) {
-						t.Error(err)
-					}
-				}
-				must(t, errors.Join(output.Close(within(t)), made.Close(within(t))))
-			})
-		}
-	}
-}
-
-// nobody is an address where nobody listens. Where the system has more than one for itself it is this process's own, so that no
-// other process gets the port by chance.
-func nobody(t *testing.T) string {
-	t.Helper()
-	host := "127.0.0.1"
-	if pid := os.Getpid(); runtime.GOOS == "linux" {
-		host = fmt.Sprintf("127.%d.%d.%d", 1+pid>>16, pid>>8&255, pid&255)
-	}
-	listener, err := net.Listen("tcp", host+":0")
-	must(t, err)
-	must(t, listener.Close())
-	return listener.Addr().String()
-}
-
 // Trap 5: what was given up may still arrive, as long as the output is open.
 func TestOutputDeliversWhatWasGivenUp(t *testing.T) {
 	made := factory(t, components.Options{})
