@@ -246,7 +246,7 @@ func (r *Replicator) tellAdopted(g *reign, id string, index uint64) {
 // what is done.
 func adoptionOps(e *cluster.Entry) []cluster.Op {
 	ops := []cluster.Op{{
-		Kind: cluster.OpReceived, MessageID: e.MessageID, WorkflowID: e.WorkflowID, Payload: e.Payload, Time: e.Received,
+		Kind: cluster.OpReceived, MessageID: e.MessageID, WorkflowID: e.WorkflowID, Payload: e.Payload, Time: e.Received, Receipt: e.Receipt,
 	}}
 	if e.PossibleDuplicate {
 		ops = append(ops, cluster.Op{Kind: cluster.OpProducing, MessageID: e.MessageID, Time: e.Changed})

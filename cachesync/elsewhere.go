@@ -131,7 +131,9 @@ func (o *offering) ops(limits ledger.Limits) []cluster.Op {
 	ops := make([]cluster.Op, 0, len(o.found.InFlight)+len(latest))
 	for _, finished := range [...][]ledger.Finished{o.found.InFlight, latest} {
 		for _, f := range finished {
-			ops = append(ops, cluster.Op{Kind: cluster.OpElsewhere, MessageID: f.MessageID, Time: time.UnixMilli(min(f.UnixMilli, now))})
+			ops = append(ops, cluster.Op{
+				Kind: cluster.OpElsewhere, MessageID: f.MessageID, Time: time.UnixMilli(min(f.UnixMilli, now)), Receipt: f.Receipt,
+			})
 		}
 	}
 	return ops

@@ -60,3 +60,10 @@ func (r *Replicator) Finished(ids []string, before cluster.HeldMessages) (finish
 	defer r.mu.Unlock()
 	return r.table.FinishedOf(ids, before, time.Now().UnixMilli())
 }
+
+// Receipt returns the receipt of a finished message, see ledger.Table.Receipt.
+func (r *Replicator) Receipt(id string) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.table.Receipt(id)
+}

@@ -68,3 +68,20 @@ func (n *Node) isFinished(ctx context.Context, id string) (bool, error) {
 	}
 	return len(finished) > 0, err
 }
+
+// receipt returns the receipt of a finished message from this node's mirror; "" if the plugin keeps none.
+func (n *Node) receipt(ctx context.Context, id string) (string, error) {
+	plugin, err := n.mirrorToAsk()
+	if err != nil {
+		return "", err
+	}
+	keeper, ok := plugin.(contract.ReceiptKeeper)
+	if !ok {
+		return "", nil
+	}
+	receipt, err := keeper.Receipt(ctx, id)
+	if errors.Is(err, contract.ErrNotServed) {
+		return "", nil
+	}
+	return receipt, err
+}

@@ -104,7 +104,7 @@ func (n *Node) start(leading, starting context.Context, m *mastership, report *C
 		if run.Mirror, run.InFlight, report.Promoted.MirrorFrom, err = n.seal(sealing, m); err != nil {
 			return fmt.Errorf("seal the mirror under term %s: %w", m.term, err)
 		}
-		run.Unmirrored, run.Shared, run.Finished = false, n.election.mirrorShared, n.isFinished
+		run.Unmirrored, run.Shared, run.Finished, run.Receipt = false, n.election.mirrorShared, n.isFinished, n.receipt
 		run.AtRest = func() { n.releaseMirror(context.WithoutCancel(leading), m) }
 	}
 	sealed := n.opt.Clock()

@@ -76,7 +76,7 @@ func received(entry adapter.Entry) contract.Op {
 	if payload == nil {
 		payload = []byte{}
 	}
-	return contract.Op{Kind: contract.OpReceived, MessageID: entry.MessageID, WorkflowID: entry.WorkflowID, Payload: payload}
+	return contract.Op{Kind: contract.OpReceived, MessageID: entry.MessageID, WorkflowID: entry.WorkflowID, Payload: payload, Receipt: entry.Receipt}
 }
 
 func (m *mirror) Receive(ctx context.Context, entry adapter.Entry) (bool, error) {

@@ -16,6 +16,8 @@ type Change struct {
 	UnixMilli int64
 	// Elsewhere: another node has finished it.
 	Elsewhere bool
+	// Receipt is that of the finished id.
+	Receipt string
 	// InFlight is the number of messages in flight after the change.
 	InFlight int
 	// Seals are set where a term begins.
@@ -41,11 +43,11 @@ func (t *Table) Changed(op *cluster.Op) Change {
 		seals := t.seals
 		c.MessageID, c.Seals = "", &seals
 	case cluster.OpDone:
-		c.Finished = true
+		c.Finished, c.Receipt = true, t.Receipt(op.MessageID)
 		_, c.Elsewhere = t.Finished(op.MessageID)
 	case cluster.OpElsewhere:
 		c.Entry = t.entries[op.MessageID]
-		c.Finished, c.Elsewhere = c.Entry == nil, c.Entry == nil
+		c.Finished, c.Elsewhere, c.Receipt = c.Entry == nil, c.Entry == nil, op.Receipt
 	case cluster.OpReleased:
 	default:
 		c.Entry = t.entries[op.MessageID]

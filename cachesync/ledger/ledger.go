@@ -34,4 +34,6 @@ type Finished struct {
 	Position cluster.Position
 	// Elsewhere: another node has finished it, as cluster.OpElsewhere has said.
 	Elsewhere bool
+	// Receipt is the last receipt of its entry.
+	Receipt string
 }

@@ -55,8 +55,10 @@ func (c *Chunk) Size() int {
 	return size
 }
 
-// finishedSize counts an id, its time, its position and the framing of these.
-func finishedSize(f Finished) int { return len(f.MessageID) + len(f.Position.Term.Node) + 32 }
+// finishedSize counts an id, its receipt, its time, its position and the framing of these.
+func finishedSize(f Finished) int {
+	return len(f.MessageID) + len(f.Receipt) + len(f.Position.Term.Node) + 32
+}
 
 // Chunks cuts the snapshot into parts of at most limit bytes; an entry that is larger has a part of its
 // own. There is always at least one part. It must be called only once at a time.

@@ -32,7 +32,7 @@ type Verdict uint8
 const (
 	// Accept: write the operation to the log and apply it.
 	Accept Verdict = iota + 1
-	// InFlight: Received of a message that is in flight already, or Elsewhere of one that is marked. There is nothing to
+	// InFlight: Received, without a new receipt, of a message that is in flight already, or Elsewhere of one that is marked. There is nothing to
 	// write, and the entry keeps its progress: the engine goes on with it.
 	InFlight
 	// DoneBefore: Received or Elsewhere of an id in the dedupe window. There is nothing to write.
@@ -80,6 +80,9 @@ func (t *Table) Finished(messageID string) (found, elsewhere bool) {
 	return found, t.finished.elsewhere[messageID]
 }
 
+// Receipt returns the receipt of an id in the dedupe window; "" if there is none.
+func (t *Table) Receipt(messageID string) string { return t.finished.receipts[messageID] }
+
 // Entry returns a message in flight.
 func (t *Table) Entry(messageID string) (cluster.Entry, bool) {
 	e, found := t.entries[messageID]
@@ -110,7 +113,7 @@ func (t *Table) Decide(op *cluster.Op) (Verdict, error) {
 		return Invalid, err
 	}
 	if op.Kind == cluster.OpReceived || op.Kind == cluster.OpElsewhere {
-		if e, found := t.entries[op.MessageID]; found && op.Kind == cluster.OpElsewhere && !e.FinishedElsewhere {
+		if e, found := t.entries[op.MessageID]; found && (op.Kind == cluster.OpElsewhere && !e.FinishedElsewhere || replacesReceipt(op, e)) {
 			return Accept, nil
 		} else if found {
 			return InFlight, nil
@@ -120,6 +123,12 @@ func (t *Table) Decide(op *cluster.Op) (Verdict, error) {
 		}
 	}
 	return Accept, nil
+}
+
+// replacesReceipt reports whether an operation gives a message in flight a new receipt. Replicas of versions without receipts accept such
+// an operation and leave the entry unchanged.
+func replacesReceipt(op *cluster.Op, e *cluster.Entry) bool {
+	return op.Kind == cluster.OpReceived && op.Receipt != "" && op.Receipt != e.Receipt
 }
 
 // Apply applies the next entry of the log. It fails, and changes nothing, with a *GapError or a
@@ -160,7 +169,7 @@ func (t *Table) check(op *cluster.Op) error {
 	if op.MessageID == "" {
 		return invalid(op, "the message id is empty")
 	}
-	for _, text := range [...]string{op.MessageID, op.WorkflowID, op.Step, op.Reason} {
+	for _, text := range [...]string{op.MessageID, op.WorkflowID, op.Step, op.Reason, op.Receipt} {
 		if len(text) > MaxText {
 			return invalid(op, "an id or reason has %d bytes, the limit is %d", len(text), MaxText)
 		}
@@ -189,6 +198,11 @@ func (t *Table) change(op *cluster.Op) {
 	case cluster.OpTermBegun:
 	case cluster.OpReceived:
 		if old != nil {
+			if replacesReceipt(op, old) {
+				e := *old
+				e.Receipt = op.Receipt
+				t.put(&e)
+			}
 			return // it keeps its progress
 		}
 		payload := op.Payload
@@ -197,14 +211,16 @@ func (t *Table) change(op *cluster.Op) {
 		}
 		t.put(&cluster.Entry{
 			MessageID: op.MessageID, WorkflowID: op.WorkflowID, State: cluster.EntryReceived, Payload: payload,
-			Received: op.Time, Changed: op.Time, Position: t.position, Arrival: t.position,
+			Received: op.Time, Changed: op.Time, Position: t.position, Arrival: t.position, Receipt: op.Receipt,
 		})
 	case cluster.OpDone:
 		t.remove(old)
-		t.finished.add(Finished{MessageID: op.MessageID, UnixMilli: op.Time.UnixMilli(), Position: t.position, Elsewhere: old.FinishedElsewhere})
+		t.finished.add(Finished{
+			MessageID: op.MessageID, UnixMilli: op.Time.UnixMilli(), Position: t.position, Elsewhere: old.FinishedElsewhere, Receipt: old.Receipt,
+		})
 	case cluster.OpElsewhere:
 		if old == nil {
-			t.finished.add(Finished{MessageID: op.MessageID, UnixMilli: op.Time.UnixMilli(), Position: t.position, Elsewhere: true})
+			t.finished.add(Finished{MessageID: op.MessageID, UnixMilli: op.Time.UnixMilli(), Position: t.position, Elsewhere: true, Receipt: op.Receipt})
 			return
 		}
 		e := *old

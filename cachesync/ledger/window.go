@@ -10,6 +10,8 @@ type window struct {
 	ids    map[string]int64 // id -> time of its last Done
 	// elsewhere are those of the ids that another node has finished; nil if there are none, which is the rule.
 	elsewhere map[string]bool
+	// receipts are those of the ids that have one.
+	receipts map[string]string
 	// order[head:] are the ids of the map, as they came in; one that has come again is there twice. Snapshots share the array: it is appended to, and
 	// replaced when it is worth compacting, but never overwritten.
 	order []Finished
@@ -19,7 +21,7 @@ type window struct {
 }
 
 func newWindow(limits Limits) window {
-	return window{limits: limits, ids: make(map[string]int64)}
+	return window{limits: limits, ids: make(map[string]int64), receipts: make(map[string]string)}
 }
 
 // contains reports whether the id was finished, and not too long before now.
@@ -50,6 +52,10 @@ func (w *window) add(f Finished) {
 		}
 		w.elsewhere[f.MessageID] = true
 	}
+	delete(w.receipts, f.MessageID)
+	if f.Receipt != "" {
+		w.receipts[f.MessageID] = f.Receipt
+	}
 	w.order = append(w.order, f)
 	w.bytes += finishedSize(f)
 	for len(w.order)-w.head > max(w.limits.DedupeCount, 0) {
@@ -62,6 +68,7 @@ func (w *window) forgetOldest() {
 	if oldest := &w.order[w.head]; w.ids[oldest.MessageID] == oldest.UnixMilli { // else it has come again
 		delete(w.ids, oldest.MessageID)
 		delete(w.elsewhere, oldest.MessageID)
+		delete(w.receipts, oldest.MessageID)
 	}
 	w.bytes -= finishedSize(w.order[w.head])
 	w.head++

@@ -246,7 +246,9 @@ func (s *Store) change(batch *pebble.Batch, c *ledger.Change) error {
 		return nil
 	}
 	s.next++
-	return s.putFinished(batch, s.generation, s.next-1, ledger.Finished{MessageID: c.MessageID, UnixMilli: c.UnixMilli, Position: c.Position, Elsewhere: c.Elsewhere})
+	return s.putFinished(batch, s.generation, s.next-1, ledger.Finished{
+		MessageID: c.MessageID, UnixMilli: c.UnixMilli, Position: c.Position, Elsewhere: c.Elsewhere, Receipt: c.Receipt,
+	})
 }
 
 // trimStep is how many finished ids may gather beyond those that are remembered before they are removed.

@@ -66,13 +66,15 @@ type Op struct {
 	Time time.Time
 	// Reason is for people; only OpHeld has one.
 	Reason string
+	// Receipt is that of the Entry; only OpReceived and OpElsewhere have one. OpReceived of a message in flight replaces its receipt.
+	Receipt string
 	// More: another change follows at once, and the standbys may hear of both together. It is no part of the change.
 	More bool
 }
 
 // Size is about what the change costs in memory and on the wire, in bytes.
 func (o *Op) Size() int {
-	return overhead + len(o.MessageID) + len(o.WorkflowID) + len(o.Step) + len(o.Payload) + len(o.Reason)
+	return overhead + len(o.MessageID) + len(o.WorkflowID) + len(o.Step) + len(o.Payload) + len(o.Reason) + len(o.Receipt)
 }
 
 // EntryState is how far a message in flight has come.
@@ -106,11 +108,13 @@ type Entry struct {
 	FinishedElsewhere bool
 	// Arrival is the position of OpReceived. Plugins of the first release do not tell it.
 	Arrival Position
+	// Receipt is a short text of the host that stays with the id when the message is finished. A mirror may drop it.
+	Receipt string
 }
 
 // Size is about what the entry costs in memory and on the wire, in bytes.
 func (e *Entry) Size() int {
-	return overhead + len(e.MessageID) + len(e.WorkflowID) + len(e.Step) + len(e.Payload) + len(e.Reason)
+	return overhead + len(e.MessageID) + len(e.WorkflowID) + len(e.Step) + len(e.Payload) + len(e.Reason) + len(e.Receipt)
 }
 
 // overhead stands for the fixed fields of an entry or a change.

@@ -64,14 +64,14 @@ func FromOp(op *cluster.Op, to *mirrorv1.Op) {
 	to.Kind = mirrorv1.OpKind(op.Kind)
 	to.MessageId, to.WorkflowId, to.StepId = op.MessageID, op.WorkflowID, op.Step
 	to.Payload, to.HasPayload = op.Payload, op.Payload != nil
-	to.TimeUnixMillis, to.Reason = FromTime(op.Time), op.Reason
+	to.TimeUnixMillis, to.Reason, to.Receipt = FromTime(op.Time), op.Reason, op.Receipt
 }
 
 // ToOp reads a message.
 func ToOp(m *mirrorv1.Op) cluster.Op {
 	op := cluster.Op{
 		Kind: Enum[cluster.OpKind](m.GetKind()), MessageID: m.GetMessageId(), WorkflowID: m.GetWorkflowId(), Step: m.GetStepId(),
-		Payload: m.GetPayload(), Time: ToTime(m.GetTimeUnixMillis()), Reason: m.GetReason(),
+		Payload: m.GetPayload(), Time: ToTime(m.GetTimeUnixMillis()), Reason: m.GetReason(), Receipt: m.GetReceipt(),
 	}
 	switch {
 	case !m.GetHasPayload():
@@ -87,7 +87,7 @@ func FromEntry(e *cluster.Entry) *mirrorv1.Entry {
 	m := &mirrorv1.Entry{
 		MessageId: e.MessageID, WorkflowId: e.WorkflowID, State: mirrorv1.EntryState(e.State), StepId: e.Step, Payload: e.Payload,
 		ReceivedUnixMillis: FromTime(e.Received), ChangedUnixMillis: FromTime(e.Changed), Position: e.Position.Proto(), Reason: e.Reason,
-		PossibleDuplicate: e.PossibleDuplicate, Released: e.Released, FinishedElsewhere: e.FinishedElsewhere,
+		PossibleDuplicate: e.PossibleDuplicate, Released: e.Released, FinishedElsewhere: e.FinishedElsewhere, Receipt: e.Receipt,
 	}
 	if e.Arrival != (cluster.Position{}) {
 		m.Arrival = e.Arrival.Proto()
@@ -101,6 +101,6 @@ func ToEntry(m *mirrorv1.Entry) cluster.Entry {
 		MessageID: m.GetMessageId(), WorkflowID: m.GetWorkflowId(), State: Enum[cluster.EntryState](m.GetState()), Step: m.GetStepId(),
 		Payload: m.GetPayload(), Received: ToTime(m.GetReceivedUnixMillis()), Changed: ToTime(m.GetChangedUnixMillis()),
 		Position: ToPosition(m.GetPosition()), Reason: m.GetReason(), PossibleDuplicate: m.GetPossibleDuplicate(),
-		Released: m.GetReleased(), FinishedElsewhere: m.GetFinishedElsewhere(), Arrival: ToPosition(m.GetArrival()),
+		Released: m.GetReleased(), FinishedElsewhere: m.GetFinishedElsewhere(), Arrival: ToPosition(m.GetArrival()), Receipt: m.GetReceipt(),
 	}
 }

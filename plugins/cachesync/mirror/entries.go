@@ -43,3 +43,12 @@ func (m *mirror) Finished(_ context.Context, ids []string, before contract.HeldM
 	finished, held := r.replicator.Finished(ids, before)
 	return finished, held, nil
 }
+
+// Receipt implements contract.ReceiptKeeper.
+func (m *mirror) Receipt(_ context.Context, id string) (string, error) {
+	r, err := m.current()
+	if err != nil {
+		return "", err
+	}
+	return r.replicator.Receipt(id), nil
+}

@@ -66,9 +66,10 @@ type Mirror struct {
 }
 
 var (
-	_ contract.CacheSync = (*Mirror)(nil)
-	_ contract.Lister    = (*Mirror)(nil)
-	_ contract.Finisher  = (*Mirror)(nil)
+	_ contract.CacheSync     = (*Mirror)(nil)
+	_ contract.Lister        = (*Mirror)(nil)
+	_ contract.Finisher      = (*Mirror)(nil)
+	_ contract.ReceiptKeeper = (*Mirror)(nil)
 )
 
 // New returns a mirror that waits for its Configure. The version is reported to the host.
@@ -196,6 +197,17 @@ func (m *Mirror) Finished(_ context.Context, ids []string, before contract.HeldM
 	defer r.mu.Unlock()
 	finished, held := r.tableLocked().FinishedOf(ids, before, time.Now().UnixMilli())
 	return finished, held, nil
+}
+
+// Receipt implements contract.ReceiptKeeper.
+func (m *Mirror) Receipt(_ context.Context, id string) (string, error) {
+	r, err := m.configured()
+	if err != nil {
+		return "", err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.tableLocked().Receipt(id), nil
 }
 
 // Shutdown implements contract.CacheSync.

@@ -928,6 +928,95 @@ func (x *FinishedResponse) GetHeld() *HeldMessages {
 	return nil
 }
 
+type ReceiptRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	MessageId     string                 `protobuf:"bytes,1,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReceiptRequest) Reset() {
+	*x = ReceiptRequest{}
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReceiptRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReceiptRequest) ProtoMessage() {}
+
+func (x *ReceiptRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReceiptRequest.ProtoReflect.Descriptor instead.
+func (*ReceiptRequest) Descriptor() ([]byte, []int) {
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *ReceiptRequest) GetMessageId() string {
+	if x != nil {
+		return x.MessageId
+	}
+	return ""
+}
+
+type ReceiptResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty if the id is not in the dedupe window, or has no receipt.
+	Receipt       string `protobuf:"bytes,1,opt,name=receipt,proto3" json:"receipt,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReceiptResponse) Reset() {
+	*x = ReceiptResponse{}
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReceiptResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReceiptResponse) ProtoMessage() {}
+
+func (x *ReceiptResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReceiptResponse.ProtoReflect.Descriptor instead.
+func (*ReceiptResponse) Descriptor() ([]byte, []int) {
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *ReceiptResponse) GetReceipt() string {
+	if x != nil {
+		return x.Receipt
+	}
+	return ""
+}
+
 type RecordedRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Term          *v1.Term               `protobuf:"bytes,1,opt,name=term,proto3" json:"term,omitempty"`
@@ -938,7 +1027,7 @@ type RecordedRequest struct {
 
 func (x *RecordedRequest) Reset() {
 	*x = RecordedRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[15]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -950,7 +1039,7 @@ func (x *RecordedRequest) String() string {
 func (*RecordedRequest) ProtoMessage() {}
 
 func (x *RecordedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[15]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -963,7 +1052,7 @@ func (x *RecordedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordedRequest.ProtoReflect.Descriptor instead.
 func (*RecordedRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{15}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RecordedRequest) GetTerm() *v1.Term {
@@ -988,7 +1077,7 @@ type RecordedResponse struct {
 
 func (x *RecordedResponse) Reset() {
 	*x = RecordedResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[16]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1000,7 +1089,7 @@ func (x *RecordedResponse) String() string {
 func (*RecordedResponse) ProtoMessage() {}
 
 func (x *RecordedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[16]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1013,7 +1102,7 @@ func (x *RecordedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordedResponse.ProtoReflect.Descriptor instead.
 func (*RecordedResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{16}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{18}
 }
 
 type AskRequest struct {
@@ -1026,7 +1115,7 @@ type AskRequest struct {
 
 func (x *AskRequest) Reset() {
 	*x = AskRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[17]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1038,7 +1127,7 @@ func (x *AskRequest) String() string {
 func (*AskRequest) ProtoMessage() {}
 
 func (x *AskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[17]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1051,7 +1140,7 @@ func (x *AskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskRequest.ProtoReflect.Descriptor instead.
 func (*AskRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{17}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AskRequest) GetNodeId() string {
@@ -1077,7 +1166,7 @@ type AskResponse struct {
 
 func (x *AskResponse) Reset() {
 	*x = AskResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[18]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1089,7 +1178,7 @@ func (x *AskResponse) String() string {
 func (*AskResponse) ProtoMessage() {}
 
 func (x *AskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[18]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1102,7 +1191,7 @@ func (x *AskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskResponse.ProtoReflect.Descriptor instead.
 func (*AskResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{18}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AskResponse) GetAnswer() []byte {
@@ -1122,7 +1211,7 @@ type QuestionsRequest struct {
 
 func (x *QuestionsRequest) Reset() {
 	*x = QuestionsRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[19]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1134,7 +1223,7 @@ func (x *QuestionsRequest) String() string {
 func (*QuestionsRequest) ProtoMessage() {}
 
 func (x *QuestionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[19]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1147,7 +1236,7 @@ func (x *QuestionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuestionsRequest.ProtoReflect.Descriptor instead.
 func (*QuestionsRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{19}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *QuestionsRequest) GetNumber() uint64 {
@@ -1178,7 +1267,7 @@ type QuestionsResponse struct {
 
 func (x *QuestionsResponse) Reset() {
 	*x = QuestionsResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[20]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1190,7 +1279,7 @@ func (x *QuestionsResponse) String() string {
 func (*QuestionsResponse) ProtoMessage() {}
 
 func (x *QuestionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[20]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1203,7 +1292,7 @@ func (x *QuestionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuestionsResponse.ProtoReflect.Descriptor instead.
 func (*QuestionsResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{20}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *QuestionsResponse) GetNumber() uint64 {
@@ -1244,7 +1333,7 @@ type LearnRequest struct {
 
 func (x *LearnRequest) Reset() {
 	*x = LearnRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[21]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1256,7 +1345,7 @@ func (x *LearnRequest) String() string {
 func (*LearnRequest) ProtoMessage() {}
 
 func (x *LearnRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[21]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1269,7 +1358,7 @@ func (x *LearnRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LearnRequest.ProtoReflect.Descriptor instead.
 func (*LearnRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{21}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *LearnRequest) GetAddresses() []string {
@@ -1287,7 +1376,7 @@ type LearnResponse struct {
 
 func (x *LearnResponse) Reset() {
 	*x = LearnResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[22]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1299,7 +1388,7 @@ func (x *LearnResponse) String() string {
 func (*LearnResponse) ProtoMessage() {}
 
 func (x *LearnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[22]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1312,7 +1401,7 @@ func (x *LearnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LearnResponse.ProtoReflect.Descriptor instead.
 func (*LearnResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{22}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{24}
 }
 
 type FollowRequest struct {
@@ -1323,7 +1412,7 @@ type FollowRequest struct {
 
 func (x *FollowRequest) Reset() {
 	*x = FollowRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[23]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1335,7 +1424,7 @@ func (x *FollowRequest) String() string {
 func (*FollowRequest) ProtoMessage() {}
 
 func (x *FollowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[23]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1348,7 +1437,7 @@ func (x *FollowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowRequest.ProtoReflect.Descriptor instead.
 func (*FollowRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{23}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{25}
 }
 
 type FollowResponse struct {
@@ -1361,7 +1450,7 @@ type FollowResponse struct {
 
 func (x *FollowResponse) Reset() {
 	*x = FollowResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[24]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1373,7 +1462,7 @@ func (x *FollowResponse) String() string {
 func (*FollowResponse) ProtoMessage() {}
 
 func (x *FollowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[24]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1386,7 +1475,7 @@ func (x *FollowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowResponse.ProtoReflect.Descriptor instead.
 func (*FollowResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{24}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *FollowResponse) GetRefusedBy() *v1.Term {
@@ -1413,7 +1502,7 @@ type CommitRequest struct {
 
 func (x *CommitRequest) Reset() {
 	*x = CommitRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[25]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1425,7 +1514,7 @@ func (x *CommitRequest) String() string {
 func (*CommitRequest) ProtoMessage() {}
 
 func (x *CommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[25]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1438,7 +1527,7 @@ func (x *CommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRequest.ProtoReflect.Descriptor instead.
 func (*CommitRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{25}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CommitRequest) GetSequence() uint64 {
@@ -1487,7 +1576,7 @@ type CommitResponse struct {
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[26]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1499,7 +1588,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[26]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1512,7 +1601,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{26}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CommitResponse) GetSequence() uint64 {
@@ -1544,7 +1633,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[27]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1556,7 +1645,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[27]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1569,7 +1658,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{27}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{29}
 }
 
 // MirrorState is what the host must know at any time.
@@ -1608,7 +1697,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[28]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1620,7 +1709,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[28]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1633,7 +1722,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{28}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *MirrorState) GetPosition() *v1.Position {
@@ -1757,7 +1846,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[29]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1769,7 +1858,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[29]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1782,7 +1871,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{29}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *WatchResponse) GetState() *MirrorState {
@@ -1800,7 +1889,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[30]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1812,7 +1901,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[30]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1825,7 +1914,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{30}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{32}
 }
 
 // PeerStatus is another node, as the master sees it; on a standby as the election has heard of it.
@@ -1847,7 +1936,7 @@ type PeerStatus struct {
 
 func (x *PeerStatus) Reset() {
 	*x = PeerStatus{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[31]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1859,7 +1948,7 @@ func (x *PeerStatus) String() string {
 func (*PeerStatus) ProtoMessage() {}
 
 func (x *PeerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[31]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1872,7 +1961,7 @@ func (x *PeerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerStatus.ProtoReflect.Descriptor instead.
 func (*PeerStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{31}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *PeerStatus) GetNodeId() string {
@@ -1958,7 +2047,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[32]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1970,7 +2059,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[32]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1983,7 +2072,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{32}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *StatusResponse) GetNodeId() string {
@@ -2113,7 +2202,7 @@ type ShutdownRequest struct {
 
 func (x *ShutdownRequest) Reset() {
 	*x = ShutdownRequest{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[33]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2125,7 +2214,7 @@ func (x *ShutdownRequest) String() string {
 func (*ShutdownRequest) ProtoMessage() {}
 
 func (x *ShutdownRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[33]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2138,7 +2227,7 @@ func (x *ShutdownRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownRequest.ProtoReflect.Descriptor instead.
 func (*ShutdownRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{33}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{35}
 }
 
 type ShutdownResponse struct {
@@ -2149,7 +2238,7 @@ type ShutdownResponse struct {
 
 func (x *ShutdownResponse) Reset() {
 	*x = ShutdownResponse{}
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[34]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2161,7 +2250,7 @@ func (x *ShutdownResponse) String() string {
 func (*ShutdownResponse) ProtoMessage() {}
 
 func (x *ShutdownResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[34]
+	mi := &file_understudy_cachesync_v1_cachesync_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2174,7 +2263,7 @@ func (x *ShutdownResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownResponse.ProtoReflect.Descriptor instead.
 func (*ShutdownResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{34}
+	return file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP(), []int{36}
 }
 
 var File_understudy_cachesync_v1_cachesync_proto protoreflect.FileDescriptor
@@ -2242,7 +2331,12 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\x06before\x18\x02 \x01(\v2%.understudy.cachesync.v1.HeldMessagesR\x06before\"i\n" +
 	"\x10FinishedResponse\x12\x1a\n" +
 	"\bfinished\x18\x01 \x03(\tR\bfinished\x129\n" +
-	"\x04held\x18\x02 \x01(\v2%.understudy.cachesync.v1.HeldMessagesR\x04held\"\\\n" +
+	"\x04held\x18\x02 \x01(\v2%.understudy.cachesync.v1.HeldMessagesR\x04held\"/\n" +
+	"\x0eReceiptRequest\x12\x1d\n" +
+	"\n" +
+	"message_id\x18\x01 \x01(\tR\tmessageId\"+\n" +
+	"\x0fReceiptResponse\x12\x18\n" +
+	"\areceipt\x18\x01 \x01(\tR\areceipt\"\\\n" +
 	"\x0fRecordedRequest\x12/\n" +
 	"\x04term\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\"\x12\n" +
@@ -2349,7 +2443,7 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\x19COMMIT_RESULT_DONE_BEFORE\x10\x02\x12\x1d\n" +
 	"\x19COMMIT_RESULT_NOT_LEADING\x10\x03\x12\x19\n" +
 	"\x15COMMIT_RESULT_INVALID\x10\x04\x12\x19\n" +
-	"\x15COMMIT_RESULT_NO_ROOM\x10\x052\xaf\v\n" +
+	"\x15COMMIT_RESULT_NO_ROOM\x10\x052\x8d\f\n" +
 	"\x10CacheSyncService\x12b\n" +
 	"\tConfigure\x12).understudy.cachesync.v1.ConfigureRequest\x1a*.understudy.cachesync.v1.ConfigureResponse\x12U\n" +
 	"\x04Lead\x12$.understudy.cachesync.v1.LeadRequest\x1a%.understudy.cachesync.v1.LeadResponse0\x01\x12Y\n" +
@@ -2360,7 +2454,8 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\aAdopted\x12'.understudy.cachesync.v1.AdoptedRequest\x1a(.understudy.cachesync.v1.AdoptedResponse0\x01\x12|\n" +
 	"\x11FinishedElsewhere\x121.understudy.cachesync.v1.FinishedElsewhereRequest\x1a2.understudy.cachesync.v1.FinishedElsewhereResponse0\x01\x12^\n" +
 	"\aEntries\x12'.understudy.cachesync.v1.EntriesRequest\x1a(.understudy.cachesync.v1.EntriesResponse0\x01\x12_\n" +
-	"\bFinished\x12(.understudy.cachesync.v1.FinishedRequest\x1a).understudy.cachesync.v1.FinishedResponse\x12_\n" +
+	"\bFinished\x12(.understudy.cachesync.v1.FinishedRequest\x1a).understudy.cachesync.v1.FinishedResponse\x12\\\n" +
+	"\aReceipt\x12'.understudy.cachesync.v1.ReceiptRequest\x1a(.understudy.cachesync.v1.ReceiptResponse\x12_\n" +
 	"\bRecorded\x12(.understudy.cachesync.v1.RecordedRequest\x1a).understudy.cachesync.v1.RecordedResponse\x12P\n" +
 	"\x03Ask\x12#.understudy.cachesync.v1.AskRequest\x1a$.understudy.cachesync.v1.AskResponse\x12f\n" +
 	"\tQuestions\x12).understudy.cachesync.v1.QuestionsRequest\x1a*.understudy.cachesync.v1.QuestionsResponse(\x010\x01\x12V\n" +
@@ -2381,7 +2476,7 @@ func file_understudy_cachesync_v1_cachesync_proto_rawDescGZIP() []byte {
 }
 
 var file_understudy_cachesync_v1_cachesync_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_understudy_cachesync_v1_cachesync_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_understudy_cachesync_v1_cachesync_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_understudy_cachesync_v1_cachesync_proto_goTypes = []any{
 	(CommitResult)(0),                 // 0: understudy.cachesync.v1.CommitResult
 	(*ConfigureRequest)(nil),          // 1: understudy.cachesync.v1.ConfigureRequest
@@ -2399,94 +2494,98 @@ var file_understudy_cachesync_v1_cachesync_proto_goTypes = []any{
 	(*HeldMessages)(nil),              // 13: understudy.cachesync.v1.HeldMessages
 	(*FinishedRequest)(nil),           // 14: understudy.cachesync.v1.FinishedRequest
 	(*FinishedResponse)(nil),          // 15: understudy.cachesync.v1.FinishedResponse
-	(*RecordedRequest)(nil),           // 16: understudy.cachesync.v1.RecordedRequest
-	(*RecordedResponse)(nil),          // 17: understudy.cachesync.v1.RecordedResponse
-	(*AskRequest)(nil),                // 18: understudy.cachesync.v1.AskRequest
-	(*AskResponse)(nil),               // 19: understudy.cachesync.v1.AskResponse
-	(*QuestionsRequest)(nil),          // 20: understudy.cachesync.v1.QuestionsRequest
-	(*QuestionsResponse)(nil),         // 21: understudy.cachesync.v1.QuestionsResponse
-	(*LearnRequest)(nil),              // 22: understudy.cachesync.v1.LearnRequest
-	(*LearnResponse)(nil),             // 23: understudy.cachesync.v1.LearnResponse
-	(*FollowRequest)(nil),             // 24: understudy.cachesync.v1.FollowRequest
-	(*FollowResponse)(nil),            // 25: understudy.cachesync.v1.FollowResponse
-	(*CommitRequest)(nil),             // 26: understudy.cachesync.v1.CommitRequest
-	(*CommitResponse)(nil),            // 27: understudy.cachesync.v1.CommitResponse
-	(*WatchRequest)(nil),              // 28: understudy.cachesync.v1.WatchRequest
-	(*MirrorState)(nil),               // 29: understudy.cachesync.v1.MirrorState
-	(*WatchResponse)(nil),             // 30: understudy.cachesync.v1.WatchResponse
-	(*StatusRequest)(nil),             // 31: understudy.cachesync.v1.StatusRequest
-	(*PeerStatus)(nil),                // 32: understudy.cachesync.v1.PeerStatus
-	(*StatusResponse)(nil),            // 33: understudy.cachesync.v1.StatusResponse
-	(*ShutdownRequest)(nil),           // 34: understudy.cachesync.v1.ShutdownRequest
-	(*ShutdownResponse)(nil),          // 35: understudy.cachesync.v1.ShutdownResponse
-	nil,                               // 36: understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
-	nil,                               // 37: understudy.cachesync.v1.StatusResponse.DroppedEntry
-	(*v1.Term)(nil),                   // 38: understudy.cluster.v1.Term
-	(*v11.Entry)(nil),                 // 39: understudy.mirror.v1.Entry
-	(*v1.Position)(nil),               // 40: understudy.cluster.v1.Position
-	(*v11.Op)(nil),                    // 41: understudy.mirror.v1.Op
+	(*ReceiptRequest)(nil),            // 16: understudy.cachesync.v1.ReceiptRequest
+	(*ReceiptResponse)(nil),           // 17: understudy.cachesync.v1.ReceiptResponse
+	(*RecordedRequest)(nil),           // 18: understudy.cachesync.v1.RecordedRequest
+	(*RecordedResponse)(nil),          // 19: understudy.cachesync.v1.RecordedResponse
+	(*AskRequest)(nil),                // 20: understudy.cachesync.v1.AskRequest
+	(*AskResponse)(nil),               // 21: understudy.cachesync.v1.AskResponse
+	(*QuestionsRequest)(nil),          // 22: understudy.cachesync.v1.QuestionsRequest
+	(*QuestionsResponse)(nil),         // 23: understudy.cachesync.v1.QuestionsResponse
+	(*LearnRequest)(nil),              // 24: understudy.cachesync.v1.LearnRequest
+	(*LearnResponse)(nil),             // 25: understudy.cachesync.v1.LearnResponse
+	(*FollowRequest)(nil),             // 26: understudy.cachesync.v1.FollowRequest
+	(*FollowResponse)(nil),            // 27: understudy.cachesync.v1.FollowResponse
+	(*CommitRequest)(nil),             // 28: understudy.cachesync.v1.CommitRequest
+	(*CommitResponse)(nil),            // 29: understudy.cachesync.v1.CommitResponse
+	(*WatchRequest)(nil),              // 30: understudy.cachesync.v1.WatchRequest
+	(*MirrorState)(nil),               // 31: understudy.cachesync.v1.MirrorState
+	(*WatchResponse)(nil),             // 32: understudy.cachesync.v1.WatchResponse
+	(*StatusRequest)(nil),             // 33: understudy.cachesync.v1.StatusRequest
+	(*PeerStatus)(nil),                // 34: understudy.cachesync.v1.PeerStatus
+	(*StatusResponse)(nil),            // 35: understudy.cachesync.v1.StatusResponse
+	(*ShutdownRequest)(nil),           // 36: understudy.cachesync.v1.ShutdownRequest
+	(*ShutdownResponse)(nil),          // 37: understudy.cachesync.v1.ShutdownResponse
+	nil,                               // 38: understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
+	nil,                               // 39: understudy.cachesync.v1.StatusResponse.DroppedEntry
+	(*v1.Term)(nil),                   // 40: understudy.cluster.v1.Term
+	(*v11.Entry)(nil),                 // 41: understudy.mirror.v1.Entry
+	(*v1.Position)(nil),               // 42: understudy.cluster.v1.Position
+	(*v11.Op)(nil),                    // 43: understudy.mirror.v1.Op
 }
 var file_understudy_cachesync_v1_cachesync_proto_depIdxs = []int32{
-	36, // 0: understudy.cachesync.v1.ConfigureRequest.properties:type_name -> understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
-	38, // 1: understudy.cachesync.v1.LeadRequest.term:type_name -> understudy.cluster.v1.Term
-	39, // 2: understudy.cachesync.v1.LeadResponse.entries:type_name -> understudy.mirror.v1.Entry
-	40, // 3: understudy.cachesync.v1.LeadResponse.sealed:type_name -> understudy.cluster.v1.Position
-	38, // 4: understudy.cachesync.v1.LeadResponse.ended:type_name -> understudy.cluster.v1.Term
-	39, // 5: understudy.cachesync.v1.AdoptedResponse.entries:type_name -> understudy.mirror.v1.Entry
+	38, // 0: understudy.cachesync.v1.ConfigureRequest.properties:type_name -> understudy.cachesync.v1.ConfigureRequest.PropertiesEntry
+	40, // 1: understudy.cachesync.v1.LeadRequest.term:type_name -> understudy.cluster.v1.Term
+	41, // 2: understudy.cachesync.v1.LeadResponse.entries:type_name -> understudy.mirror.v1.Entry
+	42, // 3: understudy.cachesync.v1.LeadResponse.sealed:type_name -> understudy.cluster.v1.Position
+	40, // 4: understudy.cachesync.v1.LeadResponse.ended:type_name -> understudy.cluster.v1.Term
+	41, // 5: understudy.cachesync.v1.AdoptedResponse.entries:type_name -> understudy.mirror.v1.Entry
 	9,  // 6: understudy.cachesync.v1.FinishedElsewhereResponse.in_flight:type_name -> understudy.cachesync.v1.FinishedMessage
 	9,  // 7: understudy.cachesync.v1.FinishedElsewhereResponse.twice:type_name -> understudy.cachesync.v1.FinishedMessage
-	40, // 8: understudy.cachesync.v1.FinishedMessage.position:type_name -> understudy.cluster.v1.Position
+	42, // 8: understudy.cachesync.v1.FinishedMessage.position:type_name -> understudy.cluster.v1.Position
 	12, // 9: understudy.cachesync.v1.EntriesResponse.entries:type_name -> understudy.cachesync.v1.ListedEntry
-	29, // 10: understudy.cachesync.v1.EntriesResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	39, // 11: understudy.cachesync.v1.ListedEntry.entry:type_name -> understudy.mirror.v1.Entry
-	40, // 12: understudy.cachesync.v1.HeldMessages.position:type_name -> understudy.cluster.v1.Position
+	31, // 10: understudy.cachesync.v1.EntriesResponse.state:type_name -> understudy.cachesync.v1.MirrorState
+	41, // 11: understudy.cachesync.v1.ListedEntry.entry:type_name -> understudy.mirror.v1.Entry
+	42, // 12: understudy.cachesync.v1.HeldMessages.position:type_name -> understudy.cluster.v1.Position
 	13, // 13: understudy.cachesync.v1.FinishedRequest.before:type_name -> understudy.cachesync.v1.HeldMessages
 	13, // 14: understudy.cachesync.v1.FinishedResponse.held:type_name -> understudy.cachesync.v1.HeldMessages
-	38, // 15: understudy.cachesync.v1.RecordedRequest.term:type_name -> understudy.cluster.v1.Term
-	38, // 16: understudy.cachesync.v1.FollowResponse.refused_by:type_name -> understudy.cluster.v1.Term
-	38, // 17: understudy.cachesync.v1.CommitRequest.term:type_name -> understudy.cluster.v1.Term
-	41, // 18: understudy.cachesync.v1.CommitRequest.op:type_name -> understudy.mirror.v1.Op
+	40, // 15: understudy.cachesync.v1.RecordedRequest.term:type_name -> understudy.cluster.v1.Term
+	40, // 16: understudy.cachesync.v1.FollowResponse.refused_by:type_name -> understudy.cluster.v1.Term
+	40, // 17: understudy.cachesync.v1.CommitRequest.term:type_name -> understudy.cluster.v1.Term
+	43, // 18: understudy.cachesync.v1.CommitRequest.op:type_name -> understudy.mirror.v1.Op
 	0,  // 19: understudy.cachesync.v1.CommitResponse.result:type_name -> understudy.cachesync.v1.CommitResult
-	40, // 20: understudy.cachesync.v1.MirrorState.position:type_name -> understudy.cluster.v1.Position
-	38, // 21: understudy.cachesync.v1.MirrorState.refused_by:type_name -> understudy.cluster.v1.Term
-	38, // 22: understudy.cachesync.v1.MirrorState.set_term:type_name -> understudy.cluster.v1.Term
-	29, // 23: understudy.cachesync.v1.WatchResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	40, // 24: understudy.cachesync.v1.PeerStatus.acknowledged:type_name -> understudy.cluster.v1.Position
-	29, // 25: understudy.cachesync.v1.StatusResponse.state:type_name -> understudy.cachesync.v1.MirrorState
-	32, // 26: understudy.cachesync.v1.StatusResponse.peers:type_name -> understudy.cachesync.v1.PeerStatus
-	37, // 27: understudy.cachesync.v1.StatusResponse.dropped:type_name -> understudy.cachesync.v1.StatusResponse.DroppedEntry
+	42, // 20: understudy.cachesync.v1.MirrorState.position:type_name -> understudy.cluster.v1.Position
+	40, // 21: understudy.cachesync.v1.MirrorState.refused_by:type_name -> understudy.cluster.v1.Term
+	40, // 22: understudy.cachesync.v1.MirrorState.set_term:type_name -> understudy.cluster.v1.Term
+	31, // 23: understudy.cachesync.v1.WatchResponse.state:type_name -> understudy.cachesync.v1.MirrorState
+	42, // 24: understudy.cachesync.v1.PeerStatus.acknowledged:type_name -> understudy.cluster.v1.Position
+	31, // 25: understudy.cachesync.v1.StatusResponse.state:type_name -> understudy.cachesync.v1.MirrorState
+	34, // 26: understudy.cachesync.v1.StatusResponse.peers:type_name -> understudy.cachesync.v1.PeerStatus
+	39, // 27: understudy.cachesync.v1.StatusResponse.dropped:type_name -> understudy.cachesync.v1.StatusResponse.DroppedEntry
 	1,  // 28: understudy.cachesync.v1.CacheSyncService.Configure:input_type -> understudy.cachesync.v1.ConfigureRequest
 	3,  // 29: understudy.cachesync.v1.CacheSyncService.Lead:input_type -> understudy.cachesync.v1.LeadRequest
-	24, // 30: understudy.cachesync.v1.CacheSyncService.Follow:input_type -> understudy.cachesync.v1.FollowRequest
-	26, // 31: understudy.cachesync.v1.CacheSyncService.Commit:input_type -> understudy.cachesync.v1.CommitRequest
-	28, // 32: understudy.cachesync.v1.CacheSyncService.Watch:input_type -> understudy.cachesync.v1.WatchRequest
-	31, // 33: understudy.cachesync.v1.CacheSyncService.Status:input_type -> understudy.cachesync.v1.StatusRequest
+	26, // 30: understudy.cachesync.v1.CacheSyncService.Follow:input_type -> understudy.cachesync.v1.FollowRequest
+	28, // 31: understudy.cachesync.v1.CacheSyncService.Commit:input_type -> understudy.cachesync.v1.CommitRequest
+	30, // 32: understudy.cachesync.v1.CacheSyncService.Watch:input_type -> understudy.cachesync.v1.WatchRequest
+	33, // 33: understudy.cachesync.v1.CacheSyncService.Status:input_type -> understudy.cachesync.v1.StatusRequest
 	5,  // 34: understudy.cachesync.v1.CacheSyncService.Adopted:input_type -> understudy.cachesync.v1.AdoptedRequest
 	7,  // 35: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:input_type -> understudy.cachesync.v1.FinishedElsewhereRequest
 	10, // 36: understudy.cachesync.v1.CacheSyncService.Entries:input_type -> understudy.cachesync.v1.EntriesRequest
 	14, // 37: understudy.cachesync.v1.CacheSyncService.Finished:input_type -> understudy.cachesync.v1.FinishedRequest
-	16, // 38: understudy.cachesync.v1.CacheSyncService.Recorded:input_type -> understudy.cachesync.v1.RecordedRequest
-	18, // 39: understudy.cachesync.v1.CacheSyncService.Ask:input_type -> understudy.cachesync.v1.AskRequest
-	20, // 40: understudy.cachesync.v1.CacheSyncService.Questions:input_type -> understudy.cachesync.v1.QuestionsRequest
-	22, // 41: understudy.cachesync.v1.CacheSyncService.Learn:input_type -> understudy.cachesync.v1.LearnRequest
-	34, // 42: understudy.cachesync.v1.CacheSyncService.Shutdown:input_type -> understudy.cachesync.v1.ShutdownRequest
-	2,  // 43: understudy.cachesync.v1.CacheSyncService.Configure:output_type -> understudy.cachesync.v1.ConfigureResponse
-	4,  // 44: understudy.cachesync.v1.CacheSyncService.Lead:output_type -> understudy.cachesync.v1.LeadResponse
-	25, // 45: understudy.cachesync.v1.CacheSyncService.Follow:output_type -> understudy.cachesync.v1.FollowResponse
-	27, // 46: understudy.cachesync.v1.CacheSyncService.Commit:output_type -> understudy.cachesync.v1.CommitResponse
-	30, // 47: understudy.cachesync.v1.CacheSyncService.Watch:output_type -> understudy.cachesync.v1.WatchResponse
-	33, // 48: understudy.cachesync.v1.CacheSyncService.Status:output_type -> understudy.cachesync.v1.StatusResponse
-	6,  // 49: understudy.cachesync.v1.CacheSyncService.Adopted:output_type -> understudy.cachesync.v1.AdoptedResponse
-	8,  // 50: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:output_type -> understudy.cachesync.v1.FinishedElsewhereResponse
-	11, // 51: understudy.cachesync.v1.CacheSyncService.Entries:output_type -> understudy.cachesync.v1.EntriesResponse
-	15, // 52: understudy.cachesync.v1.CacheSyncService.Finished:output_type -> understudy.cachesync.v1.FinishedResponse
-	17, // 53: understudy.cachesync.v1.CacheSyncService.Recorded:output_type -> understudy.cachesync.v1.RecordedResponse
-	19, // 54: understudy.cachesync.v1.CacheSyncService.Ask:output_type -> understudy.cachesync.v1.AskResponse
-	21, // 55: understudy.cachesync.v1.CacheSyncService.Questions:output_type -> understudy.cachesync.v1.QuestionsResponse
-	23, // 56: understudy.cachesync.v1.CacheSyncService.Learn:output_type -> understudy.cachesync.v1.LearnResponse
-	35, // 57: understudy.cachesync.v1.CacheSyncService.Shutdown:output_type -> understudy.cachesync.v1.ShutdownResponse
-	43, // [43:58] is the sub-list for method output_type
-	28, // [28:43] is the sub-list for method input_type
+	16, // 38: understudy.cachesync.v1.CacheSyncService.Receipt:input_type -> understudy.cachesync.v1.ReceiptRequest
+	18, // 39: understudy.cachesync.v1.CacheSyncService.Recorded:input_type -> understudy.cachesync.v1.RecordedRequest
+	20, // 40: understudy.cachesync.v1.CacheSyncService.Ask:input_type -> understudy.cachesync.v1.AskRequest
+	22, // 41: understudy.cachesync.v1.CacheSyncService.Questions:input_type -> understudy.cachesync.v1.QuestionsRequest
+	24, // 42: understudy.cachesync.v1.CacheSyncService.Learn:input_type -> understudy.cachesync.v1.LearnRequest
+	36, // 43: understudy.cachesync.v1.CacheSyncService.Shutdown:input_type -> understudy.cachesync.v1.ShutdownRequest
+	2,  // 44: understudy.cachesync.v1.CacheSyncService.Configure:output_type -> understudy.cachesync.v1.ConfigureResponse
+	4,  // 45: understudy.cachesync.v1.CacheSyncService.Lead:output_type -> understudy.cachesync.v1.LeadResponse
+	27, // 46: understudy.cachesync.v1.CacheSyncService.Follow:output_type -> understudy.cachesync.v1.FollowResponse
+	29, // 47: understudy.cachesync.v1.CacheSyncService.Commit:output_type -> understudy.cachesync.v1.CommitResponse
+	32, // 48: understudy.cachesync.v1.CacheSyncService.Watch:output_type -> understudy.cachesync.v1.WatchResponse
+	35, // 49: understudy.cachesync.v1.CacheSyncService.Status:output_type -> understudy.cachesync.v1.StatusResponse
+	6,  // 50: understudy.cachesync.v1.CacheSyncService.Adopted:output_type -> understudy.cachesync.v1.AdoptedResponse
+	8,  // 51: understudy.cachesync.v1.CacheSyncService.FinishedElsewhere:output_type -> understudy.cachesync.v1.FinishedElsewhereResponse
+	11, // 52: understudy.cachesync.v1.CacheSyncService.Entries:output_type -> understudy.cachesync.v1.EntriesResponse
+	15, // 53: understudy.cachesync.v1.CacheSyncService.Finished:output_type -> understudy.cachesync.v1.FinishedResponse
+	17, // 54: understudy.cachesync.v1.CacheSyncService.Receipt:output_type -> understudy.cachesync.v1.ReceiptResponse
+	19, // 55: understudy.cachesync.v1.CacheSyncService.Recorded:output_type -> understudy.cachesync.v1.RecordedResponse
+	21, // 56: understudy.cachesync.v1.CacheSyncService.Ask:output_type -> understudy.cachesync.v1.AskResponse
+	23, // 57: understudy.cachesync.v1.CacheSyncService.Questions:output_type -> understudy.cachesync.v1.QuestionsResponse
+	25, // 58: understudy.cachesync.v1.CacheSyncService.Learn:output_type -> understudy.cachesync.v1.LearnResponse
+	37, // 59: understudy.cachesync.v1.CacheSyncService.Shutdown:output_type -> understudy.cachesync.v1.ShutdownResponse
+	44, // [44:60] is the sub-list for method output_type
+	28, // [28:44] is the sub-list for method input_type
 	28, // [28:28] is the sub-list for extension type_name
 	28, // [28:28] is the sub-list for extension extendee
 	0,  // [0:28] is the sub-list for field type_name
@@ -2497,14 +2596,14 @@ func file_understudy_cachesync_v1_cachesync_proto_init() {
 	if File_understudy_cachesync_v1_cachesync_proto != nil {
 		return
 	}
-	file_understudy_cachesync_v1_cachesync_proto_msgTypes[32].OneofWrappers = []any{}
+	file_understudy_cachesync_v1_cachesync_proto_msgTypes[34].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_cachesync_v1_cachesync_proto_rawDesc), len(file_understudy_cachesync_v1_cachesync_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   37,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

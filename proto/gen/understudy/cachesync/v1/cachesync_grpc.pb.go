@@ -31,6 +31,7 @@ const (
 	CacheSyncService_FinishedElsewhere_FullMethodName = "/understudy.cachesync.v1.CacheSyncService/FinishedElsewhere"
 	CacheSyncService_Entries_FullMethodName           = "/understudy.cachesync.v1.CacheSyncService/Entries"
 	CacheSyncService_Finished_FullMethodName          = "/understudy.cachesync.v1.CacheSyncService/Finished"
+	CacheSyncService_Receipt_FullMethodName           = "/understudy.cachesync.v1.CacheSyncService/Receipt"
 	CacheSyncService_Recorded_FullMethodName          = "/understudy.cachesync.v1.CacheSyncService/Recorded"
 	CacheSyncService_Ask_FullMethodName               = "/understudy.cachesync.v1.CacheSyncService/Ask"
 	CacheSyncService_Questions_FullMethodName         = "/understudy.cachesync.v1.CacheSyncService/Questions"
@@ -66,6 +67,8 @@ type CacheSyncServiceClient interface {
 	Entries(ctx context.Context, in *EntriesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[EntriesResponse], error)
 	// Finished says which of the host's failed messages have come to their end, as far as this node's own table knows, whatever its role.
 	Finished(ctx context.Context, in *FinishedRequest, opts ...grpc.CallOption) (*FinishedResponse, error)
+	// Receipt returns the receipt of a finished message from this node's own table.
+	Receipt(ctx context.Context, in *ReceiptRequest, opts ...grpc.CallOption) (*ReceiptResponse, error)
 	// Recorded says that the in-sync sets of a term up to a version are recorded where the election looks.
 	Recorded(ctx context.Context, in *RecordedRequest, opts ...grpc.CallOption) (*RecordedResponse, error)
 	// Ask gives a question to the host of another node, by the connection of the mirrors, and returns its answer.
@@ -234,6 +237,16 @@ func (c *cacheSyncServiceClient) Finished(ctx context.Context, in *FinishedReque
 	return out, nil
 }
 
+func (c *cacheSyncServiceClient) Receipt(ctx context.Context, in *ReceiptRequest, opts ...grpc.CallOption) (*ReceiptResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReceiptResponse)
+	err := c.cc.Invoke(ctx, CacheSyncService_Receipt_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *cacheSyncServiceClient) Recorded(ctx context.Context, in *RecordedRequest, opts ...grpc.CallOption) (*RecordedResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RecordedResponse)
@@ -315,6 +328,8 @@ type CacheSyncServiceServer interface {
 	Entries(*EntriesRequest, grpc.ServerStreamingServer[EntriesResponse]) error
 	// Finished says which of the host's failed messages have come to their end, as far as this node's own table knows, whatever its role.
 	Finished(context.Context, *FinishedRequest) (*FinishedResponse, error)
+	// Receipt returns the receipt of a finished message from this node's own table.
+	Receipt(context.Context, *ReceiptRequest) (*ReceiptResponse, error)
 	// Recorded says that the in-sync sets of a term up to a version are recorded where the election looks.
 	Recorded(context.Context, *RecordedRequest) (*RecordedResponse, error)
 	// Ask gives a question to the host of another node, by the connection of the mirrors, and returns its answer.
@@ -364,6 +379,9 @@ func (UnimplementedCacheSyncServiceServer) Entries(*EntriesRequest, grpc.ServerS
 }
 func (UnimplementedCacheSyncServiceServer) Finished(context.Context, *FinishedRequest) (*FinishedResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Finished not implemented")
+}
+func (UnimplementedCacheSyncServiceServer) Receipt(context.Context, *ReceiptRequest) (*ReceiptResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Receipt not implemented")
 }
 func (UnimplementedCacheSyncServiceServer) Recorded(context.Context, *RecordedRequest) (*RecordedResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Recorded not implemented")
@@ -535,6 +553,24 @@ func _CacheSyncService_Finished_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _CacheSyncService_Receipt_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReceiptRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CacheSyncServiceServer).Receipt(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: CacheSyncService_Receipt_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CacheSyncServiceServer).Receipt(ctx, req.(*ReceiptRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _CacheSyncService_Recorded_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(RecordedRequest)
 	if err := dec(in); err != nil {
@@ -636,6 +672,10 @@ var CacheSyncService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Finished",
 			Handler:    _CacheSyncService_Finished_Handler,
+		},
+		{
+			MethodName: "Receipt",
+			Handler:    _CacheSyncService_Receipt_Handler,
 		},
 		{
 			MethodName: "Recorded",

@@ -272,8 +272,10 @@ type Op struct {
 	// The writer's wall clock; the table has no clock of its own.
 	TimeUnixMillis int64  `protobuf:"varint,7,opt,name=time_unix_millis,json=timeUnixMillis,proto3" json:"time_unix_millis,omitempty"`
 	Reason         string `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// With RECEIVED and ELSEWHERE: see Entry.receipt. RECEIVED of a message in flight replaces its receipt, and changes nothing else.
+	Receipt       string `protobuf:"bytes,9,opt,name=receipt,proto3" json:"receipt,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Op) Reset() {
@@ -362,6 +364,13 @@ func (x *Op) GetReason() string {
 	return ""
 }
 
+func (x *Op) GetReceipt() string {
+	if x != nil {
+		return x.Receipt
+	}
+	return ""
+}
+
 // Entry is one message in flight.
 type Entry struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -385,8 +394,10 @@ type Entry struct {
 	Released bool `protobuf:"varint,12,opt,name=released,proto3" json:"released,omitempty"`
 	// ELSEWHERE came: there is nothing left to do for it but DONE.
 	FinishedElsewhere bool `protobuf:"varint,13,opt,name=finished_elsewhere,json=finishedElsewhere,proto3" json:"finished_elsewhere,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// A short text of the host that stays with the id, also in the dedupe window. Versions up to 0.2.0 drop it.
+	Receipt       string `protobuf:"bytes,14,opt,name=receipt,proto3" json:"receipt,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Entry) Reset() {
@@ -508,6 +519,13 @@ func (x *Entry) GetFinishedElsewhere() bool {
 		return x.FinishedElsewhere
 	}
 	return false
+}
+
+func (x *Entry) GetReceipt() string {
+	if x != nil {
+		return x.Receipt
+	}
+	return ""
 }
 
 // LogEntry is one change in the order of the log.
@@ -842,7 +860,9 @@ type Done struct {
 	// The log position of DONE, or of ELSEWHERE.
 	Position *v1.Position `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
 	// Another node has finished it.
-	Elsewhere     bool `protobuf:"varint,4,opt,name=elsewhere,proto3" json:"elsewhere,omitempty"`
+	Elsewhere bool `protobuf:"varint,4,opt,name=elsewhere,proto3" json:"elsewhere,omitempty"`
+	// The last receipt of its entry.
+	Receipt       string `protobuf:"bytes,5,opt,name=receipt,proto3" json:"receipt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -903,6 +923,13 @@ func (x *Done) GetElsewhere() bool {
 		return x.Elsewhere
 	}
 	return false
+}
+
+func (x *Done) GetReceipt() string {
+	if x != nil {
+		return x.Receipt
+	}
+	return ""
 }
 
 // SnapshotChunk is a part of a table. Parts come in order; the last one says so and carries the position.
@@ -1799,7 +1826,7 @@ const file_understudy_mirror_v1_mirror_proto_rawDesc = "" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x1a\n" +
 	"\bquestion\x18\x03 \x01(\fR\bquestion\"%\n" +
 	"\vAskResponse\x12\x16\n" +
-	"\x06answer\x18\x01 \x01(\fR\x06answer\"\x8c\x02\n" +
+	"\x06answer\x18\x01 \x01(\fR\x06answer\"\xa6\x02\n" +
 	"\x02Op\x120\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1c.understudy.mirror.v1.OpKindR\x04kind\x12\x1d\n" +
 	"\n" +
@@ -1811,7 +1838,8 @@ const file_understudy_mirror_v1_mirror_proto_rawDesc = "" +
 	"\vhas_payload\x18\x06 \x01(\bR\n" +
 	"hasPayload\x12(\n" +
 	"\x10time_unix_millis\x18\a \x01(\x03R\x0etimeUnixMillis\x12\x16\n" +
-	"\x06reason\x18\b \x01(\tR\x06reason\"\x9e\x04\n" +
+	"\x06reason\x18\b \x01(\tR\x06reason\x12\x18\n" +
+	"\areceipt\x18\t \x01(\tR\areceipt\"\xb8\x04\n" +
 	"\x05Entry\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x1f\n" +
@@ -1828,7 +1856,8 @@ const file_understudy_mirror_v1_mirror_proto_rawDesc = "" +
 	" \x01(\bR\x11possibleDuplicate\x129\n" +
 	"\aarrival\x18\v \x01(\v2\x1f.understudy.cluster.v1.PositionR\aarrival\x12\x1a\n" +
 	"\breleased\x18\f \x01(\bR\breleased\x12-\n" +
-	"\x12finished_elsewhere\x18\r \x01(\bR\x11finishedElsewhere\"q\n" +
+	"\x12finished_elsewhere\x18\r \x01(\bR\x11finishedElsewhere\x12\x18\n" +
+	"\areceipt\x18\x0e \x01(\tR\areceipt\"q\n" +
 	"\bLogEntry\x12;\n" +
 	"\bposition\x18\x01 \x01(\v2\x1f.understudy.cluster.v1.PositionR\bposition\x12(\n" +
 	"\x02op\x18\x02 \x01(\v2\x18.understudy.mirror.v1.OpR\x02op\"\xa6\x01\n" +
@@ -1853,13 +1882,14 @@ const file_understudy_mirror_v1_mirror_proto_rawDesc = "" +
 	"\x11alone_after_nanos\x18\x04 \x01(\x03R\x0faloneAfterNanos\"m\n" +
 	"\x05Seals\x123\n" +
 	"\x04ends\x18\x01 \x03(\v2\x1f.understudy.cluster.v1.PositionR\x04ends\x12/\n" +
-	"\x04from\x18\x02 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04from\"\xaa\x01\n" +
+	"\x04from\x18\x02 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04from\"\xc4\x01\n" +
 	"\x04Done\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12(\n" +
 	"\x10time_unix_millis\x18\x02 \x01(\x03R\x0etimeUnixMillis\x12;\n" +
 	"\bposition\x18\x03 \x01(\v2\x1f.understudy.cluster.v1.PositionR\bposition\x12\x1c\n" +
-	"\telsewhere\x18\x04 \x01(\bR\telsewhere\"\x90\x02\n" +
+	"\telsewhere\x18\x04 \x01(\bR\telsewhere\x12\x18\n" +
+	"\areceipt\x18\x05 \x01(\tR\areceipt\"\x90\x02\n" +
 	"\rSnapshotChunk\x125\n" +
 	"\aentries\x18\x01 \x03(\v2\x1b.understudy.mirror.v1.EntryR\aentries\x12.\n" +
 	"\x04done\x18\x02 \x03(\v2\x1a.understudy.mirror.v1.DoneR\x04done\x12\x14\n" +
