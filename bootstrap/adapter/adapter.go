@@ -142,6 +142,7 @@ func (a *Adapter) Start(ctx context.Context, with Run) error {
 	defer context.AfterFunc(r.ctx, func() { cancel(ErrGateShut) })()
 
 	inFlight := r.takeMarks(with.InFlight)
+	r.offerMemory(a.builder.factory)
 	units := a.units()
 	for _, u := range units {
 		if r.stopMarks[u.cfg.ID] {

@@ -120,7 +120,7 @@ func (b *builder) workflow(channel *node, cfg *WorkflowConfig, handlers []*error
 		w.source = b.source(w)
 	}
 	w.gathers = b.traits(cfg.Producer).Gathers
-	w.rewinds = w.mayRewind()
+	w.rewinds, w.exposure = w.mayRewind(), b.exposure(w)
 	return w
 }
 
@@ -222,7 +222,7 @@ func (b *builder) onError(parent *node, cfg *ErrorHandler) []*errorHandler {
 	case cfg.Pass:
 		return []*errorHandler{{word: wordPass}}
 	}
-	return []*errorHandler{{producer: b.producer(parent, cfg.Spec), at: cfg.Spec.Path, answers: b.traits(cfg.Spec).Answers}}
+	return []*errorHandler{{producer: b.producer(parent, cfg.Spec), spec: cfg.Spec, answers: b.traits(cfg.Spec).Answers}}
 }
 
 // errorPolicy returns the policy for a workflow's failed messages. all are the on-errors of the file, the nearest first.

@@ -21,6 +21,8 @@ type Failed struct {
 	Term string
 	// PossibleDuplicate: a receiver may have the message, or a part of it.
 	PossibleDuplicate bool
+	// Receipt lets the engine recognize a repeat of the message; the store keeps it as it is.
+	Receipt string
 	// Payload is the message as the Codec has encoded it; nil in a list.
 	Payload []byte
 	// Bytes is the size of what is kept.

@@ -91,6 +91,16 @@ func (f *flights) await(id string, interrupt func()) {
 	}
 }
 
+// digestOf returns the digest of the message that a worker has under this id; "" if there is none.
+func (f *flights) digestOf(id string) string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if m := f.open[id].carried; m != nil {
+		return m.digest
+	}
+	return ""
+}
+
 // markDuplicate notes that a receiver may have the message of a flight. It reports whether there is such a flight.
 func (f *flights) markDuplicate(id string) bool {
 	f.mu.Lock()

@@ -156,6 +156,13 @@ func (s *idleMessages) statusOf(id string) idleStatus {
 	return s.entries[id].status
 }
 
+// receiptOf returns the receipt of a message; "" for an unknown id.
+func (s *idleMessages) receiptOf(id string) receipt {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return receipt(s.entries[id].Receipt)
+}
+
 // payloadOf returns the payload of a message; nil for an unknown id, and for a message that the store has.
 func (s *idleMessages) payloadOf(id string) []byte {
 	s.mu.Lock()

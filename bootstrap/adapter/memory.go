@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// memoryPrefix begins the ids of the marks that hold what consumers remember; the consumer's path follows.
+// memoryPrefix begins the ids of the marks that hold what components remember; the component's path follows.
 const memoryPrefix = markPrefix + "memory/"
 
-// Memory is a short text for each consumer, under its path, that the next master gets through the mirror. It is safe for concurrent
+// Memory is a short text for each component, under its path, that the next master gets through the mirror. It is safe for concurrent
 // use.
 type Memory struct {
 	run   *run
@@ -24,6 +24,25 @@ func MemoryIn(ctx context.Context) *Memory {
 	m, _ := ctx.Value(memoryKey{}).(*Memory)
 	return m
 }
+
+// MemoryUser is a Factory whose components need the Memory outside of Consumer.Open. It is found by assertion.
+type MemoryUser interface {
+	// UseMemory is called at the start of each term, with nil if there is no mirror. It applies to the factories of later reloads, too.
+	UseMemory(memory *Memory)
+}
+
+// offerMemory calls UseMemory.
+func (r *run) offerMemory(factory Factory) {
+	if user, is := factory.(MemoryUser); is && r.Unmirrored {
+		user.UseMemory(nil)
+	} else if is {
+		user.UseMemory(&r.memory)
+	}
+}
+
+// Forms returns the newest forms that every node understands. Version b8ea75b takes a remembered text for a message of an unknown
+// workflow.
+func (m *Memory) Forms() Forms { return m.run.understood() }
 
 // Vacancy is the time before a takeover in which no node is known to have worked.
 type Vacancy struct {

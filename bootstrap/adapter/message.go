@@ -79,6 +79,9 @@ type origin struct {
 	arrived time.Time
 	// settle ends the delivery; nil if there is none, or no longer.
 	settle func(context.Context, error) error
+	// digest is Delivery.Digest; it does not change while the message is in flights. receipt is what the mirror keeps with the id.
+	digest  string
+	receipt receipt
 	// fault is Delivery.Fault.
 	fault error
 	// noRedelivery says that no source will deliver the message again, so the engine has to finish it. resumed says that it continues
@@ -306,6 +309,9 @@ func (l *loop) mirrorStep(m *message, s *serviceStep, now []byte) error {
 
 // finish records that the message is done: in the mirror first, then at the source.
 func (l *loop) finish(m *message) error {
+	if err := l.recordResult(m); err != nil {
+		return err
+	}
 	m.worker.lookAhead()
 	m.stepWatch.fresh = m.stepWatch.fresh && l.run.Unmirrored
 	l.markParents(m.id)

@@ -30,7 +30,7 @@ func (l *loop) acknowledge(m *message) bool {
 		ctx, cancel = context.WithTimeout(l.run.ctx, l.run.options.Grace/4)
 		defer cancel()
 	}
-	if err := m.settleDelivery(ctx, m.senderError); err != nil {
+	if err := m.settleDelivery(ctx, l.explain(m.senderError)); err != nil {
 		l.workflow.counters.failure(err)
 		l.workflow.log.Warn("the source could not be told that a message is done", "message-id", m.id, "error", err)
 	}
@@ -190,7 +190,7 @@ func (l *loop) entryWithoutPayload(m *message, state cluster.EntryState) Entry {
 	return Entry{
 		Entry: cluster.Entry{
 			MessageID: m.id, WorkflowID: l.workflow.cfg.ID, State: state, Step: textAt(m.lastStep.Load()), Received: m.arrived,
-			PossibleDuplicate: m.possibleDuplicate || m.state == stateProducing,
+			PossibleDuplicate: m.possibleDuplicate || m.state == stateProducing, Receipt: string(m.receipt),
 		},
 		produceTried: m.produceTried, mirrorBehind: m.mirrorBehind, suspect: m.suspect, parts: m.parts,
 	}
@@ -206,7 +206,7 @@ func (l *loop) settleFailed(m *message, failure error) {
 	}
 	ctx, cancel := extended(l.run.ctx, l.run.options.Grace)
 	defer cancel()
-	if err := m.settleDelivery(ctx, failure); err != nil {
+	if err := m.settleDelivery(ctx, l.explain(failure)); err != nil {
 		l.workflow.counters.failure(err)
 		l.workflow.log.Warn("a message could not be given back to its source", "message-id", m.id, "error", err)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"regexp"
 	"strconv"
 	"strings"
@@ -81,7 +80,7 @@ func (l *loop) splitOff(m *message, part Batch, number int, failure *stepError) 
 	l.noteFailure(child, failure)
 	err = l.divert(child, failure)
 	if child.senderError != nil && m.senderError == nil {
-		m.senderError = fmt.Errorf("part %d has failed, though the others may have come to their end: %w", number, child.senderError)
+		m.senderError = &partError{number: number, err: child.senderError}
 	}
 	switch {
 	case err == nil:

@@ -59,6 +59,9 @@ type Delivery struct {
 	// and the engine gives a new UUID.
 	MessageID string
 	Batch     Batch
+	// Digest, if not empty, is a short line of text that stands for the content. A delivery with a known MessageID and another Digest is no
+	// repeat, and is settled with ErrIDReused. A repeat is settled with the result of the first delivery.
+	Digest string
 	// Fault, if not nil, is why the message must not be processed without a decision of the operator. The message fails with it before
 	// its first step, and goes to the on-error like any other.
 	Fault error
@@ -324,6 +327,8 @@ type Run struct {
 	InFlight []Entry
 	// Finished reports whether the mirror remembers a message as done, and changes nothing. nil means that it remembers none.
 	Finished func(ctx context.Context, messageID string) (bool, error)
+	// Receipt returns the receipt of a message that the mirror remembers as done; "" if it has none. nil means that it keeps none.
+	Receipt func(ctx context.Context, messageID string) (string, error)
 	// VacantSince is the last sign of life of the previous master; zero if there was none. No node is known to have worked since.
 	VacantSince time.Time
 	// Succeeds says that another node led last. That node may have finished messages of this node's store so long ago that the mirror

@@ -281,6 +281,7 @@ func (l *loop) produceOnce(m *message, p *producerStep, cause *stepError) (err e
 	}
 	if cause != nil {
 		b.ClearErr()
+		dropCredentials(b, l.workflow.exposure.readOnError)
 		b.SetMeta(MetaError, cause.reason())
 		b.SetMeta(MetaErrorStep, cause.step)
 	}

@@ -46,6 +46,10 @@ func (l *loop) drainConsumer(jobs chan<- job) {
 func (l *loop) dispatch(jobs chan<- job, delivery *Delivery) bool {
 	l.workflow.counters.received.Add(1)
 	l.workflow.counters.hour.add(time.Now())
+	if l.rejectIfReused(delivery.MessageID, delivery.Digest, delivery.Settle) { // without waiting for a worker
+		delivery.Memory.Release()
+		return true
+	}
 	l.run.idle.arrive(delivery.MessageID)
 	blocked := l.leftDelivery && l.workflow.cfg.Pool == 1 // this delivery must not overtake the one that was left
 	if !blocked && l.handOut(jobs, job{delivery: delivery}) {

@@ -44,6 +44,21 @@ func (l *loop) retryPauses() *backoff.ExponentialBackOff {
 	return wait
 }
 
+// Postponing is the failure of a step whose receiver has said when to try again. It is found by assertion.
+type Postponing interface {
+	error
+	// RetryAfter returns how long to wait from now on. The component has bounded it.
+	RetryAfter() time.Duration
+}
+
+// RetryAfter returns the least pause before a step that has failed with this error is tried again.
+func RetryAfter(err error) time.Duration {
+	if postponing, is := errors.AsType[Postponing](err); is {
+		return postponing.RetryAfter()
+	}
+	return 0
+}
+
 // pauseAfter logs a failure and waits before the step is tried again. It returns an error if there will be no retry. For cause see
 // produce. wait is made at the first pause.
 func (l *loop) pauseAfter(m *message, failure, cause *stepError, wait **backoff.ExponentialBackOff) error {
@@ -51,7 +66,7 @@ func (l *loop) pauseAfter(m *message, failure, cause *stepError, wait **backoff.
 		*wait = l.retryPauses()
 	}
 	l.workflow.counters.failure(failure)
-	pause := (*wait).NextBackOff()
+	pause := max((*wait).NextBackOff(), RetryAfter(failure))
 	what, known := "the service failed, trying again", error(failure)
 	if _, isService := l.workflow.stepIndex[failure.step]; !isService {
 		what, known = "the produce failed, trying again", failure.err // the status names the step already, as the producer still has the message

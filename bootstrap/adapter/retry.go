@@ -101,7 +101,7 @@ func (r idleMessage) failedMessage() FailedMessage {
 	m := FailedMessage{Held: r.status != idleStored, Mirrored: true}
 	m.Failed = Failed{
 		MessageID: r.MessageID, Workflow: r.WorkflowID, Step: r.Step, Error: r.Reason, Received: r.Received, Failed: r.Changed,
-		PossibleDuplicate: r.PossibleDuplicate, Payload: r.Payload, Bytes: int64(len(r.Payload)),
+		PossibleDuplicate: r.PossibleDuplicate, Payload: r.Payload, Bytes: int64(len(r.Payload)), Receipt: r.Receipt,
 	}
 	if r.Changed.IsZero() {
 		m.Failed.Failed = r.Received
@@ -243,7 +243,7 @@ func (r *run) retryJob(ctx context.Context, l *loop, idle idleMessage) (job, err
 		switch {
 		case err == nil:
 			j.entry = f.entry()
-			j.entry.Payload = f.Payload
+			j.entry.Payload, j.entry.Receipt = f.Payload, cmp.Or(idle.Receipt, f.Receipt)
 			j.entry.PossibleDuplicate = f.PossibleDuplicate || idle.PossibleDuplicate
 			j.retry.stored, j.retry.attempts = true, f.Attempts
 		case idle.Payload == nil:

@@ -96,7 +96,8 @@ type errorHandler struct {
 	producer *producerStep
 	// word is wordSource or wordPass for an on-error that takes nothing.
 	word string
-	at   string
+	// spec is that of the producer.
+	spec Spec
 	// answers: the producer sends an answer to the sender of the message.
 	answers bool
 }
@@ -122,7 +123,7 @@ func (h *errorHandler) path() string {
 	if h.producer == nil {
 		return wordStore
 	}
-	return h.at
+	return h.spec.Path
 }
 
 type producerStep struct {

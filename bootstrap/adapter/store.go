@@ -26,7 +26,7 @@ func (l *loop) store(m *message, failure *stepError) error {
 		return fmt.Errorf("the failed-message store cannot have it: %w", err)
 	}
 	l.run.storeScan.noteStored(m.id)
-	if err := l.run.options.Failed.Put(l.ctx, failed); err != nil {
+	if err := l.run.storeFailed(l.ctx, failed); err != nil {
 		if halted := l.halted(); halted != nil {
 			return halted
 		}
@@ -34,6 +34,9 @@ func (l *loop) store(m *message, failure *stepError) error {
 			return fmt.Errorf("the failed-message store could not take it: %w", err)
 		}
 		l.workflow.log.Error("the new failure of a stored message could not be noted", "message-id", m.id, "error", err)
+	}
+	if err := l.recordResult(m); err != nil {
+		return err
 	}
 	entry := l.entryWithoutPayload(m, cluster.EntryHeld)
 	entry.Reason, entry.Changed = failedReason(failure.step, failure.reason(), failed.Attempts), failed.Failed
@@ -56,7 +59,7 @@ func (l *loop) store(m *message, failure *stepError) error {
 func (l *loop) failedRecord(m *message, failure *stepError) (f Failed, err error) {
 	f = Failed{
 		MessageID: m.id, Channel: l.workflow.channel, Workflow: l.workflow.cfg.ID, ErrorStep: failure.step,
-		Error: failure.reason(), Received: m.arrived, Failed: time.Now(), Attempts: 1, Term: l.run.Gate.Term(),
+		Error: failure.reason(), Received: m.arrived, Failed: time.Now(), Attempts: 1, Term: l.run.Gate.Term(), Receipt: string(l.result(m)),
 		PossibleDuplicate: m.possibleDuplicate || m.state == stateProducing || m.delivered > 0 || l.run.splitParts.has(m.id),
 	}
 	if m.retry != nil {
@@ -134,6 +137,6 @@ func (a *Adapter) forgetStored(ctx context.Context, r *run, id string) {
 func (f *Failed) entry() Entry {
 	return Entry{Entry: cluster.Entry{
 		MessageID: f.MessageID, WorkflowID: f.Workflow, State: cluster.EntryHeld, Step: f.Step, Received: f.Received,
-		Changed: f.Failed, PossibleDuplicate: f.PossibleDuplicate, Reason: failedReason(f.ErrorStep, f.Error, f.Attempts),
+		Changed: f.Failed, PossibleDuplicate: f.PossibleDuplicate, Reason: failedReason(f.ErrorStep, f.Error, f.Attempts), Receipt: f.Receipt,
 	}}
 }

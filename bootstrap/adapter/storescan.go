@@ -86,7 +86,7 @@ func (r *run) storeAdopted(ctx context.Context, channel string, e Entry) {
 		return
 	}
 	adopted.Channel = channel
-	err := r.options.Failed.Put(ctx, adopted)
+	err := r.storeFailed(ctx, adopted)
 	if err != nil {
 		r.adapter.log.Error("a failed message of another node could not be stored here, the mirror alone has it",
 			"workflow", e.WorkflowID, "message-id", e.MessageID, "error", err)

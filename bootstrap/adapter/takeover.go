@@ -152,7 +152,7 @@ func (l *loop) holdEntry(ctx context.Context, e Entry, reason string) error {
 func (l *loop) resume(m *message, e Entry) {
 	l.workflow.counters.resumed.Add(1)
 	m.saved, m.arrived, m.resumed = snapshot{encoded: e.Payload}, e.Received, true
-	m.forms = l.run.adapter.codec.Forms(e.Payload)
+	m.forms, m.receipt = l.run.adapter.codec.Forms(e.Payload), receipt(e.Receipt)
 	m.become(stateReceived)
 	m.setArrival(e.Received)
 	if e.Step != "" {

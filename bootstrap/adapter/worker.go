@@ -88,7 +88,7 @@ func (w *worker) deliver(m *message, d *Delivery) {
 		d.MessageID = w.newID()
 	}
 	m.id, m.settle, m.noRedelivery = d.MessageID, d.Settle, w.loop.workflow.source.transient
-	m.fault = d.Fault
+	m.fault, m.digest = d.Fault, d.Digest
 }
 
 // newID names a message whose source has no name for it.

@@ -30,6 +30,7 @@ type workflow struct {
 	stepIndex   map[string]int
 	producer    *producerStep
 	errorPolicy errorPolicy
+	exposure    exposure
 	// counters belong to the unit, and so survive restarts.
 	counters *counters
 	// ended is when the input had ended and all of its messages were finished, in Unix nanoseconds; 0 before that.
@@ -366,7 +367,7 @@ func (l *loop) handle(j job, w *worker) {
 	m.stepWatch = m.workflowWatch.fork()
 	if j.delivery == nil {
 		// The takeover has entered the flight already.
-		m.id, m.noRedelivery = j.entry.MessageID, true
+		m.id, m.digest, m.noRedelivery = j.entry.MessageID, receipt(j.entry.Receipt).digest(), true
 		m.scope.Set(m.id, "")
 		defer l.run.flights.leave(m.id)
 		l.run.flights.carry(m, w.cancel)
@@ -396,6 +397,9 @@ func (l *loop) handle(j job, w *worker) {
 		l.accept(m, j.delivery.Batch)
 		return
 	}
+	if l.rejectIfReused(m.id, m.digest, m.settle) { // the first message may have failed since dispatch has asked
+		return
+	}
 	entry, found := l.run.idle.claim(m.id, l.workflow.cfg.ID)
 	if found != idleAwaited && found != notIdle {
 		l.countAgain(j.delivery.Batch, found)
@@ -412,7 +416,7 @@ func (l *loop) handle(j job, w *worker) {
 	case idleStored:
 		l.workflow.log.Info("a message was delivered again that is in the failed-message store", "message-id", m.id)
 		if l.workflow.source.wantsResult() {
-			m.senderError = errStored
+			m.senderError = l.storedFailure(m.id)
 		}
 		l.acknowledge(m)
 	case idleHeld:
@@ -463,10 +467,7 @@ func (l *loop) accept(m *message, batch Batch) {
 		}
 	}
 	if done {
-		l.workflow.counters.duplicates.Add(1)
-		l.workflow.counters.parts.leave(m, partRepeated, m.parts)
-		l.workflow.log.Debug("a message was delivered again that is done", "message-id", m.id)
-		l.acknowledge(m)
+		l.answerRepeat(m)
 		return
 	}
 	if m.state == stateNew {
@@ -495,6 +496,8 @@ func (l *loop) initMessage(m *message, batch Batch) (entry Entry, err error) {
 		return Entry{}, errors.New("the delivery has no content")
 	}
 	batch.SetMeta(MetaMessageID, m.id)
+	l.workflow.exposure.dropUnread(0, batch)
+	m.receipt = receipt(m.digest)
 	m.forms = l.run.understood()
 	m.first[0] = batch
 	m.batches, m.multipart = m.first[:], batch.Parts() > 1
@@ -509,5 +512,6 @@ func (l *loop) initMessage(m *message, batch Batch) (entry Entry, err error) {
 	m.setArrival(m.arrived)
 	return Entry{Entry: cluster.Entry{
 		MessageID: m.id, WorkflowID: l.workflow.cfg.ID, State: cluster.EntryReceived, Payload: m.saved.encoded, Received: m.arrived,
+		Receipt: m.digest,
 	}}, nil
 }

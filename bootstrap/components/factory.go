@@ -61,6 +61,8 @@ type Options struct {
 	Mux *httpserver.Mux
 	// StateDir is a folder of this node where components may keep what they want to remember; "" keeps nothing.
 	StateDir string
+	// TokenDir is a folder of this node for OAuth 2 refresh tokens; "" keeps none.
+	TokenDir string
 	// Secrets are hidden in errors and logs, in addition to those that the factory finds.
 	Secrets []string
 	// After is the factory of the file before, if this one is for a reload: what both files have alike goes on.
@@ -81,6 +83,8 @@ type Factory struct {
 	server *httpserver.Server
 	served string
 	mux    *httpserver.Mux
+	// clients is what the HTTP clients of this file and of the ones before have in common.
+	clients *httpclient.Shared
 	// broken is what is wrong with the resources.
 	broken error
 	// secrets are those of this file and of the one before.
@@ -113,10 +117,11 @@ func New(options Options) (*Factory, error) {
 		options.LookupEnv = os.LookupEnv
 	}
 	factory := &Factory{options: options, claims: folder.NewClaims(), mux: options.Mux, secrets: &secrets.Secrets{}}
+	factory.clients = &httpclient.Shared{TokenDir: options.TokenDir, Hide: factory.secrets.Error}
 	var before *benthos.Runtime
 	if after := options.After; after != nil {
 		factory.claims, factory.mux, factory.secrets, before = after.claims, after.mux, after.secrets, after.runtime
-		factory.options.After = nil
+		factory.clients, factory.options.After = after.clients, nil
 	}
 	factory.secrets.Add(options.Secrets...)
 	factory.secrets.LearnVariables(options.Resources, options.LookupEnv)
@@ -474,7 +479,7 @@ func (f *Factory) producer(spec adapter.Spec) (adapter.Producer, error) {
 // output makes a producer that is not of our own types, and does not gather messages.
 func (f *Factory) output(spec adapter.Spec, node *yaml.Node, served bool) (adapter.Producer, error) {
 	if options, alone := f.alone(node, "http_client", "rate_limit", "batching"); alone {
-		return httpclient.NewProducer(spec.Path, options, benthos.Files(f.options.Dir), f.options.Logger)
+		return httpclient.NewProducer(spec.Path, options, benthos.Files(f.options.Dir), f.clients, f.options.Logger)
 	}
 	if options, alone := f.alone(node, "file"); alone {
 		return fileoutput.NewProducer(spec.Path, options, benthos.Files(f.options.Dir))

@@ -50,8 +50,19 @@ func (f *Factory) extend(environment *service.Environment, files fs.FS) error {
 	return errors.Join(
 		processors.Register(environment),
 		fileoutput.Register(environment),
-		httpclient.Register(environment, files, f.options.Logger),
-		httpserver.Register(environment, f.mux, f.options.Logger))
+		httpclient.Register(environment, files, f.clients, f.options.Logger),
+		httpserver.Register(environment, f.mux, f.options.Memory, f.options.Logger))
+}
+
+var _ adapter.MemoryUser = (*Factory)(nil)
+
+// UseMemory lets the HTTP clients pass their OAuth 2 refresh tokens on to the next master.
+func (f *Factory) UseMemory(memory *adapter.Memory) {
+	if memory == nil {
+		f.clients.UseMirror(nil)
+		return
+	}
+	f.clients.UseMirror(memory)
 }
 
 // input makes a consumer that is not of our own types.
@@ -59,12 +70,19 @@ func (f *Factory) input(spec adapter.Spec, node *yaml.Node) (adapter.Consumer, e
 	if spec.Type == typeHTTP {
 		unpack(node.Content[1])
 	}
+	consumer, err := f.unnamedInput(spec, node)
+	if err != nil || spec.Type != typeHTTP || spec.MessageID != nil {
+		return consumer, err
+	}
+	return httpserver.Named{Consumer: consumer, Path: spec.Path}, nil
+}
+
+func (f *Factory) unnamedInput(spec adapter.Spec, node *yaml.Node) (adapter.Consumer, error) {
 	options, alone := f.alone(node, "http_server", "rate_limit")
 	if !alone {
 		return benthos.NewConsumer(f.runtime, spec.Path, node)
 	}
-	named := spec.Type == typeHTTP && spec.MessageID == nil
-	consumer, err := httpserver.NewConsumer(spec.Path, options, f.mux, named, f.options.Logger)
+	consumer, err := httpserver.NewConsumer(spec.Path, options, f.mux, f.options.Memory, f.options.Logger)
 	if err != nil {
 		return nil, f.source(spec.File).Fault(node.Line, "%s: %v", spec.Path, err)
 	}

@@ -259,7 +259,7 @@ func readWeave(file string) (profiler.Weave, []string, error) {
 func (s *setup) factory(cfg *adapter.Config, log *slog.Logger, after *components.Factory) (*components.Factory, error) {
 	return components.New(components.Options{
 		File: cfg.File, Resources: cfg.Resources, HTTP: cfg.HTTP, Logger: log, LookupEnv: os.LookupEnv,
-		StateDir: filepath.Join(s.cfg.DataDir, "schedules"), After: after,
+		StateDir: filepath.Join(s.cfg.DataDir, "schedules"), TokenDir: filepath.Join(s.cfg.DataDir, "oauth2"), After: after,
 		Memory: s.budget, MemoryLimit: s.memory.bytes, MaxMirrored: s.maxMirrored(),
 	})
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/httpserver"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
@@ -117,6 +118,6 @@ func (c *Identified) Receive(ctx context.Context) (*adapter.Delivery, error) {
 		c.log.Warn("a message has no id by message-id: it is taken for a new one, should it come again", "component", c.path, "error", err)
 		return delivery, nil
 	}
-	delivery.MessageID = c.path + "@" + id
+	delivery.MessageID, delivery.Digest = c.path+"@"+id, httpserver.Digest(batch, id)
 	return delivery, nil
 }

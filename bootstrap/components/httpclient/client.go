@@ -1,4 +1,5 @@
-// Package httpclient sends messages over HTTP: the producer "http", which is also called "http_client", and the service "http".
+// Package httpclient sends messages over HTTP: the producer "http", which is also called "http_client", the service "http", and the input
+// "http_client".
 //
 // A message counts as delivered when the receiver answers 2xx, and not before. All requests for it carry the same Idempotency-Key,
 // and every one after the first carries Possible-Duplicate: true, so that a receiver can tell a repeat from a new message.
@@ -9,12 +10,11 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/url"
-	"slices"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
@@ -29,6 +29,7 @@ type Client struct {
 	config
 	http   *http.Client
 	tokens *tokens // nil without OAuth 2
+	shared *Shared
 	files  fs.FS
 	log    *slog.Logger
 	// access waits until the rate limit lets a request pass; nil without one.
@@ -37,17 +38,19 @@ type Client struct {
 	redirectIsAnswer bool
 	// wantsBody: the answer is used, so an answer that breaks off is a failure.
 	wantsBody bool
+	// streams: the body of the answer is passed on unread, and no timeout applies to it.
+	streams bool
+	// failsOver: a request to a receiver that has asked for a pause fails without being sent, so that a fallback can take the message.
+	failsOver bool
 }
 
 const (
-	// maxAnswer is how long an answer may be, in bytes: the mirror takes no larger message.
-	maxAnswer = 64 << 20
 	// idleConnections is how many connections to a receiver stay open for the next messages.
 	idleConnections = 64
 	maxRedirects    = 10
 )
 
-func newClient(c config, files fs.FS, log *slog.Logger) *Client {
+func newClient(c config, files fs.FS, shared *Shared, log *slog.Logger) *Client {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.MaxIdleConns, transport.MaxIdleConnsPerHost = 0, idleConnections
 	if c.tls != nil {
@@ -60,16 +63,16 @@ func newClient(c config, files fs.FS, log *slog.Logger) *Client {
 		transport.ForceAttemptHTTP2 = false
 		transport.TLSNextProto = map[string]func(string, *tls.Conn) http.RoundTripper{}
 	}
-	client := &Client{config: c, files: files, log: log, http: &http.Client{Transport: transport}}
+	client := &Client{config: c, shared: shared, files: files, log: log, http: &http.Client{Transport: transport}}
 	client.http.CheckRedirect = client.checkRedirect
-	client.tokens = c.oauth2.tokens(&http.Client{Transport: transport, Timeout: c.timeout})
+	client.tokens = newTokens(&c, transport, shared, log)
 	return client
 }
 
 // checkRedirect follows a redirect only if the same request goes there. For 301, 302 and 303 net/http turns a POST into a GET without a
 // body, so that a server that answers 200 to it has not got the message.
 func (c *Client) checkRedirect(request *http.Request, before []*http.Request) error {
-	if !c.followRedirects || request.Method != before[0].Method {
+	if !c.followRedirects || request.Method != before[0].Method && !c.polls {
 		return http.ErrUseLastResponse
 	}
 	if len(before) >= maxRedirects {
@@ -81,24 +84,6 @@ func (c *Client) checkRedirect(request *http.Request, before []*http.Request) er
 
 // close ends idle connections.
 func (c *Client) close() { c.http.CloseIdleConnections() }
-
-// answer is what a receiver has answered.
-type answer struct {
-	status int
-	header http.Header
-	body   []byte
-}
-
-// statusError is an answer that is no success.
-type statusError struct {
-	status int
-	text   string
-	// after is when the receiver wants to be asked again, 0 if it does not say.
-	after time.Duration
-}
-
-// Error gives the status and the beginning of the answer.
-func (e *statusError) Error() string { return e.text }
 
 // delivery is what is known of a message whose requests are sent.
 type delivery struct {
@@ -114,23 +99,16 @@ func (c *Client) send(ctx context.Context, messages service.MessageBatch, d deli
 	pauses := backoff.NewExponentialBackOff()
 	pauses.InitialInterval, pauses.MaxInterval, pauses.Multiplier, pauses.RandomizationFactor = c.retryPeriod, c.maxPause, 2, 0
 	for attempt := 0; ; attempt++ {
-		if c.access != nil {
-			if err := c.access(ctx); err != nil {
-				return nil, err
-			}
-		}
-		got, err := c.once(ctx, messages, d)
-		if err == nil || adapter.IsContent(err) {
+		got, err := c.attempt(ctx, messages, d)
+		err = c.shared.hide(err)
+		if err == nil || adapter.IsContent(err) || errors.Is(err, adapter.ErrNotSent) {
 			return got, err
 		}
 		if attempt >= c.retries || ctx.Err() != nil {
 			return nil, &message.ExternalError{Err: err}
 		}
 		d.repeated = true
-		pause := pauses.NextBackOff()
-		if refused, is := errors.AsType[*statusError](err); is {
-			pause = min(max(pause, refused.after), c.maxPause)
-		}
+		pause := max(min(pauses.NextBackOff(), c.maxPause), adapter.RetryAfter(err))
 		adapter.TriesAgain(ctx, err, pause)
 		c.log.Debug("the request failed, trying again", "error", err, "pause", pause)
 		if stopped := wait(ctx, d.leave, pause); stopped != nil {
@@ -156,22 +134,47 @@ func wait(ctx, leave context.Context, pause time.Duration) error {
 	}
 }
 
+// attempt sends one request as soon as the receiver and the rate limit allow it.
+func (c *Client) attempt(ctx context.Context, messages service.MessageBatch, d delivery) (*answer, error) {
+	address, err := c.address.expand(messages)
+	if err != nil {
+		return nil, &adapter.ContentError{Err: err}
+	}
+	for held := c.shared.holds.postpone(address, errHeld); held != nil; held = c.shared.holds.postpone(address, errHeld) {
+		held = c.shared.hide(fmt.Errorf("%s %s: %w", c.verb, plainURL(address), held))
+		if c.failsOver {
+			return nil, held
+		}
+		pause := adapter.RetryAfter(held)
+		adapter.TriesAgain(ctx, held, pause)
+		if stopped := wait(ctx, d.leave, pause); stopped != nil {
+			return nil, fmt.Errorf("%w, after: %w", stopped, held)
+		}
+	}
+	if c.access != nil {
+		if err := c.access(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return c.once(ctx, address, messages, d)
+}
+
 // once sends one request.
-func (c *Client) once(ctx context.Context, messages service.MessageBatch, d delivery) (*answer, error) {
-	if c.timeout > 0 {
+func (c *Client) once(ctx context.Context, address *url.URL, messages service.MessageBatch, d delivery) (*answer, error) {
+	if c.timeout > 0 && !c.streams {
 		limited, cancel := context.WithTimeout(ctx, c.timeout)
 		defer cancel()
 		ctx = limited
 	}
-	request, body, err := c.request(ctx, messages, d)
+	request, body, err := c.request(ctx, address, messages, d)
 	if err != nil {
 		return nil, err
 	}
-	place := request.Method + " " + plainURL(request.URL)
+	place := request.Method + " " + plainURL(address)
 	if c.dumpLevel != "" {
 		c.dump(ctx, "request", place, request.Header, body)
 	}
-	response, err := c.http.Do(request)
+	response, err := c.http.Do(request) //nolint:bodyclose // read closes it, or passes it on
 	if err != nil {
 		if inner, is := errors.AsType[*url.Error](err); is {
 			err = inner.Err // the text around it has the URL with its query
@@ -181,76 +184,23 @@ func (c *Client) once(ctx context.Context, messages service.MessageBatch, d deli
 		}
 		return nil, fmt.Errorf("%s: %w", place, err)
 	}
-	defer func() { _ = response.Body.Close() }()
-	content, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer+1))
+	got, err := c.read(ctx, response)
 	if c.dumpLevel != "" {
-		c.dump(ctx, response.Status, place, response.Header, content)
+		c.dump(ctx, response.Status, place, response.Header, []byte(withoutCredentials(got.body, request.Header)))
 	}
-	if err := c.judge(response, content); err != nil {
-		if c.tokens != nil && response.StatusCode == http.StatusUnauthorized {
-			c.tokens.refused(request)
-		}
+	if !c.isSuccess(response.StatusCode) {
+		err = c.refusal(address, request, response, got.body)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", place, err)
 	}
-	if c.wantsBody && err != nil {
-		return nil, fmt.Errorf("%s: the answer breaks off: %w", place, err)
-	}
-	if c.wantsBody && len(content) > maxAnswer {
-		return nil, fmt.Errorf("%s: %w", place, &adapter.ContentError{Err: fmt.Errorf("the answer is longer than %d MiB", maxAnswer>>20)})
-	}
-	return &answer{status: response.StatusCode, header: response.Header, body: content}, nil
+	got.address = address
+	return got, nil
 }
 
 // plainURL is a URL as messages show it: without login, query and fragment, which may be secret.
 func plainURL(u *url.URL) string {
 	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
-}
-
-// contentStatuses say that the receiver will never take this content.
-var contentStatuses = []int{
-	http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType, http.StatusUnprocessableEntity,
-}
-
-// judge returns why an answer does not mean that the receiver has the message; nil if it does.
-func (c *Client) judge(response *http.Response, content []byte) error {
-	status := response.StatusCode
-	dropped, waits := slices.Contains(c.dropOn, status), slices.Contains(c.backoffOn, status)
-	success := status >= 200 && status <= 299 || slices.Contains(c.successfulOn, status) ||
-		c.redirectIsAnswer && status >= 300 && status <= 399
-	if success && !dropped && !waits {
-		return nil
-	}
-	text := "the receiver answers " + response.Status
-	if location, err := response.Location(); err == nil && status >= 300 && status <= 399 {
-		text += ": it has moved to " + plainURL(location) + ", and a redirect of this kind does not take the message there; put the new address into url"
-	} else if len(content) > 0 {
-		text += ": " + beginning(content)
-	}
-	refused := &statusError{status: status, text: text, after: retryAfter(response.Header.Get("Retry-After"), time.Now())}
-	if dropped || !waits && slices.Contains(contentStatuses, status) {
-		return &adapter.ContentError{Err: refused}
-	}
-	return refused
-}
-
-// beginning is what an error shows of an answer.
-func beginning(content []byte) string {
-	const most = 300
-	if len(content) > most {
-		return fmt.Sprintf("%.*q ...", most, content[:most])
-	}
-	return fmt.Sprintf("%q", content)
-}
-
-// retryAfter reads the header of that name: seconds, or a date.
-func retryAfter(value string, now time.Time) time.Duration {
-	if seconds, err := time.ParseDuration(value + "s"); err == nil {
-		return max(seconds, 0)
-	}
-	if at, err := http.ParseTime(value); err == nil {
-		return max(at.Sub(now), 0)
-	}
-	return 0
 }
 
 // dumpLevels are Benthos's levels as those of the log.
@@ -261,8 +211,6 @@ var dumpLevels = map[string]slog.Level{
 // dump writes a request or an answer into the log, without its credentials.
 func (c *Client) dump(ctx context.Context, what, place string, header http.Header, content []byte) {
 	shown := header.Clone()
-	for _, secret := range []string{"Authorization", "Proxy-Authorization", "Cookie", "Set-Cookie"} {
-		shown.Del(secret)
-	}
+	maps.DeleteFunc(shown, func(name string, _ []string) bool { return message.IsCredential(name) })
 	c.log.Log(ctx, dumpLevels[c.dumpLevel], "HTTP "+what, "url", place, "headers", shown, "content", string(content))
 }

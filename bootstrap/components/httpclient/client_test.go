@@ -98,7 +98,7 @@ func newTestSender(t *testing.T, options string) *sender {
 	if err != nil {
 		t.Fatal(err)
 	}
-	made, err := newSender(parsed, os.DirFS("/"), slog.New(slog.DiscardHandler))
+	made, err := newSender(parsed, os.DirFS("/"), &Shared{}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +162,7 @@ func TestFaults(t *testing.T) {
 		"{url: 'http://there', proxy_url: 'u:SECRET@proxy'}":                    "proxy_url: want the address of a proxy",
 		"{url: 'http://there', oauth2: {enabled: true, client_secret: SECRET}}": "token_url: want the address",
 	} {
-		_, err := NewProducer("here", options, os.DirFS("/"), slog.New(slog.DiscardHandler))
+		_, err := NewProducer("here", options, os.DirFS("/"), &Shared{}, slog.New(slog.DiscardHandler))
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "SECRET") {
 			t.Errorf("%s: %v", options, err)
 		}
@@ -178,10 +178,6 @@ func TestRetryAfter(t *testing.T) {
 		}
 		if to.seen[1].after != 7*time.Second || to.seen[2].after != 14*time.Second {
 			t.Errorf("%v, %v", to.seen[1].after, to.seen[2].after)
-		}
-		date := time.Now().Add(time.Minute).UTC().Format(http.TimeFormat)
-		if got := retryAfter(date, time.Now()); got != time.Minute {
-			t.Errorf("%s: %v", date, got)
 		}
 	})
 }

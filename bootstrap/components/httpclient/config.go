@@ -14,7 +14,9 @@ import (
 
 // config is what a Client is made from.
 type config struct {
+	// url is the option as Benthos reads it, and address the same with escaping.
 	url      *service.InterpolatedString
+	address  urlTemplate
 	verb     string
 	headers  map[string]*service.InterpolatedString
 	metadata *service.MetadataFilter
@@ -41,17 +43,20 @@ type config struct {
 	// multipart sends all parts of a message in one request; explicit are its parts if the file lists them.
 	multipart bool
 	explicit  []multipartField
+	// polls is set for the input. Its requests have no content but the payload, which may be nil.
+	polls   bool
+	payload *service.InterpolatedString
 }
 
 // multipartField is a part of a request that the file describes.
 type multipartField struct{ contentType, disposition, body *service.InterpolatedString }
 
-// fields are the options that the producer and the service have in common. The names are those of Benthos's HTTP components, so
+// fields are the options that the producer, the service and the input have in common. The names are those of Benthos's HTTP components, so
 // that files written for them work as they are.
-func fields() []*service.ConfigField {
+func fields(verb string) []*service.ConfigField {
 	common := []*service.ConfigField{
 		service.NewInterpolatedStringField("url").Description("Where requests go."),
-		service.NewStringField("verb").Default(http.MethodPost),
+		service.NewStringField("verb").Default(verb),
 		service.NewInterpolatedStringMapField("headers").Default(map[string]any{}),
 		service.NewMetadataFilterField("metadata").Description("Metadata that becomes headers.").Optional(),
 		service.NewMetadataFilterField("extract_headers").Description("Headers of the answer that become metadata, in lower case."),
@@ -77,7 +82,7 @@ func fields() []*service.ConfigField {
 }
 
 func producerSpec() *service.ConfigSpec {
-	return service.NewConfigSpec().Stable().Fields(fields()...).Fields(
+	return service.NewConfigSpec().Stable().Fields(fields(http.MethodPost)...).Fields(
 		service.NewBoolField("propagate_response").Description("The answer becomes that of the consumer.").Default(false),
 		service.NewIntField("max_in_flight").Default(64),
 		service.NewBatchPolicyField("batching"),
@@ -90,7 +95,7 @@ func producerSpec() *service.ConfigSpec {
 }
 
 func serviceSpec() *service.ConfigSpec {
-	return service.NewConfigSpec().Stable().Fields(fields()...).Fields(service.NewBoolField("parallel").Default(false))
+	return service.NewConfigSpec().Stable().Fields(fields(http.MethodPost)...).Fields(service.NewBoolField("parallel").Default(false))
 }
 
 // reader reads fields until one is wrong.
@@ -135,11 +140,15 @@ func readConfig(parsed *service.ParsedConfig) (config, error) {
 		return c, r.err
 	}
 	if address, always := c.url.Static(); always {
-		if err := checkURL(address); err != nil {
+		if _, err := parseURL(address); err != nil {
 			return c, err
 		}
 	}
-	if c.oauth2.enabled && checkURL(c.oauth2.tokenURL) != nil {
+	var err error
+	if c.address, err = parseURLTemplate(read(r, parsed.FieldString, "url")); err != nil {
+		return c, err
+	}
+	if _, err := parseURL(c.oauth2.tokenURL); c.oauth2.enabled && err != nil {
 		return c, errors.New("oauth2: token_url: want the address that gives out tokens, say https://login.example.com/token")
 	}
 	if parsed.Contains("rate_limit") {
@@ -155,7 +164,6 @@ func readConfig(parsed *service.ParsedConfig) (config, error) {
 		}
 	}
 	var enabled bool
-	var err error
 	if c.tls, enabled, err = parsed.FieldTLSToggled("tls"); err != nil {
 		return c, fmt.Errorf("tls: %w", err)
 	}

@@ -1,7 +1,10 @@
 package httpclient
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
@@ -50,59 +53,111 @@ func readOAuth2(r *reader) (c oauth2Config) {
 	return c
 }
 
-// tokens hands out the access token, and asks for a new one when it ends or the receiver does not take it any more: it may have been
-// withdrawn, and some authorization servers do not say when one ends. It is safe for concurrent use.
-type tokens struct {
-	// begin makes a source that has no token yet. It may use the refresh token of the last one, which is nil at first.
-	begin func(last *oauth2.Token) oauth2.TokenSource
-
-	mu     sync.Mutex
-	source oauth2.TokenSource // guarded by mu, as last
-	last   *oauth2.Token
+// refreshes reports whether the login is by a refresh token.
+func (c oauth2Config) refreshes() bool {
+	return slices.Equal(c.params["grant_type"], []string{"refresh_token"})
 }
 
-// tokens returns nil without this login.
-func (c oauth2Config) tokens(client *http.Client) *tokens {
-	if !c.enabled {
+func (c oauth2Config) refreshToken() string { return strings.Join(c.params["refresh_token"], "") }
+
+// grant is the state of a login.
+type grant struct {
+	mu sync.Mutex
+	// access is nil before the first request, and after a receiver has refused it. Guarded by mu, as is store.
+	access *oauth2.Token
+	// store is nil for a login by client credentials.
+	store *tokenStore
+}
+
+// tokens hands out the access token. It fetches a new one when that expires or the receiver refuses it: it may have been revoked, and
+// some authorization servers report no expiry. It is safe for concurrent use.
+type tokens struct {
+	*grant
+	client *http.Client
+	holds  *holds
+	log    *slog.Logger
+	// One of these two is used. Each remembers the style of authentication that the server accepts.
+	byCredentials *clientcredentials.Config
+	byRefresh     *oauth2.Config
+}
+
+// newTokens returns nil without this login.
+func newTokens(c *config, transport http.RoundTripper, shared *Shared, log *slog.Logger) *tokens {
+	login := c.oauth2
+	if !login.enabled {
 		return nil
 	}
-	ctx := context.WithValue(context.Background(), oauth2.HTTPClient, client) // it is used as long as the client is open
-	t := &tokens{begin: func(*oauth2.Token) oauth2.TokenSource {
-		login := &clientcredentials.Config{
-			ClientID: c.key, ClientSecret: c.secret, TokenURL: c.tokenURL, Scopes: c.scopes, EndpointParams: c.params,
-		}
-		return login.TokenSource(ctx)
-	}}
-	if slices.Equal(c.params["grant_type"], []string{"refresh_token"}) {
-		t.begin = func(last *oauth2.Token) oauth2.TokenSource {
-			login := &oauth2.Config{ClientID: c.key, ClientSecret: c.secret, Scopes: c.scopes, Endpoint: oauth2.Endpoint{TokenURL: c.tokenURL}}
-			if last == nil {
-				last = &oauth2.Token{RefreshToken: strings.Join(c.params["refresh_token"], "")}
-			}
-			return login.TokenSource(ctx, &oauth2.Token{RefreshToken: last.RefreshToken})
-		}
+	return &tokens{
+		grant: shared.grantOf(login), holds: &shared.holds, log: log,
+		client: &http.Client{Transport: &holdingTransport{next: transport, holds: &shared.holds, limit: c.maxPause}, Timeout: c.timeout},
+		byCredentials: &clientcredentials.Config{
+			ClientID: login.key, ClientSecret: login.secret, TokenURL: login.tokenURL, Scopes: login.scopes, EndpointParams: login.params,
+		},
+		byRefresh: &oauth2.Config{
+			ClientID: login.key, ClientSecret: login.secret, Scopes: login.scopes, Endpoint: oauth2.Endpoint{TokenURL: login.tokenURL},
+		},
 	}
-	t.source = t.begin(nil)
-	return t
 }
 
-func (t *tokens) login(request *http.Request) error {
+// login adds the access token to a request.
+func (t *tokens) login(request *http.Request) (err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	token, err := t.source.Token()
+	if !t.access.Valid() {
+		if t.access, err = t.fetch(request.Context()); err != nil {
+			return err
+		}
+	}
+	if t.store != nil {
+		if err := t.store.save(request.Context()); err != nil {
+			t.log.Error("the OAuth 2 refresh token could not be saved: a restart or a takeover may lose the login", "error", err)
+		}
+	}
+	t.access.SetAuthHeader(request)
+	return nil
+}
+
+// fetch asks the authorization server for an access token. It does not end with ctx: the response may have the only valid refresh token.
+func (t *tokens) fetch(ctx context.Context) (*oauth2.Token, error) {
+	ctx = context.WithValue(context.WithoutCancel(ctx), oauth2.HTTPClient, t.client)
+	if t.store == nil {
+		token, err := t.byCredentials.Token(ctx)
+		return token, t.explain(err, "")
+	}
+	refresh, err := t.store.load()
 	if err != nil {
+		return nil, err
+	}
+	token, err := t.byRefresh.TokenSource(ctx, &oauth2.Token{RefreshToken: refresh}).Token()
+	if err != nil {
+		return nil, t.explain(err, refresh)
+	}
+	t.store.rotate(token.RefreshToken)
+	return token, nil
+}
+
+// explain replaces the library's error for a refusal, which quotes the whole response: that may contain tokens.
+func (t *tokens) explain(err error, refresh string) error {
+	refused, is := errors.AsType[*oauth2.RetrieveError](err)
+	if !is {
 		return err
 	}
-	t.last = token
-	token.SetAuthHeader(request)
-	return nil
+	text := "the token endpoint answers " + refused.Response.Status
+	if refused.ErrorCode != "" {
+		text += ": " + beginning([]byte(hide(strings.TrimSpace(refused.ErrorCode+" "+refused.ErrorDescription), refresh)))
+	}
+	if refresh != "" && refused.ErrorCode == "invalid_grant" {
+		text += "; put a new refresh_token into endpoint_params"
+	}
+	err = errors.New(text)
+	return cmp.Or(t.holds.postpone(refused.Response.Request.URL, err), err)
 }
 
 // refused forgets the token of a request that the receiver has not let in, unless there is a newer one.
 func (t *tokens) refused(request *http.Request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.last != nil && request.Header.Get("Authorization") == t.last.Type()+" "+t.last.AccessToken {
-		t.source, t.last = t.begin(t.last), nil
+	if t.access != nil && request.Header.Get("Authorization") == t.access.Type()+" "+t.access.AccessToken {
+		t.access = nil
 	}
 }

@@ -22,7 +22,7 @@ type sender struct {
 	room chan struct{}
 }
 
-func newSender(parsed *service.ParsedConfig, files fs.FS, log *slog.Logger) (*sender, error) {
+func newSender(parsed *service.ParsedConfig, files fs.FS, shared *Shared, log *slog.Logger) (*sender, error) {
 	c, err := readConfig(parsed)
 	if err != nil {
 		return nil, err
@@ -38,7 +38,7 @@ func newSender(parsed *service.ParsedConfig, files fs.FS, log *slog.Logger) (*se
 	if err != nil {
 		return nil, err
 	}
-	s := &sender{Client: newClient(c, files, log), propagate: propagate, room: make(chan struct{}, max(most, 1))}
+	s := &sender{Client: newClient(c, files, shared, log), propagate: propagate, room: make(chan struct{}, max(most, 1))}
 	s.wantsBody = propagate
 	return s, nil
 }
@@ -133,12 +133,12 @@ type Producer struct {
 var _ adapter.Producer = (*Producer)(nil)
 
 // NewProducer takes the options as YAML. They are parsed once, so that a takeover need not, but each Open finds renewed certificates.
-func NewProducer(path, options string, files fs.FS, log *slog.Logger) (*Producer, error) {
+func NewProducer(path, options string, files fs.FS, shared *Shared, log *slog.Logger) (*Producer, error) {
 	parsed, err := producerSpec().ParseYAML(options, nil)
 	if err != nil {
 		return nil, err
 	}
-	p := &Producer{path: path, make: func() (*sender, error) { return newSender(parsed, files, log.With("component", path)) }}
+	p := &Producer{path: path, make: func() (*sender, error) { return newSender(parsed, files, shared, log.With("component", path)) }}
 	_, err = p.make()
 	return p, err
 }

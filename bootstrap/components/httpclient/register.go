@@ -14,10 +14,18 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
-// Register puts this client in the place of Benthos's own, in its output http_client and its processor http, wherever a file has
-// them: by themselves, or inside of a broker, a switch or a resource.
-func Register(environment *service.Environment, files fs.FS, log *slog.Logger) error {
+// Register puts this client in the place of Benthos's own, in its input and its output http_client and its processor http, wherever a
+// file has them: by themselves, or inside of a broker, a switch or a resource.
+func Register(environment *service.Environment, files fs.FS, shared *Shared, log *slog.Logger) error {
 	return errors.Join(
+		environment.RegisterBatchInput("http_client", inputSpec(),
+			func(parsed *service.ParsedConfig, resources *service.Resources) (service.BatchInput, error) {
+				made, err := newInput(parsed, resources, files, shared, log)
+				if err != nil {
+					return nil, err
+				}
+				return service.AutoRetryNacksBatchedToggled(parsed, made)
+			}),
 		environment.RegisterBatchOutput("http_client", producerSpec(),
 			func(parsed *service.ParsedConfig, resources *service.Resources) (service.BatchOutput, service.BatchPolicy, int, error) {
 				most, err := parsed.FieldInt("max_in_flight")
@@ -28,15 +36,16 @@ func Register(environment *service.Environment, files fs.FS, log *slog.Logger) e
 				if err != nil {
 					return nil, batching, 0, err
 				}
-				made, err := newSender(parsed, files, log)
+				made, err := newSender(parsed, files, shared, log)
 				if err != nil {
 					return nil, batching, 0, err
 				}
+				made.failsOver = made.retries == 0 && made.rateLimit == "" // an output around it decides what is tried next
 				return output{made}, batching, most, made.limit(resources)
 			}),
 		environment.RegisterBatchProcessor("http", serviceSpec(),
 			func(parsed *service.ParsedConfig, resources *service.Resources) (service.BatchProcessor, error) {
-				made, err := newProcessor(parsed, files, log)
+				made, err := newProcessor(parsed, files, shared, log)
 				if err != nil {
 					return nil, err
 				}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
-	"errors"
 	"fmt"
 	"mime/multipart"
 	"net/http"
@@ -43,26 +42,13 @@ func contentFault(format string, args ...any) error {
 	return &adapter.ContentError{Err: fmt.Errorf(format, args...)}
 }
 
-// errURL does not show the URL, which may have a secret in it.
-var errURL = errors.New("url: want one such as https://example.com/orders")
-
-func checkURL(address string) error {
-	u, err := url.Parse(address)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return errURL
-	}
-	return nil
-}
-
 // request makes a request of a message; body is what it sends.
-func (c *Client) request(ctx context.Context, messages service.MessageBatch, d delivery) (request *http.Request, body []byte, err error) {
+func (c *Client) request(
+	ctx context.Context, address *url.URL, messages service.MessageBatch, d delivery,
+) (request *http.Request, body []byte, err error) {
 	body, contentType, err := c.body(messages)
 	if err != nil {
 		return nil, nil, err
-	}
-	address, err := messages.TryInterpolatedString(0, c.url)
-	if err != nil {
-		return nil, nil, contentFault("url: %w", err)
 	}
 	sent := body
 	if c.gzip && len(body) > 0 {
@@ -70,10 +56,7 @@ func (c *Client) request(ctx context.Context, messages service.MessageBatch, d d
 			return nil, nil, err
 		}
 	}
-	if err = checkURL(address); err != nil {
-		return nil, nil, contentFault("%w", err)
-	}
-	if request, err = http.NewRequestWithContext(ctx, c.verb, address, bytes.NewReader(sent)); err != nil {
+	if request, err = http.NewRequestWithContext(ctx, c.verb, address.String(), bytes.NewReader(sent)); err != nil {
 		return nil, nil, contentFault("verb: want one such as POST") // the error has the URL in it, which may have a secret
 	}
 	if err := c.setHeaders(request, messages, contentType); err != nil {
@@ -91,7 +74,10 @@ func (c *Client) request(ctx context.Context, messages service.MessageBatch, d d
 			request.Header[strings.ToLower(name)] = values
 		}
 	}
-	if d.repeated {
+	if request.Header.Get("Accept-Encoding") == "" && request.Header.Get("Range") == "" && c.verb != http.MethodHead {
+		request.Header.Set("Accept-Encoding", "gzip") // net/http would do so, too, but then decode only a single gzip
+	}
+	if d.repeated && !c.polls {
 		request.Header.Set(headerDuplicate, "true")
 	}
 	return request, body, c.login(request)
@@ -120,7 +106,7 @@ func (c *Client) setHeaders(request *http.Request, messages service.MessageBatch
 		}
 		request.Header.Set(name, value)
 	}
-	if request.Header.Get("Content-Type") == "" || strings.HasPrefix(contentType, "multipart/") {
+	if request.Header.Get("Content-Type") == "" && contentType != "" || strings.HasPrefix(contentType, "multipart/") {
 		request.Header.Set("Content-Type", contentType)
 	}
 	return nil
@@ -141,6 +127,15 @@ func (c *Client) login(request *http.Request) error {
 
 // body is what is sent of a message: its content, or all parts in one.
 func (c *Client) body(messages service.MessageBatch) (body []byte, contentType string, err error) {
+	if c.polls && c.payload == nil {
+		return nil, "", nil
+	}
+	if c.polls {
+		if body, err = messages.TryInterpolatedBytes(0, c.payload); err != nil {
+			return nil, "", contentFault("payload: %w", err)
+		}
+		return body, defaultContentType, nil
+	}
 	if len(c.explicit) == 0 && len(messages) == 1 {
 		body, err = messages[0].AsBytes()
 		return body, defaultContentType, err
@@ -159,23 +154,29 @@ func (c *Client) body(messages service.MessageBatch) (body []byte, contentType s
 }
 
 func (c *Client) writeParts(writer *multipart.Writer, messages service.MessageBatch) error {
+	var contentType *service.MessageBatchInterpolationExecutor
+	for name, text := range c.headers {
+		if strings.EqualFold(name, "Content-Type") {
+			contentType = messages.InterpolationExecutor(text)
+		}
+	}
 	for i, part := range messages {
 		header := textproto.MIMEHeader{}
 		if err := c.metadata.Walk(part, func(key, value string) error {
-			header[key] = append(header[key], value)
+			if httpguts.ValidHeaderFieldName(key) && httpguts.ValidHeaderFieldValue(value) {
+				header[key] = append(header[key], value)
+			}
 			return nil
 		}); err != nil {
 			return err
 		}
 		header.Set("Content-Type", defaultContentType)
-		for name, text := range c.headers {
-			if strings.EqualFold(name, "Content-Type") {
-				value, err := messages.TryInterpolatedString(i, text)
-				if err != nil {
-					return contentFault("header %s: %w", name, err)
-				}
-				header.Set("Content-Type", value)
+		if contentType != nil {
+			value, err := contentType.TryString(i)
+			if err != nil {
+				return contentFault("header Content-Type: %w", err)
 			}
+			header.Set("Content-Type", value)
 		}
 		content, err := part.AsBytes()
 		if err != nil {
@@ -210,6 +211,11 @@ func (c *Client) writeExplicit(writer *multipart.Writer, messages service.Messag
 }
 
 func writePart(writer *multipart.Writer, header textproto.MIMEHeader, content []byte) error {
+	for name, values := range header {
+		if !httpguts.ValidHeaderFieldValue(strings.Join(values, "")) {
+			return contentFault("multipart: %s: a header has no line breaks, and no other control characters", name)
+		}
+	}
 	part, err := writer.CreatePart(header)
 	if err != nil {
 		return err

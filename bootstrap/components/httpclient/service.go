@@ -23,7 +23,7 @@ type processor struct {
 	parallel bool
 }
 
-func newProcessor(parsed *service.ParsedConfig, files fs.FS, log *slog.Logger) (*processor, error) {
+func newProcessor(parsed *service.ParsedConfig, files fs.FS, shared *Shared, log *slog.Logger) (*processor, error) {
 	c, err := readConfig(parsed)
 	if err != nil {
 		return nil, err
@@ -32,7 +32,7 @@ func newProcessor(parsed *service.ParsedConfig, files fs.FS, log *slog.Logger) (
 	if err != nil {
 		return nil, err
 	}
-	p := &processor{Client: newClient(c, files, log), parallel: parallel}
+	p := &processor{Client: newClient(c, files, shared, log), parallel: parallel}
 	p.wantsBody, p.redirectIsAnswer = true, !c.followRedirects
 	return p, nil
 }

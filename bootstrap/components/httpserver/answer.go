@@ -3,7 +3,6 @@ package httpserver
 import (
 	"bytes"
 	"compress/gzip"
-	"errors"
 	"fmt"
 	"mime/multipart"
 	"net/http"
@@ -13,8 +12,6 @@ import (
 	"time"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
-
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
 )
 
 // worthCompressing is how long an answer has to be before it is compressed, in bytes.
@@ -25,12 +22,8 @@ func (e *Endpoint) answer(w http.ResponseWriter, request *http.Request, x *excha
 	connection := http.NewResponseController(w)
 	_ = connection.SetWriteDeadline(time.Now().Add(writeTimeout)) // a test's recorder has none
 	defer onEnd(e.closing, func() { _ = connection.SetWriteDeadline(time.Now().Add(closingTimeout)) })()
-	if errors.Is(failure, adapter.ErrMirrored) { // the node or the workflow stops, and the message does not
-		http.Error(w, sayUnknown, http.StatusGatewayTimeout)
-		return
-	}
 	if failure != nil {
-		http.Error(w, failure.Error(), failureStatus(failure))
+		e.fail(w, x.identity, failure)
 		return
 	}
 	var parts service.MessageBatch
@@ -76,7 +69,7 @@ func (e *Endpoint) write(w http.ResponseWriter, request *http.Request, parts ser
 	if err != nil {
 		return err
 	}
-	if len(content) >= worthCompressing && header.Get("Content-Encoding") == "" && strings.Contains(request.Header.Get("Accept-Encoding"), "gzip") {
+	if len(content) >= worthCompressing && header.Get("Content-Encoding") == "" && acceptsGzip(request.Header) {
 		header.Set("Content-Encoding", "gzip")
 		header.Add("Vary", "Accept-Encoding")
 		w.WriteHeader(status)
@@ -90,6 +83,18 @@ func (e *Endpoint) write(w http.ResponseWriter, request *http.Request, parts ser
 	return nil
 }
 
+// acceptsGzip reports whether a request names gzip in its Accept-Encoding, with a weight above zero.
+func acceptsGzip(header http.Header) bool {
+	for element := range strings.SplitSeq(strings.ToLower(strings.Join(header.Values("Accept-Encoding"), ",")), ",") {
+		coding, weight, _ := strings.Cut(strings.ReplaceAll(element, " ", ""), ";q=")
+		if coding == "gzip" || coding == "x-gzip" {
+			q, err := strconv.ParseFloat(weight, 64)
+			return err != nil || q > 0
+		}
+	}
+	return false
+}
+
 // content is that of an answer: the one part as it is, several as a multipart form.
 func (e *Endpoint) content(header http.Header, parts service.MessageBatch) ([]byte, error) {
 	if len(parts) == 1 {
@@ -101,6 +106,12 @@ func (e *Endpoint) content(header http.Header, parts service.MessageBatch) ([]by
 	}
 	var out bytes.Buffer
 	writer := multipart.NewWriter(&out)
+	var contentType *service.MessageBatchInterpolationExecutor
+	for name, text := range e.headers {
+		if strings.EqualFold(name, "Content-Type") {
+			contentType = parts.InterpolationExecutor(text)
+		}
+	}
 	for i, part := range parts {
 		content, err := part.AsBytes()
 		if err != nil {
@@ -108,11 +119,8 @@ func (e *Endpoint) content(header http.Header, parts service.MessageBatch) ([]by
 		}
 		of := textproto.MIMEHeader{}
 		of.Set("Content-Type", http.DetectContentType(content))
-		for name, text := range e.headers {
-			if !strings.EqualFold(name, "Content-Type") {
-				continue
-			}
-			if value, err := parts.TryInterpolatedString(i, text); err == nil {
+		if contentType != nil {
+			if value, err := contentType.TryString(i); err == nil {
 				of.Set("Content-Type", value)
 			}
 		}

@@ -1,8 +1,6 @@
 package httpserver
 
 import (
-	"bytes"
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -11,42 +9,85 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/httpbody"
 )
 
-// body reads the content of a request with a limit for its size, and one for pauses of the sender.
+// memoryWait is how long a request waits for room in the memory budget before it is turned away.
+const memoryWait = 2 * time.Second
+
+var errNoMemory = errors.New("the memory budget is used up")
+
+// reserve adds to the reservation of a message. It waits for room at most for wait, and not beyond the close of the endpoint.
+func (e *Endpoint) reserve(memory *budget.Reservation, bytes int64, wait time.Duration) error {
+	if memory == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(e.closing, min(wait, e.timeout))
+	defer cancel()
+	if memory.Grow(ctx, bytes) != nil {
+		return errNoMemory
+	}
+	return nil
+}
+
+// readBody returns the content of a request, which it reserves before it reads it. It ends early when the endpoint closes.
+func (e *Endpoint) readBody(w http.ResponseWriter, request *http.Request, memory *budget.Reservation) (content []byte, err error) {
+	connection := http.NewResponseController(w)
+	raw := &body{Reader: request.Body, setDeadline: connection.SetReadDeadline, pause: e.readTimeout}
+	reader, length := io.Reader(raw), request.ContentLength
+	if length == 0 {
+		return nil, e.closing.Err()
+	}
+	if e.unpack {
+		if reader, length, err = httpbody.Decode(raw, length, request.Header, e.maxSize); err != nil {
+			return nil, err
+		}
+	}
+	defer onEnd(e.closing, raw.end)()
+	content, err = httpbody.Read(reader, length, e.maxSize, func(bytes int64) error { return e.reserve(memory, bytes, memoryWait) })
+	if e.closing.Err() != nil {
+		return nil, e.closing.Err()
+	}
+	// Whatever comes next on this connection has time again.
+	if unlimited := connection.SetReadDeadline(time.Time{}); err == nil && !errors.Is(unlimited, http.ErrNotSupported) {
+		err = unlimited
+	}
+	return content, err
+}
+
+// refuseBody answers a request whose body is not taken. Nothing more is read of it, so its connection ends.
+func (e *Endpoint) refuseBody(w http.ResponseWriter, request *http.Request, err error) {
+	w.Header().Set("Connection", "close")
+	switch {
+	case errors.Is(err, httpbody.ErrTooLarge):
+		http.Error(w, fmt.Sprintf("the message is longer than %d bytes (max_size)", e.maxSize), http.StatusRequestEntityTooLarge)
+	case e.closing.Err() != nil:
+		comeAgain(w, sayClosing)
+	case errors.Is(err, errNoMemory):
+		comeAgain(w, sayNoMemory)
+	case errors.Is(err, httpbody.ErrUnsupportedCoding):
+		w.Header().Set("Accept-Encoding", httpbody.Supported)
+		http.Error(w, err.Error(), http.StatusUnsupportedMediaType)
+	case errors.Is(err, httpbody.ErrCorrupt):
+		http.Error(w, err.Error(), http.StatusBadRequest)
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		http.Error(w, sayBroken+fmt.Sprintf(", because no more of it came for %s (read_timeout)", e.readTimeout), http.StatusRequestTimeout)
+	default:
+		e.log.Warn("a request did not arrive whole", "path", e.path, "from", request.RemoteAddr, "error", err)
+		http.Error(w, sayBroken, http.StatusBadRequest)
+	}
+}
+
+// body reads from a sender, with a limit for its pauses.
 type body struct {
 	io.Reader
-	connection *http.ResponseController
-	pause      time.Duration
+	setDeadline func(time.Time) error
+	pause       time.Duration
 
 	mu    sync.Mutex
 	ended bool // guarded by mu; nothing more is read
-}
-
-// firstRoom bounds what is set aside for a body before any of it has come.
-const firstRoom = 1 << 20
-
-// readBody returns the content of a request. It ends early when ctx does.
-func readBody(ctx context.Context, w http.ResponseWriter, request *http.Request, limit int64, pause time.Duration) ([]byte, error) {
-	if request.ContentLength > limit {
-		return nil, &http.MaxBytesError{Limit: limit}
-	}
-	if request.ContentLength == 0 {
-		return nil, ctx.Err()
-	}
-	b := &body{Reader: http.MaxBytesReader(w, request.Body, limit), connection: http.NewResponseController(w), pause: pause}
-	defer onEnd(ctx, b.end)()
-	var content bytes.Buffer
-	content.Grow(int(min(max(request.ContentLength, 0), firstRoom)) + bytes.MinRead)
-	_, err := content.ReadFrom(b)
-	if ctx.Err() != nil {
-		return nil, ctx.Err()
-	}
-	// Whatever comes next on this connection has time again.
-	if unlimited := b.connection.SetReadDeadline(time.Time{}); err == nil && !errors.Is(unlimited, http.ErrNotSupported) {
-		err = unlimited
-	}
-	return content.Bytes(), err
 }
 
 // Read gives the sender time for each piece.
@@ -57,7 +98,7 @@ func (b *body) Read(p []byte) (int, error) {
 		return 0, os.ErrDeadlineExceeded
 	}
 	if b.pause > 0 {
-		_ = b.connection.SetReadDeadline(time.Now().Add(b.pause)) // a test's recorder has none
+		_ = b.setDeadline(time.Now().Add(b.pause)) // a test's recorder has none
 	}
 	b.mu.Unlock()
 	return b.Reader.Read(p)
@@ -68,23 +109,5 @@ func (b *body) end() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.ended = true
-	_ = b.connection.SetReadDeadline(time.Unix(1, 0))
-}
-
-// unpacked is content without its compression, which header says no more. It may be as long as any other.
-func unpacked(header http.Header, content []byte, limit int64) ([]byte, error) {
-	reader, err := gzip.NewReader(bytes.NewReader(content))
-	if err != nil {
-		return nil, fmt.Errorf("gzip: %w", err)
-	}
-	plain, err := io.ReadAll(io.LimitReader(reader, limit+1))
-	if err != nil {
-		return nil, fmt.Errorf("gzip: %w", err)
-	}
-	if int64(len(plain)) > limit {
-		return nil, &http.MaxBytesError{Limit: limit}
-	}
-	header.Del("Content-Encoding")
-	header.Del("Content-Length")
-	return plain, nil
+	_ = b.setDeadline(time.Unix(1, 0))
 }

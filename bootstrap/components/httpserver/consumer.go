@@ -14,6 +14,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
@@ -87,8 +88,7 @@ type Consumer struct {
 	config endpointConfig
 	shared Router
 	log    *slog.Logger
-	// named: the sender's Idempotency-Key is the name of the message.
-	named bool
+	memory *budget.Budget
 
 	mu   sync.Mutex
 	open *place // guarded by mu; nil when not open
@@ -96,10 +96,10 @@ type Consumer struct {
 
 var _ adapter.Consumer = (*Consumer)(nil)
 
-// NewConsumer takes the options as YAML. named: a message is called by the Idempotency-Key of its request.
-func NewConsumer(path, options string, shared Router, named bool, log *slog.Logger) (*Consumer, error) {
+// NewConsumer takes the options as YAML. Its messages have no ids: see Named.
+func NewConsumer(path, options string, shared Router, memory *budget.Budget, log *slog.Logger) (*Consumer, error) {
 	config, err := parseOptions(options)
-	return &Consumer{path: path, config: config, shared: shared, named: named, log: log.With("component", path)}, err
+	return &Consumer{path: path, config: config, shared: shared, memory: memory, log: log.With("component", path)}, err
 }
 
 func parseOptions(options string) (endpointConfig, error) {
@@ -117,7 +117,7 @@ func (c *Consumer) Open(ctx context.Context) error {
 	if c.open != nil {
 		return fmt.Errorf("%s: already open", c.path)
 	}
-	opened, err := serve(ctx, newEndpoint(c.config, c.log), c.shared)
+	opened, err := serve(ctx, newEndpoint(c.config, c.memory, c.log), c.shared)
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.path, err)
 	}
@@ -137,17 +137,14 @@ func (c *Consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: receive: %w", c.path, err)
 	}
-	delivery := &adapter.Delivery{
-		Batch: message.NewBatch(x.messages),
+	return &adapter.Delivery{
+		Batch:  message.NewBatch(x.messages),
+		Memory: x.memory.Move(),
 		Settle: func(_ context.Context, failure error) error {
 			x.settle(failure)
 			return nil
 		},
-	}
-	if c.named && x.key != "" {
-		delivery.MessageID = c.path + "@" + message.SourceID(x.key)
-	}
-	return delivery, nil
+	}, nil
 }
 
 // Close turns away the requests that no worker has, and those that have not arrived whole.
@@ -208,6 +205,7 @@ func (i *input) ReadBatch(ctx context.Context) (service.MessageBatch, service.Ac
 	if err != nil {
 		return nil, nil, err
 	}
+	x.memory.Release() // the engine reserves what comes out of Benthos
 	return x.messages, func(_ context.Context, failure error) error {
 		x.settle(failure)
 		return nil

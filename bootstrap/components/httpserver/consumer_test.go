@@ -32,7 +32,7 @@ const patience = 30 * time.Second
 func open(t *testing.T, options string) (*httpserver.Consumer, string) {
 	t.Helper()
 	address := fmt.Sprintf("127.0.0.1:%d", freeport.For(t))
-	consumer, err := httpserver.NewConsumer("here", "address: "+address+"\npath: /{kind}\nws_path: /socket/\n"+options, nil, true, slog.New(slog.DiscardHandler))
+	consumer, err := httpserver.NewConsumer("here", "address: "+address+"\npath: /{kind}\nws_path: /socket/\n"+options, nil, nil, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +56,7 @@ func work(t *testing.T, consumer *httpserver.Consumer, judge func(d *adapter.Del
 	ctx := t.Context()
 	go func() { // until the consumer closes
 		for {
-			delivery, err := consumer.Receive(ctx)
+			delivery, err := httpserver.Named{Consumer: consumer, Path: "here"}.Receive(ctx)
 			if err != nil {
 				return
 			}
@@ -125,8 +125,8 @@ func TestAnswers(t *testing.T) {
 		status          int
 	}{
 		"taken":              {post("PUT", "good", length(4)), "", 200},
-		"refused for good":   {post("POST", "refused", length(7)), "no such customer", 422},
-		"failed":             {post("POST", "failed", length(6)), "the database is away", 502},
+		"refused for good":   {post("POST", "refused", length(7)), "refused because of its content (reference ", 422},
+		"failed":             {post("POST", "failed", length(6)), "could not be processed (reference ", 502},
 		"goes on later":      {post("POST", "goes on", length(7)), "may still come to its end", 504},
 		"too long":           {post("POST", "", length(900<<20)), "longer than 20 bytes", 413},
 		"too long in chunks": {post("POST", "15\r\nabcdefghijklmnopqrstu\r\n", "Transfer-Encoding: chunked\r\n"), "longer than 20 bytes", 413},
@@ -146,7 +146,7 @@ func TestAnswers(t *testing.T) {
 
 // A server that wants certificates of senders must have one itself, or no sender would be asked.
 func TestClientCertificatesNeedTLS(t *testing.T) {
-	_, err := httpserver.NewConsumer("here", "address: 127.0.0.1:0\nclient_ca_file: ca.pem", nil, false, slog.New(slog.DiscardHandler))
+	_, err := httpserver.NewConsumer("here", "address: 127.0.0.1:0\nclient_ca_file: ca.pem", nil, nil, slog.New(slog.DiscardHandler))
 	if err == nil || !strings.Contains(err.Error(), "client_ca_file: it needs an address with TLS") {
 		t.Error(err)
 	}

@@ -3,11 +3,9 @@ package httpserver
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"math"
 	"net/http"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,13 +14,15 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/httpbody"
 )
 
 // Endpoint turns requests into messages, and answers each when its message is settled. It is safe for concurrent use.
 type Endpoint struct {
 	endpointConfig
-	log *slog.Logger
+	log    *slog.Logger
+	memory *budget.Budget
 	// access asks the rate limit, and returns how long to wait; nil without one.
 	access func(ctx context.Context) (time.Duration, error)
 	queue  chan *exchange
@@ -39,13 +39,14 @@ type Endpoint struct {
 type exchange struct {
 	messages service.MessageBatch
 	answers  *service.SyncResponseStore
-	// key is the sender's name for the message, "" without.
-	key     string
+	identity identity
+	// memory is reserved for the messages until the engine takes them over; nil without a budget.
+	memory  *budget.Reservation
 	settled chan error
 }
 
-func newEndpoint(c endpointConfig, log *slog.Logger) *Endpoint {
-	e := &Endpoint{endpointConfig: c, log: log, queue: make(chan *exchange)}
+func newEndpoint(c endpointConfig, memory *budget.Budget, log *slog.Logger) *Endpoint {
+	e := &Endpoint{endpointConfig: c, memory: memory, log: log, queue: make(chan *exchange)}
 	e.closing, e.close = context.WithCancel(context.Background())
 	return e
 }
@@ -97,14 +98,6 @@ func (e *Endpoint) enter() bool {
 	return true
 }
 
-// What senders are told. Each answer says whether the message may have had an effect.
-const (
-	sayClosing = "this workflow is closing here: nothing was done with the message; send it again"
-	sayBusy    = "no worker was free in time: nothing was done with the message; send it again"
-	sayUnknown = "the message is in work, and its end is not known yet: it may still come to its end; if you send it again, then under the same id"
-	sayBroken  = "the message did not arrive whole: nothing was done with it"
-)
-
 // ServeHTTP takes a message.
 func (e *Endpoint) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	if !e.enter() {
@@ -118,31 +111,53 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 		return
 	}
 	if !e.admits(request) {
-		w.Header().Set("WWW-Authenticate", `Basic realm="understudy"`)
-		http.Error(w, "Unauthorized", http.StatusUnauthorized)
+		e.askForLogin(w)
 		return
 	}
 	e.forgetLogin(request)
 	if !e.mayPass(w, request) {
 		return
 	}
-	content, err := readBody(e.closing, w, request, e.maxSize, e.readTimeout) //nolint:contextcheck // a sender that goes ends its body
-	if err == nil && e.unpack && strings.EqualFold(request.Header.Get("Content-Encoding"), "gzip") {
-		content, err = unpacked(request.Header, content, e.maxSize)
+	x := &exchange{memory: e.memory.Empty(), settled: make(chan error, 1)}
+	defer x.memory.Release()
+	if e.read(w, request, x) { //nolint:contextcheck // a sender that goes ends its body
+		e.exchange(w, request, x)
 	}
+}
+
+// maxMetadata bounds the metadata of all parts of a request together, in bytes. Each part has a copy of the request's headers.
+const maxMetadata = defaultMaxSize
+
+// read makes the messages of a request: one of its content, or one of each part if it is multipart. It returns false if it has refused the
+// request.
+func (e *Endpoint) read(w http.ResponseWriter, request *http.Request, x *exchange) bool {
+	content, err := e.readBody(w, request, x.memory)
 	if err != nil {
 		e.refuseBody(w, request, err)
-		return
+		return false
 	}
-	messages, err := parse(request, content)
-	if err != nil {
-		e.log.Warn("a request cannot be read", "path", e.path, "error", err)
+	parts, err := httpbody.Split(content, request.Header.Get("Content-Type"))
+	meta := describe(request)
+	meta.describeTransport(request)
+	copies := meta.size() * int64(len(parts)-1)
+	switch {
+	case errors.Is(err, httpbody.ErrTooLarge), copies > maxMetadata:
+		http.Error(w, "the multipart body has too many parts", http.StatusRequestEntityTooLarge)
+		return false
+	case err != nil:
 		http.Error(w, "Bad request: "+err.Error(), http.StatusBadRequest)
-		return
+		return false
+	case copies > 0 && e.reserve(x.memory, copies, memoryWait) != nil:
+		comeAgain(w, sayNoMemory)
+		return false
 	}
-	x := &exchange{key: request.Header.Get("Idempotency-Key"), settled: make(chan error, 1)}
+	x.identity = identify(request, parts)
+	messages := make(service.MessageBatch, len(parts))
+	for i, part := range parts {
+		messages[i] = x.identity.attachTo(meta.message(part))
+	}
 	x.messages, x.answers = messages.WithSyncResponseStore()
-	e.exchange(w, request, x)
+	return true
 }
 
 // exchange gives a message to a worker, and waits for its end.
@@ -176,11 +191,6 @@ func (e *Endpoint) exchange(w http.ResponseWriter, request *http.Request, x *exc
 	}
 }
 
-func comeAgain(w http.ResponseWriter, why string) {
-	w.Header().Set("Retry-After", "1")
-	http.Error(w, why, http.StatusServiceUnavailable)
-}
-
 // mayPass asks the rate limit.
 func (e *Endpoint) mayPass(w http.ResponseWriter, request *http.Request) bool {
 	if e.access == nil {
@@ -198,31 +208,4 @@ func (e *Endpoint) mayPass(w http.ResponseWriter, request *http.Request) bool {
 		return false
 	}
 	return true
-}
-
-// refuseBody answers a request that has not arrived whole. Nothing more is read of it, so its connection ends.
-func (e *Endpoint) refuseBody(w http.ResponseWriter, request *http.Request, err error) {
-	w.Header().Set("Connection", "close")
-	switch {
-	case errors.As(err, new(*http.MaxBytesError)):
-		http.Error(w, fmt.Sprintf("the message is longer than %d bytes (max_size)", e.maxSize), http.StatusRequestEntityTooLarge)
-	case e.closing.Err() != nil:
-		comeAgain(w, sayClosing)
-	case errors.Is(err, os.ErrDeadlineExceeded):
-		http.Error(w, sayBroken+fmt.Sprintf(", because no more of it came for %s (read_timeout)", e.readTimeout), http.StatusRequestTimeout)
-	default:
-		e.log.Warn("a request did not arrive whole", "path", e.path, "from", request.RemoteAddr, "error", err)
-		http.Error(w, sayBroken, http.StatusBadRequest)
-	}
-}
-
-// failureStatus is what a sender is told of a failure: 422 if the same message would fail again.
-func failureStatus(failure error) int {
-	switch {
-	case adapter.IsContent(failure):
-		return http.StatusUnprocessableEntity
-	case errors.Is(failure, errNotOpen), errors.Is(failure, adapter.ErrNotTaken):
-		return http.StatusServiceUnavailable
-	}
-	return http.StatusBadGateway
 }

@@ -17,7 +17,7 @@ func testEndpoint(t *testing.T, options string) *Endpoint {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return newEndpoint(config, slog.New(slog.DiscardHandler))
+	return newEndpoint(config, nil, slog.New(slog.DiscardHandler))
 }
 
 // Requests may come at any time while an endpoint closes: each is answered, and nobody waits for those that come afterwards.

@@ -2,9 +2,11 @@ package httpserver
 
 import (
 	"crypto/subtle"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
@@ -48,7 +50,7 @@ func spec() *service.ConfigSpec {
 		service.NewDurationField("timeout").Description("How long a sender waits at most.").Default(defaultTimeout),
 		service.NewDurationField("read_timeout").Description("How long a sender may pause in the middle of a message.").Default(defaultReadTimeout),
 		service.NewIntField("max_size").Description("Of a message, in bytes.").Default(defaultMaxSize),
-		service.NewBoolField("decompress").Description("Unpack what is sent with Content-Encoding: gzip.").Default(false),
+		service.NewBoolField("decompress").Description("Decode what is sent with a Content-Encoding.").Default(false),
 		service.NewStringField("rate_limit").Default(""),
 		service.NewStringField("cert_file").Default(""),
 		service.NewStringField("key_file").Default(""),
@@ -140,11 +142,27 @@ func (c *endpointConfig) admits(request *http.Request) bool {
 	if !c.hasLogin() {
 		return true
 	}
-	if token := request.Header.Get("Authorization"); c.bearer != "" && same(token, "Bearer "+c.bearer) {
-		return true
+	scheme, credentials, _ := strings.Cut(strings.ReplaceAll(request.Header.Get("Authorization"), "\t", " "), " ")
+	credentials = strings.TrimSpace(credentials)
+	switch strings.ToLower(scheme) { // RFC 9110, 11.1 and 11.4: a scheme has no case, and any number of spaces may follow it
+	case "bearer":
+		return c.bearer != "" && same(credentials, c.bearer)
+	case "basic":
+		decoded, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(credentials, "="))
+		return err == nil && c.username+c.password != "" && same(string(decoded), c.username+":"+c.password)
 	}
-	username, password, given := request.BasicAuth()
-	return given && c.username+c.password != "" && same(username, c.username) && same(password, c.password)
+	return false
+}
+
+// askForLogin answers a request that the endpoint does not admit, with a challenge for each scheme that it accepts.
+func (c *endpointConfig) askForLogin(w http.ResponseWriter) {
+	if c.username+c.password != "" {
+		w.Header().Add("WWW-Authenticate", `Basic realm="understudy"`)
+	}
+	if c.bearer != "" {
+		w.Header().Add("WWW-Authenticate", `Bearer realm="understudy"`)
+	}
+	http.Error(w, "Unauthorized", http.StatusUnauthorized)
 }
 
 func same(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }

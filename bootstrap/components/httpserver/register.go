@@ -7,18 +7,20 @@ import (
 	"time"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/budget"
 )
 
 // Register puts this server in the place of Benthos's own, in its input http_server, wherever a file has it: by itself, or inside of
 // a broker or a resource.
-func Register(environment *service.Environment, shared Router, log *slog.Logger) error {
+func Register(environment *service.Environment, shared Router, memory *budget.Budget, log *slog.Logger) error {
 	return environment.RegisterBatchInput("http_server", spec(),
 		func(parsed *service.ParsedConfig, resources *service.Resources) (service.BatchInput, error) {
 			config, err := readEndpoint(parsed)
 			if err != nil {
 				return nil, err
 			}
-			made := &input{endpoint: newEndpoint(config, log), shared: shared}
+			made := &input{endpoint: newEndpoint(config, memory, log), shared: shared}
 			if err := made.endpoint.limit(resources); err != nil || config.address != "" {
 				return made, err
 			}

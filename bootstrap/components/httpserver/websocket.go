@@ -2,12 +2,16 @@ package httpserver
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"sync"
 	"time"
 
 	"github.com/gorilla/websocket"
 	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/httpbody"
 )
 
 // serveSocket takes each text of a websocket as a message. A message that fails is tried again until it has come to its end, or the
@@ -19,7 +23,7 @@ func (e *Endpoint) serveSocket(w http.ResponseWriter, request *http.Request) {
 	}
 	defer e.serving.Done()
 	if !e.admits(request) {
-		http.Error(w, "Unauthorized", http.StatusUnauthorized)
+		e.askForLogin(w)
 		return
 	}
 	e.forgetLogin(request)
@@ -36,18 +40,39 @@ func (e *Endpoint) serveSocket(w http.ResponseWriter, request *http.Request) {
 	if e.wsWelcome != "" {
 		_ = socket.WriteMessage(websocket.BinaryMessage, []byte(e.wsWelcome)) // the next read shows what is wrong
 	}
+	meta, memory := describe(request), e.memory.Empty()
+	defer memory.Release()
 	for {
-		_, content, err := socket.ReadMessage()
+		memory.Release()
+		content, err := e.readSocket(socket, memory) //nolint:contextcheck // the close of the endpoint closes the socket
 		if err != nil {
 			return
 		}
 		if !e.socketMayPass(request.Context(), socket) {
 			continue
 		}
-		if !e.exchangeSocket(socket, request, content) {
+		if !e.exchangeSocket(socket, meta, content, memory) {
 			return
 		}
 	}
+}
+
+// readSocket returns the next message, which it reserves as it reads it. A sender waits for memory as long as it would for a worker.
+func (e *Endpoint) readSocket(socket *websocket.Conn, memory *budget.Reservation) ([]byte, error) {
+	if err := socket.SetReadDeadline(time.Time{}); err != nil { // a socket may be idle between messages
+		return nil, err
+	}
+	_, reader, err := socket.NextReader()
+	if err != nil {
+		return nil, err
+	}
+	reader = &body{Reader: reader, setDeadline: socket.SetReadDeadline, pause: e.readTimeout}
+	content, err := httpbody.Read(reader, -1, e.maxSize, func(bytes int64) error { return e.reserve(memory, bytes, e.timeout) })
+	if errors.Is(err, errNoMemory) {
+		notice := websocket.FormatCloseMessage(websocket.CloseTryAgainLater, sayNoMemory)
+		_ = socket.WriteControl(websocket.CloseMessage, notice, time.Now().Add(closingTimeout)) // the socket is closed anyway
+	}
+	return content, err
 }
 
 func (e *Endpoint) socketMayPass(ctx context.Context, socket *websocket.Conn) bool {
@@ -65,11 +90,11 @@ func (e *Endpoint) socketMayPass(ctx context.Context, socket *websocket.Conn) bo
 }
 
 // exchangeSocket returns false if the endpoint closes.
-func (e *Endpoint) exchangeSocket(socket *websocket.Conn, request *http.Request, content []byte) bool {
+func (e *Endpoint) exchangeSocket(socket *websocket.Conn, meta *metadata, content []byte, memory *budget.Reservation) bool {
 	for pause := 100 * time.Millisecond; ; pause = min(2*pause, 5*time.Second) {
-		part := service.NewMessage(content)
-		describe(part, request)
-		x := &exchange{settled: make(chan error, 1)}
+		part := meta.message(httpbody.Part{Content: content})
+		x := &exchange{memory: memory, settled: make(chan error, 1)}
+		memory = nil // the engine reserves a repeat
 		x.messages, x.answers = service.MessageBatch{part}.WithSyncResponseStore()
 		select {
 		case e.queue <- x:

@@ -1,0 +1,63 @@
+package httpserver
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"net/http"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+)
+
+// What senders are told. Each answer says whether the message may have had an effect.
+const (
+	sayClosing  = "this workflow is closing here: nothing was done with the message; send it again"
+	sayBusy     = "no worker was free in time: nothing was done with the message; send it again"
+	sayNoMemory = "the server has no room for the message now: nothing was done with it; send it again"
+	sayUnknown  = "the message is in work, and its end is not known yet: it may still come to its end; if you send it again, then under the same id"
+	sayBroken   = "the message did not arrive whole: nothing was done with it"
+	sayReused   = "this Idempotency-Key was used for a different request: nothing was done with this one; send it with a new key"
+	sayRefused  = "the message was refused because of its content"
+	sayFailed   = "the message could not be processed"
+)
+
+func comeAgain(w http.ResponseWriter, why string) {
+	w.Header().Set("Retry-After", "1")
+	http.Error(w, why, http.StatusServiceUnavailable)
+}
+
+// fail answers a request whose message has failed. The error may name internal servers and quote their data, so it goes to the log. The
+// sender gets a reference to that line.
+func (e *Endpoint) fail(w http.ResponseWriter, request identity, failure error) {
+	status, text := http.StatusBadGateway, sayFailed
+	switch {
+	case errors.Is(failure, adapter.ErrMirrored): // the node or the workflow stops, and the message does not
+		http.Error(w, sayUnknown, http.StatusGatewayTimeout)
+		return
+	case errors.Is(failure, adapter.ErrIDReused):
+		http.Error(w, sayReused, http.StatusUnprocessableEntity)
+		return
+	case adapter.IsContent(failure):
+		status, text = http.StatusUnprocessableEntity, sayRefused
+		if reason := adapter.ReasonForSender(failure); reason != "" {
+			text += ": " + reason
+		}
+	case errors.Is(failure, errNotOpen), errors.Is(failure, adapter.ErrNotTaken):
+		comeAgain(w, sayClosing)
+		return
+	}
+	reference := request.reference()
+	e.log.Warn("a request is answered with a failure", "path", e.path, "status", status, "reference", reference, "error", failure)
+	http.Error(w, text+" (reference "+reference+")", status)
+}
+
+// reference returns a name for the failure of a request. It is the same for its repeats, on any node.
+func (i identity) reference() string {
+	seed := i.key + "\n" + i.digest
+	if i.key == "" {
+		seed = rand.Text()
+	}
+	sum := sha256.Sum256([]byte(seed))
+	return hex.EncodeToString(sum[:8])
+}

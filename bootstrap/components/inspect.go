@@ -1,0 +1,70 @@
+package components
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+var _ adapter.Inspector = (*Factory)(nil)
+
+// Inspect implements adapter.Inspector.
+func (f *Factory) Inspect(spec adapter.Spec) adapter.Inspection {
+	node, _ := f.resolve(spec)
+	found := adapter.Inspection{Names: map[string]bool{}}
+	configurations := []*yaml.Node{node}
+	if !slices.Contains(kinds[spec.Kind].own, spec.Type) {
+		configurations = f.runtime.Configurations(node)
+		found.SelfContained = spec.Kind == profiler.KindService && f.runtime.SelfContained(node) || spec.Type == "reject"
+	}
+	for _, configuration := range configurations {
+		f.namesInNode(configuration, found.Names)
+	}
+	return found
+}
+
+// metadataName matches a name as Bloblang reads metadata by it: meta("name"), @name, @.name, metadata().name.
+var metadataName = regexp.MustCompile(`"([\w.$-]+)"|(?:@\.?|meta\w*\(\)\.)(\w+)`)
+
+// namesInNode collects the names by which a configuration may read metadata. Keys do not count: a header that a producer sets reads
+// nothing.
+func (f *Factory) namesInNode(node *yaml.Node, names map[string]bool) {
+	for i, child := range node.Content {
+		switch {
+		case node.Kind == yaml.MappingNode && i%2 == 0:
+		case child.Kind != yaml.ScalarNode:
+			f.namesInNode(child, names)
+		case node.Kind == yaml.SequenceNode: // a filter of metadata may list a whole name
+			names[strings.ToLower(strings.Trim(strings.TrimPrefix(child.Value, "(?i)"), "^$"))] = true
+			fallthrough
+		default:
+			f.namesInText(child.Value, names, maxDepth)
+		}
+	}
+}
+
+// namesInText is namesInNode for a text of Bloblang and the files that it imports.
+func (f *Factory) namesInText(text string, names map[string]bool, depth int) {
+	for _, match := range metadataName.FindAllStringSubmatch(text, -1) {
+		names[strings.ToLower(match[1]+match[2])] = true
+	}
+	for _, match := range mapped.FindAllStringSubmatch(text, -1) {
+		name := match[1]
+		if !filepath.IsAbs(name) {
+			name = filepath.Join(f.options.Dir, name)
+		}
+		if depth == 0 || f.content(match[1], maxDepth) == "" { // it is no regular file of a reasonable size
+			continue
+		}
+		if imported, err := os.ReadFile(name); err == nil {
+			f.namesInText(string(imported), names, depth-1)
+		}
+	}
+}
