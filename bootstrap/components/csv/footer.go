@@ -1,6 +1,7 @@
 package csv
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"math"
@@ -78,7 +79,7 @@ func (t *table) isTotal(last row, regular bool) (bool, error) {
 }
 
 func (f numberFormat) float(c cell) (value float64, ok bool) {
-	text, err := f.append(nil, c.trimmed())
+	text, err := f.append(nil, bytes.Trim(c.trimmed(), unitSigns))
 	if err == nil {
 		value, err = strconv.ParseFloat(string(text), 64)
 	}

@@ -53,25 +53,44 @@ func (o *options) checkHeaderRow(rows []sampleRow) error {
 // skipTitle returns the index of the first row below the title.
 func (o *options) skipTitle(rows []sampleRow) (int, error) {
 	at := slices.IndexFunc(rows, func(r sampleRow) bool { return r.filled() > 1 && !isLabel(r.row) })
-	if at <= 0 || at > maxTitleRows {
-		return 0, nil
+	if at > 0 && at <= maxTitleRows {
+		head := rows[at]
+		narrower := !slices.ContainsFunc(rows[:at], func(r sampleRow) bool { return r.filled() >= head.filled() })
+		switch header := o.isClearHeader(head, rows[at+1:]); {
+		case header && (narrower || isSetApart(head, rows[at+1:])):
+			return at, nil
+		case rows[0].filled() == 1:
+			return 0, fmt.Errorf("line %d has %d columns, but line %d has one: set header-row: %[1]d if the lines above it are a title, or "+
+				"separator: none if the file has one column", head.line, head.filled(), rows[0].line)
+		case header:
+			return 0, fmt.Errorf("line %d or line %d could be the header: set header-row", rows[0].line, head.line)
+		}
 	}
-	title, head, below := rows[:at], rows[at], rows[at+1:]
-	narrower := !slices.ContainsFunc(title, func(r sampleRow) bool { return r.filled() >= head.filled() })
-	setApart := head.afterGap && len(below) > 0 && !below[0].afterGap
-	_, regular := usualWidth(below)
-	header := o.namesNumbers(head.row) || dataColumn(head.row, below) < 0 && 2*regular >= len(below) &&
-		(setApart || len(textOverFigures(head.row, below)) > 0)
-	switch {
-	case header && (narrower || setApart):
-		return at, nil
-	case !header && isLabel(rows[0].row):
-		return 0, nil
-	case rows[0].filled() == 1:
-		return 0, fmt.Errorf("line %d has %d columns, but line %d has one: set header-row: %[1]d if the lines above it are a title, or "+
-			"separator: none if the file has one column", head.line, head.filled(), rows[0].line)
+	if len(rows) > 1 && isLabel(rows[0].row) && isLabel(rows[1].row) {
+		return 0, fmt.Errorf("line %d looks like a label with a value, not like a header: set header-row to the line of the header, or "+
+			"columns if the file has none", rows[0].line)
 	}
-	return 0, fmt.Errorf("line %d or line %d could be the header: set header-row", rows[0].line, head.line)
+	return 0, nil
+}
+
+// isClearHeader reports whether a row begins a table, and is not a value with a separator in a file that has one column.
+func (o *options) isClearHeader(head sampleRow, below []sampleRow) bool {
+	if o.namesNumbers(head.row) {
+		return true
+	}
+	if o.separator == auto && bytes.HasPrefix(head.cells[1].text, []byte(" ")) { // as in "Smith, John"
+		return false
+	}
+	split := func(r sampleRow) bool { return len(r.cells) > 1 }
+	if single := slices.IndexFunc(below, func(r sampleRow) bool { return !split(r) }); single == 0 || single > 0 && slices.ContainsFunc(below[single:], split) {
+		return false // only a footer may have one cell
+	}
+	return dataColumn(head.row, below) < 0 && (isSetApart(head, below) || len(textOverFigures(head.row, below)) > 0)
+}
+
+// isSetApart reports whether a row follows a blank one, in a file that does not have one after each row.
+func isSetApart(r sampleRow, below []sampleRow) bool {
+	return r.afterGap && len(below) > 0 && !below[0].afterGap
 }
 
 // isLabel reports whether a row is a label with a value, such as "Account:;12345".
@@ -115,13 +134,16 @@ const (
 	kindDate
 )
 
+// unitSigns may stand around a figure.
+const unitSigns = "$€£% "
+
 var datePattern = regexp.MustCompile(`^(\d{1,4}[-/.]\d{1,2}[-/.]\d{1,4}|\d{4}-\d\d|\d\d?:\d\d)($|[ T:])`)
 
 func kindOf(c cell) kind {
 	switch text := c.trimmed(); {
 	case len(text) == 0:
 		return kindBlank
-	case isNumber(bytes.Trim(text, "$€£% ")):
+	case isNumber(bytes.Trim(text, unitSigns)):
 		return kindNumber
 	case datePattern.Match(text):
 		return kindDate
@@ -139,7 +161,7 @@ func columnKind(rows []sampleRow, column int) kind {
 	return kindBlank
 }
 
-// dataColumn returns a column in which a supposed header has a figure like the rows below it, or -1.
+// dataColumn returns a column in which a supposed header has a figure or a code like the rows below it, or -1.
 func dataColumn(head row, below []sampleRow) int {
 	if namesSeries(head) {
 		return -1
@@ -148,8 +170,19 @@ func dataColumn(head row, below []sampleRow) int {
 		if k := kindOf(c); k >= kindNumber && slices.Contains([]kind{k, kindBlank}, columnKind(below, i)) {
 			return i
 		}
+		if len(below) > 0 && isSameCode(c.trimmed(), below[0].at(i).trimmed()) {
+			return i
+		}
 	}
 	return -1
+}
+
+var digitRun = regexp.MustCompile(`\d+`)
+
+// isSameCode reports whether two texts have digits and differ only in them, as A-100 and A-101 do.
+func isSameCode(a, b []byte) bool {
+	zero := []byte("0")
+	return digitRun.Match(a) && bytes.Equal(digitRun.ReplaceAll(a, zero), digitRun.ReplaceAll(b, zero))
 }
 
 // namesSeries reports whether the figures in a row are consecutive years, or the 0, 1, 2 after a blank cell that pandas writes.
@@ -192,5 +225,5 @@ func continuesHeader(head row, first sampleRow, below []sampleRow) bool {
 		ordinary = ordinary || k == kindText && columnKind(below, i) < kindNumber
 	}
 	texts := len(textOverFigures(first.row, below))
-	return head.filled() > 1 && (texts > 1 || texts == 1 && (!ordinary || first.afterGap && !below[0].afterGap))
+	return head.filled() > 1 && (texts > 1 || texts == 1 && (!ordinary || isSetApart(first, below)))
 }

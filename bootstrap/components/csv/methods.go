@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
+
+	"github.com/understudy-ha/understudy/bootstrap/budget"
 )
 
 // init registers the methods in the global Bloblang environment, because interpolations with ${! } use no other.
@@ -31,6 +33,12 @@ func init() {
 	}
 }
 
+// admitMaps refuses rows whose maps would need more than four times the limit for a result. Short rows need over 100 times their size.
+func admitMaps(rows, width int) error {
+	const perRow, perCell = 350, 70 // bytes
+	return budget.CheckSize(int64(rows) * int64(perRow+perCell*width) / 4)
+}
+
 // newParseMethod replaces Benthos's parse_csv.
 func newParseMethod(args *bloblang.ParsedParams) (bloblang.Method, error) {
 	var errs errorList
@@ -42,7 +50,7 @@ func newParseMethod(args *bloblang.ParsedParams) (bloblang.Method, error) {
 	errs.add(checkSeparator("delimiter", format.delimiter))
 	return bloblang.BytesMethod(func(content []byte) (any, error) {
 		rows := []any{}
-		empty, err := format.each(context.Background(), content, func(r *records, next row) error {
+		empty, err := format.each(context.Background(), content, admitMaps, func(r *records, next row) error {
 			rows = append(rows, r.value(next))
 			return nil
 		})

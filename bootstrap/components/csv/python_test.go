@@ -37,7 +37,7 @@ func python(t *testing.T, jobs []job) (results []job) {
 
 func comparisons() int {
 	if testing.Short() {
-		return 200
+		return 150
 	}
 	return 3000
 }

@@ -115,9 +115,9 @@ func (r *records) value(from row) any {
 	return object
 }
 
-// each checks the syntax and the size of a whole message, and then calls visit with each row. empty is set if the message does not even
-// have a header.
-func (f recordFormat) each(ctx context.Context, content []byte, visit func(*records, row) error) (empty bool, err error) {
+// each checks the syntax and the size of a whole message, and then calls visit with each row. admit may refuse the number of rows and
+// columns. empty is set if the message does not even have a header.
+func (f recordFormat) each(ctx context.Context, content []byte, admit func(rows, width int) error, visit func(*records, row) error) (empty bool, err error) {
 	text, err := decode(content)
 	if err != nil {
 		return false, err
@@ -141,7 +141,7 @@ func (f recordFormat) each(ctx context.Context, content []byte, visit func(*reco
 	if err != nil {
 		return false, err
 	}
-	if err := budget.CheckParts(rows); err != nil {
+	if err := admit(rows, r.width); err != nil {
 		return false, err
 	}
 	// Each row repeats the names, so the result can be far larger than the message.
@@ -175,7 +175,8 @@ func (f recordFormat) unarchive(ctx context.Context, m *service.Message) (parts 
 	}
 	var format *objectFormat
 	var object []byte
-	_, err = f.each(ctx, content, func(r *records, next row) (err error) {
+	admit := func(rows, _ int) error { return budget.CheckParts(rows) }
+	_, err = f.each(ctx, content, admit, func(r *records, next row) (err error) {
 		if format == nil {
 			format = newObjectFormat(r.names)
 		}

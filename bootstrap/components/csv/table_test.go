@@ -1,12 +1,16 @@
 package csv
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/budget"
 )
 
 type tableCases map[string]struct{ options, content, want string }
@@ -77,6 +81,8 @@ func TestSeparator(t *testing.T) {
 		"one column":            {"", "name\nBolt\nA;B\nNut\n", `[{"name":"Bolt"},{"name":"A;B"},{"name":"Nut"}]`},
 		"one column of amounts": {"", "amount\r\n1,50\r\n2,75\r\n3,10\r\n", "error: separator: none"},
 		"one column of names":   {"", "name\nSmith, John\nDoe, Jane\n", "error: separator: none"},
+		"names after a gap":     {"", "name\nAda\n\nSmith, John\nDoe, Jane\n", "error: separator: none"},
+		"lists after a gap":     {"", "to\nada\n\nbob;eve\njo;max\nsam\nal;bo\n", "error: separator: none"},
 		"one comma":             {"", "name\nBolt\nNut, large\n", "error: separator: none"},
 		"none":                  {"separator: none", "amount\r\n1,50\r\n\"2,75\"\r\n", `[{"amount":"1,50"},{"amount":"2,75"}]`},
 		"numbers decide":        {"numbers: [amount], decimal: ','", "amount\r\n1,50\r\n2,75\r\n", `[{"amount":1.50},{"amount":2.75}]`},
@@ -104,6 +110,8 @@ func TestHeader(t *testing.T) {
 		"months":                   {"", "area,2024-01\nNorth,1\n", `[{"2024-01":"1","area":"North"}]`},
 		"no header":                {"", "Bolt,1\nNut,2\n", "error: line 1 looks like data"},
 		"one row and no header":    {"", "Bolt,2024-03-01\n", "error: set columns"},
+		"codes and no header":      {"", "A-100,Bolt\nA-101,Nut\n", "error: line 1 looks like data"},
+		"only labels":              {"", "Name:,Ada\nCity:,Leeds\n", "error: set header-row"},
 		"a number as a name":       {"header-row: 1", "Bolt,1\nNut,2\n", `[{"1":"2","Bolt":"Nut"}]`},
 		"columns":                  {"columns: [name, price]", "Bolt,1\nNut,2\n", boltAndNut},
 		"columns for the header":   {"columns: [name, price], header-row: 1", "Artikel;Preis\nBolt;1\nNut;2\n", boltAndNut},
@@ -129,6 +137,7 @@ func TestFooter(t *testing.T) {
 		"a total":                {"", table + "Total,3\n\n", "error: footer: 1"},
 		"with decimal commas":    {"", "n;p\na;1,5\nb;1.000,25\nSumme:;1.001,75\n", "error: line 4 looks like a total"},
 		"a total that is no sum": {"", "n,city,p\na,York,1\nb,Bath,2\nTotal,,1.5\n", "error: looks like a total"},
+		"with a currency":        {"", "n,p\na,$1\nb,$2\nTotal,$3\n", "error: looks like a total"},
 		"a closing line":         {"", table + "End of report\n", "error: footer: 1"},
 		"one row":                {"footer: 1", table + "Total,3\n\n", boltAndNut},
 		"two rows":               {"footer: 2", table + "\nTotal,3\nprinted,by,Ada\n", boltAndNut},
@@ -205,51 +214,74 @@ func allocated(f func()) int {
 
 func TestLargeFileNeedsLittleMemory(t *testing.T) {
 	content := "id,name,city,price,date\n" + strings.Repeat("100000,Customer 100000,London,12.50,2024-03-04\n", 40_000)
-	bytes := allocated(func() { must(runService(t.Context(), "numbers: [price]", content, io.Discard)) })
-	if bytes > 5*len(content) { // one is the copy in the message, two are the result
-		t.Errorf("%d bytes allocated for a file of %d", bytes, len(content))
+	size := allocated(func() { must(runService(t.Context(), "numbers: [price]", content, io.Discard)) })
+	if size > 5*len(content) { // one is the copy in the message, two are the result
+		t.Errorf("%d bytes allocated for a file of %d", size, len(content))
 	}
 }
 
 func TestLongNamesAreRefusedEarly(t *testing.T) {
 	content := strings.Repeat("n", 100_000) + "\n" + strings.Repeat("x\n", 10_000)
-	bytes := allocated(func() {
+	size := allocated(func() {
 		const want = "error: memory.max.result.size"
 		expect(t, "csv", read(t, "", content), want)
 		expect(t, "unarchive", unarchive(t, "csv", content), want)
 		expect(t, "parse_csv", query("content().parse_csv()", content), want)
 	})
-	if bytes > 50<<20 {
-		t.Errorf("%d bytes allocated", bytes)
+	if size > 50<<20 {
+		t.Errorf("%d bytes allocated", size)
 	}
 }
 
-// Whatever the service accepts, each row that is not blank is the header, an object, or reported as left out.
+func TestParseRefusesTooManyMaps(t *testing.T) {
+	defer budget.SetLimits(budget.CurrentLimits())
+	budget.SetLimits(budget.Limits{Size: 1 << 20, Parts: 10_000})
+	content := strings.Repeat("a\n", 20_000)
+	expect(t, "parse_csv", query("content().parse_csv()", content), "error: memory.max.result.size")
+	expect(t, "unarchive", unarchive(t, "csv", content), "error: memory.max.result.parts")
+}
+
+// checkNoRowIsLost reads any content with the options that flags select. If that succeeds, the result is JSON, and each row below the
+// header that is not blank is an object or is reported as left out.
+func checkNoRowIsLost(t *testing.T, content string, flags uint8) {
+	t.Helper()
+	bit := func(n int) int { return int(flags >> n & 1) }
+	o := &options{
+		separator: auto, quotes: quoting(bit(0)), headerRow: 2 * bit(1), unitsRow: bit(2) == 1, footer: []int{footerAuto, footerTotal, 0, 1}[flags>>3&3],
+		trim: bit(5) == 0, keepEmptyRows: bit(6) == 1, numbers: []string{"b"}[:bit(7)],
+	}
+	out, left, err := readTable(t.Context(), o, []byte(content))
+	if err != nil {
+		return
+	}
+	var objects []map[string]any
+	decoder := json.NewDecoder(bytes.NewReader(out))
+	decoder.UseNumber()
+	if err := decoder.Decode(&objects); err != nil {
+		t.Fatalf("%q, %b became %s: %v", content, flags, out, err)
+	}
+	again := &table{options: o}
+	must(0, again.open([]byte(content)))
+	if size := must(again.measure()); len(objects)+len(left.texts(metaNotes)) < size.rows {
+		t.Errorf("%q, %b has %d rows, and became %s", content, flags, size.rows, out)
+	}
+}
+
+func TestNoRowIsLost(t *testing.T) {
+	random := rand.New(rand.NewPCG(31, 4))
+	for range 10 * comparisons() {
+		var content string
+		for range random.IntN(20) {
+			content += pick(random, "a", "b", "1", "0", "e", ".", "-", ":", "Total", ",", ",", ";", " ", `"`, "\n", "\n", "\n", "\r", "```", "sep=", "§")
+		}
+		checkNoRowIsLost(t, content, uint8(random.Uint32()&random.Uint32()))
+	}
+}
+
 func FuzzService(f *testing.F) {
 	for _, seed := range []string{bank, "a,b\n\"x\"\"\",1\r\nTotal,1\n", "```\nsep=;\nT\n\na;b\n;c\n1;2\n```", "a\r\"\"\r\r\nb"} {
 		f.Add(seed, uint8(0))
 		f.Add(seed, uint8(0xff))
 	}
-	f.Fuzz(func(t *testing.T, content string, flags uint8) {
-		bit := func(n int) int { return int(flags >> n & 1) }
-		o := &options{
-			separator: auto, quotes: quoting(bit(0)), headerRow: 2 * bit(1), unitsRow: bit(2) == 1, footer: []int{footerAuto, footerTotal, 0, 1}[flags>>3&3],
-			trim: bit(5) == 0, keepEmptyRows: bit(6) == 1, numbers: []string{"b"}[:bit(7)],
-		}
-		out, left, err := readTable(t.Context(), o, []byte(content))
-		if err != nil {
-			return
-		}
-		var objects []map[string]any
-		if err := json.Unmarshal(out, &objects); err != nil {
-			t.Fatalf("%s: %v", out, err)
-		}
-		again := &table{options: o}
-		if err := again.open([]byte(content)); err != nil {
-			t.Fatal(err)
-		}
-		if size := must(again.measure()); len(objects)+len(left.texts(metaNotes)) < size.rows {
-			t.Errorf("%d rows became %s", size.rows, out)
-		}
-	})
+	f.Fuzz(checkNoRowIsLost)
 }
