@@ -12,5 +12,5 @@ import (
 
 // register adds the components that Benthos lacks, and those that replace its own.
 func (f *Factory) register(environment *service.Environment, files fs.FS) error {
-	return errors.Join(csv.Register(environment), xml.Register(environment), f.extend(environment, files))
+	return errors.Join(csv.Register(environment), xml.Register(environment, f.options.Dir), f.extend(environment, files))
 }

@@ -20,7 +20,7 @@ import (
 // of the component and from the type or the text of the error.
 
 // externalProcessors are the processors whose failures may lie outside of the message: in a server, a cache, a program.
-var externalProcessors = []string{"cache", "cached", "command", "dedupe", "http", "rate_limit", "resource", "subprocess"}
+var externalProcessors = []string{"cache", "cached", "command", "dedupe", "http", "rate_limit", "resource", "subprocess", "xsd", "xslt"}
 
 // reach says whether a failure of a component can lie outside of the message.
 type reach uint8

@@ -1,12 +1,18 @@
 package xml
 
 import (
+	"context"
+	"errors"
 	"fmt"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/charset"
+	"github.com/understudy-ha/understudy/bootstrap/components/xml/dom"
+	"github.com/understudy-ha/understudy/bootstrap/components/xml/xmljson"
 )
 
-// The operators of the xml processor. The first has the name and the options that it has in Redpanda Connect.
+// The operators of the xml service. The first has the name and the options that it has in Redpanda Connect.
 const (
 	operatorToJSON   = "to_json"
 	operatorFromJSON = "from_json"
@@ -16,99 +22,101 @@ const (
 func xmlSpec() *service.ConfigSpec {
 	return service.NewConfigSpec().Fields(
 		service.NewStringEnumField("operator", operatorToJSON, operatorFromJSON, operatorSplit).Default(operatorToJSON),
+		service.NewStringEnumField("form", string(xmljson.Simple), string(xmljson.Ordered), string(xmljson.Lossy)).Default(string(xmljson.Simple)),
 		service.NewBoolField("cast").Default(false),
 		service.NewStringListField("lists").Default([]any{}),
 		service.NewStringField("path").Default(""),
 		service.NewStringMapField("namespaces").Default(map[string]any{}),
+		noResultField("if-none"),
 		service.NewStringField("indent").Default(""),
 	)
 }
 
-func newXML(parsed *service.ParsedConfig, _ *service.Resources) (service.Processor, error) {
+func newXML(parsed *service.ParsedConfig) (processor, error) {
 	operator, err := parsed.FieldString("operator")
 	if err != nil {
 		return nil, err
 	}
+	var apply processor
 	switch operator {
-	case operatorFromJSON:
-		return newFromJSON(parsed)
-	case operatorSplit:
-		return newSplit(parsed)
 	case operatorToJSON:
+		apply, err = newToJSON(parsed)
+	case operatorFromJSON:
+		apply, err = newFromJSON(parsed)
+	case operatorSplit:
+		apply, err = newSplit(parsed)
 	default:
-		return nil, fmt.Errorf("operator: %q; want %s, %s or %s", operator, operatorToJSON, operatorFromJSON, operatorSplit)
+		err = fmt.Errorf("operator: unknown value %q; use %s, %s or %s", operator, operatorToJSON, operatorFromJSON, operatorSplit)
 	}
-	cast, err := parsed.FieldBool("cast")
 	if err != nil {
 		return nil, err
 	}
-	lists, err := parsed.FieldStringList("lists")
-	if err != nil {
-		return nil, err
-	}
-	return processor(func(m *service.Message) (service.MessageBatch, error) {
-		content, err := m.AsBytes()
-		if err != nil {
-			return nil, err
-		}
-		value, err := parseXML(content, cast, lists)
+	return func(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
+		results, err := apply(ctx, m)
 		if err != nil {
 			return nil, fmt.Errorf("XML: %w", err)
 		}
-		m.SetStructuredMut(value)
-		return service.MessageBatch{m}, nil
-	}), nil
+		return results, nil
+	}, nil
 }
 
-func newFromJSON(parsed *service.ParsedConfig) (service.Processor, error) {
-	indent, err := parsed.FieldString("indent")
-	if err != nil {
+func newToJSON(parsed *service.ParsedConfig) (processor, error) {
+	form, formErr := parsed.FieldString("form")
+	cast, castErr := parsed.FieldBool("cast")
+	lists, listsErr := parsed.FieldStringList("lists")
+	options := xmljson.Options{Form: xmljson.Form(form), Cast: cast, Lists: lists}
+	if err := errors.Join(formErr, castErr, listsErr, options.Check()); err != nil {
 		return nil, err
 	}
-	return processor(func(m *service.Message) (service.MessageBatch, error) {
-		value, err := m.AsStructured()
+	return func(_ context.Context, m *service.Message) (service.MessageBatch, error) {
+		doc, err := parseMessage(m, dom.Parse)
 		if err != nil {
 			return nil, err
 		}
-		text, err := formatXML(value, indent)
+		text, err := xmljson.ToJSON(doc, options)
 		if err != nil {
-			return nil, fmt.Errorf("XML: %w", err)
+			return nil, err
 		}
 		m.SetBytes(text)
 		return service.MessageBatch{m}, nil
-	}), nil
+	}, nil
 }
 
-func newSplit(parsed *service.ParsedConfig) (service.Processor, error) {
-	expression, err := parsed.FieldString("path")
-	if err != nil {
+func newFromJSON(parsed *service.ParsedConfig) (processor, error) {
+	indent, err := parsed.FieldString("indent")
+	if err := errors.Join(err, xmljson.CheckIndent(indent)); err != nil {
 		return nil, err
 	}
-	namespaces, err := parsed.FieldStringMap("namespaces")
-	if err != nil {
-		return nil, err
-	}
-	if expression == "" {
-		return nil, fmt.Errorf("operator %s wants a path, say /orders/order", operatorSplit)
-	}
-	p, err := compilePath(expression, namespaces)
-	if err != nil {
-		return nil, err
-	}
-	return processor(func(m *service.Message) (service.MessageBatch, error) {
-		content, err := m.AsBytes()
+	return func(_ context.Context, m *service.Message) (service.MessageBatch, error) {
+		value, err := orderedValue(m)
 		if err != nil {
 			return nil, err
 		}
-		documents, err := p.split(content)
+		text, err := xmljson.ToXML(value, indent)
 		if err != nil {
-			return nil, fmt.Errorf("XML: %w", err)
+			return nil, err
 		}
-		parts := make(service.MessageBatch, len(documents))
-		for i, document := range documents {
-			parts[i] = m.Copy()
-			parts[i].SetBytes(document)
-		}
-		return parts, nil
-	}), nil
+		m.SetBytes(text)
+		return service.MessageBatch{m}, nil
+	}, nil
+}
+
+// orderedValue returns the content of a message for ToXML. A message can have JSON text, a parsed value or both. Only the text has the order
+// of the keys, and only the value that a mapping has built has types such as bytes. Text that was generated from a value has sorted keys.
+func orderedValue(m *service.Message) (any, error) {
+	if m.HasStructured() && !m.HasBytes() {
+		return m.AsStructured()
+	}
+	content, err := m.AsBytes()
+	if err != nil {
+		return nil, err
+	}
+	if content, err = charset.JSON(content); err != nil {
+		return nil, err
+	}
+	value, sorted, err := xmljson.ParseJSON(content)
+	if err == nil && sorted && m.HasStructured() {
+		return m.AsStructured()
+	}
+	return value, err
 }

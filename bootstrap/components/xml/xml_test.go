@@ -1,6 +1,7 @@
 package xml
 
 import (
+	"context"
 	"encoding/json"
 	"reflect"
 	"strings"
@@ -12,31 +13,50 @@ import (
 	_ "github.com/redpanda-data/benthos/v4/public/components/pure"
 )
 
-// run gives what a processor, as it stands in a file, makes of a content: "error: " and why it fails, or the contents of the messages.
-func run(t *testing.T, processor, content string) []string {
+// run returns the contents that a service makes of a content, or "error: " and the reason.
+func run(t *testing.T, config, content string) []string {
 	t.Helper()
-	_, options, _ := strings.Cut(processor, ": ")
-	parsed, err := xmlSpec().ParseYAML(options, nil)
-	var made service.Processor
-	if err == nil {
-		made, err = newXML(parsed, nil)
-	}
-	var parts service.MessageBatch
-	if err == nil {
-		parts, err = made.Process(t.Context(), service.NewMessage([]byte(content)))
-	}
+	p, err := build("", config)
 	if err != nil {
 		return []string{"error: " + err.Error()}
 	}
-	var got []string
+	got, err := apply(t.Context(), p, content)
+	if err != nil {
+		return []string{"error: " + err.Error()}
+	}
+	return got
+}
+
+// build makes a service as it is written in an adapter file.
+func build(dir, config string) (processor, error) {
+	name, options, _ := strings.Cut(config, ": ")
+	d := definitions(dir)[name]
+	parsed, err := d.spec.ParseYAML(options, nil)
+	if err != nil {
+		return nil, err
+	}
+	return d.build(parsed)
+}
+
+func mustBuild(t testing.TB, dir, config string) processor {
+	t.Helper()
+	p, err := build(dir, config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+func apply(ctx context.Context, p processor, content string) (contents []string, err error) {
+	parts, err := p(ctx, service.NewMessage([]byte(content)))
 	for _, m := range parts {
 		text, err := m.AsBytes()
 		if err != nil {
-			t.Fatal(err)
+			return nil, err
 		}
-		got = append(got, string(text))
+		contents = append(contents, string(text))
 	}
-	return got
+	return contents, err
 }
 
 func expect(t *testing.T, what string, got []string, want ...string) {
@@ -80,8 +100,8 @@ func TestXML(t *testing.T) {
 	expect(t, "its own encoding", run(t, "xml: {}", "<?xml version='1.0' encoding='iso-8859-1'?><a>M\xfcller</a>"), `{"a":"Müller"}`)
 	expect(t, "a byte order mark", run(t, "xml: {}", "\xef\xbb\xbf<a>1</a>"), `{"a":"1"}`)
 	for content, fault := range map[string]string{
-		"":                         "no XML",
-		"text":                     "no XML",
+		"":                         "not XML",
+		"text":                     "not XML",
 		"<a><b></a>":               "</a> closes <b>",
 		"<a>":                      "ends within <a>",
 		"<a/><b/>":                 "second root",
@@ -118,11 +138,16 @@ func TestSplitXML(t *testing.T) {
 		t.Error(got[0])
 	}
 	for processor, fault := range map[string]string{
-		"xml: {operator: split}":               "wants a path",
-		"xml: {operator: split, path: '/a['}":  "XPath",
-		"xml: {operator: split, path: //@id}":  "no element",
-		"xml: {operator: split, path: '/x:a'}": "x",
-		"xml: {operator: join}":                "join",
+		"xml: {operator: split}":                          "requires a path",
+		"xml: {operator: split, path: '/a['}":             "XPath",
+		"xml: {operator: split, path: //@id}":             "not an element",
+		"xml: {operator: split, path: '/x:a'}":            "prefix x",
+		"xml: {operator: split, path: 'count(/a)'}":       "requires elements",
+		"xml: {operator: split, path: /a, if-none: skip}": "use fail or filter",
+		"xml: {form: ordered, lists: [a]}":                "lists has no effect",
+		"xml: {form: sorted}":                             "form: unknown",
+		"xml: {operator: from_json, indent: '--'}":        "not white space",
+		"xml: {operator: join}":                           "join",
 	} {
 		expect(t, processor, run(t, processor, orders), "error: "+fault)
 	}
@@ -131,16 +156,23 @@ func TestSplitXML(t *testing.T) {
 func TestFunctions(t *testing.T) {
 	const in = `{"doc":"<order id='7' xmlns:p='urn:p'><item n='1'>a</item><item n='2'>b</item><p:x>3</p:x></order>"}`
 	for mapping, want := range map[string]string{
-		`root = this.doc.parse_xml().order.item.index(1)`:                `{"-n":"2","#text":"b"}`,
-		`root = this.doc.parse_xml(cast: true).order."-id"`:              `7`,
-		`root = this.doc.parse_xml(lists: ["order"]).order.length()`:     `1`,
-		`root = {"a": {"b": this.doc.xpath("/order/@id")}}.format_xml()`: "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<a><b>7</b></a>",
-		`root = this.doc.xpath("count(//item)")`:                         `2`,
-		`root = this.doc.xpath("//item[@n=2]")`:                          `b`,
-		`root = this.doc.xpath("//none").or("nothing")`:                  `nothing`,
-		`root = this.doc.xpath("/order/@id = 7")`:                        `true`,
-		`root = this.doc.xpath_all("//item")`:                            `["a","b"]`,
-		`root = this.doc.xpath("//q:x", {"q": "urn:p"})`:                 `3`,
+		`root = this.doc.parse_xml().order.item.index(1)`:                                                     `{"-n":"2","#text":"b"}`,
+		`root = this.doc.parse_xml(cast: true).order."-id"`:                                                   `7`,
+		`root = this.doc.parse_xml(lists: ["order"]).order.length()`:                                          `1`,
+		`root = {"a": {"b": this.doc.xpath("/order/@id")}}.format_xml()`:                                      "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<a><b>7</b></a>",
+		`root = this.doc.xpath("count(//item)")`:                                                              `2`,
+		`root = this.doc.xpath("//item[@n=2]")`:                                                               `b`,
+		`root = this.doc.xpath("//none").or("nothing")`:                                                       `nothing`,
+		`root = this.doc.xpath("/order/@id = 7")`:                                                             `true`,
+		`root = this.doc.xpath_all("//item")`:                                                                 `["a","b"]`,
+		`root = this.doc.xpath("number(//none)").catch("none")`:                                               `none`,
+		`root = this.doc.xpath_all("1 div 0").catch(e -> e.contains("returns Infinity"))`:                     `true`,
+		`root = this.doc.xpath("round(-0.1)").string()`:                                                       `0`,
+		`root = "<a>1<b/></a>".parse_xml(form: "ordered")`:                                                    `{"a":{"#children":[{"#text":"1"},{"b":""}]}}`,
+		`root = "<?xml version='1.0' encoding='ISO-8859-1'?><a>ü</a>".xpath("/a")`:                            `ü`,
+		`root = {"a": "2026-12-01T10:00:00Z".ts_parse("2006-01-02T15:04:05Z07:00")}.format_xml().xpath("/a")`: `2026-12-01T10:00:00Z`,
+		`root = {"a": "fc".decode("hex")}.format_xml().catch(e -> e.contains("not UTF-8"))`:                   `true`,
+		`root = this.doc.xpath("//q:x", {"q": "urn:p"})`:                                                      `3`,
 	} {
 		executor, err := bloblang.Parse(mapping)
 		if err != nil {

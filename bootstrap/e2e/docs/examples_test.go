@@ -283,6 +283,7 @@ func runner(b block) func(*stage, *testing.T, block) {
 		"sql":                           (*stage).runTransaction,
 		"xml META-INF/profiler-aop.xml": (*stage).checkWeave,
 		"xml order.xml":                 (*stage).write,
+		"xml *.xs[dl]":                  (*stage).writeConfig,
 		"json order.xml":                (*stage).convertXML,
 		"json takeover-report":          (*stage).checkReport,
 	}
@@ -358,6 +359,7 @@ func (s *stage) checkYAML(t *testing.T, block block) {
 	if err := yaml.Unmarshal([]byte(text), &content); err != nil {
 		t.Fatal(err)
 	}
+	requireXMLPrograms(t, text)
 	whole, ours := complete(content)
 	if !ours {
 		if block.name == "" {
