@@ -26,7 +26,8 @@ func meta(part *service.Message, key string) string {
 
 // name is what the file of part i is called. The same message always gives the same names; a batch of several
 // parts has the part's number in them, as forms have it. (The batches of a message that was split have message ids of their own.)
-func (p *Producer) name(messages service.MessageBatch, i int, forms adapter.Forms) (string, error) {
+func (p *Producer) name(batch namedBatch, i int, forms adapter.Forms) (string, error) {
+	messages := batch.messages
 	id, suffix := meta(messages[i], adapter.MetaMessageID), ""
 	if p.config.Idempotent && id == "" {
 		return "", errors.New("the message has no id to name a file after")
@@ -38,7 +39,7 @@ func (p *Producer) name(messages service.MessageBatch, i int, forms adapter.Form
 	if p.config.Name == nil {
 		name = defaultName(id, meta(messages[i], metaFileName), suffix)
 	} else {
-		base, err := messages.TryInterpolatedString(i, p.config.Name)
+		base, err := batch.names.TryString(i)
 		if err != nil {
 			return "", fmt.Errorf("name: %w", err)
 		}
@@ -48,6 +49,20 @@ func (p *Producer) name(messages service.MessageBatch, i int, forms adapter.Form
 		return "", err
 	}
 	return name, nil
+}
+
+// namedBatch is a batch with the expression for its file names bound to it. Binding costs as much as the batch has parts.
+type namedBatch struct {
+	messages service.MessageBatch
+	// names is nil if the files get the default name.
+	names *service.MessageBatchInterpolationExecutor
+}
+
+func (p *Producer) withNames(messages service.MessageBatch) namedBatch {
+	if p.config.Name == nil {
+		return namedBatch{messages: messages}
+	}
+	return namedBatch{messages, messages.InterpolationExecutor(p.config.Name)}
 }
 
 // defaultName is the message id and, for a message that came from a file, that file's name, cut to what fits.

@@ -12,8 +12,6 @@ import (
 	"path/filepath"
 	"sync"
 
-	"github.com/redpanda-data/benthos/v4/public/service"
-
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/internal/durable"
@@ -80,8 +78,9 @@ func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
 	if err != nil {
 		return wrap(p.config.Path, err)
 	}
+	named := p.withNames(messages)
 	return adapter.InTurn(len(messages), func(i int) error {
-		return wrap(p.config.Path, p.producePart(ctx, messages, i))
+		return wrap(p.config.Path, p.producePart(ctx, named, i))
 	})
 }
 
@@ -91,8 +90,9 @@ type write struct {
 	content               []byte
 }
 
-func (p *Producer) producePart(ctx context.Context, messages service.MessageBatch, i int) error {
-	name, err := p.name(messages, i, adapter.FormsIn(ctx)())
+func (p *Producer) producePart(ctx context.Context, batch namedBatch, i int) error {
+	messages := batch.messages
+	name, err := p.name(batch, i, adapter.FormsIn(ctx)())
 	if err != nil {
 		return &adapter.ContentError{Err: err}
 	}

@@ -25,7 +25,8 @@ func (c ConsumerConfig) Takes(p ProducerConfig) bool {
 	part.MetaSetMut(metaFileName, filepath.Base(given))
 	part.MetaSetMut("fs_rel_path", given)
 	part.MetaSetMut("fs_rel_dir", filepath.ToSlash(filepath.Dir(given)))
-	name, err := (&Producer{config: p}).name(service.MessageBatch{part}, 0, adapter.NewestForms)
+	producer := &Producer{config: p}
+	name, err := producer.name(producer.withNames(service.MessageBatch{part}), 0, adapter.NewestForms)
 	if err != nil {
 		return true // it wants metadata that others set
 	}

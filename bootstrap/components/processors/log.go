@@ -59,18 +59,33 @@ func newLogging(parsed *service.ParsedConfig, resources *service.Resources) (ser
 
 // ProcessBatch writes a line for each message, which goes on as it is.
 func (l *logging) ProcessBatch(_ context.Context, messages service.MessageBatch) ([]service.MessageBatch, error) {
+	// Making an executor costs as much as the batch has parts.
+	batch := logBatch{message: messages.InterpolationExecutor(l.message), fields: map[string]*service.MessageBatchInterpolationExecutor{}}
+	for key, field := range l.fields {
+		batch.fields[key] = messages.InterpolationExecutor(field)
+	}
+	if l.mapping != nil {
+		batch.mapping = messages.BloblangExecutor(l.mapping)
+	}
 	for i := range messages {
-		if err := l.write(messages, i); err != nil {
+		if err := l.write(batch, i); err != nil {
 			l.logger.Errorf("%v", err)
 		}
 	}
 	return []service.MessageBatch{messages}, nil
 }
 
-func (l *logging) write(messages service.MessageBatch, i int) error {
+// logBatch has the expressions of a log processor, bound to one batch.
+type logBatch struct {
+	message *service.MessageBatchInterpolationExecutor
+	fields  map[string]*service.MessageBatchInterpolationExecutor
+	mapping *service.MessageBatchBloblangExecutor
+}
+
+func (l *logging) write(batch logBatch, i int) error {
 	logger := l.logger
-	if l.mapping != nil {
-		fields, err := mapped(messages, i, l.mapping)
+	if batch.mapping != nil {
+		fields, err := mapped(batch.mapping, i)
 		if err != nil {
 			return fmt.Errorf("fields_mapping: %w", err)
 		}
@@ -78,14 +93,14 @@ func (l *logging) write(messages service.MessageBatch, i int) error {
 			logger = logger.With(key, fields[key])
 		}
 	}
-	for _, key := range slices.Sorted(maps.Keys(l.fields)) {
-		value, err := messages.TryInterpolatedString(i, l.fields[key])
+	for _, key := range slices.Sorted(maps.Keys(batch.fields)) {
+		value, err := batch.fields[key].TryString(i)
 		if err != nil {
 			return fmt.Errorf("field %s: %w", key, err)
 		}
 		logger = logger.With(key, value)
 	}
-	text, err := messages.TryInterpolatedString(i, l.message)
+	text, err := batch.message.TryString(i)
 	if err != nil {
 		return fmt.Errorf("message: %w", err)
 	}
@@ -93,8 +108,8 @@ func (l *logging) write(messages service.MessageBatch, i int) error {
 	return nil
 }
 
-func mapped(messages service.MessageBatch, i int, by *bloblang.Executor) (map[string]any, error) {
-	result, err := messages.BloblangExecutor(by).Query(i)
+func mapped(by *service.MessageBatchBloblangExecutor, i int) (map[string]any, error) {
+	result, err := by.Query(i)
 	if err != nil || result == nil {
 		return nil, err
 	}
