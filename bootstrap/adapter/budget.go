@@ -2,6 +2,8 @@ package adapter
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 )
@@ -36,4 +38,42 @@ func (w *worker) releaseMemory() {
 	if !w.entering {
 		w.memory.Release()
 	}
+}
+
+// ErrPayloadTooLarge is the error of BoundedCodec.MarshalUpTo.
+var ErrPayloadTooLarge = errors.New("the encoded message is too large")
+
+// BoundedCodec is a Codec that can refuse a payload before it allocates it. It is found by assertion.
+type BoundedCodec interface {
+	// MarshalUpTo is Marshal, but returns ErrPayloadTooLarge if the payload would have more than limit bytes.
+	MarshalUpTo(batches []Batch, forms Forms, limit int64) ([]byte, error)
+}
+
+// stepSnapshot is takeSnapshot after a service. A result that the mirror would refuse is not encoded: each part has its own copy of the
+// metadata in a payload, so that of a large split is many times larger than the message.
+func (l *loop) stepSnapshot(m *message) (s snapshot, err error) {
+	codec, bounded := l.run.adapter.codec.(BoundedCodec)
+	if !bounded || l.run.Unmirrored || l.run.options.MaxMirrored == 0 {
+		return l.takeSnapshot(m)
+	}
+	defer recovered("encoding for the mirror", &err)
+	s.encoded, err = codec.MarshalUpTo(m.batches, m.forms, l.run.options.MaxMirrored)
+	if errors.Is(err, ErrPayloadTooLarge) {
+		m.shared = true
+		return snapshot{batches: m.batches}, nil
+	}
+	return s, err
+}
+
+// mirrorSnapshot is mirrorStep for a result of stepSnapshot.
+func (l *loop) mirrorSnapshot(m *message, s *serviceStep, now snapshot) error {
+	if now.batches == nil {
+		return l.mirrorStep(m, s, now.encoded)
+	}
+	if m.mirrorBehind = true; s.checkpoint {
+		failure := fmt.Errorf("the mirror does not take what it has made: the result has more than %d bytes with the metadata of its parts",
+			l.run.options.MaxMirrored)
+		return &stepError{step: s.id, err: &ContentError{Err: failure}, needsRewind: true}
+	}
+	return nil
 }

@@ -29,6 +29,8 @@ import (
 const (
 	// Overhead is how many bytes of memory are set aside for one byte of content.
 	Overhead = 16
+	// PartSize is what each part of a split message counts in addition to its content.
+	PartSize = 64
 	// estimateFor is how long a reservation counts with its full size.
 	estimateFor = 10 * time.Second
 	// recheck is how often a waiting request is examined although nothing was released.

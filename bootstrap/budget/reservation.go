@@ -17,6 +17,10 @@ type Reservation struct {
 	// element is its place in budget.recent, nil if it is not there. since is when it was put there.
 	element *list.Element
 	since   time.Time
+	// grown is the sum of what steps have asked for, and verified its value when the heap was last found to have room. refused is when the
+	// heap was last found to have none.
+	grown, verified int64
+	refused         time.Time
 }
 
 // Grow waits until the reservation has this many bytes more. It returns the error of ctx if that ends first.
@@ -77,7 +81,7 @@ func (r *Reservation) clearLocked() {
 	if r.overdrawn {
 		b.overdrawn--
 	}
-	r.bytes, r.small, r.overdrawn = 0, 0, false
+	r.bytes, r.small, r.overdrawn, r.grown, r.verified, r.refused = 0, 0, false, 0, 0, time.Time{}
 }
 
 type reservationKey struct{}
@@ -90,10 +94,36 @@ func With(ctx context.Context, r *Reservation) context.Context {
 // Grow is for a step that is about to make its message larger by this many bytes. ctx is the context that the step was called with.
 // Grow waits until the budget has room, and returns the error of ctx if that ends first. The bytes are released when the message is
 // finished. Outside of a workflow Grow does nothing.
+//
+// It returns a *LimitError if the message has grown by more than the limit for results in total, and the memory is filling up. That
+// catches steps that are within the limit for each of many parts.
 func Grow(ctx context.Context, bytes int64) error {
 	r, _ := ctx.Value(reservationKey{}).(*Reservation)
-	if r == nil {
+	if r == nil || bytes <= 0 {
 		return nil
 	}
-	return r.budget.acquire(ctx, r, bytes, true)
+	b, limit := r.budget, CurrentLimits().Size
+	b.mu.Lock()
+	r.grown += bytes
+	grown, refused := r.grown, time.Since(r.refused) < time.Second
+	verify := grown > limit && grown-r.verified > max(limit, b.capacity)/4
+	// A step that is retried asks again each time. That must not make the reservation grow without end.
+	bytes = min(bytes, b.capacity-r.bytes)
+	b.mu.Unlock()
+
+	// The sum alone proves nothing: the results of earlier steps and attempts may be garbage by now.
+	if verify && !refused {
+		refused = b.heap(false) > b.memory/3 && b.heap(true) > b.memory/3
+		b.mu.Lock()
+		if refused {
+			r.refused = time.Now()
+		} else {
+			r.verified = grown
+		}
+		b.mu.Unlock()
+	}
+	if refused {
+		return CheckSize(grown)
+	}
+	return b.acquire(ctx, r, bytes, true)
 }

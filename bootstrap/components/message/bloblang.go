@@ -4,12 +4,15 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"sync"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
 	_ "github.com/redpanda-data/benthos/v4/public/components/pure" // defines one of the replaced methods
+
+	"github.com/understudy-ha/understudy/bootstrap/budget"
 )
 
 // replacement stands in for a function or method of Bloblang that panics, or takes all memory, for some content of a message.
@@ -22,9 +25,6 @@ type replacement struct {
 	// target.
 	resultSize func(length int, arguments []any) float64
 }
-
-// maxResultSize bounds the result of a call, in bytes: the mirror takes no larger message.
-const maxResultSize = 64 << 20
 
 // init registers the replacements in the global Bloblang environment, because texts with ${! } know no other. Benthos also runs
 // mappings in goroutines of its own, where a panic cannot be recovered: such a message would crash this node, and then each node that
@@ -100,8 +100,8 @@ func float(number any) float64 {
 // run calls the original; a panic is an error.
 func (r replacement) run(original *bloblang.Executor, length int, values []any) (result any, err error) {
 	if r.resultSize != nil {
-		if size := r.resultSize(length, values); size > maxResultSize {
-			return nil, fmt.Errorf("%s: that would make %.0f bytes, and a message has up to %d", r.name, size, maxResultSize)
+		if size := r.resultSize(length, values); size > float64(budget.CurrentLimits().Size) {
+			return nil, fmt.Errorf("%s: that would make %.0f bytes: %w", r.name, size, budget.CheckSize(math.MaxInt64))
 		}
 	}
 	defer func() {
@@ -109,9 +109,14 @@ func (r replacement) run(original *bloblang.Executor, length int, values []any) 
 			err = fmt.Errorf("%s: %v", r.name, fault)
 		}
 	}()
-	result, err = original.Query(values)
+	return query(original, values)
+}
+
+// query runs a mapping of this package.
+func query(original *bloblang.Executor, value any) (any, error) {
+	result, err := original.Query(value)
 	if reason := errors.Unwrap(err); reason != nil {
-		err = reason // without the line, which is that of the text above
+		err = reason // without the line, which is not one that the user has written
 	}
 	return result, err
 }

@@ -23,34 +23,19 @@ type Codec struct{}
 
 var _ adapter.Codec = Codec{}
 
-// The numbers of the fields of understudy.mirror.v1.Payload and PayloadBatch that Forms and Parts read without parsing the rest.
+// The numbers of the fields of understudy.mirror.v1.Payload and PayloadBatch that are read and written without package proto.
 const (
 	fieldBatches = 1
 	fieldForms   = 2
 	fieldParts   = 1
 )
 
-// Marshal gives the payload of a message.
-func (Codec) Marshal(batches []adapter.Batch, forms adapter.Forms) ([]byte, error) {
-	payload := &mirrorv1.Payload{Forms: uint32(forms)}
-	for _, batch := range batches {
-		own, err := Own(batch)
-		if err != nil {
-			return nil, fmt.Errorf("marshal: %w", err)
-		}
-		parts := make([]*mirrorv1.PayloadPart, len(own.messages))
-		for i, message := range own.messages {
-			if parts[i], err = marshalPart(message, forms); err != nil {
-				return nil, fmt.Errorf("marshal: %w", err)
-			}
-		}
-		payload.Batches = append(payload.Batches, &mirrorv1.PayloadBatch{Parts: parts})
-	}
-	return proto.MarshalOptions{Deterministic: true}.Marshal(payload)
-}
-
 func marshalPart(message *service.Message, forms adapter.Forms) (*mirrorv1.PayloadPart, error) {
 	content, err := message.AsBytes()
+	if err == nil && len(content) == 0 && message.HasStructured() { // Benthos returns no bytes for a value that JSON cannot hold
+		value, _ := message.AsStructured()
+		err = CheckValue(value)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("content: %w", err)
 	}

@@ -1,4 +1,5 @@
-// Package processors has stand-ins for processors of Benthos that hang or write what is wrong.
+// Package processors has stand-ins for processors of Benthos that hang, write what is wrong, or can take all memory, and for
+// the scanners that can take all memory.
 package processors
 
 import (
@@ -17,11 +18,17 @@ type parallel struct {
 	processors []*service.OwnedProcessor
 }
 
+// defaultCap bounds the goroutines of a parallel without a cap: each needs memory, and a batch may have a million parts.
+const defaultCap = 4096
+
 // Register puts them in the places of Benthos's.
 func Register(environment *service.Environment) error {
 	parallel := service.NewConfigSpec().Fields(service.NewIntField("cap").Default(0), service.NewProcessorListField("processors"))
 	return errors.Join(
 		environment.RegisterBatchProcessor("parallel", parallel, newParallel),
+		environment.RegisterBatchProcessor("decompress", service.NewConfigSpec().Field(service.NewStringField("algorithm")), newDecompress),
+		environment.RegisterBatchProcessor("unarchive", service.NewConfigSpec().Field(service.NewStringField("format")), newUnarchive),
+		registerScanners(environment),
 		environment.RegisterBatchProcessor("log", logSpec(), newLogging))
 }
 
@@ -37,9 +44,9 @@ func newParallel(parsed *service.ParsedConfig, _ *service.Resources) (service.Ba
 // ProcessBatch runs the processors over each message by itself.
 func (p *parallel) ProcessBatch(ctx context.Context, messages service.MessageBatch) ([]service.MessageBatch, error) {
 	results, faults := make([][]service.MessageBatch, len(messages)), make([]error, len(messages))
-	limit := len(messages)
-	if p.limit > 0 {
-		limit = min(limit, p.limit)
+	limit := p.limit
+	if limit <= 0 {
+		limit = defaultCap
 	}
 	places := make(chan struct{}, limit)
 	var running sync.WaitGroup

@@ -1,0 +1,90 @@
+package message
+
+import (
+	"fmt"
+	"math"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
+)
+
+var _ adapter.BoundedCodec = Codec{}
+
+// keptParts is how many parts MarshalUpTo keeps between its two passes. It converts the others twice: a converted part needs about a
+// kilobyte, which for a large split would be many times the payload.
+const keptParts = 1024
+
+// Marshal gives the payload of a message.
+func (c Codec) Marshal(batches []adapter.Batch, forms adapter.Forms) ([]byte, error) {
+	return c.MarshalUpTo(batches, forms, math.MaxInt64)
+}
+
+// MarshalUpTo implements adapter.BoundedCodec. It measures the payload first, and then writes it into a buffer of that size.
+func (Codec) MarshalUpTo(batches []adapter.Batch, forms adapter.Forms, limit int64) ([]byte, error) {
+	type measured struct {
+		*Batch
+		size int
+	}
+	var (
+		all   = make([]measured, 0, 1)
+		kept  = make([]*mirrorv1.PayloadPart, 0, 1)
+		total int
+	)
+	if forms != 0 {
+		total = protowire.SizeTag(fieldForms) + protowire.SizeVarint(uint64(forms))
+	}
+	for _, batch := range batches {
+		own, err := Own(batch)
+		if err != nil {
+			return nil, fmt.Errorf("marshal: %w", err)
+		}
+		size := 0
+		for _, message := range own.messages {
+			part, err := marshalPart(message, forms)
+			if err != nil {
+				return nil, fmt.Errorf("marshal: %w", err)
+			}
+			if len(kept) < keptParts {
+				kept = append(kept, part)
+			}
+			if size += protowire.SizeTag(fieldParts) + protowire.SizeBytes(proto.Size(part)); int64(total+size) > limit {
+				return nil, adapter.ErrPayloadTooLarge
+			}
+		}
+		all = append(all, measured{own, size})
+		total += protowire.SizeTag(fieldBatches) + protowire.SizeBytes(size)
+	}
+	if int64(total) > limit {
+		return nil, adapter.ErrPayloadTooLarge
+	}
+
+	payload := make([]byte, 0, total)
+	for _, batch := range all {
+		payload = appendLength(payload, fieldBatches, batch.size)
+		for _, message := range batch.messages {
+			var part *mirrorv1.PayloadPart
+			var err error
+			if len(kept) > 0 {
+				part, kept = kept[0], kept[1:]
+			} else if part, err = marshalPart(message, forms); err != nil {
+				return nil, fmt.Errorf("marshal: %w", err)
+			}
+			payload = appendLength(payload, fieldParts, proto.Size(part))
+			if payload, err = (proto.MarshalOptions{Deterministic: true, UseCachedSize: true}).MarshalAppend(payload, part); err != nil {
+				return nil, fmt.Errorf("marshal: %w", err)
+			}
+		}
+	}
+	if forms != 0 {
+		payload = protowire.AppendVarint(protowire.AppendTag(payload, fieldForms, protowire.VarintType), uint64(forms))
+	}
+	return payload, nil
+}
+
+// appendLength begins a length-delimited field.
+func appendLength(payload []byte, field protowire.Number, length int) []byte {
+	return protowire.AppendVarint(protowire.AppendTag(payload, field, protowire.BytesType), uint64(length)) //nolint:gosec // it is not negative
+}
