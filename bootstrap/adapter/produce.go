@@ -67,7 +67,7 @@ func (l *loop) deliver(m *message, p *producerStep, cause *stepError, gateChecke
 	var wait *backoff.ExponentialBackOff
 	numbers := m.numbers(m.delivered, m.offset)
 	next := m.offset + len(numbers) // taken now, because numbers shrinks as parts are dealt with
-	if known := l.run.splitParts.of(m.id, len(l.workflow.services)+1); known != nil && cause == nil {
+	if known := l.run.splitParts.among(m.id, len(l.workflow.services)+1, numbers); known != nil && cause == nil {
 		if numbers = l.leaveOutOfBatch(m, numbers, known); len(numbers) == 0 {
 			return nil
 		}

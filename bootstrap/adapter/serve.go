@@ -156,6 +156,15 @@ func partsOf(batches []Batch) (n int) {
 	return n
 }
 
+// offsets returns how many parts precede each batch, and then the number of all parts.
+func offsets(batches []Batch) []int {
+	before := make([]int, len(batches)+1)
+	for i, b := range batches {
+		before[i+1] = before[i] + b.Parts()
+	}
+	return before
+}
+
 // process runs a service over every batch, or over copies if a snapshot shares the batches.
 func process(ctx context.Context, s *serviceStep, batches []Batch, shared bool) (r result) {
 	defer func() {
@@ -163,7 +172,7 @@ func process(ctx context.Context, s *serviceStep, batches []Batch, shared bool) 
 			r = result{err: &ContentError{Err: fmt.Errorf("panicked: %v", fault)}}
 		}
 	}()
-	before := 0
+	before, after := 0, 0 // how many parts precede, among those given and those made
 	for given, b := range batches {
 		if shared {
 			b = b.Copy()
@@ -176,10 +185,9 @@ func process(ctx context.Context, s *serviceStep, batches []Batch, shared bool) 
 		}
 		for i, b := range made {
 			for _, f := range b.Failures() {
-				r.failed = append(r.failed, failedPart{
-					PartFailure: f, batch: len(r.batches) + i, given: given, number: partsOf(r.batches) + partsOf(made[:i]) + f.Part + 1,
-				})
+				r.failed = append(r.failed, failedPart{PartFailure: f, batch: len(r.batches) + i, given: given, number: after + f.Part + 1})
 			}
+			after += b.Parts()
 		}
 		if given == 0 {
 			r.batches = made
@@ -210,13 +218,14 @@ func (r replacements) apply(batches []Batch) {
 // become messages of their own.
 func (l *loop) separateFailed(m *message, s *serviceStep, made *result) error {
 	given := l.savedBatches(m)
+	givenBefore, madeBefore := offsets(given), offsets(made.batches)
 	changes := replacements{}
 	for _, f := range made.failed {
 		part := made.batches[f.batch].Part(f.Part)
-		before := partsOf(given) + partsOf(made.batches[:f.batch]) + f.Part // a position that no input part has
+		before := givenBefore[len(given)] + madeBefore[f.batch] + f.Part // a position that no input part has
 		if part.ClearErr(); f.From >= 0 && f.given < len(given) && f.From < given[f.given].Parts() {
 			part = given[f.given].Part(f.From) // a step may have changed it before it failed
-			before = partsOf(given[:f.given]) + f.From
+			before = givenBefore[f.given] + f.From
 		}
 		again, failure, err := l.retryPart(m, s, part, before, f.Err)
 		if err != nil {

@@ -3,6 +3,7 @@ package adapter
 import (
 	"context"
 	"errors"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -20,70 +21,89 @@ var partForm = regexp.MustCompile(`(?s)^(.*)!([0-9]+)\.([0-9]+)$`)
 // isPart reports whether a message was a part of another message. No source knows its id, so none delivers it again.
 func isPart(id string) bool { return partForm.MatchString(id) }
 
-// place is where a part was split off: the step that failed it, and its number at that step, both from 1.
-type place struct{ step, number int }
+// places has the numbers of the split-off parts of one message, by the step that failed them. Both count from 1.
+type places map[int]map[int]bool
+
+// parsePartID returns the parent, the step and the number of a part. ok is false for any other id.
+func parsePartID(id string) (parent string, step, number int, ok bool) {
+	m := partForm.FindStringSubmatch(id)
+	if m == nil {
+		return "", 0, 0, false
+	}
+	step, _ = strconv.Atoi(m[2])
+	number, _ = strconv.Atoi(m[3])
+	return m[1], step, number, true
+}
 
 // splitParts knows the parts that have become messages of their own, by the id of their parent. It is safe for concurrent use.
 type splitParts struct {
 	// used is set with the first part. It saves the lock for each message in the usual case that there is none.
 	used   atomic.Bool
 	mu     sync.Mutex
-	places map[string][]place
+	places map[string]places
 }
 
 // add records the part with this id. It ignores any other id.
 func (a *splitParts) add(id string) {
-	m := partForm.FindStringSubmatch(id)
-	if m == nil {
+	parent, step, number, ok := parsePartID(id)
+	if !ok {
 		return
 	}
-	step, _ := strconv.Atoi(m[2])
-	number, _ := strconv.Atoi(m[3])
 	a.used.Store(true)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.places == nil {
-		a.places = map[string][]place{}
+		a.places = map[string]places{}
 	}
-	if p := (place{step, number}); !slices.Contains(a.places[m[1]], p) {
-		a.places[m[1]] = append(a.places[m[1]], p)
+	if a.places[parent] == nil {
+		a.places[parent] = places{}
 	}
+	if a.places[parent][step] == nil {
+		a.places[parent][step] = map[int]bool{}
+	}
+	a.places[parent][step][number] = true
 }
 
 // addFailed is add for a part that has just failed. Parts that later steps split off were numbered in an attempt that still contained
 // this part. Their numbers mean other parts now, so they are forgotten. It reports whether there were any: the parent may then repeat
 // them.
 func (a *splitParts) addFailed(id string) (repeats bool) {
-	m := partForm.FindStringSubmatch(id)
-	step, _ := strconv.Atoi(m[2])
-	number, _ := strconv.Atoi(m[3])
+	parent, step, number, _ := parsePartID(id)
 	a.mu.Lock()
-	if known := a.places[m[1]]; !slices.Contains(known, place{step, number}) {
-		valid := slices.DeleteFunc(slices.Clone(known), func(p place) bool { return p.step > step })
-		if repeats = len(valid) < len(known); repeats {
-			a.places[m[1]] = valid
-		}
+	if known := a.places[parent]; !known[step][number] {
+		steps := len(known)
+		maps.DeleteFunc(known, func(other int, _ map[int]bool) bool { return other > step })
+		repeats = len(known) < steps
 	}
 	a.mu.Unlock()
 	a.add(id)
 	return repeats
 }
 
-// of returns the numbers of the parts that a step has failed, the highest first.
-func (a *splitParts) of(message string, step int) (numbers []int) {
+// of returns the numbers of the parts that a step has failed, in ascending order.
+func (a *splitParts) of(message string, step int) []int {
 	if !a.used.Load() {
 		return nil
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, p := range a.places[message] {
-		if p.step == step {
-			numbers = append(numbers, p.number)
+	return slices.Sorted(maps.Keys(a.places[message][step]))
+}
+
+// among returns those of the numbers whose parts a step has failed.
+func (a *splitParts) among(message string, step int, numbers []int) (found []int) {
+	if !a.used.Load() {
+		return nil
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	known := a.places[message][step]
+	for _, number := range numbers {
+		if known[number] {
+			found = append(found, number)
 		}
 	}
-	slices.Sort(numbers)
-	slices.Reverse(numbers)
-	return numbers
+	return found
 }
 
 // has reports whether a part of this message has been split off.
@@ -98,10 +118,13 @@ func (a *splitParts) has(message string) bool {
 
 // remove forgets a part that has returned to its parent.
 func (a *splitParts) remove(id string) {
-	m := partForm.FindStringSubmatch(id)
+	parent, step, number, _ := parsePartID(id)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.places[m[1]] = slices.DeleteFunc(a.places[m[1]], func(p place) bool { return partID(m[1], p.step, p.number) == id })
+	known := a.places[parent]
+	if delete(known[step], number); len(known[step]) == 0 {
+		delete(known, step)
+	}
 }
 
 // forget forgets all parts of a message that is finished.
@@ -134,39 +157,38 @@ func (l *loop) markParents(part string) {
 	}
 }
 
-// leaveOut takes the parts with these numbers, the highest first, out of a service's result.
+// leaveOut takes the parts with these numbers, which ascend, out of a service's result. The failed parts that remain keep their numbers.
 func (l *loop) leaveOut(m *message, made *result, numbers []int) {
-	changes := replacements{}
-	for _, number := range numbers {
-		batch, part := 0, number-1
-		for batch < len(made.batches) && part >= made.batches[batch].Parts() {
-			part -= made.batches[batch].Parts()
-			batch++
+	before := offsets(made.batches)
+	// removedUpTo returns how many of the first n parts are taken out.
+	removedUpTo := func(n int) int {
+		count, _ := slices.BinarySearch(numbers, n+1)
+		return count
+	}
+	numbers = numbers[:removedUpTo(before[len(made.batches)])] // the service may have made less of it this time
+	changes, index := replacements{}, make([]int, len(made.batches))
+	var kept []Batch
+	for i, b := range made.batches {
+		for _, number := range numbers[removedUpTo(before[i]):removedUpTo(before[i+1])] {
+			changes.add(i, number-1-before[i], nil)
 		}
-		if batch == len(made.batches) {
-			continue // the service has made less of it this time
+		if index[i] = len(kept); len(changes[i]) < b.Parts() {
+			kept = append(kept, b)
 		}
-		changes.add(batch, part, nil)
-		made.failed = slices.DeleteFunc(made.failed, func(f failedPart) bool { return f.batch == batch && f.Part == part })
-		for i := range made.failed {
-			if f := &made.failed[i]; f.batch == batch && f.Part > part {
-				f.Part--
-			}
-		}
-		l.workflow.counters.parts.leave(m, partRepeated, 1)
-		m.original = snapshot{} // the part is in there, too
 	}
 	changes.apply(made.batches)
-	for batch, b := range slices.Backward(made.batches) {
-		if b.Parts() > 0 {
-			continue
+	var failed []failedPart
+	for _, f := range made.failed {
+		if _, removed := changes[f.batch][f.Part]; !removed {
+			f.Part -= removedUpTo(f.number) - removedUpTo(before[f.batch])
+			f.batch = index[f.batch]
+			failed = append(failed, f)
 		}
-		made.batches = slices.Delete(made.batches, batch, batch+1)
-		for i := range made.failed {
-			if f := &made.failed[i]; f.batch > batch {
-				f.batch--
-			}
-		}
+	}
+	made.batches, made.failed = kept, failed
+	if len(numbers) > 0 {
+		l.workflow.counters.parts.leave(m, partRepeated, len(numbers))
+		m.original = snapshot{} // the parts are in there, too
 	}
 }
 
