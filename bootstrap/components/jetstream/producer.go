@@ -85,8 +85,12 @@ func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
 	ctx, cancel := context.WithTimeout(ctx, p.config.Timeout)
 	defer cancel()
 	refused := map[int]error{}
+	var subjects *service.MessageBatchInterpolationExecutor
+	if p.config.Static == "" {
+		subjects = messages.InterpolationExecutor(p.config.Subject) // once, because it copies the batch
+	}
 	for i := range messages {
-		err := p.produce(ctx, messages, i)
+		err := p.produce(ctx, messages, i, subjects)
 		if err != nil && (!adapter.IsContent(err) || len(messages) == 1) {
 			return err
 		}
@@ -101,8 +105,8 @@ func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
 }
 
 // produce publishes a part.
-func (p *Producer) produce(ctx context.Context, messages service.MessageBatch, i int) error {
-	msg, err := p.message(messages, i, adapter.FormsIn(ctx)())
+func (p *Producer) produce(ctx context.Context, messages service.MessageBatch, i int, subjects *service.MessageBatchInterpolationExecutor) error {
+	msg, err := p.message(messages, i, subjects, adapter.FormsIn(ctx)())
 	if err != nil {
 		return p.open.wrap("produce", "", err)
 	}
@@ -113,12 +117,12 @@ func (p *Producer) produce(ctx context.Context, messages service.MessageBatch, i
 }
 
 // message is a part as it is published.
-func (p *Producer) message(messages service.MessageBatch, i int, forms adapter.Forms) (*nats.Msg, error) {
+func (p *Producer) message(messages service.MessageBatch, i int, subjects *service.MessageBatchInterpolationExecutor, forms adapter.Forms) (*nats.Msg, error) {
 	part := messages[i]
 	subject := p.config.Static
 	if subject == "" {
 		var err error
-		if subject, err = messages.TryInterpolatedString(i, p.config.Subject); err != nil {
+		if subject, err = subjects.TryString(i); err != nil {
 			return nil, &adapter.ContentError{Err: fmt.Errorf("subject: %w", err)}
 		}
 		if fault := subjectFault(subject, false); fault != "" {

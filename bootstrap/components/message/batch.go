@@ -29,6 +29,9 @@ func NewBatch(messages service.MessageBatch) *Batch { return &Batch{messages: me
 // Messages are the messages themselves, not copies. They may be changed.
 func (b *Batch) Messages() service.MessageBatch { return b.MessagesFor(WritesAnywhere) }
 
+// View returns the messages for reading. Other batches may share them.
+func (b *Batch) View() service.MessageBatch { return b.messages }
+
 // MessagesFor is Messages for a component that changes no more than w says, which may save copies.
 func (b *Batch) MessagesFor(w Writes) service.MessageBatch {
 	if b.shared || b.sharesParsed {
@@ -104,6 +107,10 @@ func (b *Batch) Meta(key string) string {
 
 // SetMeta sets a metadata value on every part.
 func (b *Batch) SetMeta(key, value string) {
+	if len(b.messages) >= manyParts {
+		b.setSharedMeta(key, value)
+		return
+	}
 	for i := range b.messages {
 		// Where it is set already nothing has to be copied.
 		if old, found := b.messages[i].MetaGetMut(key); found && old == value {

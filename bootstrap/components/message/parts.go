@@ -46,7 +46,9 @@ func Numbered(messages service.MessageBatch) service.MessageBatch {
 	}
 	out := make(service.MessageBatch, len(messages))
 	for i, m := range messages {
-		out[i] = withValue(m, originKey{}, i)
+		if out[i] = m; m.Context().Value(originKey{}) != i { // most parts keep their index from step to step
+			out[i] = withValue(m, originKey{}, i)
+		}
 	}
 	return out
 }
