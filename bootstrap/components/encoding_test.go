@@ -20,7 +20,7 @@ func TestStepsNameTheEncoding(t *testing.T) {
 	for _, test := range []struct{ mapping, content, want string }{
 		{`root = this.name`, `{"name":"Müller"}`, ""},
 		{`root = this.name`, "{\"name\":\"M\xfcller\"}", "windows-1252"},
-		{`root = this.name`, "\xef\xbb\xbf{\"name\":\"M\"}", "byte order mark"},
+		{`root = this.name`, "\xef\xbb\xbf{\"name\":\"M\"}", ""},
 		{`root = this.name`, "\xff\xfe{\x00}\x00", "UTF-16"},
 		{`root = content().parse_csv().index(0).name`, "name,town\nM\xfcller,x", "windows-1252"},
 		{`root = content().length()`, "M\xfcller", ""}, // bytes stay bytes

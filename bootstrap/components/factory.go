@@ -25,6 +25,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/filename"
 	"github.com/understudy-ha/understudy/bootstrap/components/fileoutput"
 	"github.com/understudy-ha/understudy/bootstrap/components/folder"
+	"github.com/understudy-ha/understudy/bootstrap/components/guard"
 	"github.com/understudy-ha/understudy/bootstrap/components/httpclient"
 	"github.com/understudy-ha/understudy/bootstrap/components/httpserver"
 	"github.com/understudy-ha/understudy/bootstrap/components/jetstream"
@@ -449,6 +450,10 @@ func (f *Factory) Service(spec adapter.Spec) (adapter.Service, error) {
 // Producer makes a producer.
 func (f *Factory) Producer(spec adapter.Spec) (adapter.Producer, error) {
 	producer, err := f.producer(spec)
+	if err == nil {
+		node, _ := f.resolve(spec) // its faults have been reported
+		producer = f.runtime.Guard(producer, node)
+	}
 	if err != nil || !f.secrets.Any() || spec.Type == typeFS {
 		return producer, f.secrets.Error(err)
 	}
@@ -473,15 +478,16 @@ func (f *Factory) producer(spec adapter.Spec) (adapter.Producer, error) {
 	if err != nil || policy == nil {
 		return producer, err
 	}
-	return benthos.NewGatherer(f.runtime, spec.Path, policy, producer)
+	return benthos.NewGatherer(f.runtime, spec.Path, policy, f.runtime.Guard(producer, node))
 }
 
 // output makes a producer that is not of our own types, and does not gather messages.
 func (f *Factory) output(spec adapter.Spec, node *yaml.Node, served bool) (adapter.Producer, error) {
-	if options, alone := f.alone(node, "http_client", "rate_limit", "batching"); alone {
+	checked := guard.Interpolations(node)
+	if options, alone := f.alone(checked, "http_client", "rate_limit", "batching"); alone {
 		return httpclient.NewProducer(spec.Path, options, benthos.Files(f.options.Dir), f.clients, f.options.Logger)
 	}
-	if options, alone := f.alone(node, "file"); alone {
+	if options, alone := f.alone(checked, "file"); alone {
 		return fileoutput.NewProducer(spec.Path, options, benthos.Files(f.options.Dir))
 	}
 	producer, err := benthos.NewProducer(f.runtime, spec.Path, node)

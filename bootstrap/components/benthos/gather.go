@@ -109,11 +109,11 @@ func gathers(policy *yaml.Node) (most int) {
 // NewGatherer takes the policy that Batching has returned, and a producer for the rest of the output.
 func NewGatherer(runtime *Runtime, path string, policy *yaml.Node, to adapter.Producer) (*Gatherer, error) {
 	fault := func(err error) error { return runtime.config.Source.Fault(policy.Line, "%s: batching: %v", path, err) }
-	text, err := yaml.Marshal(map[string]*yaml.Node{"batching": policy})
+	text, err := yaml.Marshal(map[string]*yaml.Node{"batching": runtime.guards.Output(policy, false)})
 	if err != nil {
 		return nil, fault(err)
 	}
-	parsed, err := service.NewConfigSpec().Field(service.NewBatchPolicyField("batching")).ParseYAML(string(text), runtime.plain)
+	parsed, err := service.NewConfigSpec().Field(service.NewBatchPolicyField("batching")).ParseYAML(string(text), runtime.running)
 	if err != nil {
 		return nil, fault(err)
 	}

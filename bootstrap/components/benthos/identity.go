@@ -1,14 +1,17 @@
 package benthos
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
+	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
@@ -35,6 +38,28 @@ func ParseIdentity(source document.Source, node *yaml.Node) (*Identity, error) {
 	return nil, source.Fault(node.Line, "message-id: %q: %s", node.Value, bloblangFault(err.Error()))
 }
 
+// evaluate runs the expression. It may read JSON that is not UTF-8, because no service can convert that before, but the id must not depend
+// on the bytes that parsing replaces: two messages could get the same one.
+func (i *Identity) evaluate(m *service.Message) (*service.Message, error) {
+	odd := message.PrepareJSON(m)
+	result, err := m.BloblangQuery(i.query)
+	if odd == nil || err != nil || result == nil || !m.HasStructured() {
+		return result, err
+	}
+	content, _ := m.AsBytes() // Benthos never returns an error
+	trial := m.Copy()
+	trial.SetBytes(bytes.ToValidUTF8(content, []byte("?")))
+	other, err := trial.BloblangQuery(i.query)
+	if err != nil || other == nil {
+		return nil, odd
+	}
+	id, _ := result.AsBytes()
+	if otherID, _ := other.AsBytes(); !bytes.Equal(id, otherID) || bytes.ContainsRune(id, utf8.RuneError) {
+		return nil, odd
+	}
+	return result, nil
+}
+
 // of returns the id of a batch.
 func (i *Identity) of(batch *message.Batch) (string, error) {
 	messages, err := message.Lend(batch, message.WritesInside) // copies, because the expression may write to what it reads
@@ -44,7 +69,7 @@ func (i *Identity) of(batch *message.Batch) (string, error) {
 	if len(messages) == 0 {
 		return "", errors.New("the delivery is empty")
 	}
-	result, err := messages[0].BloblangQuery(i.query)
+	result, err := i.evaluate(messages[0])
 	if err != nil {
 		return "", err
 	}

@@ -11,6 +11,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components/guard"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
@@ -80,6 +81,7 @@ func (c *Consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: receive: %w", c.path, err)
 	}
+	guard.Received(messages)
 	return &adapter.Delivery{
 		Batch: message.NewBatch(messages),
 		Settle: func(ctx context.Context, failure error) error {

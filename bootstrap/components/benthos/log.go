@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/guard"
 )
 
 // componentsPath is Benthos's path of the processors in the host stream: below a field of our input.
@@ -88,7 +90,7 @@ func (h *logHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	for _, attr := range attrs {
 		switch {
 		case attr.Key == "path":
-			result.path = attr.Value.String()
+			result.path = guard.Hide(attr.Value.String())
 		case attr.Key == "label" && attr.Value.String() == "":
 		default:
 			if attr.Key == "custom_source" {

@@ -9,6 +9,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components/guard"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
@@ -16,6 +17,7 @@ import (
 type Service struct {
 	path      string
 	processor *service.OwnedProcessor
+	guard     *guard.Guard
 	release   func(context.Context) error
 	writes    message.Writes
 	// maps says that the processor makes new messages and leaves the old ones unchanged.
@@ -41,7 +43,8 @@ func NewService(runtime *Runtime, path string, node *yaml.Node) (*Service, error
 		return nil, err
 	}
 	return &Service{
-		path: path, processor: processor, release: release, writes: processorWrites(node), maps: isMapping(node), pure: onlyMaps(node),
+		path: path, processor: processor, guard: guard.ForProcessor(node, Files(runtime.config.Dir)), release: release,
+		writes: processorWrites(node), maps: isMapping(node), pure: onlyMaps(node),
 		ignoresCancel: runtime.Has(node, "http") || runtime.Has(node, "subprocess"),
 		merges:        runtime.mergesParts(node), reach: runtime.processorReach(node),
 	}, nil
@@ -72,23 +75,15 @@ func (s *Service) Process(ctx context.Context, batch adapter.Batch) ([]adapter.B
 	return batches, nil
 }
 
-// process runs the processor, and adds a hint to failures that an unexpected encoding may have caused.
-func (s *Service) process(ctx context.Context, messages service.MessageBatch) ([]service.MessageBatch, error) {
-	unparsed := message.Unparsed(messages)
-	results, err := s.processor.ProcessBatch(ctx, messages)
-	message.ExplainTexts(messages, unparsed, results)
-	return results, err
-}
-
 func (s *Service) run(ctx context.Context, batch *message.Batch) ([]service.MessageBatch, error) {
 	if s.maps {
 		return batch.Map(s.writes, func(messages service.MessageBatch) ([]service.MessageBatch, error) {
-			return s.process(ctx, message.Numbered(messages)) //nolint:contextcheck // as above
+			return s.guard.Run(ctx, s.processor, message.Numbered(messages)) //nolint:contextcheck // as above
 		})
 	}
 	messages := message.Numbered(batch.MessagesFor(s.writes)) //nolint:contextcheck // as above
 	if !s.ignoresCancel {
-		return s.process(ctx, messages)
+		return s.guard.Run(ctx, s.processor, messages)
 	}
 	type outcome struct {
 		results []service.MessageBatch
@@ -102,7 +97,7 @@ func (s *Service) run(ctx context.Context, batch *message.Batch) ([]service.Mess
 				ended <- outcome{err: fmt.Errorf("panicked: %v", r)}
 			}
 		}()
-		results, err := s.processor.ProcessBatch(ctx, own)
+		results, err := s.guard.Run(ctx, s.processor, own)
 		ended <- outcome{results, err}
 	}()
 	select {

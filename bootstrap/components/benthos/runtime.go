@@ -24,8 +24,10 @@ import (
 	_ "github.com/redpanda-data/benthos/v4/public/components/io"
 	_ "github.com/redpanda-data/benthos/v4/public/components/pure"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats"
+	"github.com/understudy-ha/understudy/bootstrap/components/guard"
 	"github.com/understudy-ha/understudy/bootstrap/components/httpserver"
 )
 
@@ -54,6 +56,7 @@ type Runtime struct {
 	config Config
 	// plain is the environment that adapter files can use. running is that of the streams, which has our own plugins as well.
 	plain, running *service.Environment
+	guards         *guard.Rewriter
 	shared         *sharedResources
 	// host is the stream in which processors are built; nil before the first processor and after the last. users counts the processors,
 	// plus one until Close. closed says that Close was called. All are guarded by shared.mu.
@@ -84,7 +87,9 @@ func NewRuntime(config Config, before *Runtime) *Runtime {
 		r.shared = before.shared
 	}
 	r.running = r.plain.Clone()
-	if err := addPlugins(r.running, r.shared.figures); err != nil {
+	var err error
+	r.guards, err = guard.NewRewriter(r.running, Files(config.Dir))
+	if err := errors.Join(err, addPlugins(r.running, r.shared.figures)); err != nil {
 		panic(fmt.Sprintf("add plugins: %v", err)) // as above
 	}
 	if first {
@@ -104,7 +109,7 @@ func (r *Runtime) Processor(path string, node *yaml.Node) (processor *service.Ow
 	l := r.shared
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	processor, err = build(r, path, node, func(from *service.ParsedConfig) (*service.OwnedProcessor, error) {
+	processor, err = build(r, path, r.guards.Processor(node), func(from *service.ParsedConfig) (*service.OwnedProcessor, error) {
 		return from.FieldProcessor(componentsField, path)
 	})
 	if err != nil {
@@ -135,7 +140,7 @@ func build[T any](r *Runtime, path string, node *yaml.Node, from func(*service.P
 	field.(map[string]any)[path] = node
 	defer delete(field.(map[string]any), path)
 	if component, err = from(r.host.parsed); err != nil {
-		return component, r.config.Source.Fault(node.Line, "%s: %v", path, err)
+		return component, r.config.Source.Fault(node.Line, "%s: %s", path, guard.Hide(err.Error()))
 	}
 	return component, nil
 }
@@ -195,6 +200,24 @@ func (r *Runtime) releaseLocked(ctx context.Context) error {
 	return host.stop(ctx, closeTimeout)
 }
 
+// Guard returns a producer that refuses the parts that the one with this configuration would misread.
+func (r *Runtime) Guard(producer adapter.Producer, node *yaml.Node) adapter.Producer {
+	return guard.Producer(producer, node, Files(r.config.Dir), r.Catches(node))
+}
+
+// guarded returns the configuration of a component in a section of a stream, with guards for what is inside of it.
+func (r *Runtime) guarded(section string, node *yaml.Node) *yaml.Node {
+	switch section {
+	case sectionInput:
+		return r.guards.Input(node)
+	case sectionOutput:
+		return r.guards.Output(node, r.Catches(node))
+	case kindProcessor:
+		return r.guards.Resource(node)
+	}
+	return node
+}
+
 // component is the configuration of the stream for an input or an output. path is its place in the adapter.
 func (r *Runtime) component(section, path string, node *yaml.Node) (*streamConfig, error) {
 	d, err := r.streamConfig(section, node, r.needed(node), newLogHandler(r.config.Logger, section, "component", path))
@@ -214,7 +237,7 @@ func (r *Runtime) open(path string, d *streamConfig) (*stream, error) {
 	}
 	s, err := d.start(l.slotsLocked(d.needs))
 	if err != nil {
-		return nil, r.config.Source.Fault(d.line, "%s: %v", path, err)
+		return nil, r.config.Source.Fault(d.line, "%s: %s", path, guard.Hide(err.Error()))
 	}
 	return s, nil
 }

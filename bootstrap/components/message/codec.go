@@ -195,27 +195,18 @@ func unmarshalJSON(data []byte) (any, error) {
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
 		return nil, errors.New("more than one JSON value")
 	}
-	return numbers(value), nil
+	return mapNumbers(value, plainNumber), nil
 }
 
-func numbers(value any) any {
-	switch value := value.(type) {
-	case json.Number:
-		if whole, err := value.Int64(); err == nil {
-			return whole
-		}
-		if fraction, err := value.Float64(); err == nil {
+// plainNumber returns a number as an int64 or a float64 if that is written in the same way, else unchanged.
+func plainNumber(number json.Number) any {
+	if whole, err := number.Int64(); err == nil {
+		return whole
+	}
+	if fraction, err := number.Float64(); err == nil {
+		if text, err := json.Marshal(fraction); err == nil && string(text) == string(number) {
 			return fraction
 		}
-		return value
-	case map[string]any:
-		for key, inner := range value {
-			value[key] = numbers(inner)
-		}
-	case []any:
-		for i, inner := range value {
-			value[i] = numbers(inner)
-		}
 	}
-	return value
+	return number
 }

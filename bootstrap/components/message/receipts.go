@@ -89,6 +89,9 @@ func IsRepeat(request any, part *service.Message) bool {
 // WriteOnce calls do, which writes a part to an output, unless the part has a receipt of that output. output is any comparable value
 // that stands for it.
 func WriteOnce(output any, part *service.Message, do func() error) error {
+	if refusal := Refusal(part); refusal != nil {
+		do = func() error { return &adapter.ContentError{Err: refusal} }
+	}
 	w, found := part.Context().Value(writeKey{}).(write)
 	if !found || w.use < SkipWritten {
 		return do()

@@ -133,6 +133,25 @@ func holdable(value any) any {
 	return nil
 }
 
+// Clone returns a copy of a value that shares no list and no object with it.
+func Clone(value any) any {
+	switch value := value.(type) {
+	case map[string]any:
+		out := make(map[string]any, len(value))
+		for key, inner := range value {
+			out[key] = Clone(inner)
+		}
+		return out
+	case []any:
+		out := make([]any, len(value))
+		for i, inner := range value {
+			out[i] = Clone(inner)
+		}
+		return out
+	}
+	return value
+}
+
 // CheckPart is CheckValue for the parsed content and the metadata of a part. Strings in metadata may hold any bytes, as file names do.
 func CheckPart(m *service.Message) error {
 	if m.HasStructured() {

@@ -1,0 +1,97 @@
+package guard
+
+import (
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+)
+
+// scanningInputs are the inputs, and the option of http_client, that split a stream into lines unless they have a scanner or a codec.
+var scanningInputs = []string{"file", "socket", "socket_server", "stdin", "stream"}
+
+// textScanners are the scanners of Benthos that read text. The scanner csv checks its text itself.
+var textScanners = []string{"lines", "re_match", "json_array", "json_documents"}
+
+// guardScanners returns a copy of an input, the value of a key, with a guard around each scanner that reads text.
+func guardScanners(key string, node *yaml.Node) *yaml.Node {
+	if isProcessorList(key, node) {
+		return node
+	}
+	if kind, _ := typeOf(node); (key == "scanner" || key == "into") && slices.Contains(textScanners, kind) {
+		return mapping(pluginName, mapping(guardedField, node))
+	}
+	if slices.Contains(scanningInputs, key) && node.Kind == yaml.MappingNode {
+		node = withScanner(node)
+	}
+	out := *node
+	out.Content = slices.Clone(node.Content)
+	i := 0
+	for inner, child := range children(key, node) {
+		if node.Kind == yaml.MappingNode {
+			i++
+		}
+		out.Content[i] = guardScanners(inner, child)
+		i++
+	}
+	return &out
+}
+
+// withScanner returns the options of an input with the scanner that its default or its older option codec stands for. Codecs cannot be
+// wrapped. One without an equivalent stays, and Received checks its results.
+func withScanner(options *yaml.Node) *yaml.Node {
+	scanner := mapping("lines", mapping())
+	if codec := option(options, "codec"); codec != nil {
+		limit := option(options, "max_buffer")
+		if limit == nil || limit.Value == "0" {
+			limit = &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: "1000000"} // the default of max_buffer
+		}
+		scanner = scannerOf(codec.Value, limit)
+	} else if option(options, "scanner") != nil {
+		return options
+	}
+	if scanner == nil {
+		return options
+	}
+	out := without(options, "codec", "scanner")
+	out.Content = append(out.Content, scalar("scanner"), scanner)
+	return out
+}
+
+// scannerOf returns the scanner for a codec that reads text, or nil. limit is the size of the largest message.
+func scannerOf(codec string, limit *yaml.Node) *yaml.Node {
+	if codec == "csv-gzip" {
+		codec = "gzip/csv"
+	}
+	if first, rest, chained := strings.Cut(codec, "/"); chained {
+		inner := scannerOf(rest, limit)
+		switch {
+		case inner == nil:
+		case first == "gzip", first == "pgzip":
+			return mapping("decompress", mapping("algorithm", first, "into", inner))
+		case first == "skipbom":
+			return mapping("skip_bom", mapping("into", inner))
+		}
+		return nil
+	}
+	name, argument, hasArgument := strings.Cut(codec, ":")
+	switch {
+	case hasArgument && argument == "":
+	case codec == "lines":
+		return mapping("lines", mapping("max_buffer_size", limit))
+	case name == "delim" && hasArgument:
+		return mapping("lines", mapping("max_buffer_size", limit, "custom_delimiter", argument))
+	case name == "regex" && hasArgument:
+		return mapping("re_match", mapping("max_buffer_size", limit, "pattern", argument))
+	case name == "csv", name == "csv-safe":
+		options := mapping()
+		if hasArgument {
+			options = mapping("custom_delimiter", argument)
+		}
+		if name == "csv-safe" {
+			options.Content = append(options.Content, scalar("continue_on_error"), &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!bool", Value: "true"})
+		}
+		return mapping("csv", options)
+	}
+	return nil
+}

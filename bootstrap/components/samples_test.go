@@ -1,0 +1,161 @@
+package components_test
+
+import "regexp"
+
+// serviceSample is a configuration of a service, and content that it takes. In the content # stands for a number, and in the options URL for
+// a server that echoes.
+type serviceSample struct {
+	options, content string
+	// program is one that has to be installed.
+	program string
+}
+
+const (
+	sampleDocument = `{"n":#,"text":"Müller #","list":[3,#,2],"object":{"a":{"b":[#]}},"csv":"a,b\n#,x\n","xml":"<o id='#'><q>#</q><q>2</q></o>"}`
+	sampleXML      = `<o id="#"><q>#</q><q>2</q></o>`
+	sampleStep     = `[{mapping: 'root.n = this.n + 1'}]`
+	sampleBranch   = `{request_map: 'root.n = this.n', processors: ` + sampleStep + `, result_map: 'root.next = this.n'}`
+
+	sampleResources = `
+cache_resources: [{label: c, memory: {}}]
+rate_limit_resources: [{label: r, local: {count: 1000000}}]
+processor_resources: [{label: p, mapping: 'root.n = this.n + 1'}]`
+)
+
+// sampleFiles are in the folder of the adapter.
+var sampleFiles = map[string]string{}
+
+// servicesWithoutSample has the reason for each service that TestServicesConcurrently leaves out.
+var servicesWithoutSample = map[string]string{
+	"crash": "it ends the process",
+	"sql":   "it needs a database server; package database tests it",
+}
+
+func onJSON(options ...string) (samples []serviceSample) {
+	for _, text := range options {
+		samples = append(samples, serviceSample{options: text, content: sampleDocument})
+	}
+	return samples
+}
+
+var serviceSamples = map[string][]serviceSample{
+	"archive":        onJSON(`{format: json_array}`, `{format: lines}`, `{format: binary}`),
+	"benchmark":      onJSON(`{interval: 1h}`),
+	"bloblang":       onJSON(`root = this.list.sort()`),
+	"bounds_check":   onJSON(`{}`),
+	"branch":         onJSON(sampleBranch),
+	"cache":          onJSON(`{resource: c, operator: set, key: '${! this.n }', value: '${! this.text }'}`),
+	"cached":         onJSON(`{cache: c, key: 'cached ${! this.n }', processors: ` + sampleStep + `}`),
+	"catch":          onJSON(sampleStep),
+	"charset":        {{options: `{from: windows-1252, to: utf-16}`, content: "M\xfcller #"}, {options: `{to: shift_jis}`, content: "注文 #"}},
+	"command":        {{options: `{name: cat}`, content: "#", program: "cat"}},
+	"compress":       onJSON(`{algorithm: gzip}`, `{algorithm: snappy}`),
+	"csv":            {{options: `{numbers: [b]}`, content: "a,b\nx,#\ny,2\n"}},
+	"decompress":     {{options: `{algorithm: snappy}`, content: "\x02\x04ab"}},
+	"dedupe":         onJSON(`{cache: c, key: '${! uuid_v4() }'}`),
+	"for_each":       onJSON(sampleStep),
+	"format_csv":     {{options: `{}`, content: `[{"a":#,"b":"x"},{"a":2,"b":"y"}]`}},
+	"grok":           {{options: `{expressions: ['%{WORD:word} %{INT:n:int}']}`, content: "order #"}},
+	"group_by":       onJSON(`[{check: this.n > 1, processors: ` + sampleStep + `}]`),
+	"group_by_value": onJSON(`{value: '${! this.n + batch_index() }'}`),
+	"http":           onJSON(`{url: 'URL/${! this.n }', verb: POST}`),
+	"insert_part":    onJSON(`{content: '${! this.n }'}`),
+	"jmespath":       onJSON(`{query: 'sort(list)'}`, `{query: 'sort_by([{a: n}, {a: list[0]}], &a)'}`, "{query: 'merge(`{\"a\": 1}`, object)'}"),
+	"jq":             onJSON(`{query: '.list | sort'}`, `{query: '.text | test("r [12]")'}`, `{query: '{a: {b: 1}} * .object | .c = [1, 2]'}`),
+	"json_schema":    onJSON(`{schema: '{"required": ["n"], "properties": {"text": {"pattern": "^M"}}}'}`),
+	"log":            onJSON(`{message: '${! this.n }', fields_mapping: 'root.text = this.text'}`),
+	"mapping":        onJSON(`root = this.object.merge(this.object)`),
+	"metric":         onJSON(`{type: counter_by, name: orders, value: '${! this.n }', labels: {text: '${! this.text }'}}`),
+	"mutation":       onJSON(`root.object.a.c = this.n`),
+	"noop":           onJSON(`{}`),
+	"parallel":       onJSON(`{processors: ` + sampleStep + `}`),
+	"parse_log": {
+		{options: `{format: syslog_rfc5424}`, content: `<42>4 2049-10-11T22:14:15.003Z host app # 2 - order #`},
+		{options: `{format: syslog_rfc3164, default_year: "2020"}`, content: `<28>Dec  2 16:49:23 host app[#]: order #`},
+	},
+	"processors": append(onJSON(sampleStep, `[{compress: {algorithm: gzip}}, {decompress: {algorithm: gzip}}]`,
+		`[{archive: {format: zip}}, {unarchive: {format: zip}}, {mapping: 'meta = deleted()'}]`),
+		// Later steps must not change a constant of an earlier one.
+		onJSON(`[{mapping: 'root = {"a": {"b": [1]}}'}, {mutation: 'root.a.b = this.a.b.append(2)'}]`,
+			`[{jq: {query: '{a: {b: [1]}}'}}, {mutation: 'root.a.b = this.a.b.append(2)'}]`,
+			"[{jmespath: {query: '`{\"a\": {\"b\": [1]}}`'}}, {mutation: 'root.a.b = this.a.b.append(2)'}]")...),
+	"rate_limit":    onJSON(`{resource: r}`),
+	"resource":      onJSON(`p`),
+	"retry":         onJSON(`{processors: [{mapping: root = this.n}]}`),
+	"select_parts":  onJSON(`{parts: [1]}`),
+	"sleep":         onJSON(`{duration: '${! this.n }ns'}`),
+	"split":         onJSON(`{}`),
+	"subprocess":    {{options: `{name: cat}`, content: "#", program: "cat"}},
+	"switch":        onJSON(`[{check: this.n > 1, processors: ` + sampleStep + `}]`),
+	"sync_response": onJSON(`{}`),
+	"try":           onJSON(sampleStep),
+	"unarchive":     {{options: `{format: json_array}`, content: `[#, {"a": #}]`}, {options: `{format: csv}`, content: "a,b\n#,2\n"}},
+	"while":         onJSON(`{check: this.n < 24, processors: ` + sampleStep + `}`),
+	"workflow":      onJSON(`{branches: {one: ` + sampleBranch + `}}`),
+	"xml": {
+		{options: `{operator: to_json}`, content: sampleXML},
+		{options: `{operator: split, path: '//q[. > 1]'}`, content: sampleXML},
+	},
+}
+
+// varyingResult matches mappings that give another result each time.
+var varyingResult = regexp.MustCompile(`\b(now|timestamp_unix\w*|uuid_v\d|nanoid|ksuid|random_int|count|counter)\(`)
+
+// mappingSamples are expressions about sampleDocument, for the functions and methods that have no example in their documentation, and for
+// those that could change a constant.
+var mappingSamples = map[string][]string{
+	"append":                      {`[1, 2, 3].append(this.n)`, `[1, 2, 3].slice(0, 1).append(this.n)`},
+	"assign":                      {`{"a": {"c": 1}}.assign(this.object)`, `this.object.assign({"d": {"e": 1}}).assign({"d": this.object.a})`},
+	"bool":                        {`this.n.bool()`},
+	"bytes":                       {`this.text.bytes()`, `bytes(this.n)`},
+	"capitalize":                  {`this.text.capitalize()`},
+	"compress":                    {`this.text.compress("gzip")`},
+	"concat":                      {`[1, 2, 3].slice(0, 1).concat(this.list)`},
+	"decrypt_aes":                 {`this.text.decrypt_aes("ctr", "0123456789abcdef", "0123456789abcdef")`},
+	"encrypt_aes":                 {`this.text.encrypt_aes("ctr", "0123456789abcdef", "0123456789abcdef")`},
+	"file":                        {`file("samples_test.go", true).length()`},
+	"file_rel":                    {`file_rel("samples_test.go", true).length()`},
+	"format_csv":                  {`this.csv.parse_csv().format_csv()`},
+	"format_json":                 {`this.format_json()`},
+	"format_timestamp":            {`this.n.format_timestamp(tz: "UTC")`},
+	"format_timestamp_strftime":   {`this.n.format_timestamp_strftime("%Y %S", "UTC")`},
+	"format_timestamp_unix":       {`this.n.format_timestamp_unix()`},
+	"format_timestamp_unix_micro": {`this.n.format_timestamp_unix_micro()`},
+	"format_timestamp_unix_milli": {`this.n.format_timestamp_unix_milli()`},
+	"format_timestamp_unix_nano":  {`this.n.format_timestamp_unix_nano()`},
+	"format_xml":                  {`this.xml.parse_xml().format_xml()`},
+	"format_yaml":                 {`this.format_yaml()`},
+	"from":                        {`json("n").from(0)`},
+	"from_all":                    {`json("n").from_all()`},
+	"infer_schema":                {`{"n": 1, "t": this.text}.infer_schema()`},
+	"lowercase":                   {`this.text.lowercase()`},
+	"map":                         {`this.object.map(this.a)`},
+	"merge":                       {`{"a": {"b": [1]}}.merge(this.object)`, `[1, 2, 3].slice(0, 1).merge(this.n)`, `this.object.merge({"d": {"b": [1]}}).merge({"d": this.object.a})`},
+	"nanoid":                      {`nanoid(this.n)`},
+	"not":                         {`(this.n > 1).not()`},
+	"nothing":                     {`if this.n > 1 { nothing() } else { 1 }`},
+	"number":                      {`this.n.string().number()`},
+	"parse_csv":                   {`this.csv.parse_csv()`},
+	"parse_json":                  {`content().parse_json()`},
+	"parse_timestamp":             {`"2020".parse_timestamp("2006")`},
+	"parse_timestamp_strptime":    {`"2020".parse_timestamp_strptime("%Y")`},
+	"parse_xml":                   {`this.xml.parse_xml()`},
+	"parse_yaml":                  {`content().parse_yaml()`},
+	"range":                       {`range(0, this.n)`},
+	"re_replace":                  {`this.text.re_replace("l+", "x")`},
+	"repeat":                      {`this.text.repeat(2)`},
+	"replace":                     {`this.text.replace("l", "x")`},
+	"replace_many":                {`this.text.replace_many(["l", "x"])`},
+	"reverse":                     {`this.text.reverse()`},
+	"squash":                      {`[{"a": {"b": [1]}}, this.object].squash()`},
+	"string":                      {`this.object.string()`},
+	"timestamp":                   {`this.n.timestamp()`},
+	"ts_add_iso8601":              {`this.n.ts_add_iso8601("P1D")`},
+	"ts_sub_iso8601":              {`this.n.ts_sub_iso8601("P1D")`},
+	"understudy_checked":          {`this.understudy_checked()`},
+	"unquote":                     {`this.text.quote().unquote()`},
+	"uppercase":                   {`this.text.uppercase()`},
+	"var":                         {`[var("none").catch(this.n)]`},
+	"xpath":                       {`this.xml.xpath("//q > 2")`, `this.xml.xpath("sum(//q)")`},
+	"xpath_all":                   {`this.xml.xpath_all("//q[. > 1]")`},
+}
