@@ -78,6 +78,8 @@ type ConsumerConfig struct {
 	remove                         bool
 	poll                           time.Duration
 	prefetch                       int
+	// compare are the columns that identify a row together with its key; all if it is empty.
+	compare []string
 }
 
 const (
@@ -112,10 +114,8 @@ func readConnection(fields *document.Fields, place Place) connectionConfig {
 		if c.url != "" {
 			fields.Fault("url", "want one that begins with postgres:// or mysql:// (MariaDB, too)")
 		}
-	} else if db, err := c.dialect.open(c); err != nil {
+	} else if _, err := c.dialect.dialer(c); err != nil {
 		fields.Fault("url", "%v", err)
-	} else {
-		_ = db.Close() // nothing is connected
 	}
 	return c
 }
@@ -183,6 +183,7 @@ func ReadConsumerConfig(fields *document.Fields, place Place) ConsumerConfig {
 		remove:   fields.Choice("when-done", "mark", "mark", "delete") == "delete",
 		poll:     fields.Duration("poll", defaultPoll, 10*time.Millisecond),
 		prefetch: readNumber(fields, "prefetch", defaultPrefetch),
+		compare:  fields.Texts("compare"),
 	}
 	c.order = fields.Text("order", c.key)
 	for option, text := range map[string]string{"table": c.table, "key": c.key} {

@@ -1,175 +1,198 @@
-// Package database writes messages into tables, looks up what they lack, and reads rows as messages: the type "sql" of an adapter file,
-// for PostgreSQL, MySQL and MariaDB.
+// Package database is the type "sql" of an adapter file: a producer, a service and a consumer for PostgreSQL, MySQL and MariaDB.
 //
-// What a message says goes to the server beside the statement, never in it. The producer writes each message in one transaction, which
-// also notes its id, so that a repeat changes nothing, and holds on to the newest term, so that an older master cannot write.
+// Values are sent as parameters, never in the text of a statement. The producer writes each message in one transaction. That transaction
+// also records the message's id, so that a repeat changes nothing, and locks the newest term, so that an older master cannot write.
 package database
 
 import (
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
-
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
 )
 
 const (
 	connectTimeout = 5 * time.Second
-	// silence is how long the server waits for the next word of a transaction. A master whose machine stands still, or is cut off, would
-	// keep the next one from writing by what it has locked.
+	// silence is how long the server waits for the next statement of a transaction. Without a limit, the locks of a master that is frozen
+	// or cut off would block the next master.
 	silence = 5 * time.Second
-	// openPatience is how long an opening waits for a server that may be away.
+	// openPatience is how long Open waits for a server that may be down.
 	openPatience = time.Second
+	// checkEvery is how often a session asks whether its server still accepts writes.
+	checkEvery = time.Second
+	// A session is replaced after its lifetime, because the address of the database may lead to another server by then. That is likely if
+	// the server is read-only.
+	lifetime         = 30 * time.Second
+	readOnlyLifetime = 3 * time.Second
 )
 
-// connection is a database between Open and Close. It is safe for concurrent use.
+var errReadOnly = &serverError{
+	kind: kindReadOnly, state: "25006", err: errors.New("the server is read-only, probably a standby; reconnecting until the url leads to the primary"),
+}
+
+// connection is the pool of sessions of one component. It is safe for concurrent use.
 type connection struct {
 	connectionConfig
-	db *sql.DB
+	// pool holds values of type *pooled. It runs no statements.
+	pool *sql.DB
+	// writes is set if the component needs a server that accepts writes.
+	writes atomic.Bool
 
 	mu sync.Mutex
-	// prepared are statements by their text; guarded by mu.
-	prepared map[string]*sql.Stmt
-	// away is why the server could not be reached last; nil if it could. Guarded by mu.
+	// away is why the last attempt to use the server failed; nil if it did not. Guarded by mu.
 	away error
 }
 
-func newConnection(c connectionConfig, db *sql.DB) *connection {
-	db.SetMaxOpenConns(c.connections)
-	db.SetMaxIdleConns(c.connections)
-	db.SetConnMaxIdleTime(c.dialect.idle)
-	return &connection{connectionConfig: c, db: db, prepared: map[string]*sql.Stmt{}}
-}
-
-// connect fails if the server says no. If there is none to be reached, the component tries again when it is used.
-func connect(ctx context.Context, c connectionConfig) (*connection, error) {
-	db, err := c.dialect.open(c)
+// newConnection does not connect yet.
+func newConnection(config connectionConfig, writes bool) (*connection, error) {
+	dial, err := config.dialect.dialer(config)
 	if err != nil {
-		return nil, fmt.Errorf("%s: url: %w", c.Path, err)
+		return nil, fmt.Errorf("%s: url: %w", config.Path, err)
 	}
-	made := newConnection(c, db)
-	ctx, cancel := context.WithTimeout(ctx, openPatience)
-	defer cancel()
-	err = made.note(db.PingContext(ctx))
-	if err == nil {
-		return made, nil
-	}
-	if code := c.dialect.code(err); code != "" && !transient(code) {
-		_ = db.Close()
-		return nil, fmt.Errorf("%s: connect: %w", c.Path, err)
-	}
-	c.Logger.Warn("the database cannot be reached yet, trying on", "component", c.Path, "error", err)
-	return made, nil
+	c := &connection{connectionConfig: config}
+	c.writes.Store(writes)
+	c.pool = sql.OpenDB(connector(func(ctx context.Context) (session, error) {
+		s, err := dial(ctx, c.writes.Load())
+		return s, withoutPassword(config.url, err)
+	}))
+	c.pool.SetMaxOpenConns(c.connections)
+	c.pool.SetMaxIdleConns(c.connections)
+	c.pool.SetConnMaxIdleTime(c.dialect.idle)
+	c.pool.SetConnMaxLifetime(lifetime)
+	return c, nil
 }
 
-// note remembers whether the server can be reached.
-func (c *connection) note(err error) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	answered := c.dialect.code(err) != "" || errors.Is(err, errMoved) || errors.Is(err, adapter.ErrFenced)
-	if c.away = nil; err != nil && !answered {
-		c.away = err
+// connect is for a component that writes. It fails if the server refuses the login. If the server is down or read-only, the component tries
+// again when it is used.
+func connect(ctx context.Context, config connectionConfig) (*connection, error) {
+	c, err := newConnection(config, true)
+	if err != nil {
+		return nil, err
+	}
+	limited, cancel := context.WithTimeout(ctx, openPatience)
+	defer cancel()
+	err = c.use(limited, func(*link) error { return nil })
+	if isRefusal(err) {
+		return nil, errors.Join(fmt.Errorf("%s: connect: %w", c.Path, err), c.close())
+	}
+	if err != nil {
+		c.setAway(err)
+		c.Logger.Warn("the database is not available yet, will retry", "component", c.Path, "error", err)
+	}
+	return c, nil
+}
+
+// use calls work with a session. work must not call use: there may be only one session.
+func (c *connection) use(ctx context.Context, work func(*link) error) error {
+	stale, err := c.useOnce(ctx, work)
+	if stale && ctx.Err() == nil {
+		_, err = c.useOnce(ctx, work)
 	}
 	return err
 }
 
-// unconnected is why the server cannot be reached, nil if it can.
+// useOnce reports stale if work was not called because a session from the pool was of no use, so that a new session may succeed.
+func (c *connection) useOnce(ctx context.Context, work func(*link) error) (stale bool, err error) {
+	limited, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	conn, err := c.pool.Conn(limited)
+	unavailable := err != nil
+	if err == nil {
+		_ = conn.Raw(func(held any) error { // its result only tells the pool whether to keep the session
+			p, _ := held.(*pooled)
+			l := &link{session: p.session, timeout: c.timeout}
+			isNew := p.checked.IsZero()
+			if err = c.check(limited, p, l); err != nil {
+				stale, unavailable = !isNew, true
+			} else if err = work(l); err != nil {
+				unavailable = p.broken() && !isContent(err) || c.writes.Load() && isKind(err, kindReadOnly)
+			}
+			if unavailable || p.broken() || l.inTransaction || p.readOnly && time.Since(p.opened) > readOnlyLifetime {
+				return driver.ErrBadConn
+			}
+			return nil
+		})
+		_ = conn.Close() // fails if Raw has closed it
+	}
+	switch {
+	case !unavailable:
+		c.setAway(nil)
+	case !errors.Is(ctx.Err(), context.Canceled):
+		c.setAway(err)
+		// The idle sessions lead to the same server, and each could take a timeout to find that out.
+		c.pool.SetMaxIdleConns(0)
+		c.pool.SetMaxIdleConns(c.connections)
+	}
+	return stale, err
+}
+
+// check returns an error if a session is dead, or its server is read-only and the component writes.
+func (c *connection) check(ctx context.Context, p *pooled, l *link) error {
+	if time.Since(p.checked) > checkEvery {
+		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+		defer cancel()
+		rows, err := l.query(ctx, c.dialect.readOnly)
+		if err != nil {
+			return err
+		}
+		p.checked, p.readOnly = time.Now(), len(rows) > 0
+	}
+	if p.readOnly && c.writes.Load() {
+		return errReadOnly
+	}
+	return nil
+}
+
+func (c *connection) setAway(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.away = err
+}
+
+// unconnected returns why the server is not available, or nil.
 func (c *connection) unconnected() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.away
 }
 
-func (c *connection) close() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	var faults []error
-	for _, statement := range c.prepared {
-		faults = append(faults, statement.Close())
-	}
-	return errors.Join(append(faults, c.db.Close())...)
-}
+func (c *connection) close() error { return c.pool.Close() }
 
-// statement returns a prepared statement in a transaction.
-func (c *connection) statement(ctx context.Context, tx *sql.Tx, text string) (*sql.Stmt, error) {
-	c.mu.Lock()
-	made := c.prepared[text]
-	c.mu.Unlock()
-	if made == nil {
-		var err error
-		if made, err = c.db.PrepareContext(ctx, text); err != nil {
-			return nil, err
-		}
-		c.mu.Lock()
-		if first := c.prepared[text]; first != nil {
-			defer made.Close()
-			made = first
-		}
-		c.prepared[text] = made
-		c.mu.Unlock()
-	}
-	return tx.StmtContext(ctx, made), nil
-}
+// connector opens sessions for the pool of database/sql.
+type connector func(context.Context) (session, error)
 
-// exec runs a statement in a transaction, and returns how many rows it has changed.
-func (c *connection) exec(ctx context.Context, tx *sql.Tx, text string, values ...any) (int64, error) {
-	var result sql.Result
-	var err error
-	if c.dialect.prepare {
-		var statement *sql.Stmt
-		if statement, err = c.statement(ctx, tx, text); err == nil {
-			result, err = statement.ExecContext(ctx, values...)
-		}
-	} else {
-		result, err = tx.ExecContext(ctx, text, values...)
-	}
-	if err != nil {
-		return 0, err
-	}
-	return result.RowsAffected()
-}
-
-// query runs a statement in a transaction, and returns its rows.
-func (c *connection) query(ctx context.Context, tx *sql.Tx, text string, values ...any) ([]map[string]any, error) {
-	var rows *sql.Rows
-	var err error
-	if c.dialect.prepare {
-		var statement *sql.Stmt
-		if statement, err = c.statement(ctx, tx, text); err == nil {
-			rows, err = statement.QueryContext(ctx, values...)
-		}
-	} else {
-		rows, err = tx.QueryContext(ctx, text, values...)
-	}
+// Connect implements driver.Connector.
+func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
+	s, err := c(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return readRows(rows)
+	return &pooled{session: s, opened: time.Now()}, nil
 }
 
-// codeReadOnly is the SQLSTATE of a statement that writes, in a transaction that may not.
-const codeReadOnly = "25006"
+// Driver implements driver.Connector. The pool does not call it.
+func (connector) Driver() driver.Driver { return nil }
 
-// transient says whether an SQLSTATE may be another one if the same is tried again: a conflict between transactions, a transaction that the
-// server has ended because this node was silent in its middle, a server that starts or stops, or has no room just now.
-func transient(code string) bool {
-	return hasPrefix(code, "40", "08", "53", "57", "25P03")
+// pooled is a session in the pool. It is reached with sql.Conn.Raw, because database/sql has no batches.
+type pooled struct {
+	session
+	// readOnly is the state of the server at the time checked.
+	opened, checked time.Time
+	readOnly        bool
 }
 
-// explained marks what lies in the content: a value that its column or index does not take, a constraint that it violates, or a function of
-// the database that refuses it.
-func (d *dialect) explained(err error) error {
-	if hasPrefix(d.code(err), "22", "23", "54", "P0001", "45") {
-		return &adapter.ContentError{Err: err}
-	}
-	return err
-}
+// Prepare implements driver.Conn.
+func (*pooled) Prepare(string) (driver.Stmt, error) { return nil, errors.ErrUnsupported }
 
-func hasPrefix(code string, beginnings ...string) bool {
-	return slices.ContainsFunc(beginnings, func(beginning string) bool { return strings.HasPrefix(code, beginning) })
+// Begin implements driver.Conn.
+func (*pooled) Begin() (driver.Tx, error) { return nil, errors.ErrUnsupported }
+
+// Close implements driver.Conn. An error means that the server is gone already, which is no failure of closing.
+func (p *pooled) Close() error {
+	_ = p.close()
+	return nil
 }

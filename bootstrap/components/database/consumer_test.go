@@ -32,7 +32,7 @@ func TestRowsAreMessages(t *testing.T) {
 		}
 		first, second, third := next(), next(), next()
 		for i, d := range []*adapter.Delivery{first, second, third} {
-			if want := "shop/files/work/it@" + string(rune('1'+i)); d.MessageID != want {
+			if want := "shop/files/work/it@" + string(rune('1'+i)) + "-"; !strings.HasPrefix(d.MessageID, want) {
 				t.Errorf("%s, want %s", d.MessageID, want)
 			}
 		}
@@ -116,7 +116,7 @@ func TestRowThatCannotBeMarked(t *testing.T) {
 		c := database.NewConsumer(config)
 		must(t, c.Open(t.Context()))
 		defer func() { must(t, c.Close(context.Background())) }()
-		for id := ""; !strings.HasSuffix(id, "@2"); {
+		for id := ""; !strings.Contains(id, "@2-"); {
 			d, err := c.Receive(t.Context())
 			must(t, err)
 			if err := d.Settle(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "missing") {
@@ -138,7 +138,7 @@ func TestLookup(t *testing.T) {
 			{"", `{"customer":6}`, `[{"id":7,"name":"Ada"},{"id":8,"name":"Bob"}]`, ""},
 			{"", `{"customer":9}`, `[]`, ""},
 			{"result: row\nfield: who", `{"customer":7}`, `{"customer":7,"who":{"id":8,"name":"Bob"}}`, ""},
-			{"result: row", `{"customer":9}`, "", "finds no row"},
+			{"result: row", `{"customer":9}`, "", "returned no rows"},
 			{"field: who", `7`, "", "no JSON object"},
 		} {
 			f := fields(t, "url: "+s.url, "statement: select id, name from customers where id > "+mark+" order by id", "values: ['this.customer.or(0)']", test.options)

@@ -2,32 +2,34 @@ package database
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
+	"strconv"
 	"sync"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// fence lets only the newest term write that a database has heard of.
+// fence lets only the newest term write to a database.
 //
-// A row for each adapter has that term. A master puts its own there when it first writes, and each of its transactions holds on to the row
-// as it is until it ends. A newer master has to change the row, so it waits for the transactions of the older one; those that come later
-// find another term there. Transactions of one term do not wait for each other.
+// A row for each adapter has that term. A master stores its own term there when it first writes, and each of its transactions takes a shared
+// lock on the row. A newer master has to change the row, so it waits for the transactions of the older one; later transactions find another
+// term. Transactions of one term do not wait for each other.
 type fence struct {
-	*connection
+	dialect *dialect
+	adapter literal
+
 	mu sync.Mutex
-	// entered is the term that was put there last by us; guarded by mu.
+	// entered is the term that this fence stored last; guarded by mu.
 	entered string
 }
 
-// errMoved: the row has another term than this one put there.
+// errMoved means that the row no longer has the term that this fence stored.
 var errMoved = errors.New("the term of the fence has changed")
 
-// enter puts a term there, unless a newer one is.
-func (f *fence) enter(ctx context.Context, text string) error {
+// enter stores a term, unless a newer one is there.
+func (f *fence) enter(ctx context.Context, l *link, text string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.entered == text {
@@ -37,30 +39,32 @@ func (f *fence) enter(ctx context.Context, text string) error {
 	if err != nil {
 		return err
 	}
-	tx, err := f.db.BeginTx(ctx, nil)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = tx.Rollback() }() // does nothing after a commit
-	if _, err := f.exec(ctx, tx, f.dialect.addTerm, int64(0), "", f.adapterID()); err != nil {
-		return err
-	}
-	newest, err := f.term(ctx, tx, f.dialect.holdTerm)
-	switch {
-	case err != nil:
-		return err
-	case mine.Less(newest):
-		return fenced(newest, mine)
-	case newest != mine:
-		if _, err := f.exec(ctx, tx, f.dialect.setTerm, int64(mine.Number), mine.Node, f.adapterID()); err != nil { //nolint:gosec // it counts masterships
+	row := []any{literal(strconv.FormatUint(mine.Number, 10)), literal(mine.Node), f.adapter}
+	err = l.transact(ctx, txWrite, func() error {
+		if f.dialect.limitWait != "" {
+			if _, err := l.exec(ctx, f.dialect.limitWait); err != nil {
+				return err
+			}
+		}
+		if _, err := l.exec(ctx, f.dialect.addTerm, int64(0), literal(""), f.adapter); err != nil {
 			return err
 		}
-	}
-	if err := tx.Commit(); err != nil {
+		newest, err := f.term(ctx, l, f.dialect.holdTerm)
+		if err == nil && mine.Less(newest) {
+			err = fenced(newest, mine)
+		} else if err == nil && newest != mine {
+			_, err = l.exec(ctx, f.dialect.setTerm, row...)
+		}
 		return err
+	})
+	if err == nil {
+		f.entered = text
+	} else if sqlState(err) == "55P03" && f.dialect.evict != "" { // the lock timeout
+		if _, failure := l.exec(ctx, f.dialect.evict, row...); failure != nil {
+			return fmt.Errorf("%w; the transactions of the previous master could not be ended: %w", err, failure)
+		}
 	}
-	f.entered = text
-	return nil
+	return err
 }
 
 func fenced(newest, mine cluster.Term) error {
@@ -70,35 +74,27 @@ func fenced(newest, mine cluster.Term) error {
 
 // hold keeps the term as it is until the transaction ends. After an errMoved the transaction has to end before leave is called: enter may
 // wait for it.
-func (f *fence) hold(ctx context.Context, tx *sql.Tx, text string) error {
-	newest, err := f.term(ctx, tx, f.dialect.readTerm)
+func (f *fence) hold(ctx context.Context, l *link, text string) error {
+	newest, err := f.term(ctx, l, f.dialect.readTerm)
 	if err != nil || newest.String() == text {
 		return err
 	}
 	return errMoved
 }
 
-// leave lets the next transaction put its term there again.
+// leave makes the next enter store its term again.
 func (f *fence) leave() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.entered = ""
 }
 
-func (f *fence) term(ctx context.Context, tx *sql.Tx, query string) (cluster.Term, error) {
-	var number int64
-	var node string
-	ask := func(ctx context.Context, values ...any) *sql.Row { return tx.QueryRowContext(ctx, query, values...) }
-	if f.dialect.prepare {
-		statement, err := f.statement(ctx, tx, query)
-		if err != nil {
-			return cluster.Term{}, err
-		}
-		ask = statement.QueryRowContext
+// term returns the zero term if the row was deleted.
+func (f *fence) term(ctx context.Context, l *link, query string) (cluster.Term, error) {
+	rows, err := l.query(ctx, query, f.adapter)
+	if err != nil || len(rows) == 0 {
+		return cluster.Term{}, err
 	}
-	err := ask(ctx, f.adapterID()).Scan(&number, &node)
-	if errors.Is(err, sql.ErrNoRows) {
-		err = nil // it was removed by hand
-	}
-	return cluster.Term{Number: uint64(number), Node: node}, err //nolint:gosec // as it was written
+	number, err := strconv.ParseUint(rows[0][0], 10, 64)
+	return cluster.Term{Number: number, Node: rows[0][1]}, err
 }

@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -42,6 +44,8 @@ func TestMain(m *testing.M) {
 type server struct {
 	// url is for the component, source for database/sql with driver.
 	url, driver, source string
+	// client is the server's own client, without the statement at its end.
+	client []string
 
 	once    sync.Once
 	make    func(s *server, dir string) (argv []string, err error)
@@ -59,7 +63,11 @@ var servers = map[string]*server{
 			return nil, err
 		}
 		s.url, s.source = p.URL(), p.URL()
-		return p.Command(), nil
+		s.client = append(p.Client(), "-c", "set timezone = 'UTC'; set datestyle = iso; set intervalstyle = postgres; set extra_float_digits = 1; "+
+			"set bytea_output = hex; set client_encoding = 'UTF8'", "-c")
+		// None of these settings may change a value.
+		return append(p.Command(), "-c", "timezone=Europe/Berlin", "-c", "datestyle=German", "-c", "intervalstyle=sql_standard",
+			"-c", "extra_float_digits=0", "-c", "bytea_output=escape", "-c", "client_encoding=LATIN1", "-c", "fsync=off"), nil
 	}},
 	"MariaDB": {driver: "mysql", signal: syscall.SIGTERM, make: func(s *server, dir string) ([]string, error) {
 		m, err := cluster.NewMariaDB(context.Background(), dir)
@@ -67,7 +75,14 @@ var servers = map[string]*server{
 			return nil, err
 		}
 		s.url, s.source = m.URL("mysql"), fmt.Sprintf("root@tcp(127.0.0.1:%d)/mysql", m.Port)
-		return m.Command(), nil
+		s.client = []string{
+			"mariadb", "--no-defaults", "-h", "127.0.0.1", "-P", strconv.Itoa(m.Port), "-u", "root", "-N", "-r", "--default-character-set=utf8mb4",
+			"--init-command=set time_zone = '+00:00', sql_mode = ''", "mysql", "-e",
+		}
+		// A zone with summer time, and a mode in which the server truncates values and turns empty text into NULL.
+		return slices.Concat([]string{"env", "TZ=CET-1CEST,M3.5.0,M10.5.0/3"}, m.Command(), []string{
+			"--sql-mode=EMPTY_STRING_IS_NULL", "--innodb-flush-log-at-trx-commit=0", "--innodb-buffer-pool-size=64M", "--max-allowed-packet=4M",
+		}), nil
 	}},
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"sync"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
@@ -37,9 +38,9 @@ func (p *Producer) Open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w := newWriter(ctx, connected, p.config.WriterConfig, p.config.statement, false)
+	w := newWriter(ctx, connected, p.config.WriterConfig, p.config.statement, keepNothing)
 	if connected.unconnected() == nil {
-		if err := w.prepareTables(ctx); err != nil && w.dialect.code(err) != "" {
+		if err := w.use(ctx, func(l *link) error { return w.done.prepare(ctx, l) }); isRefusal(err) {
 			w.end()
 			return errors.Join(fmt.Errorf("%s: open: %w", p.config.Path, err), connected.close())
 		}
@@ -68,25 +69,35 @@ func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
 // metaKey is the metadata by which expressions find the name of a part, another one for each part of each message.
 const metaKey = "sql_key"
 
-func (p *Producer) parts(batch adapter.Batch) (parts []part, term string, err error) {
+func (p *Producer) parts(batch adapter.Batch) (parts []*part, term string, err error) {
 	messages, err := message.Lend(batch, message.WritesInside) // copies, because expressions may write to what they read
 	if err != nil {
 		return nil, "", err
 	}
+	seen := make(map[string]int, len(messages))
 	for i, m := range messages {
 		id := message.PartID(messages, i, adapter.NewestForms)
 		m.MetaSetMut(metaKey, id)
-		list, err := p.config.values.of(m, p.config.dialect)
-		if err != nil {
-			return nil, "", err
+		made := &part{number: i + 1}
+		if made.values, err = p.config.values.of(m); err != nil {
+			return nil, "", inPart(err, i, len(messages))
 		}
-		made := part{values: list}
-		if id != "" {
+		if seen[id]++; id != "" && seen[id] == 1 {
 			made.key = p.open.partKey(id)
+		} else if id != "" { // parts with the same id are no repeats of each other
+			made.key = p.open.partKey(id, strconv.Itoa(seen[id]))
 		}
 		parts, term = append(parts, made), message.MetaText(m, adapter.MetaTerm)
 	}
 	return parts, term, nil
+}
+
+// inPart names the i-th part in an error, if the message has several.
+func inPart(err error, i, parts int) error {
+	if parts == 1 {
+		return err
+	}
+	return fmt.Errorf("part %d: %w", i+1, err)
 }
 
 // Close waits for the produces under way, and disconnects.

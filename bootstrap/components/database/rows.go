@@ -1,118 +1,140 @@
 package database
 
 import (
-	"database/sql"
+	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
 	"strconv"
 	"strings"
-	"time"
 	"unicode/utf8"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/budget"
 )
 
-// found is a row of an answer.
-type found struct {
-	fields map[string]any
-	// key is one of the columns as the driver has it, id the same as text.
-	key any
-	id  string
+// column is a column of a result.
+type column struct {
+	name string
+	form form
+	// parameter returns a value that the server compares as equal to the cell.
+	parameter func(cell []byte) any
 }
 
-// readRows returns each row as an object with its columns, and closes rows. It returns nil if the statement gives no rows back, as an
-// insert does.
-func readRows(rows *sql.Rows) ([]map[string]any, error) {
-	list, err := readKeyed(rows, "")
-	if list == nil {
-		return nil, err
+// form converts a cell that is not NULL to a value for encoding/json. It depends on the type of the column alone. Bytes become Base64.
+type form func(cell []byte) (any, error)
+
+// instant is a timestamptz of PostgreSQL in its JSON form. keyText needs to distinguish it from other text.
+type instant string
+
+var errNotUTF8 = errors.New("the text is not UTF-8: select it as a binary type")
+
+func textForm(cell []byte) (any, error) {
+	if !utf8.Valid(cell) {
+		return nil, errNotUTF8
 	}
-	objects := make([]map[string]any, len(list))
-	for i, row := range list {
-		objects[i] = row.fields
-	}
-	return objects, err
+	return string(cell), nil
 }
 
-// readKeyed is readRows with the keys of a table.
-func readKeyed(rows *sql.Rows, key string) (list []found, err error) {
-	defer func() { _ = rows.Close() }()
-	columns, err := rows.ColumnTypes()
+func jsonForm(cell []byte) (any, error) {
+	if !utf8.Valid(cell) {
+		return nil, errNotUTF8
+	}
+	return json.RawMessage(cell), nil
+}
+
+// numberForm keeps all digits. NaN and the infinities, which JSON lacks, are text.
+func numberForm(cell []byte) (any, error) {
+	text := string(cell)
+	if strings.ContainsAny(text, "NI") {
+		return text, nil
+	}
+	for len(text) > 1 && text[0] == '0' && text[1] != '.' { // ZEROFILL
+		text = text[1:]
+	}
+	return json.Number(text), nil
+}
+
+func floatForm(cell []byte) (any, error) {
+	value, err := strconv.ParseFloat(string(cell), 64)
+	if math.IsNaN(value) || math.IsInf(value, 0) {
+		return floatText(value), err
+	}
+	return value, err
+}
+
+// object is a row: the JSON of each column by its name.
+type object map[string]json.RawMessage
+
+// readObject converts a row. All of its errors are content faults.
+func readObject(columns []column, cells [][]byte) (object, error) {
+	row := make(object, len(columns))
+	size := 0
+	for i, c := range columns {
+		var value any
+		var text []byte
+		var err error
+		if cells[i] != nil {
+			value, err = c.form(cells[i])
+		}
+		if err == nil {
+			text, err = json.Marshal(value)
+		}
+		if other, taken := row[c.name]; err == nil && taken && !bytes.Equal(other, text) {
+			err = errors.New("two columns have this name and different values: rename one with AS")
+		}
+		if err != nil {
+			return nil, &adapter.ContentError{Err: fmt.Errorf("column %s: %w", c.name, err)}
+		}
+		if size += len(text); budget.CheckSize(int64(size)) != nil {
+			return nil, budget.CheckSize(int64(size))
+		}
+		row[c.name] = text
+	}
+	return row, nil
+}
+
+// results collects what a statement returns for the parts of a message.
+type results struct {
+	parts []*part
+	// first says that only the first row of each part is needed.
+	first bool
+	size  int64
+}
+
+// visit is a visitor. It sets part.rows, or part.err for a row that has no JSON form. It fails if all results together are too large.
+func (r *results) visit(i int, columns []column, cells [][]byte) error {
+	p := r.parts[i]
+	if cells == nil {
+		p.rows, p.err = []byte("[]"), nil
+		return nil
+	}
+	isFirst := len(p.rows) == len("[]")
+	if p.err != nil || r.first && !isFirst {
+		return nil
+	}
+	row, err := readObject(columns, cells)
+	if p.err = err; err != nil {
+		return nil //nolint:nilerr // it is the failure of this part only
+	}
+	text, err := json.Marshal(row)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if len(columns) > 0 {
-		list = []found{}
+	r.size += int64(len(text)) + 1
+	if err := budget.CheckSize(r.size); err != nil {
+		return err
 	}
-	for rows.Next() {
-		values, places := make([]any, len(columns)), make([]any, len(columns))
-		for i := range values {
-			places[i] = &values[i]
-		}
-		if err := rows.Scan(places...); err != nil {
-			return nil, err
-		}
-		row := found{fields: make(map[string]any, len(columns))}
-		for i, column := range columns {
-			value := shown(values[i], column.DatabaseTypeName())
-			row.fields[column.Name()] = value
-			if strings.EqualFold(column.Name(), key) { // PostgreSQL has names in lower case that the file may have otherwise
-				row.key, row.id = values[i], keyText(value)
-			}
-		}
-		list = append(list, row)
+	if p.rows = p.rows[:len(p.rows)-1]; !isFirst {
+		p.rows = append(p.rows, ',')
 	}
-	return list, rows.Err()
+	p.rows = append(append(p.rows, text...), ']')
+	return nil
 }
 
-// shown is a value as JSON has it: exact numbers stay numbers, JSON stays JSON, and bytes that are no text become Base64.
-func shown(value any, kind string) any {
-	kind = strings.ToUpper(kind)
-	switch content := value.(type) {
-	case time.Time:
-		if kind == "DATE" {
-			return content.Format(time.DateOnly)
-		}
-		return content.Format(time.RFC3339Nano)
-	case float64:
-		if math.IsNaN(content) || math.IsInf(content, 0) { // which JSON does not have
-			return strconv.FormatFloat(content, 'g', -1, 64)
-		}
-	case fmt.Stringer: // the infinite times of PostgreSQL
-		return content.String()
-	case string:
-		return shownText([]byte(content), kind)
-	case []byte:
-		if !utf8.Valid(content) {
-			return content // encoding/json makes Base64 of it
-		}
-		return shownText(content, kind)
-	}
-	return value
-}
-
-func shownText(text []byte, kind string) any {
-	isNumber := kind == "NUMERIC" || kind == "DECIMAL"
-	if (isNumber || strings.HasPrefix(kind, "JSON")) && json.Valid(text) {
-		return json.RawMessage(text)
-	}
-	return string(text)
-}
-
-// keyText is the key of a row as a part of a message id.
-func keyText(value any) string {
-	switch value := value.(type) {
-	case time.Time:
-		return value.Format(time.RFC3339Nano)
-	case []byte:
-		return string(value)
-	case json.RawMessage:
-		return string(value)
-	}
-	return fmt.Sprint(value)
-}
-
-// column is the name of a column as the server gives it back: without its table and its quotes.
-func column(name string) string {
+// columnName is the name of a column as the server reports it: without its table and its quotes.
+func columnName(name string) string {
 	if last := strings.LastIndexByte(name, '.'); last >= 0 {
 		name = name[last+1:]
 	}

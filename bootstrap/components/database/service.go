@@ -3,23 +3,25 @@ package database
 import (
 	"bytes"
 	"context"
-	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"sync"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
-// Service puts what a statement finds into messages. It is safe for concurrent use.
+// Service puts the result of a statement into messages. It is safe for concurrent use.
 //
-// The statement runs in a transaction that may only read. If the server says that it writes, it is run by a writer from then on: once for
-// each message, whose repeats get what it gave back the first time.
+// The statement runs in a read-only transaction. If the server reports that it writes, a writer runs it from then on: once for each message,
+// and a repeat gets the first result.
 type Service struct {
 	config ServiceConfig
 	*connection
@@ -32,44 +34,67 @@ var _ adapter.Service = (*Service)(nil)
 
 // NewService does not connect before the first message.
 func NewService(config ServiceConfig) (*Service, error) {
-	db, err := config.dialect.open(config.connectionConfig)
+	c, err := newConnection(config.connectionConfig, false)
 	if err != nil {
-		return nil, fmt.Errorf("%s: url: %w", config.Path, err)
+		return nil, err
 	}
-	return &Service{config: config, connection: newConnection(config.connectionConfig, db)}, nil
+	return &Service{config: config, connection: c}, nil
 }
 
-// Process runs the statement for each part. A part for which it finds nothing, or fails, carries the failure. What it writes is written for
-// all parts or none.
+// Process runs the statement for each part. A part for which a query fails carries the failure. A statement that writes does so for all
+// parts or none.
 func (s *Service) Process(ctx context.Context, batch adapter.Batch) ([]adapter.Batch, error) {
 	own, err := message.Own(batch)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.config.Path, err)
 	}
 	messages := own.Messages()
-	w := s.writing()
-	if w == nil {
-		for _, part := range messages {
-			err := s.lookUp(ctx, part)
-			if s.dialect.code(err) == codeReadOnly { // and no part before it has written anything
-				w = s.beginToWrite(ctx)
-				break
-			}
-			s.mark(part, err)
-		}
+	parts := make([]*part, len(messages))
+	for i, m := range messages {
+		parts[i] = &part{number: i + 1}
+		parts[i].values, parts[i].err = s.config.values.of(m)
 	}
-	if w != nil {
-		if err := s.write(ctx, w, messages); err != nil {
-			return nil, fmt.Errorf("%s: %w", s.config.Path, err)
+	if err := s.run(ctx, parts); err != nil {
+		return nil, fmt.Errorf("%s: %w", s.config.Path, err)
+	}
+	size := 0
+	for _, p := range parts {
+		size += len(p.rows)
+	}
+	if err := budget.Grow(ctx, int64(size)); err != nil {
+		return nil, fmt.Errorf("%s: %w", s.config.Path, err)
+	}
+	for i, p := range parts {
+		if p.err == nil {
+			p.err = s.fill(messages[i], p.rows)
+		}
+		if p.err != nil {
+			messages[i].SetError(fmt.Errorf("%s: %w", s.config.Path, p.err))
 		}
 	}
 	return own.Become(messages), ctx.Err()
 }
 
-func (s *Service) mark(part *service.Message, err error) {
-	if err != nil {
-		part.SetError(fmt.Errorf("%s: %w", s.config.Path, err))
+func (s *Service) run(ctx context.Context, parts []*part) error {
+	failed := slices.IndexFunc(parts, func(p *part) bool { return p.err != nil })
+	w := s.writing()
+	if w == nil {
+		err := s.lookUp(ctx, slices.DeleteFunc(slices.Clone(parts), func(p *part) bool { return p.err != nil }))
+		if !isKind(err, kindReadOnly) {
+			return err
+		}
+		w = s.beginToWrite(ctx)
 	}
+	if failed >= 0 {
+		return inPart(parts[failed].err, failed, len(parts))
+	}
+	attempt := adapter.AttemptOf(ctx)
+	for i, p := range parts {
+		if p.rows, p.err = nil, nil; attempt.MessageID != "" {
+			p.key = w.partKey("", attempt.Step, strconv.Itoa(attempt.Before+i), attempt.MessageID) // no id of a producer begins like this
+		}
+	}
+	return w.write(ctx, parts, attempt.Term)
 }
 
 func (s *Service) writing() *writer {
@@ -83,60 +108,55 @@ func (s *Service) beginToWrite(ctx context.Context) *writer {
 	defer s.mu.Unlock()
 	if s.writer == nil {
 		s.Logger.Info("the statement writes: each message runs it once", "component", s.config.Path)
-		s.writer = newWriter(ctx, s.connection, s.config.WriterConfig, s.config.statement, true)
+		keeps := keepAllRows
+		if s.config.one {
+			keeps = keepFirstRow
+		}
+		s.writes.Store(true)
+		s.writer = newWriter(ctx, s.connection, s.config.WriterConfig, s.config.statement, keeps)
 	}
 	return s.writer
 }
 
-// lookUp runs the statement for a part, which may only read.
-func (s *Service) lookUp(ctx context.Context, part *service.Message) error {
-	values, err := s.config.values.of(part, s.dialect)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
-	defer cancel()
-	tx, err := s.db.BeginTx(ctx, &sql.TxOptions{ReadOnly: true})
-	if err != nil {
-		return err
-	}
-	defer func() { _ = tx.Rollback() }() // there is nothing to commit
-	found, err := s.query(ctx, tx, s.config.statement, values...)
-	if err != nil {
-		return s.dialect.explained(err)
-	}
-	text, err := json.Marshal(found)
-	if err != nil {
-		return err
-	}
-	return s.fill(part, text)
-}
-
-// write runs the statement for all parts, in one transaction.
-func (s *Service) write(ctx context.Context, w *writer, messages service.MessageBatch) error {
-	attempt := adapter.AttemptOf(ctx)
-	parts := make([]part, len(messages))
-	for i, m := range messages {
-		var err error
-		if parts[i].values, err = s.config.values.of(m, s.dialect); err != nil {
+// lookUp runs the statement in read-only transactions, and leaves its result or failure in each part. It returns an error if the statement
+// writes, or the results are too large.
+func (s *Service) lookUp(ctx context.Context, parts []*part) error {
+	found := results{first: s.config.one}
+	values := valuesOf(parts)
+	for retried := false; len(parts) > 0; {
+		done := 0
+		found.parts = parts
+		err := s.use(ctx, func(l *link) error {
+			return l.transact(ctx, txReadOnly, func() (err error) {
+				done, err = l.runAll(ctx, s.config.statement, values, found.visit)
+				return asContent(err)
+			})
+		})
+		_, tooLarge := errors.AsType[*budget.LimitError](err)
+		switch {
+		case done == len(parts):
+			return nil
+		case tooLarge, isKind(err, kindReadOnly):
 			return err
+		case adapter.IsContent(err):
+			parts[done].err = err
+			done++
+		case !retried && !isRefusal(err) && !errors.Is(err, context.DeadlineExceeded):
+			retried = true // the session may have been one to a server that is gone
+		default:
+			for _, p := range parts[done:] {
+				p.err = err
+			}
+			return nil
 		}
-		if attempt.MessageID != "" {
-			parts[i].key = w.partKey("", attempt.Step, strconv.Itoa(attempt.Before+i), attempt.MessageID) // no id of a producer begins like this
-		}
-	}
-	if err := w.write(ctx, parts, attempt.Term); err != nil {
-		return err
-	}
-	for i, m := range messages {
-		s.mark(m, s.fill(m, parts[i].rows))
+		parts, values = parts[done:], values[done:]
 	}
 	return nil
 }
 
-// fill puts rows, as JSON, into a part. A statement that gives none back leaves the part as it is.
+// fill puts rows, a JSON list, into a part. A statement that returns no columns leaves the part as it is.
 func (s *Service) fill(part *service.Message, rows []byte) error {
-	if len(rows) == 0 || string(rows) == "null" {
+	if len(rows) == 0 || string(rows) == "null" { // version 0.2.0 stores null
 		return nil
 	}
 	if s.config.one {
@@ -145,7 +165,7 @@ func (s *Service) fill(part *service.Message, rows []byte) error {
 			return err
 		}
 		if len(found) == 0 {
-			return &adapter.ContentError{Err: errors.New("the statement finds no row, and result: row wants one")}
+			return contentFault("the query returned no rows, but result: row requires one")
 		}
 		rows = found[0]
 	}
@@ -153,11 +173,15 @@ func (s *Service) fill(part *service.Message, rows []byte) error {
 		part.SetBytes(rows)
 		return nil
 	}
-	content, err := part.AsStructuredMut()
-	object, is := content.(map[string]any)
-	if err != nil || !is {
-		return &adapter.ContentError{Err: errors.New("field: the content is no JSON object")}
+	content, err := message.Structured(part)
+	if err != nil {
+		return &adapter.ContentError{Err: fmt.Errorf("field: the content is no JSON object: %w", err)}
 	}
+	shared, is := content.(map[string]any)
+	if !is {
+		return contentFault("field: the content is no JSON object")
+	}
+	object := maps.Clone(shared)
 	exact := json.NewDecoder(bytes.NewReader(rows))
 	exact.UseNumber() // a key may have more digits than a float64
 	var plain any
@@ -165,7 +189,7 @@ func (s *Service) fill(part *service.Message, rows []byte) error {
 		return err
 	}
 	object[s.config.field] = plain
-	part.SetStructuredMut(object)
+	part.SetStructured(object)
 	return nil
 }
 

@@ -1,9 +1,11 @@
 package database
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
 // values are the expressions of Bloblang that give a statement its values.
@@ -38,12 +41,12 @@ func newValues(expressions []string) (*values, error) {
 	return &values{mapping: mapping, count: len(expressions)}, err
 }
 
-// of returns the values that a message gives, as a driver takes them. What is missing is null.
-func (v *values) of(message *service.Message, d *dialect) ([]any, error) {
+// of returns the values that a message gives. What is missing is null.
+func (v *values) of(m *service.Message) ([]any, error) {
 	if v.count == 0 {
 		return nil, nil
 	}
-	result, err := message.BloblangQuery(v.mapping)
+	result, err := m.BloblangQuery(v.mapping)
 	if err != nil {
 		return nil, &adapter.ContentError{Err: fmt.Errorf("values: %w", err)}
 	}
@@ -59,25 +62,76 @@ func (v *values) of(message *service.Message, d *dialect) ([]any, error) {
 		if err != nil {
 			return nil, &adapter.ContentError{Err: fmt.Errorf("value %d: %w", i+1, err)}
 		}
-		list[i] = d.value(value)
+		list[i] = value
 	}
 	return list, nil
 }
 
-// plain makes text of numbers that keep their digits, and JSON of lists and objects.
+// jsonValue is a list or an object. list is not nil for a list, which PostgreSQL may need as an array.
+type jsonValue struct {
+	text string
+	list []any
+}
+
+// plain converts a value of Bloblang to one of the types that sessions encode: nil, string, []byte, bool, int64, float64, json.Number,
+// time.Time and jsonValue.
 func plain(value any) (any, error) {
 	switch value := value.(type) {
-	case nil, string, []byte, bool, int64, float64, time.Time:
+	case nil, string, bool, int64, float64, json.Number, time.Time:
 		return value, nil
-	case int:
-		return int64(value), nil
-	case uint64:
-		return strconv.FormatUint(value, 10), nil
-	case json.Number:
-		return value.String(), nil
+	case []byte:
+		if value == nil {
+			return []byte{}, nil // the drivers would send NULL
+		}
+		return value, nil
+	case int, int8, int16, int32, uint, uint8, uint16, uint32, uint64:
+		return json.Number(fmt.Sprint(value)), nil
+	case float32:
+		return strconv.ParseFloat(fmt.Sprint(value), 64)
 	case fmt.Stringer:
 		return value.String(), nil
 	}
+	encoded, err := asJSON(value)
+	if list, is := value.([]any); is {
+		encoded.list = append([]any{}, list...)
+	}
+	return encoded, err
+}
+
+func asJSON(value any) (jsonValue, error) {
+	if err := message.CheckValue(value); err != nil {
+		return jsonValue{}, err
+	}
 	text, err := json.Marshal(value)
-	return string(text), err
+	return jsonValue{text: string(text)}, err
+}
+
+// sizeOf returns about how many bytes a value takes in a request.
+func sizeOf(value any) int {
+	const overhead = 16
+	switch value := value.(type) {
+	case string:
+		return overhead + len(value)
+	case literal:
+		return overhead + len(value)
+	case []byte:
+		return overhead + len(value)
+	case json.Number:
+		return overhead + len(value)
+	case jsonValue:
+		return overhead + len(value.text)
+	}
+	return overhead
+}
+
+var zonedTime = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)[Tt ](\d\d:\d\d)(:\d\d(?:\.\d+)?)? ?(?:[Zz]|([+-]\d\d)(?::?(\d\d))?)$`)
+
+// parseZoned parses a date and time of ISO 8601 that has Z or an offset.
+func parseZoned(text string) (at time.Time, ok bool) {
+	m := zonedTime.FindStringSubmatch(text)
+	if m == nil {
+		return time.Time{}, false
+	}
+	at, err := time.Parse(time.RFC3339Nano, m[1]+"T"+m[2]+cmp.Or(m[3], ":00")+cmp.Or(m[4], "+00")+":"+cmp.Or(m[5], "00"))
+	return at, err == nil
 }

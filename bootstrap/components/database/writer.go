@@ -3,11 +3,10 @@ package database
 import (
 	"context"
 	"crypto/sha256"
-	"database/sql"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -17,29 +16,48 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 )
 
-// writer writes each message in one transaction, once, and only as long as no newer master has written. A producer has one, and a service
-// whose statement writes.
+// writer writes each message in one transaction, once, and only as long as no newer master has written. A producer has one, and so has a
+// service whose statement writes.
 type writer struct {
 	*connection
 	WriterConfig
 	statement string
-	// answers: what the statement gives back is wanted, and kept for a repeat.
-	answers bool
-	fence   fence
-
-	preparing sync.Mutex
-	ready     bool // guarded by preparing; the tables are there
+	// keeps says which result of the statement is needed, and is stored for a repeat.
+	keeps keeping
+	fence fence
+	done  doneTable
 
 	forgetting sync.WaitGroup
 	stop       context.CancelFunc
 }
 
-// part is what is written of a part of a message, under its key.
+type keeping int
+
+const (
+	keepNothing keeping = iota
+	keepFirstRow
+	keepAllRows
+)
+
+// part is a part of a message on its way to the database.
 type part struct {
+	// number counts from 1. key identifies the part in understudy_done; it is empty for a message without an id.
+	number int
 	key    string
 	values []any
-	// rows are what the statement has given back, as JSON.
+	// known says that an earlier transaction has written the part.
+	known bool
+	// rows are what the statement has returned, as a JSON list; nil if it returns no columns. err is why the part has no result.
 	rows []byte
+	err  error
+}
+
+func valuesOf(parts []*part) [][]any {
+	values := make([][]any, len(parts))
+	for i, p := range parts {
+		values[i] = p.values
+	}
+	return values
 }
 
 // partKey is the key of a part that these texts name. It is a digest, because a column takes neither every byte nor every length, and some
@@ -49,168 +67,126 @@ func (w *writer) partKey(names ...string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-func newWriter(ctx context.Context, connected *connection, config WriterConfig, statement string, answers bool) *writer {
-	w := &writer{connection: connected, WriterConfig: config, statement: statement, answers: answers, fence: fence{connection: connected}}
-	ctx, stop := context.WithCancel(context.WithoutCancel(ctx)) // until it is closed
-	w.stop = stop
+func newWriter(ctx context.Context, connected *connection, config WriterConfig, statement string, keeps keeping) *writer {
+	w := &writer{
+		connection: connected, WriterConfig: config, statement: statement, keeps: keeps,
+		fence: fence{dialect: connected.dialect, adapter: literal(connected.adapterID())},
+		done:  doneTable{dialect: connected.dialect, create: config.create},
+	}
+	ctx, w.stop = context.WithCancel(context.WithoutCancel(ctx)) // until it is closed
 	w.forgetting.Go(func() { w.forget(ctx) })
 	return w
 }
 
-// end is to be called before the connection is closed.
+// end must be called before the connection is closed.
 func (w *writer) end() {
 	w.stop()
 	w.forgetting.Wait()
 }
 
-// write tries until the message is committed, or time has run out. To try again does no harm: the database knows what it has.
-func (w *writer) write(ctx context.Context, parts []part, term string) error {
-	limited, cancel := context.WithTimeout(ctx, w.timeout)
+// write repeats the transaction until it is committed, or the timeout has passed. A repeat does no harm: understudy_done has the parts that
+// were written.
+func (w *writer) write(ctx context.Context, parts []*part, term string) error {
+	patience, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
 	pauses := backoff.NewExponentialBackOff()
 	pauses.InitialInterval, pauses.MaxInterval = 10*time.Millisecond, time.Second
-	var last error
 	for {
-		err := w.note(w.transact(limited, parts, term))
+		err := w.use(ctx, func(l *link) error { return w.writeOnce(ctx, l, parts, term) })
 		if errors.Is(err, errMoved) {
 			w.fence.leave()
 		}
-		code := w.dialect.code(err)
-		switch {
-		case err == nil:
-			return nil
-		case limited.Err() != nil && last != nil:
-			return fmt.Errorf("%w, after: %w", limited.Err(), last) // what went wrong says more than that time has run out
-		case limited.Err() != nil, errors.Is(err, adapter.ErrFenced), adapter.IsContent(err), code != "" && !transient(code):
+		if isKind(err, kindOther) {
+			w.done.checkAgain() // a restore or a failover may have removed the tables
+		}
+		if err == nil || errors.Is(err, adapter.ErrFenced) || adapter.IsContent(err) || isRefusal(err) {
 			return err
 		}
-		last = err
 		select {
 		case <-time.After(pauses.NextBackOff()):
-		case <-limited.Done():
+		case <-patience.Done():
+			return fmt.Errorf("%w, after: %w", patience.Err(), err)
 		case <-adapter.Stopping(ctx).Done():
 			return adapter.ErrNotSent
 		}
 	}
 }
 
-// transact writes the parts that the database does not have.
-func (w *writer) transact(ctx context.Context, parts []part, term string) error {
-	if err := w.prepareTables(ctx); err != nil {
+// writeOnce writes the parts that the database does not have. It first assumes that it has none, which saves a round trip.
+func (w *writer) writeOnce(ctx context.Context, l *link, parts []*part, term string) error {
+	if err := w.done.prepare(ctx, l); err != nil {
 		return err
 	}
-	fenced := w.fenced && term != "" // a node without an election has none
-	if fenced {
-		if err := w.fence.enter(ctx, term); err != nil {
+	if !w.fenced {
+		term = "" // as for a node without an election
+	}
+	if term != "" {
+		if err := w.fence.enter(ctx, l, term); err != nil {
 			return err
 		}
 	}
-	tx, err := w.db.BeginTx(ctx, nil)
-	if err != nil {
+	err := w.transact(ctx, l, parts, term, len(parts) > 1)
+	if !errors.Is(err, errKnown) {
 		return err
 	}
-	defer func() { _ = tx.Rollback() }() // does nothing after a commit
-	if fenced {
-		if err := w.fence.hold(ctx, tx, term); err != nil {
-			return err
-		}
-	}
-	for i := range parts {
-		if err := w.writePart(ctx, tx, &parts[i]); err != nil {
-			if len(parts) > 1 {
-				err = fmt.Errorf("part %d: %w", i+1, err)
-			}
-			return w.dialect.explained(err)
-		}
-	}
-	return tx.Commit()
-}
-
-func (w *writer) writePart(ctx context.Context, tx *sql.Tx, p *part) error {
-	if p.key != "" {
-		if added, err := w.exec(ctx, tx, w.dialect.remember, p.key); err != nil {
-			return err
-		} else if added == 0 {
-			w.Logger.Info("message was written before, the database has it", "component", w.Path)
-			return w.recall(ctx, tx, p)
-		}
-	}
-	if !w.answers {
-		_, err := w.exec(ctx, tx, w.statement, p.values...)
+	if err := w.done.recall(ctx, l, parts); err != nil {
 		return err
 	}
-	found, err := w.query(ctx, tx, w.statement, p.values...)
-	if err != nil {
-		return err
-	}
-	if p.rows, err = json.Marshal(found); err != nil || p.key == "" {
-		return err
-	}
-	_, err = w.exec(ctx, tx, w.dialect.keep, string(p.rows), p.key)
-	return err
-}
-
-// recall finds what the statement gave back when the part was written.
-func (w *writer) recall(ctx context.Context, tx *sql.Tx, p *part) error {
-	if !w.answers {
+	missing := slices.DeleteFunc(slices.Clone(parts), func(p *part) bool { return p.known })
+	w.Logger.Info("message was written before, the database has it", "component", w.Path, "parts", len(parts)-len(missing))
+	if len(missing) == 0 {
 		return nil
 	}
-	found, err := w.query(ctx, tx, w.dialect.recall, p.key)
-	if err != nil || len(found) == 0 {
-		return err
-	}
-	if text, is := found[0]["result"].(string); is {
-		p.rows = []byte(text)
-	}
-	return nil
+	return w.transact(ctx, l, missing, term, true)
 }
 
-// prepareTables sees to it that the tables for fence and repeats are there.
-func (w *writer) prepareTables(ctx context.Context) error {
-	w.preparing.Lock()
-	defer w.preparing.Unlock()
-	if w.ready {
-		return nil
-	}
-	var missing error
-	for _, table := range []string{"understudy_fence", "understudy_done"} {
-		rows, err := w.db.QueryContext(ctx, "select 1 from "+table+" where 1 = 0")
-		if err == nil {
-			err = errors.Join(rows.Err(), rows.Close())
-		}
-		if err != nil && w.dialect.code(err) == "" {
-			return err
-		}
-		missing = errors.Join(missing, err)
-	}
-	if missing != nil {
-		if !w.create {
-			return fmt.Errorf("a table for fence and repeats is missing: make it, or set create-tables: true: %w", missing)
-		}
-		for _, table := range w.dialect.tables {
-			// Another component may make them at the same instant, which PostgreSQL does not like.
-			if _, err := w.db.ExecContext(ctx, table); err != nil && w.dialect.code(err) != "23505" && w.dialect.code(err) != "42P07" {
-				return fmt.Errorf("make the tables for fence and repeats (%s): %w", table, err)
+// transact writes parts in one transaction. It returns errKnown if the database has one of them. numbered says that an error names its part.
+func (w *writer) transact(ctx context.Context, l *link, parts []*part, term string, numbered bool) error {
+	return l.transact(ctx, txWrite, func() error {
+		if term != "" {
+			if err := w.fence.hold(ctx, l, term); err != nil {
+				return err
 			}
 		}
-	}
-	w.ready = true
-	return nil
+		if err := w.done.add(ctx, l, parts); err != nil {
+			return err
+		}
+		failed, err := w.execute(ctx, l, parts)
+		if err = asContent(err); err != nil && numbered && (failed > 0 || adapter.IsContent(err) || isRefusal(err)) {
+			return fmt.Errorf("part %d: %w", parts[min(failed, len(parts)-1)].number, err)
+		}
+		return err
+	})
 }
 
-// forgetEvery is how often old messages are forgotten.
+// execute runs the statement for each part, and stores the results. With an error it returns the index of the part.
+func (w *writer) execute(ctx context.Context, l *link, parts []*part) (int, error) {
+	if w.keeps == keepNothing {
+		return l.runAll(ctx, w.statement, valuesOf(parts), nil)
+	}
+	found := results{parts: parts, first: w.keeps == keepFirstRow}
+	if failed, err := l.runAll(ctx, w.statement, valuesOf(parts), found.visit); err != nil {
+		return failed, err
+	}
+	if failed := slices.IndexFunc(parts, func(p *part) bool { return p.err != nil }); failed >= 0 {
+		return failed, parts[failed].err
+	}
+	return w.done.keep(ctx, l, parts)
+}
+
+// forgetEvery is how often old ids are deleted.
 const forgetEvery = time.Hour
 
-// forget removes what was written longer ago than it is to be remembered.
+// forget deletes the ids that are older than remember.
 func (w *writer) forget(ctx context.Context) {
 	for {
-		for ctx.Err() == nil {
-			result, err := w.db.ExecContext(ctx, w.dialect.forget, w.remember.Seconds())
+		for deleted := int64(forgetAtOnce); deleted == forgetAtOnce; {
+			err := w.use(ctx, func(l *link) (err error) {
+				deleted, err = l.exec(ctx, w.dialect.forget, int64(w.remember.Seconds()))
+				return err
+			})
 			if err != nil {
-				w.Logger.Debug("old messages could not be forgotten, trying later", "component", w.Path, "error", err)
-				break
-			}
-			if n, err := result.RowsAffected(); err != nil || n < forgetAtOnce {
+				w.Logger.Debug("could not delete old message ids, will retry", "component", w.Path, "error", err)
 				break
 			}
 		}
