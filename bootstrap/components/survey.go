@@ -24,7 +24,7 @@ import (
 // Survey looks for what components without faults of their own will find on this machine, and changes nothing: folders that are
 // missing or closed to this user are faults. Warnings are about what may be meant.
 func (f *Factory) Survey(specs iter.Seq[adapter.Spec]) (faults, warnings []error) {
-	defer func() { f.secrets.Errors(faults) }()
+	defer func() { faults, warnings = f.secrets.Errors(faults), f.secrets.Errors(warnings) }()
 	var found folders
 	failing := false // messages may come with a failure, which only processors inside of their consumer leave on them
 	for spec := range specs {
@@ -39,6 +39,7 @@ func (f *Factory) Survey(specs iter.Seq[adapter.Spec]) (faults, warnings []error
 		if spec.Kind == profiler.KindConsumer {
 			warnings = append(warnings, f.surveySizes(source, spec, node)...)
 		}
+		warnings = append(warnings, surveyOpenPaths(source, node)...)
 		failing = spec.Kind == profiler.KindConsumer && f.runtime.Has(node, "processors")
 		if slices.Contains(kinds[spec.Kind].own, spec.Type) {
 			if spec.Type == typeFS {

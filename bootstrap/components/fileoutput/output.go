@@ -13,17 +13,22 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components/confine"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/internal/durable"
 )
 
-// Register puts the output in the place of Benthos's.
+// Register puts the output in the place of Benthos's, and so the other components that make paths from messages.
 func Register(environment *service.Environment) error {
+	if err := confine.Register(environment); err != nil {
+		return err
+	}
 	return environment.RegisterOutput("file", spec(), func(parsed *service.ParsedConfig, resources *service.Resources) (service.Output, int, error) {
 		made, err := newOutput(parsed, resources.FS())
 		return streamed{made}, 1, err
@@ -41,6 +46,7 @@ func (s streamed) Write(ctx context.Context, m *service.Message) error {
 func spec() *service.ConfigSpec {
 	return service.NewConfigSpec().Stable().Fields(
 		service.NewInterpolatedStringField("path").Description("The file to write to; it is made if it is missing."),
+		confine.TrustField(),
 		service.NewStringField("codec").Description("all-bytes, append, lines or delim:x").Default("lines"),
 	)
 }
@@ -48,10 +54,10 @@ func spec() *service.ConfigSpec {
 func newOutput(parsed *service.ParsedConfig, files *service.FS) (*output, error) {
 	made := &output{files: files, writes: message.WritesInside}
 	var err error
-	if made.path, err = parsed.FieldInterpolatedString("path"); err != nil {
+	if made.path, err = confine.ReadPath(parsed); err != nil {
 		return nil, err
 	}
-	if _, fixed := made.path.Static(); fixed {
+	if made.path.Static() {
 		made.writes = message.WritesNowhere
 	}
 	codec, err := parsed.FieldString("codec")
@@ -63,7 +69,7 @@ func newOutput(parsed *service.ParsedConfig, files *service.FS) (*output, error)
 
 // output writes each message into a file. Of several files one is open at a time.
 type output struct {
-	path  *service.InterpolatedString
+	path  *confine.Path
 	files *service.FS
 	// writes says to what the expressions in path may write.
 	writes message.Writes
@@ -104,9 +110,9 @@ func (o *output) Connect(context.Context) error { return nil }
 
 // Write writes a message with its separator, in one go.
 func (o *output) Write(ctx context.Context, m *service.Message) error {
-	name, err := o.path.TryString(m)
+	name, err := o.path.For(service.MessageBatch{m}, 0)
 	if err != nil {
-		return &adapter.ContentError{Err: fmt.Errorf("path: %w", err)}
+		return err
 	}
 	content, err := m.AsBytes()
 	if err != nil {
@@ -118,6 +124,9 @@ func (o *output) Write(ctx context.Context, m *service.Message) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	writer, err := o.fileLocked(filepath.Clean(name))
+	if !o.path.Static() && (errors.Is(err, syscall.EISDIR) || errors.Is(err, syscall.ENAMETOOLONG)) {
+		return &adapter.ContentError{Err: err} // the message names a file that cannot exist
+	}
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,80 @@
+package confine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+)
+
+// Register replaces the file cache and the archive processor of an environment.
+func Register(environment *service.Environment) error {
+	return errors.Join(registerCache(environment), registerArchive(environment))
+}
+
+// entryKey is the metadata in which an entry's name goes to the inner processor. So the path is evaluated once: it may count.
+const entryKey = "understudy_archive_entry"
+
+func registerArchive(environment *service.Environment) error {
+	original := environment.Clone()
+	spec := service.NewConfigSpec().Stable().Fields(
+		service.NewStringEnumField("format", "binary", "concatenate", "json_array", "lines", "tar", "zip").Description("The kind of archive."),
+		service.NewInterpolatedStringField("path").Default("").Description("The name of each entry, for tar and zip."),
+		TrustField(),
+	)
+	return environment.RegisterBatchProcessor("archive", spec, func(parsed *service.ParsedConfig, _ *service.Resources) (service.BatchProcessor, error) {
+		return newArchive(parsed, original)
+	})
+}
+
+// archive checks the entry names, and leaves the archive to the original processor. That takes any name, and an empty one if the
+// expression fails.
+type archive struct {
+	inner *service.OwnedProcessor
+	// path is nil for a format without names.
+	path *Path
+}
+
+func newArchive(parsed *service.ParsedConfig, original *service.Environment) (*archive, error) {
+	format, err1 := parsed.FieldString("format")
+	path, err2 := ReadPath(parsed)
+	if err := errors.Join(err1, err2); err != nil {
+		return nil, err
+	}
+	if format != "tar" && format != "zip" {
+		path = nil
+	}
+	config, err := service.NewConfigSpec().Field(service.NewProcessorField("inner")).
+		ParseYAML(fmt.Sprintf("inner: {archive: {format: %q, path: '${! @%s }'}}", format, entryKey), original)
+	if err != nil {
+		return nil, err
+	}
+	inner, err := config.FieldProcessor("inner")
+	return &archive{inner: inner, path: path}, err
+}
+
+// ProcessBatch implements service.BatchProcessor.
+func (a *archive) ProcessBatch(ctx context.Context, batch service.MessageBatch) ([]service.MessageBatch, error) {
+	if a.path == nil {
+		return a.inner.ProcessBatch(ctx, batch)
+	}
+	named := batch.Copy()
+	for i := range batch {
+		name, err := a.path.For(batch, i)
+		if err != nil {
+			return nil, err
+		}
+		named[i].MetaSetMut(entryKey, name)
+	}
+	results, err := a.inner.ProcessBatch(ctx, named)
+	for _, result := range results {
+		for _, m := range result {
+			m.MetaDelete(entryKey)
+		}
+	}
+	return results, err
+}
+
+// Close implements service.BatchProcessor.
+func (a *archive) Close(ctx context.Context) error { return a.inner.Close(ctx) }
