@@ -18,12 +18,13 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/understudy-ha/understudy/internal/redact"
 )
 
 // Client asks an API server. It is safe for concurrent use.
@@ -218,13 +219,7 @@ func (c *Client) connection() (*http.Transport, string, error) {
 }
 
 // Where is the server's address, for people.
-func (c *Client) Where() string {
-	server, err := url.Parse(c.access.Server)
-	if err != nil {
-		return c.access.Server
-	}
-	return server.Redacted()
-}
+func (c *Client) Where() string { return redact.URL(c.access.Server) }
 
 // Traffic counts the requests that were sent, and the answers and events that came.
 func (c *Client) Traffic() (sent, received uint64) { return c.sent.Load(), c.received.Load() }

@@ -6,8 +6,11 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/internal/redact"
 )
 
 // kubeconfig is what counts here of such a file.
@@ -44,6 +47,9 @@ type kubeconfig struct {
 	}
 }
 
+// quotedValue matches what an error of the YAML parser quotes of the file, which may be a token.
+var quotedValue = regexp.MustCompile("(?s)`.*`|anchor '.*'|key \".*\"")
+
 // FromKubeconfig returns the access that the current context of a kubeconfig file describes.
 func FromKubeconfig(path string) (Access, error) {
 	text, err := os.ReadFile(path)
@@ -52,7 +58,7 @@ func FromKubeconfig(path string) (Access, error) {
 	}
 	var file kubeconfig
 	if err := yaml.Unmarshal(text, &file); err != nil {
-		return Access{}, fmt.Errorf("%s: want a kubeconfig file: %w", path, err)
+		return Access{}, fmt.Errorf("%s: want a kubeconfig file: %s", path, quotedValue.ReplaceAllString(err.Error(), redact.Hidden))
 	}
 	access, err := file.access(filepath.Dir(path))
 	if err != nil {
@@ -106,6 +112,9 @@ func (k kubeconfig) access(folder string) (Access, error) {
 	}
 	if a.Server == "" {
 		return a, fmt.Errorf("the context %s has no cluster with a server", k.CurrentContext)
+	}
+	if _, err := url.Parse(a.Server); err != nil {
+		return a, fmt.Errorf("cluster %s: server %q is not a URL", cluster, redact.URL(a.Server))
 	}
 	for _, u := range k.Users {
 		if u.Name != user {

@@ -36,6 +36,7 @@ var (
 	anchorName = regexp.MustCompile(`^[*&!]([\w-]+)`)
 	shellWord  = regexp.MustCompile(`"[^"]*"?|'[^']*'?|\S+`)
 	alnumRun   = regexp.MustCompile(`[0-9A-Za-z]{16,}`)
+	shortRun   = regexp.MustCompile(`[0-9A-Za-z]{10,}`)
 	wordRun    = regexp.MustCompile(`[\w-]{20,}`)
 	hexRun     = regexp.MustCompile(`[0-9a-f]{32,}`)
 	uuid       = regexp.MustCompile(`(?i)[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
@@ -83,7 +84,9 @@ func isOpaque(text string) bool {
 
 // looksRandom is a weaker test than isOpaque, for places where a token is likely.
 func looksRandom(text string) bool {
-	return isOpaque(text) || uuid.MatchString(text) || len(text) >= 12 && hasDigit(text) || len(text) >= 16 && hasMixedCase(text)
+	return isOpaque(text) || uuid.MatchString(text) || slices.ContainsFunc(shortRun.FindAllString(text, -1), func(run string) bool {
+		return hasDigit(run) && hasLetter(run) || len(run) >= 16 && hasMixedCase(run)
+	})
 }
 
 // InText returns the credentials in a value of the configuration: in URLs, connection strings and name=value pairs.
@@ -188,7 +191,7 @@ func InYAML(text string) (found []string) {
 		found = append(found, InText(rest)...)
 		for at := yamlPair.FindStringSubmatchIndex(rest); at != nil; at = yamlPair.FindStringSubmatchIndex(rest) {
 			name, value := rest[at[2]:at[3]], ""
-			if rest = rest[at[1]:]; !isSecretName(name) && !endsWith(name, weakSuffixes) {
+			if rest = rest[at[1]:]; strings.HasPrefix(rest, "{") || !isSecretName(name) && !endsWith(name, weakSuffixes) {
 				continue
 			}
 			value, rest = cutBefore(rest, ",}]")
@@ -206,11 +209,12 @@ func InYAML(text string) (found []string) {
 
 // InProperty returns the credentials in the value of a property, which may be a list of URLs or a command line.
 func InProperty(value string) []string {
+	found := InCommand([]string{value})
 	arguments := shellWord.FindAllString(value, -1)
 	for i := range arguments {
 		arguments[i] = strings.Trim(arguments[i], `"'`)
 	}
-	return append(InPrivateText(value), InCommand(arguments)...)
+	return append(found, InCommand(arguments)...)
 }
 
 // Value returns the value of a property without the credentials that it contains.

@@ -19,6 +19,7 @@ var (
 	schemePrefix = regexp.MustCompile(`^[^\s:/@]*://`)
 	// nextInList finds the start of the next URL in a comma-separated list.
 	nextInList = regexp.MustCompile(`,\s*[a-zA-Z][\w+.-]*://`)
+	webScheme  = regexp.MustCompile(`(?i)^(?:http|ws)s?://`)
 	validHost  = regexp.MustCompile(`^(?:[\w.-]*|\[[\w:.%]+\])(?::\d+)?$`)
 	hostPort   = regexp.MustCompile(`^[\w.-]+:\d+(?:[/?#]|$)`)
 	queryValue = regexp.MustCompile(`([?&#;])(?:([^?&#;=]*)=)?([^&#;]+)`)
@@ -106,7 +107,7 @@ func inURL(text string, isToken func(string) bool) (found []string) {
 			found = append(found, a.password, BasicAuth(unescape(a.user), unescape(a.password)))
 		}
 		for segment := range strings.SplitSeq(a.path, "/") {
-			if isToken(segment) {
+			if isToken(segment) && webScheme.MatchString(a.scheme) { // in other schemes the path is a file or a database
 				found = append(found, segment)
 			}
 		}

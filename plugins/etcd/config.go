@@ -13,6 +13,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -65,7 +66,7 @@ func parseMember(text string) (string, error) {
 	case parsed.User != nil:
 		return "", errors.New("etcd.endpoints: the user and the password stand in etcd.login.file, not in the address")
 	case parsed.Scheme != "http" && parsed.Scheme != "https" || parsed.Hostname() == "" || parsed.Port() == "" || strings.Trim(parsed.Path, "/") != "":
-		return "", fmt.Errorf("etcd.endpoints: %q: %s", text, want)
+		return "", fmt.Errorf("etcd.endpoints: %q: %s", redact.URL(text), want)
 	}
 	return parsed.Scheme + "://" + parsed.Host, nil
 }

@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/understudy-ha/understudy/internal/redact"
 )
 
 // oldest is the first version of the servers that can do what the election needs.
@@ -84,10 +85,7 @@ func (s *server) Check(ctx context.Context) (warnings []string, err error) {
 func (s *server) probe(ctx context.Context, text string) probeResult {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	f := probeResult{url: text}
-	if parsed, err := url.Parse(text); err == nil {
-		f.url = parsed.Redacted()
-	}
+	f := probeResult{url: redact.URL(text)}
 	nc, err := nats.Connect(text, append(s.config.connection.Options(s.node.Client, s.node.Beat), nats.NoReconnect())...)
 	if errors.Is(err, nats.ErrNoServers) { // which is how the library puts it
 		err = errors.New("nothing listens there")

@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/lease/elector"
 	"github.com/understudy-ha/understudy/plugins/nats/connection"
 )
@@ -196,7 +197,7 @@ func (s *server) About() elector.About {
 	stats := s.conn.NATS.Stats()
 	a := elector.About{Login: s.conn.NATS.AuthRequired(), Sent: stats.OutMsgs, Received: stats.InMsgs}
 	if a.Where = "NATS, not connected"; s.conn.NATS.IsConnected() {
-		a.Where = "NATS at " + s.conn.NATS.ConnectedUrlRedacted()
+		a.Where = "NATS at " + redact.URL(s.conn.NATS.ConnectedUrl())
 	}
 	a.Where += ", bucket " + s.config.bucket
 	return a

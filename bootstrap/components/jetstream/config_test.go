@@ -26,7 +26,7 @@ func TestFaults(t *testing.T) {
 		want    []string
 	}{
 		"nothing":        {[]string{"{}"}, []string{"url: is missing", "stream is missing", "durable is missing"}},
-		"scheme":         {[]string{"url: http://user:secret@h:1", "stream: S", "durable: d"}, []string{"url", "http://user:xxxxx@h:1", "nats://"}},
+		"scheme":         {[]string{"url: http://user:secret@h:1", "stream: S", "durable: d"}, []string{"url", "http://user:***@h:1", "nats://"}},
 		"no host":        {[]string{"url: 'nats://:4222'", "stream: S", "durable: d"}, []string{"no host"}},
 		"unreadable":     {[]string{"url: 'nats://u:p%zz@h'", "stream: S", "durable: d"}, []string{"url", "cannot be read"}},
 		"names":          {[]string{"url: nats://h", "stream: a.b", "durable: 'a b'"}, []string{"stream", "durable", "no spaces"}},

@@ -18,6 +18,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/internal/redact"
 )
 
 // ConnectionConfig is how to reach the servers.
@@ -165,10 +166,12 @@ func urlFault(text string) string {
 	case err != nil:
 		// The error has the text in it, and that may have a password.
 		return "the address cannot be read: " + want
+	case parsed.Scheme != "ws" && parsed.Scheme != "wss" && strings.Contains(parsed.Path+parsed.RawQuery+parsed.Fragment, "@"):
+		return "a login contains /, ? or #; write these as %2F, %3F and %23" // else its first part would be shown as the host
 	case parsed.Scheme != "nats" && parsed.Scheme != "tls" && parsed.Scheme != "ws" && parsed.Scheme != "wss":
-		return fmt.Sprintf("%q: %s", parsed.Redacted(), want)
+		return fmt.Sprintf("%q: %s", redact.URL(text), want)
 	case parsed.Hostname() == "":
-		return fmt.Sprintf("%q has no host: %s", parsed.Redacted(), want)
+		return fmt.Sprintf("%q has no host: %s", redact.URL(text), want)
 	}
 	return ""
 }
@@ -295,7 +298,7 @@ func (c *connection) options() ([]nats.Option, error) {
 		nats.PingInterval(10 * time.Second),
 		nats.ConnectHandler(func(*nats.Conn) { c.note(nil, true) }),
 		nats.ReconnectHandler(func(nc *nats.Conn) {
-			c.log.Info("connected to NATS again", "url", nc.ConnectedUrlRedacted())
+			c.log.Info("connected to NATS again", "url", redact.URL(nc.ConnectedUrl()))
 			c.note(nil, true)
 		}),
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) {
@@ -354,20 +357,7 @@ func encryption(config ConnectionConfig) []nats.Option {
 // where is the servers' addresses without passwords.
 func (c *connection) where() string { return where(c.config.URLs) }
 
-func where(urls []string) string {
-	shown := make([]string, len(urls))
-	for i, text := range urls {
-		if parsed, err := url.Parse(text); err == nil {
-			shown[i] = parsed.Redacted()
-			if parsed.User != nil {
-				if _, secret := parsed.User.Password(); !secret {
-					shown[i] = parsed.Scheme + "://xxxxx@" + parsed.Host // a user alone is a token
-				}
-			}
-		}
-	}
-	return strings.Join(shown, ",")
-}
+func where(urls []string) string { return redact.URL(strings.Join(urls, ",")) }
 
 // wrap says where an error comes from.
 func (c *connection) wrap(doing string, err error) error {

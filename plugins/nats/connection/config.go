@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/understudy-ha/understudy/internal/property"
+	"github.com/understudy-ha/understudy/internal/redact"
 )
 
 // Config is how the servers are reached.
@@ -51,8 +52,10 @@ func checkURL(text string) error {
 	switch {
 	case err != nil:
 		return errors.New("nats.url: an address cannot be read: " + want) // The error has the text in it, and that may have a password.
+	case strings.Contains(parsed.Path+parsed.RawQuery+parsed.Fragment, "@"): // the first part of the login would be taken for the host
+		return errors.New("nats.url: a login contains /, ? or #; write these as %2F, %3F and %23")
 	case parsed.Scheme != "nats" && parsed.Scheme != "tls" || parsed.Hostname() == "":
-		return fmt.Errorf("nats.url: %q: %s", parsed.Redacted(), want)
+		return fmt.Errorf("nats.url: %q: %s", redact.URL(text), want)
 	}
 	return nil
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/understudy-ha/understudy/internal/redact"
 )
 
 // Conn is a connection that goes on to another server whenever it is lost.
@@ -46,7 +48,7 @@ func (c Config) Connect(client string, beat time.Duration, log *slog.Logger, los
 		nats.ReconnectBufSize(-1),
 		nats.ConnectHandler(func(*nats.Conn) { conn.setFault(nil) }),
 		nats.ReconnectHandler(func(nc *nats.Conn) {
-			log.Info("connected to NATS again", "url", nc.ConnectedUrlRedacted(), "client", client)
+			log.Info("connected to NATS again", "url", redact.URL(nc.ConnectedUrl()), "client", client)
 			conn.setFault(nil)
 		}),
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) {

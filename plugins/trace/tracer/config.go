@@ -13,6 +13,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/understudy-ha/understudy/internal/property"
+	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -91,11 +92,13 @@ func parseEndpoint(text, protocol string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("endpoint: it is no URL: %w; %s", errors.Unwrap(err), want) // the whole error has the text, and so a password
-	case u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "":
-		return nil, fmt.Errorf("endpoint: %q is none; %s", u.Redacted(), want)
+		return nil, fmt.Errorf("endpoint: it is no URL; %s", want) // the error quotes the text, which may have a password
+	case u.User != nil:
+		return nil, fmt.Errorf("endpoint: %q has a login; write it as an Authorization header into trace.headers.file", redact.URL(text))
+	case u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.RawQuery != "" || u.Fragment != "":
+		return nil, fmt.Errorf("endpoint: %q is none; %s", redact.URL(text), want)
 	case protocol == protocolGRPC && strings.Trim(u.Path, "/") != "":
-		return nil, fmt.Errorf("endpoint: %q has a path, which gRPC knows nothing of; %s, or protocol=http", text, want)
+		return nil, fmt.Errorf("endpoint: %q has a path, which gRPC knows nothing of; %s, or protocol=http", redact.URL(text), want)
 	}
 	if u.Port() == "" {
 		port := "4317"

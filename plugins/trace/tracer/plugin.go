@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 
 	"go.opentelemetry.io/otel"
 
+	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -27,8 +29,9 @@ type plugin struct {
 }
 
 var (
-	_ contract.Steps = (*plugin)(nil)
-	_ contract.Ender = (*plugin)(nil)
+	_ contract.Steps   = (*plugin)(nil)
+	_ contract.Ender   = (*plugin)(nil)
+	_ contract.Checker = (*plugin)(nil)
 )
 
 func newPlugin(log *slog.Logger) *plugin { return &plugin{log: log} }
@@ -37,6 +40,18 @@ func newPlugin(log *slog.Logger) *plugin { return &plugin{log: log} }
 // the process's, so that only main calls it.
 func (p *plugin) hearSDK() {
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { p.log.Warn("exporting spans", "error", err) }))
+}
+
+// Check reads the options and their files as Premain does. It does not contact the collector.
+func (p *plugin) Check(_ context.Context, premain contract.Premain) (warnings []string, err error) {
+	if _, err = parseConfig(premain); err == nil {
+		return nil, nil
+	}
+	var faults []error
+	for fault := range strings.SplitSeq(err.Error(), "\n") { // the host finds the place of a fault by the key that it begins with
+		faults = append(faults, errors.New(name+"."+strings.TrimPrefix(fault, name+".")))
+	}
+	return nil, errors.Join(faults...)
 }
 
 // Premain checks the options. A collector that does not answer is no fault: it may come later.
@@ -53,10 +68,10 @@ func (p *plugin) Premain(ctx context.Context, premain contract.Premain) (contrac
 	// The exporter outlives the call.
 	exporter, err := newExporter(context.WithoutCancel(ctx), cfg)
 	if err != nil {
-		return contract.Manifest{}, fmt.Errorf("endpoint %s: %w", cfg.endpoint, err)
+		return contract.Manifest{}, fmt.Errorf("endpoint %s: %w", redact.URL(cfg.endpoint.String()), err)
 	}
 	p.outbox = newOutbox(newSpans(cfg, premain, p.version), exporter, p.log)
-	p.log.Info("steps are exported as spans", "endpoint", cfg.endpoint.String(), "protocol", "otlp/"+cfg.protocol, "sample", cfg.sample)
+	p.log.Info("steps are exported as spans", "endpoint", redact.URL(cfg.endpoint.String()), "protocol", "otlp/"+cfg.protocol, "sample", cfg.sample)
 	return contract.Manifest{Name: name, Version: p.version, Interests: interests()}, nil
 }
 

@@ -380,7 +380,7 @@ func TestFaultsOfTheConfiguration(t *testing.T) {
 		"headers.file=/none":                       "headers.file: open /none",
 		"headers.file=main.go":                     "headers.file: main.go:1: want Name: value",
 		"endpoint=http://name:secret@h:1,sample=x": `trace.sample: "x" is not`,
-		"endpoint=http://name:secret@h:1":          `endpoint: "http://name:xxxxx@h:1" is none`,
+		"endpoint=http://name:secret@h:1":          `endpoint: "http://name:***@h:1" has a login`,
 		"endpoint=http://name:secret@h:x":          "trace.endpoint: is not a URL",
 	} {
 		p := newPlugin(slog.New(slog.DiscardHandler))
