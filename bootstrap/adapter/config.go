@@ -79,6 +79,8 @@ type Config struct {
 	Channels []ChannelConfig
 	// Warnings name sections of Benthos files that have no meaning in a workflow.
 	Warnings []error
+	// Secrets are the credentials that environment variables have put into included files, where components cannot recognize them.
+	Secrets []string
 }
 
 // ErrorHandler says what becomes of messages that have failed: one of its words, or the producer that Spec describes.

@@ -66,6 +66,7 @@ func parse(file string, text []byte) (*Config, error) {
 	}
 	cfg.File, cfg.Digest, cfg.Warnings = file, hex.EncodeToString(sum[:]), r.warnings
 	r.addResources(cfg)
+	cfg.Secrets = r.secrets
 	return cfg, withoutSecrets(r.err(), r.texts...)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/node"
 	"github.com/understudy-ha/understudy/internal/property"
+	"github.com/understudy-ha/understudy/internal/redact"
 )
 
 // Usage is the line that every error of the command line ends with.
@@ -69,7 +70,9 @@ func Parse(args []string, toolOptions string) (Args, error) {
 	p.words, p.onlyOptions = args, false
 	p.parse()
 	if len(p.faults) > 0 {
-		return Args{}, errors.Join(append(p.faults, errors.New(Usage))...)
+		var secrets redact.Secrets
+		secrets.Add(append(redact.InProperty(toolOptions), redact.InCommand(args)...)...)
+		return Args{}, secrets.Error(errors.Join(append(p.faults, errors.New(Usage))...))
 	}
 	return p.args, nil
 }

@@ -221,7 +221,7 @@ func TestConfigCheckAsksTheElection(t *testing.T) {
 		{name: "the key of an Interlok cluster's mirror", lines: "failover.key.file=cluster.key\nfailover.wire=interlok", want: at + "failover.key.file: "},
 		{name: "a key that nobody reads", lines: "failover.key.file=cluster.key\nfailover.wire=interlok\ncachesync.enabled=false"},
 
-		{name: "hosts", lines: host + "node-1.example" + overTCP + "failover.tcp.peers=b:2710;[fd00::7]:2710"},
+		{name: "hosts", lines: host + "10.0.0.7" + overTCP + "failover.tcp.peers=b:2710;[fd00::7]:2710"},
 		{name: "no address", lines: host + "999.1.1.1" + overTCP + peers, want: at + "failover.tcp.host: "},
 		{name: "a group", lines: host + "230.0.0.1" + overTCP + peers, want: at + "failover.tcp.host: "},
 		{name: "brackets", lines: host + "[::1]" + overTCP + peers, want: at + "failover.tcp.host: "},
@@ -306,7 +306,7 @@ func TestConfigCheckLooksAtTheMachine(t *testing.T) {
 		"bootstrap.properties:2: data.dir: ", "a-file is not a folder", "missing does not exist: create it, or set create: true",
 		"adapter.yaml:9: consumer fs: directory: folder ", "adapter.yaml:11: producer fs: journal: folder ", "adapter.yaml:14: producer file: path: ",
 		"warning: ", "bootstrap.properties:1: management.listen: listen tcp " + address, "that is right if this node runs, and has it",
-		"bootstrap.properties:3: management.token.file: token file ", "tokens: line 1: the token of \"alice\" is shorter", "bootstrap.properties:4: management.tls.cert: tls: ",
+		"bootstrap.properties:3: management.token.file: token file ", "tokens: line 1: the token, which is the second word, is shorter", "bootstrap.properties:4: management.tls.cert: tls: ",
 		"adapter.yaml:3: http: address: listen tcp ", "adapter.yaml:13: consumer: address: listen tcp ",
 		"adapter.yaml:16: consumer: file begins at the top whenever its workflow starts, so that everything comes again",
 		"adapter.yaml:20: consumer: file begins at the top whenever its workflow starts, and by its message-id what was done is known only among the last cachesync.dedupe.count messages",

@@ -140,6 +140,7 @@ type Config struct {
 	Workload Workload
 
 	settings map[string]setting
+	secrets  []string
 }
 
 // Properties returns every property of the node after defaults, files and -D were merged, unknown ones
@@ -196,6 +197,7 @@ func Load(options Options) (*Config, []string, error) {
 	l.crossCheck()
 	l.crossCheckElection()
 	l.warnWritable()
+	l.hideSecrets(options.Program)
 	return l.config, l.warningTexts(), l.fault()
 }
 

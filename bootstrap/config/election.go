@@ -153,6 +153,11 @@ func (l *loader) readable(key, absent, wanted string) string {
 		return ""
 	}
 	path, looked := find(s.value, l.search)
+	if path == "" && isSecretInsteadOfFile(key, s.value) {
+		l.config.secrets = append(l.config.secrets, s.value)
+		l.faultIn(s, key, "there is no such file, and the value looks like a secret; write the secret into a file, and name that file here")
+		return ""
+	}
 	if path == "" {
 		l.faultIn(s, key, "%s was not found; looked for %s%s", property.Quote(s.value), strings.Join(looked, ", "), absent)
 		return ""

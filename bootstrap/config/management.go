@@ -3,6 +3,8 @@ package config
 import (
 	"net"
 	"net/netip"
+
+	"github.com/understudy-ha/understudy/internal/property"
 )
 
 const (
@@ -20,12 +22,15 @@ type Management struct {
 	CertFile, KeyFile string
 	// TokenFile is the absolute path of the file that names the operators; empty if nothing can be changed over HTTP.
 	TokenFile string
+	// Hosts are further host names under which the page is served.
+	Hosts []string
 }
 
 // management resolves the files of the HTTP endpoint. What is in them is its own matter; -configcheck asks it.
 func (l *loader) management() {
 	m := &l.config.Management
 	m.Listen = l.value(listenKey)
+	m.Hosts = append(m.Hosts, property.SplitHosts(l.value("management.hosts"))...)
 	m.CertFile, m.KeyFile = l.readable(managementCertKey, "", ""), l.readable(managementKeyKey, "", "")
 	m.TokenFile = l.readable(tokenFileKey, "; write a line into it for each operator, a name and a token", "; want a file with a name and a token on each line")
 	for _, pair := range [][2]string{{managementCertKey, managementKeyKey}, {managementKeyKey, managementCertKey}} {

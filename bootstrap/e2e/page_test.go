@@ -70,9 +70,9 @@ func TestPage(t *testing.T) {
 
 	browser.open(logged(t, standby, "page", "probes are answered"))
 	browser.sees("h1", master.ID+" leads")
-	browser.sees("[data-key=failed]", "<b>no such customer</b>") // as text
-	if browser.has("[data-key=failed] button") || browser.has("[data-key=failed] b") {
-		t.Error("somebody who has not logged in can change something, or a sender's text is HTML")
+	browser.sees("[data-key=failed]", "400 Bad Request")
+	if browser.has("[data-key=failed] button") || strings.Contains(browser.text("body"), "no such customer") {
+		t.Error("somebody who has not logged in can change something, or sees the text of an error")
 	}
 
 	master.Kill()
@@ -88,6 +88,10 @@ func TestPage(t *testing.T) {
 	browser.types("input[name=token]", operatorToken)
 	browser.presses("dialog button.main")
 	browser.sees("#account", "alice")
+	browser.sees("[data-key=failed]", "<b>no such customer</b>") // as text
+	if browser.has("[data-key=failed] b") {
+		t.Error("a receiver's text is shown as HTML")
+	}
 	browser.presses("[data-key=failed] [data-do=look]")
 	browser.sees("dialog pre", "order <i>17</i>")
 	browser.presses("dialog [data-do=close]")

@@ -21,30 +21,25 @@ const (
 	mostTakeovers = 20
 )
 
-// answer is one path of the endpoint that tells how the node is, as JSON. ofCluster: the other nodes are asked as well.
-type answer func(ctx context.Context, ofCluster bool) ([]byte, error)
+// answer is one path of the endpoint that reports the state of the node. ofCluster: the other nodes are asked as well.
+type answer func(ctx context.Context, ofCluster bool) (proto.Message, error)
 
 // serveAnswers adds what subcommands print with -o json. With ?of=cluster a node asks the others as well, and gives all who ask within a
-// second the same answer. changed is called when something has been changed that such an answer may tell.
-func serveAnswers(mux *http.ServeMux, source HTTPSource) (changed func()) {
+// second the same answer. changed is called when something has been changed that such an answer may tell. Only operators get the error
+// texts of messages; operators is nil on a node without a token file.
+func serveAnswers(mux *http.ServeMux, source HTTPSource, operators *login) (changed func()) {
 	answers := map[string]answer{
-		"/status": func(ctx context.Context, ofCluster bool) ([]byte, error) {
-			return JSON(source.Status(ctx, &controlv1.StatusRequest{OfCluster: ofCluster}))
+		"/status": func(ctx context.Context, ofCluster bool) (proto.Message, error) {
+			return source.Status(ctx, &controlv1.StatusRequest{OfCluster: ofCluster}), nil
 		},
-		"/failed": func(ctx context.Context, ofCluster bool) ([]byte, error) {
-			return listed(source.ListFailed(ctx, &controlv1.ListFailedRequest{OfMaster: ofCluster, Most: mostFailed}))
+		"/failed": func(ctx context.Context, ofCluster bool) (proto.Message, error) {
+			return source.ListFailed(ctx, &controlv1.ListFailedRequest{OfMaster: ofCluster, Most: mostFailed})
 		},
-		"/inflight": func(ctx context.Context, ofCluster bool) ([]byte, error) {
-			return listed(source.ListInflight(ctx, &controlv1.ListInflightRequest{OfMaster: ofCluster, Most: mostInflight}))
+		"/inflight": func(ctx context.Context, ofCluster bool) (proto.Message, error) {
+			return source.ListInflight(ctx, &controlv1.ListInflightRequest{OfMaster: ofCluster, Most: mostInflight})
 		},
-		"/takeovers": func(ctx context.Context, ofCluster bool) ([]byte, error) {
-			list, err := source.Takeovers(ctx, &controlv1.TakeoversRequest{OfCluster: ofCluster, Most: mostTakeovers})
-			if err != nil {
-				return nil, err
-			}
-			var text bytes.Buffer
-			err = json.Indent(&text, append(append([]byte("["), bytes.Join(list.Reports, []byte(","))...), "]\n"...), "", "  ")
-			return text.Bytes(), err
+		"/takeovers": func(ctx context.Context, ofCluster bool) (proto.Message, error) {
+			return source.Takeovers(ctx, &controlv1.TakeoversRequest{OfCluster: ofCluster, Most: mostTakeovers})
 		},
 	}
 	var all []*shared
@@ -52,16 +47,20 @@ func serveAnswers(mux *http.ServeMux, source HTTPSource) (changed func()) {
 		common := &shared{}
 		all = append(all, common)
 		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
-			var text []byte
+			var result proto.Message
 			var err error
 			switch of := r.URL.Query()["of"]; {
 			case len(of) == 0:
-				text, err = ask(r.Context(), false)
+				result, err = ask(r.Context(), false)
 			case len(of) == 1 && of[0] == "cluster":
-				text, err = common.get(r.Context(), func(ctx context.Context) ([]byte, error) { return ask(ctx, true) })
+				result, err = common.get(r.Context(), func(ctx context.Context) (proto.Message, error) { return ask(ctx, true) })
 			default:
 				http.Error(w, "want "+path+", or "+path+"?of=cluster", http.StatusBadRequest)
 				return
+			}
+			var text []byte
+			if err == nil {
+				text, err = render(result, operators.knows(r))
 			}
 			if err != nil {
 				http.Error(w, status.Convert(err).Message(), http.StatusServiceUnavailable)
@@ -77,12 +76,17 @@ func serveAnswers(mux *http.ServeMux, source HTTPSource) (changed func()) {
 	}
 }
 
-// listed is a list as JSON.
-func listed[M proto.Message](list M, err error) ([]byte, error) {
-	if err != nil {
-		return nil, err
+// render returns an answer as JSON, for an operator or for an anonymous client.
+func render(result proto.Message, forOperator bool) ([]byte, error) {
+	if list, is := result.(*controlv1.TakeoversResponse); is { // its reports are JSON already
+		var text bytes.Buffer
+		err := json.Indent(&text, append(append([]byte("["), bytes.Join(list.Reports, []byte(","))...), "]\n"...), "", "  ")
+		return text.Bytes(), err
 	}
-	return JSON(list)
+	if !forOperator {
+		result = anonymous(result)
+	}
+	return JSON(result)
 }
 
 // writeJSON writes an answer, which may quote what senders have chosen: no browser may take it for anything else, or give it to other pages.
@@ -105,23 +109,23 @@ const (
 
 // shared is an answer for which other nodes are asked. However many ask this node, they are asked once a second at most.
 type shared struct {
-	mu   sync.Mutex // held while the nodes are asked; guards what follows
-	at   time.Time
-	text []byte
-	err  error
+	mu     sync.Mutex // held while the nodes are asked; guards what follows
+	at     time.Time
+	result proto.Message
+	err    error
 }
 
-func (s *shared) get(ctx context.Context, ask func(context.Context) ([]byte, error)) ([]byte, error) {
+func (s *shared) get(ctx context.Context, ask func(context.Context) (proto.Message, error)) (proto.Message, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.at.IsZero() || time.Since(s.at) >= sharedFor {
 		// Others wait for it as well, so it does not end with the first one's connection.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), sharedPatience)
 		defer cancel()
-		s.text, s.err = ask(ctx)
+		s.result, s.err = ask(ctx)
 		s.at = time.Now()
 	}
-	return s.text, s.err
+	return s.result, s.err
 }
 
 // forget drops the shared answer, so that the next request gets a new one.

@@ -6,24 +6,28 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
 func TestSharedAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s shared
-		asked := 0
-		ask := func(ctx context.Context) ([]byte, error) {
+		asked, answer := 0, &controlv1.StatusResponse{}
+		ask := func(ctx context.Context) (proto.Message, error) {
 			if _, limited := ctx.Deadline(); !limited || ctx.Err() != nil {
 				t.Error("the question ends with the one who asks first, or never")
 			}
 			asked++
-			return []byte("answer"), errors.New("half of it")
+			return answer, errors.New("half of it")
 		}
 		gone, cancel := context.WithCancel(t.Context())
 		cancel()
 		for range 10 {
-			if text, err := s.get(gone, ask); string(text) != "answer" || err == nil {
-				t.Errorf("got %q, %v", text, err)
+			if got, err := s.get(gone, ask); got != answer || err == nil {
+				t.Errorf("got %v, %v", got, err)
 			}
 		}
 		if asked != 1 {

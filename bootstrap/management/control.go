@@ -70,11 +70,19 @@ type Control struct {
 	served chan error
 }
 
+// CheckSocketPath reports a path that is too long for a control socket.
+func CheckSocketPath(path string) error {
+	if abs, err := filepath.Abs(path); err == nil && len(abs) > maxSocketPath {
+		return fmt.Errorf("control socket %s: the path is longer than %d bytes; choose a shorter data.dir", abs, maxSocketPath)
+	}
+	return nil
+}
+
 // Listen opens the socket and serves it. The caller holds the lock of the data folder, so that a socket that
 // is there already is a dead node's and may be replaced. Only the node's user may connect (mode 0600).
 func Listen(path string, source Source) (*Control, error) {
-	if abs, err := filepath.Abs(path); err == nil && len(abs) > maxSocketPath {
-		return nil, fmt.Errorf("control socket %s: the path is longer than %d bytes; choose a shorter data.dir", abs, maxSocketPath)
+	if err := CheckSocketPath(path); err != nil {
+		return nil, err
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("control socket: %w", err)

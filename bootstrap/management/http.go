@@ -59,6 +59,8 @@ type HTTPOptions struct {
 	CertFile, KeyFile string
 	// TokenFile names the operators; without one nothing can be changed.
 	TokenFile string
+	// Hosts are further names that the Host header of a request may have, see hostCheck.
+	Hosts []string
 }
 
 // Check reads the files as the endpoint will. The error begins with the property that is at fault.
@@ -97,7 +99,7 @@ type HTTP struct {
 //	/login, /logout, and what serveChanges adds
 //	          for operators, if there is a token file
 //
-// The probes, which come first, answer GET, HEAD and OPTIONS alike, as load balancers ask.
+// The probes, which come first, answer GET, HEAD and OPTIONS alike, as load balancers ask, and under any host name.
 func ListenHTTP(options HTTPOptions, source HTTPSource, log *slog.Logger) (*HTTP, error) {
 	var secure *tls.Config
 	if options.CertFile != "" {
@@ -146,11 +148,12 @@ func (h *HTTP) Close() error {
 }
 
 func httpHandler(options HTTPOptions, source HTTPSource, log *slog.Logger) http.Handler {
-	mux := http.NewServeMux()
+	probes, mux := http.NewServeMux(), http.NewServeMux()
 	probe := func(path string, well func(Probe) bool) {
 		answer := func(w http.ResponseWriter, _ *http.Request) { writeProbe(w, source.Probe(), well) }
 		mux.HandleFunc("GET "+path, answer) // and HEAD
 		mux.HandleFunc("OPTIONS "+path, answer)
+		probes.Handle(path, mux)
 	}
 	active := func(p Probe) bool { return p.Active }
 	probe("/livez", func(Probe) bool { return true })
@@ -160,15 +163,17 @@ func httpHandler(options HTTPOptions, source HTTPSource, log *slog.Logger) http.
 	probe("/master", active)
 	probe("/replica", Probe.standby)
 	probe("/standby", Probe.standby)
-	changed := serveAnswers(mux, source)
 	var operators *login
 	if options.TokenFile != "" {
 		operators = newLogin(options.TokenFile, source.Probe().Node, options.CertFile != "", log)
+	}
+	if changed := serveAnswers(mux, source, operators); operators != nil {
 		serveChanges(changes{mux, operators, changed}, source)
 	}
 	serveLogin(mux, operators)
 	servePage(mux)
-	return http.NewCrossOriginProtection().Handler(mux) // no other page can have a browser change anything here
+	probes.Handle("/", newHostCheck(options).guard(mux))
+	return http.NewCrossOriginProtection().Handler(probes) // no other page can have a browser change anything here
 }
 
 func writeProbe(w http.ResponseWriter, p Probe, well func(Probe) bool) {

@@ -78,6 +78,15 @@ func (l *login) identify(r *http.Request, active bool) (operator, *refusal) {
 	return operator{}, &refusal{code: http.StatusUnauthorized, text: "log in first: with a token of this node's token file, in a header Authorization: Bearer TOKEN, or on the page"}
 }
 
+// knows reports whether an operator sent a request, which does not prolong the session. l may be nil.
+func (l *login) knows(r *http.Request) bool {
+	if l == nil {
+		return false
+	}
+	_, refused := l.identify(r, false)
+	return refused == nil
+}
+
 func (l *login) byToken(r *http.Request, token string) (who operator, refused *refusal) {
 	from, _ := netip.ParseAddrPort(r.RemoteAddr)
 	ok, wait := l.guesses.try(from.Addr(), l.now(), func() (right bool) {

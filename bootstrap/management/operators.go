@@ -32,7 +32,8 @@ type operator struct {
 	token fingerprint
 }
 
-// readOperators reads a token file, which has a line NAME TOKEN for each operator, and comments that begin with #. No error quotes a token.
+// readOperators reads a token file, which has a line NAME TOKEN for each operator, and comments that begin with #.
+// No error quotes the file: the words of a line may be swapped.
 func readOperators(path string) ([]operator, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -73,14 +74,14 @@ func parseOperators(text []byte) (operators []operator, err error) {
 		case len(words) != 2:
 			return nil, fmt.Errorf("line %d: want a name and a token, such as: alice %s", number, strings.Repeat("x", minToken))
 		case len(words[1]) < minToken:
-			return nil, fmt.Errorf("line %d: the token of %q is shorter than %d characters; openssl rand -hex 16 makes one", number, words[0], minToken)
+			return nil, fmt.Errorf("line %d: the token, which is the second word, is shorter than %d characters; openssl rand -hex 16 makes one", number, minToken)
 		case strings.ContainsFunc(words[0], func(r rune) bool { return !unicode.IsPrint(r) }):
-			return nil, fmt.Errorf("line %d: the name %q has characters that cannot be seen", number, words[0])
+			return nil, fmt.Errorf("line %d: the name has characters that cannot be seen", number)
 		}
 		next := operator{words[0], sha256.Sum256([]byte(words[1]))}
 		for _, other := range operators {
 			if other.name == next.name || other.token == next.token {
-				return nil, fmt.Errorf("line %d: %q has the name or the token of another line", number, words[0])
+				return nil, fmt.Errorf("line %d: it has the name or the token of another line", number)
 			}
 		}
 		operators = append(operators, next)

@@ -20,7 +20,7 @@ func TestReadOperators(t *testing.T) {
 		"":                                     "names nobody",
 		"alice\n":                              "line 1: want a name and a token",
 		"# x\nalice " + secret + " too\n":      "line 2: want a name and a token",
-		"alice " + secret[1:]:                  "line 1: the token of \"alice\" is shorter",
+		"alice " + secret[1:]:                  "line 1: the token, which is the second word, is shorter",
 		"a " + secret + "\na " + secret + "1":  "line 2",
 		"a " + secret + "\nb " + secret:        "line 2",
 		"a\x1b[2J " + secret:                   "cannot be seen",

@@ -4,10 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
-	"strconv"
+	"net/netip"
+	"path/filepath"
 
-	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/folder"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/management"
@@ -21,7 +20,7 @@ import (
 
 // checkInterface names a network that this machine does not have: the node would not start.
 func (s *setup) checkInterface() error {
-	if len(s.cfg.Factories) == 0 {
+	if len(s.cfg.Factories) == 0 && !s.hasElection() {
 		return nil
 	}
 	var faults []error
@@ -42,7 +41,7 @@ func (s *setup) checkInterface() error {
 // checkElection has the code that reads the cluster's key and the election's properties at the start check them. If something else is
 // wrong already (sound is false), only what cannot follow from it counts.
 func (s *setup) checkElection(sound bool) error {
-	if len(s.cfg.Factories) == 0 {
+	if len(s.cfg.Factories) == 0 && !s.hasElection() {
 		return nil
 	}
 	var faults []error
@@ -52,7 +51,7 @@ func (s *setup) checkElection(sound bool) error {
 			faults = append(faults, s.placed("failover.key.file: "+err.Error()))
 		}
 	}
-	if s.cfg.Interlok != nil || !slices.Contains(s.cfg.Factories, electionPlugin) {
+	if s.cfg.Interlok != nil || !s.loads(electionPlugin) {
 		return errors.Join(faults...) // Others have rules of their own; package config knows Interlok's.
 	}
 	properties := s.cfg.Properties()
@@ -67,10 +66,31 @@ func (s *setup) checkElection(sound bool) error {
 	}
 	if election.SocketMode == failover.TCP {
 		err = errors.Join(err, tcp.OptionsFrom(election).Validate())
-		// At all addresses: to find the one that the node would take, the names of its peers would have to be looked up.
-		faults = append(faults, s.checkListen("failover.tcp.port", ":"+strconv.Itoa(election.TCPPort)))
+	}
+	if sound && err == nil {
+		err = s.checkOwnPlace(election, properties)
 	}
 	return errors.Join(append(faults, s.placedAll(err))...)
+}
+
+// checkOwnPlace finds the address at which the other nodes reach this one, as the start does.
+func (s *setup) checkOwnPlace(election failover.Config, properties map[string]string) error {
+	if election.SocketMode == failover.TCP {
+		host := properties["failover.tcp.host"]
+		if _, err := netip.ParseAddr(host); err == nil || host == "" {
+			return nil // there is an address then, and finding it would look up the names of all peers
+		}
+	}
+	_, _, err := ownPlace(properties)
+	switch {
+	case err == nil || election.SocketMode == failover.TCP:
+		return err
+	case election.Interface != "":
+		return fmt.Errorf("failover.interface: %w", err)
+	}
+	// No setting is wrong: the network may not be up yet, or this is the build of an image.
+	s.warnings = append(s.warnings, "failover.interface: the node cannot start as the network is now: "+err.Error())
+	return nil
 }
 
 // checkCertificates reads those of the mirror as it will do at the start: they may have expired, or fit together no more.
@@ -94,28 +114,17 @@ func (s *setup) checkManagement() error {
 	return s.placedAll(management.HTTPOptions(s.cfg.Management).Check())
 }
 
-// checkPlaces looks at the node's own folder and ports.
-func (s *setup) checkPlaces() error {
-	var faults []error
+// checkDataDir looks at the node's own folder.
+func (s *setup) checkDataDir() error {
 	if err := folder.Usable(s.cfg.DataDir, true); err != nil {
-		faults = append(faults, s.placed("data.dir: "+err.Error()))
+		return s.placed("data.dir: " + err.Error())
 	}
-	for _, key := range []string{"management.listen", "failover.liveness.listen", "cachesync.listen"} {
-		if address := s.cfg.Properties()[key]; address != "" {
-			faults = append(faults, s.checkListen(key, address))
-		}
+	if err := management.CheckSocketPath(ControlSocket(s.cfg.DataDir)); err != nil {
+		return s.placed("data.dir: " + err.Error())
 	}
-	return errors.Join(faults...)
-}
-
-// checkListen tries the address that a property names. A taken address is a warning only: this node may be running.
-func (s *setup) checkListen(key, address string) error {
-	fault, warning := components.Listenable(address)
-	if warning != nil {
-		s.warnings = append(s.warnings, s.placed(key+": "+warning.Error()).Error())
+	if s.cfg.NodeID != "" {
+		return nil
 	}
-	if fault != nil {
-		return s.placed(key + ": " + fault.Error())
-	}
-	return nil
+	_, err := readNodeID(filepath.Join(s.cfg.DataDir, config.NodeIDFile))
+	return err
 }

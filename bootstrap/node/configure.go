@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/internal/property"
+	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -36,6 +37,8 @@ type setup struct {
 	memory   memoryPlan
 	// budget is nil until the node runs, and on a node without an adapter.
 	budget *budget.Budget
+	// secrets are the credentials in the properties and on the command line.
+	secrets redact.Secrets
 }
 
 // configure reads and checks it all. The error has every fault that was found.
@@ -43,6 +46,7 @@ func configure(ctx context.Context, options Options, checkOnly bool) (*setup, er
 	s := &setup{options: options, checkOnly: checkOnly, warnings: options.Warnings}
 	cfg, warnings, err := config.Load(options.Config)
 	s.cfg = cfg
+	s.learnSecrets()
 	s.warnings = append(s.warnings, warnings...)
 	faults := []error{err}
 	s.memory, warnings = planMemory(cfg.Memory, systemMemory())
@@ -52,7 +56,7 @@ func configure(ctx context.Context, options Options, checkOnly bool) (*setup, er
 	s.reattach, err = contract.ParseReattach(reattach)
 	faults = append(faults, err)
 	faults = append(faults, s.checkPrograms(), s.checkWitness(), s.checkProgram(), s.checkAgents(), s.readWeaves())
-	faults = append(faults, s.checkAspects(slices.Contains(cfg.Factories, electionPlugin) || len(leased(cfg)) > 0))
+	faults = append(faults, s.checkAspects(s.hasElection()), s.checkOneElection())
 	faults = append(faults, s.checkLeased())
 	s.warnOfQuorumWithoutElection()
 	if cfg.AdapterFile != "" {
@@ -71,10 +75,11 @@ func configure(ctx context.Context, options Options, checkOnly bool) (*setup, er
 	if checkOnly { // else they are looked at while they are used
 		faults = append(faults, s.checkInterface(), s.checkCertificates(), s.checkManagement())
 		faults = append(faults, s.checkElection(errors.Join(faults...) == nil))
-		faults = append(faults, s.checkPlaces())
-		faults = append(faults, s.checkPlugins(ctx, newLogger(options.Stderr, string(cfg.LogFormat), cfg.LogLevel, func() []slog.Attr { return nil })))
+		faults = append(faults, s.checkDataDir(), s.checkListeners())
+		faults = append(faults, s.checkPlugins(ctx, s.logger(options.Stderr, func() []slog.Attr { return nil })))
 	}
-	if err := errors.Join(faults...); err != nil {
+	s.warnings = s.hideAll(s.warnings)
+	if err := s.secrets.Error(errors.Join(faults...)); err != nil {
 		// A warning may be the reason of a fault: a key that was misspelt.
 		for _, warning := range s.warnings {
 			fmt.Fprintln(options.Stderr, "warning:", warning)
@@ -138,6 +143,30 @@ func (s *setup) warnOfQuorumWithoutElection() {
 	}
 }
 
+// loads reports whether the configuration or the command line names a plugin.
+func (s *setup) loads(plugin string) bool {
+	return slices.ContainsFunc(s.plan(false), func(p *pluginProcess) bool { return p.name == plugin })
+}
+
+// elections are those of the node's plugins that are known to hold an election.
+func (s *setup) elections() []string {
+	return slices.DeleteFunc(append([]string{electionPlugin}, property.LeasedElections...), func(name string) bool { return !s.loads(name) })
+}
+
+func (s *setup) hasElection() bool { return len(s.elections()) > 0 }
+
+// mayMirror reports whether the node runs the cachesync plugin, if its library has one.
+func (s *setup) mayMirror() bool {
+	return slices.ContainsFunc(s.plan(true), func(p *pluginProcess) bool { return p.name == mirrorPlugin })
+}
+
+func (s *setup) checkOneElection() error {
+	if all := s.elections(); len(all) > 1 {
+		return s.placed(fmt.Sprintf("profiler.plugin.factory: %s and %s both hold an election; name one", all[0], all[1]))
+	}
+	return nil
+}
+
 // checkLeased names the properties that an election on servers of others cannot keep.
 func (s *setup) checkLeased() error {
 	var faults []error
@@ -186,7 +215,9 @@ func (s *setup) checkWitness() error {
 	if s.cfg.FailoverMembers == 0 {
 		faults = append(faults, errors.New("failover.members: without it nobody votes, so a witness is of no use; set what the other nodes have"))
 	}
-	if len(s.cfg.Factories) == 0 {
+	if !slices.ContainsFunc(s.cfg.Factories, func(name string) bool {
+		return name != property.Metrics && name != property.Trace && name != mirrorPlugin
+	}) {
 		faults = append(faults, errors.New("profiler.plugin.factory: a witness takes part in an election; set it to failover, or start with -witness"))
 	}
 	return errors.Join(faults...)
@@ -260,7 +291,7 @@ func (s *setup) factory(cfg *adapter.Config, log *slog.Logger, after *components
 	return components.New(components.Options{
 		File: cfg.File, Resources: cfg.Resources, HTTP: cfg.HTTP, Logger: log, LookupEnv: os.LookupEnv,
 		StateDir: filepath.Join(s.cfg.DataDir, "schedules"), TokenDir: filepath.Join(s.cfg.DataDir, "oauth2"), After: after,
-		Memory: s.budget, MemoryLimit: s.memory.bytes, MaxMirrored: s.maxMirrored(),
+		Memory: s.budget, MemoryLimit: s.memory.bytes, MaxMirrored: s.maxMirrored(), Secrets: cfg.Secrets,
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/understudy-ha/understudy/bootstrap/host"
+	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
@@ -197,7 +198,7 @@ func (r *runner) ownStatus(ctx context.Context) *controlv1.StatusResponse {
 		for _, f := range factory.Figures() {
 			labels := map[string]string{}
 			for key, value := range f.Labels {
-				labels[text(key)] = text(value)
+				labels[text(key)] = text(redact.Shorten(value, redact.MaxName))
 			}
 			out.Figures = append(out.Figures, &controlv1.Figure{Name: text(f.Name), Kind: f.Kind, Labels: labels, Value: f.Value, Count: f.Count})
 		}
@@ -208,6 +209,7 @@ func (r *runner) ownStatus(ctx context.Context) *controlv1.StatusResponse {
 	if r.setup.cfg.Interlok == nil { // its members have no mirrors of ours
 		out.Warnings = append(out.Warnings, lostMirrors(out)...)
 	}
+	r.setup.hideInStatus(out)
 	return out
 }
 

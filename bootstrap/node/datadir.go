@@ -58,16 +58,8 @@ func (d *DataDir) nodeID(given string) (string, error) {
 		return given, nil
 	}
 	file := filepath.Join(d.path, config.NodeIDFile)
-	content, err := os.ReadFile(file)
-	if err == nil {
-		id := strings.TrimSpace(string(content))
-		if id == "" || strings.ContainsAny(id, " \t\r\n/") {
-			return "", fmt.Errorf("%s: %q is no node id; write one word there, or remove the file for a new one", file, id)
-		}
-		return id, nil
-	}
-	if !errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf("node.id: %w", err)
+	if id, err := readNodeID(file); id != "" || err != nil {
+		return id, err
 	}
 	host, err := os.Hostname()
 	if err != nil || host == "" {
@@ -76,6 +68,22 @@ func (d *DataDir) nodeID(given string) (string, error) {
 	id := host + "-" + uuid.NewString()[:8]
 	if err := durable.WriteFile(file, []byte(id+"\n")); err != nil {
 		return "", fmt.Errorf("node.id: %w", err)
+	}
+	return id, nil
+}
+
+// readNodeID returns the id in a file; it is empty if there is no such file.
+func readNodeID(file string) (string, error) {
+	content, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	if err != nil {
+		return "", fmt.Errorf("node.id: %w", err)
+	}
+	id := strings.TrimSpace(string(content))
+	if id == "" || strings.ContainsAny(id, " \t\r\n/") {
+		return "", fmt.Errorf("%s: %q is no node id; write one word there, or remove the file for a new one", file, id)
 	}
 	return id, nil
 }

@@ -13,12 +13,16 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
 	"github.com/understudy-ha/understudy/bootstrap/host"
+	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
 // maxListedError is how many bytes of a message's error a list has. bootstrap failed show has all of it.
 const maxListedError = 1024
+
+// maxShownError bounds the errors that earlier versions have stored at any length.
+const maxShownError = 2 * redact.MaxError
 
 // maxShown is how many bytes of a failed message's content are sent over the control socket.
 const maxShown = 1 << 20
@@ -40,9 +44,7 @@ func (r *runner) listFailed(ctx context.Context, most uint32) (*controlv1.ListFa
 	}
 	for _, m := range list[out.LeftOut:] {
 		p := failedProto(m, store)
-		if len(p.Error) > maxListedError {
-			p.Error = text(p.Error[:maxListedError]) + "..."
-		}
+		p.Error = redact.Shorten(p.Error, maxListedError)
 		out.Messages = append(out.Messages, p)
 	}
 	if err != nil {
@@ -83,10 +85,11 @@ func (r *runner) failedMessages(ctx context.Context, store *failedstore.Store) (
 
 func failedProto(m adapter.FailedMessage, store *failedstore.Store) *controlv1.FailedMessage {
 	out := &controlv1.FailedMessage{
-		MessageId: text(m.MessageID), Channel: m.Channel, Workflow: text(m.Workflow), ErrorStep: text(m.ErrorStep), Error: text(m.Error),
+		MessageId: text(m.MessageID), Channel: m.Channel, Workflow: text(m.Workflow), ErrorStep: text(m.ErrorStep),
+		Error:    text(redact.Shorten(m.Error, maxShownError)),
 		Attempts: uint32(m.Attempts), Term: m.Term, Step: text(m.Step), PossibleDuplicate: m.PossibleDuplicate, Bytes: m.Bytes,
 		Held: m.Held, Mirrored: m.Mirrored, ReceivedUnixNano: unixNano(m.Received), FailedUnixNano: unixNano(m.Failed.Failed),
-		Source: text(m.Source),
+		Source: text(redact.Shorten(m.Source, redact.MaxName)),
 	}
 	if folder, found := store.Folder(m.MessageID); found {
 		out.Folder = folder

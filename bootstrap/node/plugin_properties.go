@@ -36,10 +36,10 @@ func (p *pluginProcess) ownProperties(ctx context.Context, agent contract.Agent)
 	return values, nil
 }
 
-// hasToBeAsked: only the plugin itself knows what else there is to check. It has properties that are not in this host's table, or it needs
-// servers.
+// hasToBeAsked: only the plugin itself knows what else there is to check. It has properties that are not in this host's table, it needs
+// servers, or it has rules and files that only it reads.
 func hasToBeAsked(plugin string) bool {
-	return len(property.For(plugin)) == 0 || slices.Contains(property.LeasedElections, plugin)
+	return len(property.For(plugin)) == 0 || slices.Contains(property.LeasedElections, plugin) || plugin == property.Trace
 }
 
 // askPlugins starts plugins to ask for their properties, and whether the servers that they need can do what is wanted of them.

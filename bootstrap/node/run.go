@@ -44,7 +44,7 @@ func Check(ctx context.Context, options Options) error {
 	}
 	what := "a witness without an adapter"
 	if program, ok := s.programConfig(); ok {
-		what = fmt.Sprintf("program %q", program.Command)
+		what = fmt.Sprintf("program %q", s.hideAll(program.Command))
 	} else if s.adapter != nil {
 		what = fmt.Sprintf("adapter %s (%s)", s.adapter.ID, s.adapter.File)
 	}
@@ -68,13 +68,13 @@ func Run(ctx context.Context, options Options) (err error) {
 		return err
 	}
 	r := &runner{setup: s, nodeID: nodeID, started: time.Now()}
-	r.log = newLogger(options.Stderr, string(s.cfg.LogFormat), s.cfg.LogLevel, r.attrs)
+	r.log = s.logger(options.Stderr, r.attrs)
 	for _, warning := range slices.Concat(s.warnings, s.missing) {
 		r.log.Warn(warning)
 	}
 	s.limitMemory(r.log)
 	r.engine.missing.Store(&s.missing)
-	return r.run(ctx, dir)
+	return s.secrets.Error(r.run(ctx, dir))
 }
 
 // runner runs a node: it has its parts, and starts and ends them in their order.
@@ -335,11 +335,11 @@ func (r *runner) check() *host.CheckConfig {
 		Interval: c.Interval, Timeout: c.Timeout, Rise: c.Rise, Fall: c.Fall, Cooldown: c.Cooldown, OnlyMaster: c.On == config.CheckMaster,
 	}
 	if c.URL != "" {
-		check.Probe = host.URLProbe(c.URL)
+		check.Probe = r.setup.discreetProbe(host.URLProbe(c.URL))
 		return check
 	}
 	env := []string{"UNDERSTUDY_NODE_ID=" + r.nodeID, "UNDERSTUDY_CLUSTER=" + r.setup.cluster()}
-	check.Probe = host.CommandProbe(c.Command, env, r.log)
+	check.Probe = r.setup.discreetProbe(host.CommandProbe(c.Command, env, r.log))
 	return check
 }
 

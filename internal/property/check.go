@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/understudy-ha/understudy/internal/redact"
 )
 
 // Check reports what is wrong with a value. An empty one stands for the default. It is right where there is no default, where that is a
@@ -357,9 +359,22 @@ func checkReference(value string) error {
 	return nil
 }
 
-// Quote shows a value as it was given, cut to a length that leaves a message readable.
+// SplitHosts splits a list of host names at commas and spaces.
+func SplitHosts(value string) []string { return strings.Fields(strings.ReplaceAll(value, ",", " ")) }
+
+func checkHosts(value string) error {
+	for _, host := range SplitHosts(value) {
+		if host != "*" && strings.Trim(strings.TrimPrefix(host, "*."), nameBytes) != "" {
+			return fmt.Errorf("%s is not a host name; want names without scheme and port, such as page.example.com or *.example.com", Quote(host))
+		}
+	}
+	return nil
+}
+
+// Quote shows a value without its credentials, cut to a length that leaves a message readable.
 func Quote(value string) string {
 	const most = 80
+	value = redact.Value(value)
 	if runes := []rune(value); len(runes) > most {
 		return strconv.Quote(string(runes[:most])) + "..."
 	}

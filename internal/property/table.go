@@ -59,6 +59,11 @@ func nodeSection() Section {
 				Note: "/ui/ is a page for people. Without an address there is none of this.",
 			},
 			{
+				Key: "management.hosts", Type: Text, Users: []string{Host}, rule: checkHosts,
+				Help: "Further host names under which the page and its JSON are served, separated by commas; *.example.com allows a domain.",
+				Note: "Set it when the address is on a network: [requests for other names](security.md#host-names) are then refused. The probes answer every name.",
+			},
+			{
 				Key: "management.token.file", Type: Path, Users: []string{Host},
 				Help: "A file with a line NAME TOKEN for each operator who may change something on that page.",
 				Note: "Its mode is 0600. Without it nothing can be changed over HTTP. It needs TLS, unless the address is 127.0.0.1.",

@@ -1,0 +1,75 @@
+package management
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+)
+
+// The error of a message can quote its content in any form, with or without quotes. So a client without a login gets none of that text,
+// only the step and a cause from a fixed list.
+
+// withheld ends the summary of an error.
+const withheld = "log in or use the command line for details"
+
+var (
+	// stepPrefix matches the step with which a workflow's last error and the reason of a held message begin.
+	stepPrefix = regexp.MustCompile(`^(?:failed: )?[\w./-]{1,128}: `)
+	// knownCause matches causes that say nothing about the content.
+	knownCause = regexp.MustCompile(`dial tcp (?:\d{1,3}(?:\.\d{1,3}){3}|\[[0-9a-f:]{2,39}\]):\d{1,5}|connection refused|connection reset|no such host|` +
+		`network is unreachable|no route to host|timeout|deadline exceeded|certificate|permission denied|no space left on device|` +
+		`no such file or directory|not connected|failed assignment|store is full|` +
+		`\b[45]\d\d (?:Bad Request|Unauthorized|Forbidden|Not Found|Conflict|Unprocessable Entity|Too Many Requests|Internal Server Error|` +
+		`Bad Gateway|Service Unavailable|Gateway Timeout)`)
+)
+
+// maxCauses is how many known causes a summary names.
+const maxCauses = 3
+
+// summary returns what anybody may see of an error text.
+func summary(text string) string {
+	if text == "" {
+		return ""
+	}
+	if causes := slices.Compact(knownCause.FindAllString(text, maxCauses)); len(causes) > 0 {
+		return strings.Join(causes, ": ") + " (" + withheld + ")"
+	}
+	return "(" + withheld + ")"
+}
+
+// stepSummary is summary for a text that begins with its step.
+func stepSummary(text string) string {
+	step := stepPrefix.FindString(text)
+	return step + summary(text[len(step):])
+}
+
+// anonymous returns a copy of an answer in which the errors of messages are replaced by their summaries.
+func anonymous(answer proto.Message) proto.Message {
+	answer = proto.Clone(answer)
+	switch a := answer.(type) {
+	case *controlv1.StatusResponse:
+		summarizeStatus(a)
+	case *controlv1.ListFailedResponse:
+		for _, m := range a.GetMessages() {
+			m.Error = summary(m.Error)
+		}
+	case *controlv1.ListInflightResponse:
+		for _, m := range a.GetMessages() {
+			m.Reason = stepSummary(m.Reason)
+		}
+	}
+	return answer
+}
+
+func summarizeStatus(s *controlv1.StatusResponse) {
+	for _, w := range s.GetWorkflows() {
+		w.LastError = stepSummary(w.LastError)
+	}
+	for _, other := range s.GetOthers() {
+		summarizeStatus(other.GetStatus())
+	}
+}

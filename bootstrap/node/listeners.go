@@ -1,0 +1,82 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"strconv"
+
+	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/bootstrap/config"
+	"github.com/understudy-ha/understudy/failover"
+	"github.com/understudy-ha/understudy/internal/property"
+	"github.com/understudy-ha/understudy/plugins/contract"
+)
+
+// listener is a TCP address that the node or one of its plugins listens on, with the property that names it.
+type listener struct{ key, address string }
+
+// listeners returns those that the node opens at its start.
+func (s *setup) listeners() (list []listener) {
+	properties := s.cfg.Properties()
+	add := func(key, address string, used bool) {
+		if used && address != "" {
+			list = append(list, listener{key, address})
+		}
+	}
+	add("management.listen", properties["management.listen"], true)
+	add("failover.liveness.listen", s.cfg.FailoverLiveness, s.hasElection() && s.cfg.FailoverEvidence == config.ToggleOn && !s.cfg.Witness)
+	add("cachesync.listen", properties["cachesync.listen"], s.mayMirror())
+	if election, _ := failover.ConfigFromProperties(properties); election.SocketMode == failover.TCP { // checkElection reports faults
+		host := ""
+		if ip, err := netip.ParseAddr(properties["failover.tcp.host"]); err == nil && ip.IsLoopback() {
+			host = ip.String() // any other may be translated to this machine, which then listens on all addresses
+		}
+		add("failover.tcp.port", net.JoinHostPort(host, strconv.Itoa(election.TCPPort)), s.loads(electionPlugin) && election.TCPPort > 0)
+	}
+	for _, p := range s.plan(false) {
+		if p.name == property.Metrics {
+			settings, _ := contract.Premain{Options: p.options, Properties: properties}.Settings(p.name, property.For(p.name)) // checkAgents reports faults
+			add("metrics.listen", settings.String("metrics.listen"), true)
+		}
+	}
+	return list
+}
+
+// checkListeners tries the node's addresses. A taken port is a warning only: this node may be running.
+func (s *setup) checkListeners() error {
+	var faults []error
+	list := s.listeners()
+	for i, l := range list {
+		host, port, _ := net.SplitHostPort(l.address) // package config has checked it
+		if _, err := components.Listenable(net.JoinHostPort(host, "0")); err != nil {
+			faults = append(faults, s.placed(fmt.Sprintf("%s: cannot listen on %s, which is not an address of this machine", l.key, host)))
+			continue
+		}
+		fault, warning := components.Listenable(l.address)
+		if warning != nil {
+			s.warnings = append(s.warnings, s.placed(l.key+": "+warning.Error()).Error())
+		}
+		if fault != nil {
+			faults = append(faults, s.placed(l.key+": "+fault.Error()))
+		}
+		for _, other := range list[:i] {
+			if collide(l.address, other.address) {
+				faults = append(faults, s.placed(fmt.Sprintf("%s: port %s is also that of %s; give each a different port", l.key, port, other.key)))
+			}
+		}
+	}
+	return errors.Join(faults...)
+}
+
+// collide reports whether one machine cannot listen on both addresses.
+func collide(a, b string) bool {
+	first, err1 := net.ResolveTCPAddr("tcp", a)
+	second, err2 := net.ResolveTCPAddr("tcp", b)
+	if err1 != nil || err2 != nil || first.Port == 0 || first.Port != second.Port {
+		return false
+	}
+	everywhere := func(ip net.IP) bool { return ip == nil || ip.IsUnspecified() }
+	return everywhere(first.IP) || everywhere(second.IP) || first.IP.Equal(second.IP)
+}
