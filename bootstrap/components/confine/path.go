@@ -30,7 +30,7 @@ var (
 	fromMetadata    = regexp.MustCompile(`^\$\{!\s*(?:@|meta\(|metadata\()`)
 	// fromSender matches metadata that senders are known to choose: HTTP headers, parts of a request, and the names in an archive.
 	fromSender = regexp.MustCompile(`(?:@"?|\(\s*")(?:[A-Z]|http_server_|archive_filename)`)
-	literal    = regexp.MustCompile(`"([^"]{2,})"`)
+	literal    = regexp.MustCompile(`"([^"]*)"`)
 )
 
 // TrustField is the option of a component with a Path.
@@ -140,7 +140,7 @@ func (p *Path) check(name string, batch service.MessageBatch, i int) error {
 // root returns the start of the leading expression's value that the configuration has chosen, "" if it has chosen none.
 func (p *Path) root(value string) string {
 	for _, match := range literal.FindAllStringSubmatch(p.leadText, -1) {
-		if strings.HasPrefix(value, match[1]) {
+		if len(match[1]) > 1 && strings.HasPrefix(value, match[1]) {
 			return match[1][:strings.LastIndexAny(match[1], `/\`)+1]
 		}
 	}
