@@ -31,7 +31,16 @@ func TestCSVInWorkflows(t *testing.T) {
 		},
 		"parse_csv": {consumer: whole, services: "{mapping: root = content().parse_csv().index(0)}", content: twice, want: []string{renamed}},
 		"scanner":   {consumer: "consumer: {file: {paths: ['FILE'], scanner: {csv: {}}}}", content: twice, want: []string{renamed}},
-		"input":     {consumer: "consumer: {csv: {paths: ['FILE']}}", content: twice, want: []string{renamed}},
+		"unarchive": {consumer: whole, services: "{unarchive: {format: csv}}", content: twice, want: []string{renamed}},
+		"codec":     {consumer: "consumer: {file: {paths: ['FILE'], codec: csv}}", content: twice, want: []string{renamed}},
+		"bad row of the input": {
+			consumer: "consumer: {csv: {paths: ['FILE']}}", content: "a\n1,2\n3\n", want: []string{`{"a":"3"}`}, failure: "line 2 has the wrong number",
+		},
+		"bad row of the scanner": {
+			consumer: "consumer: {file: {paths: ['FILE'], scanner: {csv: {}}}}", content: "a\n3\n1,2\n4\n", want: []string{`{"a":"3"}`},
+			failure: "the following rows are not read",
+		},
+		"input": {consumer: "consumer: {csv: {paths: ['FILE']}}", content: twice, want: []string{renamed}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "in.csv")
