@@ -1,10 +1,11 @@
 package xmljson
 
 import (
-	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -36,46 +37,72 @@ func ParseJSON(text []byte) (value any, sorted bool, err error) {
 	if !json.Valid(text) { // this also limits the depth
 		return nil, false, fmt.Errorf("the content is not JSON: %w", json.Unmarshal(text, new(json.RawMessage)))
 	}
-	p := &jsonParser{decoder: json.NewDecoder(bytes.NewReader(text)), sorted: true}
-	p.decoder.UseNumber()
+	p := &jsonParser{rest: string(text), sorted: true}
 	value = p.value()
 	return value, p.sorted, p.err
 }
 
+// jsonParser reads JSON that is known to be valid. json.Decoder.Token would take several times as long, and copy every string.
 type jsonParser struct {
-	decoder *json.Decoder
-	sorted  bool
-	err     error
+	rest   string
+	sorted bool
+	err    error
 }
 
-func (p *jsonParser) token() (token json.Token) {
-	if p.err == nil {
-		token, p.err = p.decoder.Token()
-	}
+// next skips white space and separators, and returns the first byte of the next token.
+func (p *jsonParser) next() byte {
+	p.rest = strings.TrimLeft(p.rest, " \t\r\n,:")
+	return p.rest[0]
+}
+
+func (p *jsonParser) take(length int) string {
+	token := p.rest[:length]
+	p.rest = p.rest[length:]
 	return token
 }
 
-func (p *jsonParser) more() bool { return p.err == nil && p.decoder.More() }
-
 func (p *jsonParser) value() any {
-	switch token := p.token(); token {
-	case json.Delim('['):
+	switch p.next() {
+	case '[':
 		var items []any
-		for p.more() {
+		for p.take(1); p.next() != ']'; {
 			items = append(items, p.value())
 		}
-		p.token()
+		p.take(1)
 		return items
-	case json.Delim('{'):
+	case '{':
 		var members object
-		for p.more() {
-			key, _ := p.token().(string)
+		for p.take(1); p.next() != '}'; {
+			key := p.text()
 			p.sorted = p.sorted && (len(members) == 0 || members[len(members)-1].key < key)
 			members = append(members, member{key, p.value()})
 		}
-		p.token()
+		p.take(1)
 		return members
-	default:
-		return token
+	case '"':
+		return p.text()
 	}
+	// A number or a boolean is written as it is spelled.
+	literal := p.take(len(p.rest) - len(strings.TrimLeft(p.rest, "0123456789+-.Eaeflnrstu")))
+	if literal == "null" {
+		return nil
+	}
+	return literal
+}
+
+func (p *jsonParser) text() string {
+	end := 1
+	for ; p.rest[end] != '"'; end++ {
+		if p.rest[end] == '\\' {
+			end++
+		}
+	}
+	quoted := p.take(end + 1)
+	// Go's escapes mean the same as those of JSON, except that it lacks \/ and surrogate pairs.
+	if text, err := strconv.Unquote(quoted); err == nil {
+		return text
+	}
+	var text string
+	p.err = cmp.Or(p.err, json.Unmarshal([]byte(quoted), &text))
+	return text
 }

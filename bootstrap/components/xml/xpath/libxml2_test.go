@@ -20,7 +20,8 @@ func TestAgainstLibxml2(t *testing.T) {
 	compared, selecting := 0, 0
 	for seed := range xmltest.Cases(100) {
 		g := generator{xmltest.NewGenerator(seed)}
-		text := strings.Replace(g.Document(), "<!-- ]> -->", "", 1) // libxml2 takes a comment in the DTD for a node
+		// libxml2 takes a comment in the DTD for a node, and finds an instruction without data unequal to an empty element.
+		text := strings.NewReplacer("<!-- ]> -->", "", "<?other?>", "<?other 2?>", "<?end?>", "<?end x?>").Replace(g.Document())
 		doc, err := dom.Parse(text)
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
