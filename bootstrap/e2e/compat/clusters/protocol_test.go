@@ -1,17 +1,21 @@
 package clusters_test
 
 import (
+	"sync"
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/e2e/compat/released"
 )
 
-// TestProtocols: no message, field or service of a protocol has changed its meaning, whether nodes and plugins send it, scripts read it, or
-// a disk keeps it.
+// TestProtocols checks with buf that no message, field or service of a protocol has been changed or removed.
 func TestProtocols(t *testing.T) {
 	t.Parallel()
-	old, current := released.Old(t), released.Current(t)
-	if err := released.Make(current.Source, "breaking", "AGAINST="+old.Source); err != nil {
-		t.Errorf("broken promise: the protocols are those of %s, with additions only\n%v", released.Version, err)
-	}
+	var installing sync.Mutex // the first make installs buf
+	released.Each(t, func(t *testing.T, old, current released.Build) {
+		installing.Lock()
+		defer installing.Unlock()
+		if err := released.Make(current.Source, "breaking", "AGAINST="+old.Source); err != nil {
+			t.Errorf("broken promise: the protocols are those of %s, with additions only\n%v", old.Name, err)
+		}
+	})
 }

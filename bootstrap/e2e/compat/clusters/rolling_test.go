@@ -1,4 +1,4 @@
-// Package clusters_test lets nodes of the released version and of this one work in one cluster.
+// Package clusters_test runs nodes of a release and of the working tree in one cluster.
 package clusters_test
 
 import (
@@ -12,28 +12,30 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/e2e/compat/trial"
 )
 
-// TestRollingUpgrade: a cluster under load goes from the released version to this one and, before its last node has changed, back
-// again; then it changes altogether. Each node leads, standbys of either version follow a master of the other one, and take over from
-// it in good order and after a crash. Nothing is lost, nothing comes out twice.
+// TestRollingUpgrade upgrades a cluster under load node by node, rolls it back before the last node, and then upgrades it completely.
+// Each node leads. Standbys of either version follow a master of the other one, and take over from it by handover and after a crash.
+// No message may be lost or duplicated.
 func TestRollingUpgrade(t *testing.T) {
+	t.Parallel()
+	released.Each(t, rollingUpgrade)
+}
+
+func rollingUpgrade(t *testing.T, old, current released.Build) {
 	for name, properties := range map[string]map[string]string{
 		"mirror in memory":             {"failover.delay": "500"},
 		"quorum, mirror on disk, keys": {"failover.delay": "500", "failover.members": "3", "cachesync.store": "disk", "failover.key.file": "cluster.keys"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			old, current := released.Old(t).Binaries, released.Current(t).Binaries
 			dir := trial.Folder(t)
 			if key := "failover.key.file"; properties[key] != "" {
 				properties[key] = filepath.Join(dir, properties[key])
 			}
-			r := trial.New(t, cluster.Options{Nodes: 3, Dir: dir, Binaries: old, Properties: properties, Adapter: adapter(dir)})
+			r := trial.New(t, cluster.Options{Nodes: 3, Dir: dir, Binaries: old.Binaries, Properties: properties, Adapter: adapter(dir)})
 			if file := properties["failover.key.file"]; file != "" {
-				if out, err := r.Nodes[0].Command(r.Within(), "keygen", "-o", file); err != nil {
-					t.Fatal(out, err)
-				}
+				r.Command(r.Nodes[0], "keygen", "-o", file)
 			}
-			upgrade(t, r, old, current)
+			upgrade(t, r, old.Binaries, current.Binaries)
 		})
 	}
 }
@@ -69,7 +71,7 @@ func upgrade(t *testing.T, r *trial.Trial, old, current cluster.Binaries) {
 	r.Replace("the last node changes", second, current)
 
 	end()
-	result := r.Finish("nothing is lost or comes out twice during an upgrade")
+	result := r.Finish("each message comes out once during an upgrade")
 	for _, node := range r.Nodes {
 		if !strings.Contains(strings.Join(result.Terms, " ")+" ", ":"+node.ID+" ") {
 			t.Errorf("%s has never led; the test wants each node to", node.ID)

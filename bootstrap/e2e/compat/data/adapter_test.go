@@ -10,8 +10,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/understudy-ha/understudy/bootstrap/e2e/compat/trial"
 )
 
 // Each workflow leaves its messages in one state as long as the door of its folder is shut. DIR is the cluster's folder, NAME the
@@ -141,24 +139,4 @@ func (s *sink) marks(name string) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.taken[name]
-}
-
-// send posts a request under a key, until it is answered.
-func send(r *trial.Trial, promise string, port int, key string) {
-	r.Eventually(promise, func() error {
-		request, err := http.NewRequestWithContext(r.Within(), http.MethodPost, fmt.Sprintf("http://127.0.0.1:%d/post", port), strings.NewReader(trial.Content(key)))
-		if err != nil {
-			return err
-		}
-		request.Header.Set("Idempotency-Key", key)
-		response, err := http.DefaultClient.Do(request)
-		if err != nil {
-			return err
-		}
-		defer response.Body.Close()
-		if _, err := io.Copy(io.Discard, response.Body); err != nil || response.StatusCode != http.StatusOK {
-			return fmt.Errorf("%s, %w", response.Status, err)
-		}
-		return nil
-	})
 }

@@ -43,12 +43,15 @@ const aloneAdapter = `adapter:
 // messages that have failed, since when a schedule counts. It is killed, and this version goes on.
 func TestAlone(t *testing.T) {
 	t.Parallel()
-	old, current := released.Old(t).Binaries, released.Current(t).Binaries
+	released.Each(t, alone)
+}
+
+func alone(t *testing.T, old, current released.Build) {
 	dir := trial.Folder(t)
 	// Mostly the released version is killed before that. If it is too slow, it does the tick, and this one must not.
 	tick := time.Now().Add(12 * time.Second)
 	text := strings.NewReplacer("DIR", filepath.ToSlash(dir), "TICK", tick.Format("5 4 15 2 1 *")).Replace(aloneAdapter)
-	r := trial.New(t, cluster.Options{Nodes: 1, Dir: dir, Binaries: old, Adapter: text})
+	r := trial.New(t, cluster.Options{Nodes: 1, Dir: dir, Binaries: old.Binaries, Adapter: text})
 	node := r.Nodes[0]
 	if err := os.Remove(node.ConfigFile("profiler.properties")); err != nil {
 		t.Fatal(err)
@@ -86,7 +89,7 @@ func TestAlone(t *testing.T) {
 		}
 		return list
 	}
-	r.Eventually("the failed messages are stored", func() error {
+	r.Delivered("the failed messages are stored", func() error {
 		if n := len(failed().Messages); n != messages {
 			return fmt.Errorf("%d are", n)
 		}
@@ -104,14 +107,14 @@ func TestAlone(t *testing.T) {
 		}
 		return nil
 	})
-	if err := errors.Join(node.Install(current), os.WriteFile(filepath.Join(dir, "door"), []byte("open"), 0o600)); err != nil {
+	if err := errors.Join(node.Install(current.Binaries), os.WriteFile(filepath.Join(dir, "door"), []byte("open"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 
 	if now := start().GetNodeId(); now != id {
 		t.Errorf("broken promise: a node keeps the id that it has given itself: %s, before it was %s", now, id)
 	}
-	r.Eventually("a tick that was missed is done late, by what the released version knew of the schedule", func() error {
+	r.Delivered("a tick that was missed is done late, by what the released version knew of the schedule", func() error {
 		_, err := os.Stat(filepath.Join(dir, "ticks", "tick"))
 		return err
 	})
@@ -120,7 +123,7 @@ func TestAlone(t *testing.T) {
 		maps.DeleteFunc(message, func(key string, _ any) bool { return i < len(before.Messages) && !has(before.Messages[i], key) })
 	}
 	if !reflect.DeepEqual(before, after) {
-		t.Errorf("broken promise: failed messages are read whole: %v, before they were %v", after, before)
+		t.Errorf("broken promise: nothing of a failed message is lost: %v, before they were %v", after, before)
 	}
 	if out, err := node.Command(r.Within(), "failed", "retry", "--all"); err != nil || strings.Count(out, ": done") != messages {
 		t.Errorf("broken promise: stored messages can be tried again: %s, %v", out, err)
@@ -128,7 +131,7 @@ func TestAlone(t *testing.T) {
 	for i := range messages {
 		name := fmt.Sprintf("order-%d", i)
 		if content, err := os.ReadFile(filepath.Join(r.Out, name+"-röd")); err != nil || string(content) != trial.Content(name) {
-			t.Errorf("broken promise: stored messages have their content and metadata: %s, %v", content, err)
+			t.Errorf("broken promise: no content or metadata of a stored message is lost: %s, %v", content, err)
 		}
 	}
 	if err := r.Stop(r.Within()); err != nil {
@@ -139,11 +142,14 @@ func TestAlone(t *testing.T) {
 // TestTerms: a node that has led goes on above its terms, also if no other node and no voter knows them.
 func TestTerms(t *testing.T) {
 	t.Parallel()
-	old, current := released.Old(t).Binaries, released.Current(t).Binaries
-	r := trial.New(t, cluster.Options{Nodes: 1, Binaries: old, Properties: map[string]string{"failover.delay": "200"}})
+	released.Each(t, terms)
+}
+
+func terms(t *testing.T, old, current released.Build) {
+	r := trial.New(t, cluster.Options{Nodes: 1, Binaries: old.Binaries, Properties: map[string]string{"failover.delay": "200"}})
 	node := r.Nodes[0]
 	last := uint64(0)
-	for _, binaries := range []cluster.Binaries{old, old, current} {
+	for _, binaries := range []cluster.Binaries{old.Binaries, old.Binaries, current.Binaries} {
 		r.StartWith(node, binaries)
 		r.Settled("a node that has led leads again")
 		status, err := node.Status(r.Within())

@@ -2,10 +2,8 @@
 package data_test
 
 import (
-	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/e2e/compat/released"
 	"github.com/understudy-ha/understudy/bootstrap/e2e/compat/trial"
 	"github.com/understudy-ha/understudy/internal/freeport"
+	"github.com/understudy-ha/understudy/internal/testserver"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	failoverv1 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
 )
@@ -23,25 +22,43 @@ import (
 // messages is how many there are of each state.
 const messages = 3
 
-// TestStored: a cluster has messages in every state, voters, keys, a workflow that is stopped, and a pause; then all of its processes are
-// killed at once. Another version starts on its data, and brings everything to its end.
+// TestStored fills a cluster with messages in every state, voters, keys, a stopped workflow and a pause, and kills all its processes at
+// once. The other version starts on the data and finishes every message.
 func TestStored(t *testing.T) {
-	for name, mixed := range map[string]bool{
-		"this version goes on":                               false,
-		"the released version goes on after a mixed cluster": true,
-	} {
+	t.Parallel()
+	released.Each(t, func(t *testing.T, old, current released.Build) {
+		bothWays(t, old, current, func(*testing.T) cluster.Options {
+			return cluster.Options{Properties: map[string]string{"failover.members": "3", "cachesync.store": "disk"}}
+		})
+	})
+}
+
+// TestStoredOnNATS is TestStored with the role, the pause and the mirror on a NATS server.
+func TestStoredOnNATS(t *testing.T) {
+	t.Parallel()
+	released.EachSince(t, "0.2.0", func(t *testing.T, old, current released.Build) {
+		bothWays(t, old, current, func(t *testing.T) cluster.Options {
+			server := testserver.StartNATS(t, released.NATSServer(t), 1)[0]
+			return cluster.Options{Election: "nats", Properties: map[string]string{"nats.url": server.URL, "nats.replicas": "1", "nats.mirror": "true"}}
+		})
+	})
+}
+
+// bothWays tests an upgrade and a rollback. options returns the election and its properties.
+func bothWays(t *testing.T, old, current released.Build, options func(*testing.T) cluster.Options) {
+	for name, mixed := range map[string]bool{"upgrade": false, "rollback of a mixed cluster": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			old, next := released.Old(t).Binaries, released.Current(t).Binaries
-			s := newStory(t, old)
+			next := current.Binaries
+			s := newStory(t, old.Binaries, options(t))
 			if mixed {
-				// The node that leads in the end has this version, and so has one of its standbys.
+				// The last master and one of its standbys are upgraded.
 				for _, node := range s.Nodes[1:] {
 					if err := node.Install(next); err != nil {
 						t.Fatal(err)
 					}
 				}
-				next = old
+				next = old.Binaries
 			}
 			s.fill()
 			was := s.said(s.Nodes[2])
@@ -63,6 +80,8 @@ type story struct {
 	t    *testing.T
 	sink *sink
 	port int
+	// voters is set if the nodes vote, and not servers.
+	voters bool
 }
 
 // known is what a node has said of the cluster.
@@ -71,18 +90,20 @@ type known struct {
 	status *controlv1.StatusResponse
 }
 
-func newStory(t *testing.T, binaries cluster.Binaries) *story {
+func newStory(t *testing.T, binaries cluster.Binaries, options cluster.Options) *story {
 	t.Helper()
 	dir := trial.Folder(t)
-	s := &story{t: t, sink: newSink(t), port: freeport.For(t)}
-	t.Cleanup(http.DefaultClient.CloseIdleConnections)
-	s.Trial = trial.New(t, cluster.Options{
-		Nodes: 3, Dir: dir, Binaries: binaries, Adapter: layOut(t, dir, s.sink.URL, s.port),
-		Properties: map[string]string{
-			"failover.delay": "500", "failover.members": "3", "cachesync.store": "disk", "failover.key.file": filepath.Join(dir, "cluster.keys"),
-		},
-	})
+	s := &story{t: t, sink: newSink(t), port: freeport.For(t), voters: options.Properties["failover.members"] != ""}
+	options.Nodes, options.Dir, options.Binaries, options.Adapter = 3, dir, binaries, layOut(t, dir, s.sink.URL, s.port)
+	options.Properties["failover.delay"], options.Properties["failover.key.file"] = "500", filepath.Join(dir, "cluster.keys")
+	s.Trial = trial.New(t, options)
 	return s
+}
+
+// send posts a request under a key.
+func (s *story) send(key string) {
+	s.t.Helper()
+	s.Post(s.port, "/post", key, trial.Content(key))
 }
 
 // feed puts the files of a flow into its folder.
@@ -100,9 +121,7 @@ func (s *story) feed(name string) {
 func (s *story) fill() {
 	s.t.Helper()
 	last := s.Nodes[2]
-	if out, err := last.Command(s.Within(), "keygen", "-o", filepath.Join(s.Dir, "cluster.keys")); err != nil {
-		s.t.Fatal(out, err)
-	}
+	s.Command(last, "keygen", "-o", filepath.Join(s.Dir, "cluster.keys"))
 	s.Start()
 	first := s.Settled("the cluster works")
 	s.feed("held")
@@ -115,19 +134,15 @@ func (s *story) fill() {
 			s.feed(f.name)
 		}
 	}
-	send(s.Trial, "a request is answered", s.port, post)
-	if out, err := last.Command(s.Within(), "workflow", "stop", stopped); err != nil {
-		s.t.Fatal(out, err)
-	}
+	s.send(post)
+	s.Command(last, "workflow", "stop", stopped)
 	s.feed(stopped)
 	s.await(everyState())
-	// Two voters: nodes that have forgotten their votes would agree on three again.
-	if out, err := last.Command(s.Within(), "members", "remove", s.Nodes[0].ID); err != nil {
-		s.t.Fatal(out, err)
+	if s.voters {
+		// Two voters: nodes that have forgotten their votes would agree on three again.
+		s.Command(last, "members", "remove", s.Nodes[0].ID)
 	}
-	if out, err := s.Nodes[0].Command(s.Within(), "pause"); err != nil {
-		s.t.Fatal(out, err)
-	}
+	s.Command(s.Nodes[0], "pause")
 	if wip, err := filepath.Glob(filepath.Join(s.Dir, "source", "in", "*.wip")); len(wip) != messages || err != nil {
 		s.t.Errorf("%d .wip files, want %d: %v", len(wip), messages, err)
 	}
@@ -147,7 +162,7 @@ func everyState() map[string]string {
 func (s *story) await(states map[string]string) {
 	s.t.Helper()
 	for _, node := range s.Nodes {
-		s.Eventually(fmt.Sprintf("%s has messages in the states %v", node.ID, states), func() error {
+		s.Delivered(fmt.Sprintf("%s has messages in the states %v", node.ID, states), func() error {
 			return inFlight(states)(node)
 		})
 	}
@@ -173,12 +188,12 @@ func compare(list *controlv1.ListInflightResponse, states map[string]string) err
 func (s *story) said(node *cluster.Node) known {
 	s.t.Helper()
 	quorum := &failoverv1.Quorum{}
-	err1 := trial.Ask(node, quorum, "members", "list")
-	status, err2 := node.Status(s.Within())
-	if err := errors.Join(err1, err2); err != nil {
-		s.t.Fatal(err)
+	if s.voters {
+		if err := trial.Ask(node, quorum, "members", "list"); err != nil {
+			s.t.Fatal(err)
+		}
 	}
-	return known{quorum, status}
+	return known{quorum, s.Status(node)}
 }
 
 func (s *story) openDoors() {
@@ -203,12 +218,10 @@ func (s *story) resume(was known) {
 		})
 	}
 	s.await(everyState()) // from the mirrors on their disks
-	if out, err := s.Nodes[0].Command(s.Within(), "resume"); err != nil {
-		s.t.Fatal(out, err)
-	}
+	s.Command(s.Nodes[0], "resume")
 	master := s.Settled("the cluster works again after the crash, on the data of the other version")
 	now := s.said(master)
-	if len(was.quorum.GetVoters()) != 2 || !slices.Equal(now.quorum.GetVoters(), was.quorum.GetVoters()) || len(now.quorum.GetAbstaining()) > 0 {
+	if s.voters && (len(was.quorum.GetVoters()) != 2 || !slices.Equal(now.quorum.GetVoters(), was.quorum.GetVoters()) || len(now.quorum.GetAbstaining()) > 0) {
 		s.t.Errorf("broken promise: the voters, and what each has promised, outlive the crash: %v, before it %v", now.quorum, was.quorum)
 	}
 	if now.status.GetTerm().GetNumber() <= was.status.GetTerm().GetNumber() {
@@ -231,9 +244,9 @@ func (s *story) empty(was known) {
 		})
 	}
 	s.master("what an operator lets go on comes to its end", inFlight(nil))
-	send(s.Trial, "a request that was done before the crash is answered when it comes again", s.port, post)
-	send(s.Trial, "another request is answered", s.port, post+"-again")
-	s.Eventually("the workflow that was stopped does its work", func() error {
+	s.send(post) // finished before the crash, so it must not be produced again
+	s.send(post + "-again")
+	s.Delivered("the workflow that was stopped does its work", func() error {
 		n, err := cluster.WaitingIn(filepath.Join(s.Dir, stopped, "in"))
 		if err == nil && n > 0 {
 			err = fmt.Errorf("%d files wait", n)
@@ -250,7 +263,7 @@ func (s *story) empty(was known) {
 // master asks the master, whichever that is by then, until there is nothing to complain about.
 func (s *story) master(promise string, try func(*cluster.Node) error) {
 	s.t.Helper()
-	s.Eventually(promise, func() error { return try(s.Settled(promise)) })
+	s.Delivered(promise, func() error { return try(s.Settled(promise)) })
 }
 
 func inFlight(states map[string]string) func(*cluster.Node) error {
@@ -275,7 +288,7 @@ func (s *story) count() {
 		case "producing":
 			for name := range want {
 				if marks := s.sink.marks(name); len(marks) != 1 || marks[0] != "true" {
-					s.t.Errorf("broken promise: what was being produced is produced again, and marked: %s was taken %d times, possible-duplicate: %q", name, len(marks), marks)
+					s.t.Errorf("broken promise: a message that was being produced is not lost, and is marked as a possible duplicate: %s was taken %d times, possible-duplicate: %q", name, len(marks), marks)
 				}
 			}
 			continue

@@ -25,7 +25,7 @@ import (
 )
 
 // patience bounds every wait. It is no expectation of how long anything takes.
-const patience = 60 * time.Second
+const patience = 3 * time.Minute
 
 // adapter has every key of an adapter file, with messages that come out, fail, and are answered. The names of the files show what
 // metadata producers get.
@@ -127,7 +127,7 @@ func live(t *testing.T, host released.Build, lib string, agents ...string) day {
 	d := day{answer: post(t, "http://127.0.0.1:"+port+"/post", "hello")}
 	for len(d.files) < 4 {
 		if ctx.Err() != nil {
-			t.Fatalf("only these files came out: %v", d.files)
+			t.Fatalf("messages are lost or stuck: only these files came out: %v", d.files)
 		}
 		time.Sleep(20 * time.Millisecond)
 		d.files = contents(t, c.Out, c.Bad)
@@ -224,7 +224,10 @@ func library(t *testing.T, version released.Build) string {
 // election and a mirror that somebody else has written.
 func TestHosts(t *testing.T) {
 	t.Parallel()
-	old, current := released.Old(t), released.Current(t)
+	released.Each(t, hosts)
+}
+
+func hosts(t *testing.T, old, current released.Build) {
 	for _, kind := range []struct {
 		name   string
 		lib    func(*testing.T, released.Build) string

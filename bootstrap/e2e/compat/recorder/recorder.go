@@ -6,6 +6,7 @@ package recorder
 import (
 	"bufio"
 	"bytes"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,6 +15,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/gofrs/flock"
 
 	"github.com/understudy-ha/understudy/bootstrap/e2e/cluster"
 	"github.com/understudy-ha/understudy/bootstrap/e2e/compat/released"
@@ -60,10 +63,21 @@ func Compile(tb testing.TB, against released.Build, name string, sources []strin
 	if err := os.WriteFile(overlay, text, 0o600); err != nil {
 		tb.Fatal(err)
 	}
-	cmd := exec.CommandContext(tb.Context(), "go", "build", "-trimpath", "-buildvcs=false", "-overlay", overlay, "-o", output, "./compiled/"+name)
+	// Linking takes seconds, and go build skips it if its output is up to date. So all tests build into one place, and copy from there.
+	kept := filepath.Join(released.Current(tb).Dist, "compiled", fmt.Sprintf("%s-%x", name, sha256.Sum256(text)))
+	lock := flock.New(kept + ".lock")
+	if err := errors.Join(os.MkdirAll(filepath.Dir(kept), 0o755), os.MkdirAll(filepath.Dir(output), 0o755), lock.Lock()); err != nil {
+		tb.Fatal(err)
+	}
+	defer func() { _ = lock.Unlock() }() // the lock also ends with the process
+	cmd := exec.CommandContext(tb.Context(), "go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-overlay", overlay, "-o", kept, "./compiled/"+name)
 	cmd.Dir, cmd.Env = module, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
-		tb.Fatalf("%s does not compile against %s any more: %v\n%s", name, module, err, out)
+		tb.Fatalf("%s does not compile against %s: %v\n%s", sources, against.Name, err, out)
+	}
+	// Another process copies it: a child that this one forks meanwhile would inherit the open file, and the program could not be started.
+	if out, err := exec.CommandContext(tb.Context(), "cp", kept, output).CombinedOutput(); err != nil {
+		tb.Fatalf("cp: %v: %s", err, out)
 	}
 }
 

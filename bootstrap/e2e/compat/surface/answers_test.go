@@ -3,8 +3,6 @@ package surface_test
 import (
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -20,71 +18,51 @@ import (
 // version says, down to each key. What is new may be there in addition.
 func TestAnswers(t *testing.T) {
 	t.Parallel()
-	old, current := released.Old(t), released.Current(t)
+	released.Each(t, answers)
+}
+
+func answers(t *testing.T, old, current released.Build) {
+	// Clusters with the same ports receive each other's datagrams, and must ignore them.
 	ports := map[string]string{"failover.port": strconv.Itoa(freeport.For(t)), "cachesync.port": strconv.Itoa(freeport.For(t))}
 	want, got := newTour(t, old, ports), newTour(t, current, ports)
-	paths := probePaths(t, old)
+	paths := routesOf(t, old)
 	day(t, want, paths)
 	everyAnswerIsSeen(t, commandsOf(t, old), want)
 	// Also when the day of this version ends early: then the first difference says why.
-	defer compare(t, want, got)
+	defer compare(t, old, want.observations, got.observations)
 	day(t, got, paths)
-}
-
-func compare(t *testing.T, want, got *tour) {
-	t.Helper()
-	for _, where := range slices.Sorted(maps.Keys(want.seen)) {
-		if len(got.seen[where]) == 0 {
-			t.Errorf("%s: the released version answers, this one has not come so far, or says nothing", where)
-			continue
-		}
-		for _, item := range slices.Compact(slices.Sorted(slices.Values(want.seen[where]))) {
-			if !slices.Contains(got.seen[where], item) && !intended(where, item) {
-				t.Errorf("%s: the released version has %q, this one has not", where, item)
-			}
-		}
-	}
 }
 
 // day asks everything that there is to ask, on a master and on a standby, before and after a handover.
 func day(t *testing.T, c *tour, paths []string) {
 	t.Helper()
-	master, standby := c.settled(t)
-	for _, name := range []string{"in", "failing", "slow"} {
-		if err := c.FeedTo(filepath.Join(c.Dir, name), "file-"+name, []byte("hello")); err != nil {
-			t.Fatal(err)
+	master, standby, stand := c.fill(t)
+	c.twice(t, func() {
+		for role, node := range map[string]*cluster.Node{"master": master, "standby": standby} {
+			for _, line := range []string{
+				"status", "members list", "takeovers", "failed list", "failed show FAILED", "inflight list", "inflight show FLIGHT --payload",
+				"workflow list", "workflow metrics", "aspects", "plugins", "reload --dry-run",
+			} {
+				c.command(t, node, role, line, stand)
+			}
+			c.routes(t, node, role, paths)
+			c.scrape(t, node, role)
 		}
-	}
-	stand := map[string]string{
-		"FAILED":  c.until(t, master, "failed list", `"messageId": "([^"]+)"`),
-		"FLIGHT":  c.until(t, master, "inflight list", `"messageId": "([^"]+)"[^}]*"workflow": "slow"`),
-		"STANDBY": standby.ID, "MASTER": master.ID,
-	}
-	c.until(t, master, "status", `"produced": "(1)"`)
-	for _, node := range []*cluster.Node{master, standby} {
-		role := "master"
-		if node == standby {
-			role = "standby"
-		}
-		for _, line := range []string{
-			"status", "members list", "takeovers", "failed list", "failed show FAILED", "inflight list", "inflight show FLIGHT --payload",
-			"workflow list", "workflow metrics", "aspects", "plugins", "reload --dry-run",
-		} {
-			c.command(t, node, role, line, stand)
-		}
-		c.routes(t, node, role, paths)
-		c.scrape(t, node, role)
-	}
+	})
 	for _, line := range []string{
 		"pause", "resume", "reload", "workflow stop failing", "workflow start failing", "failed retry FAILED", "failed drop FAILED", "plugins restart metrics",
-		"members replace STANDBY STANDBY", "inflight release FLIGHT", "handover STANDBY --timeout 1s",
+		"members replace STANDBY STANDBY", "inflight release FLIGHT", "test ../tests.yaml", "handover STANDBY --timeout 1s",
 	} {
 		c.command(t, master, "master", line, stand)
 	}
 
 	master, standby = c.settled(t)
 	c.until(t, master, "inflight list", `"state": "(held)"`)
-	for _, line := range []string{"inflight list", "status", "inflight release --all", "inflight drop FLIGHT --force", "members remove STANDBY", "members add STANDBY"} {
+	c.twice(t, func() {
+		c.command(t, master, "next master", "inflight list", nil)
+		c.command(t, master, "next master", "status", nil)
+	})
+	for _, line := range []string{"inflight release --all", "inflight drop FLIGHT --force", "members remove STANDBY", "members add STANDBY"} {
 		c.command(t, master, "next master", line, map[string]string{"FLIGHT": stand["FLIGHT"], "STANDBY": standby.ID})
 	}
 	c.command(t, master, "next master", "takeovers", nil)
@@ -106,29 +84,10 @@ func everyAnswerIsSeen(t *testing.T, commands []command, c *tour) {
 			continue
 		}
 		line := "bootstrap " + strings.Join(cmd.path, " ") + " "
-		if !slices.ContainsFunc(slices.Collect(maps.Keys(c.seen)), func(where string) bool { return strings.HasPrefix(where, line) }) {
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(c.observations)), func(where string) bool { return strings.HasPrefix(where, line) }) {
 			t.Errorf("nobody has looked at the answer of %s-o json; add it to func day", line)
 		}
 	}
-}
-
-var route = regexp.MustCompile(`"(?:GET )?(/[a-z]+)"`)
-
-// probePaths are the paths that the released version serves with management.listen: its source names them, and day asks for them.
-func probePaths(t *testing.T, old released.Build) []string {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join(old.Source, "bootstrap", "management", "http.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var paths []string
-	for _, match := range route.FindAllStringSubmatch(string(text), -1) {
-		paths = append(paths, match[1])
-	}
-	if len(paths) < 8 {
-		t.Fatalf("only %q were found in the source of the released version", paths)
-	}
-	return paths
 }
 
 // ownLines are lines of the released version that begin as Interlok's do, and are not among them.

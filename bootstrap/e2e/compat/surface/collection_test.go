@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/understudy-ha/understudy/bootstrap/e2e/compat/released"
 )
@@ -120,12 +121,19 @@ func constant(expression ast.Expr) (string, bool) {
 	return "", false
 }
 
-// blocks are the indented parts of a page, or all of another file.
+var fenced = regexp.MustCompile("(?ms)^```[^\n]*\n(.*?)^```")
+
+// blocks are the fenced and the indented code blocks of a page, or all of another file.
 func blocks(text string, page bool) func(yield func(string) bool) {
 	return func(yield func(string) bool) {
 		if !page {
 			yield(text)
 			return
+		}
+		for _, match := range fenced.FindAllStringSubmatch(text, -1) {
+			if !yield(match[1]) {
+				return
+			}
 		}
 		var block strings.Builder
 		for line := range strings.Lines(text + "\nend\n") {
@@ -171,7 +179,7 @@ func (c *collection) add(text string, known map[string]bool) {
 }
 
 func (c *collection) addValue(key, value string) {
-	if !slices.Contains(c.values[key], value) && !strings.ContainsAny(value, "\n%") && !elsewhere.MatchString(value) {
+	if !slices.Contains(c.values[key], value) && utf8.ValidString(value) && !strings.ContainsAny(value, "\x00\n%") && !elsewhere.MatchString(value) {
 		c.values[key] = append(c.values[key], value)
 	}
 }

@@ -1,6 +1,7 @@
 package surface_test
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -23,7 +24,7 @@ type flag struct{ name, letter, kind string }
 
 var (
 	flagLine  = regexp.MustCompile(`(?m)^ +(?:-(\w), |    )--([\w-]+)(?: (\w+))?  `)
-	childLine = regexp.MustCompile(`(?m)^  (\w+) {2,}\S`)
+	childLine = regexp.MustCompile(`(?m)^  ([\w-]+) +\S`)
 	usageLine = regexp.MustCompile(`(?m)^  bootstrap (.*)$`)
 )
 
@@ -34,7 +35,7 @@ func commandsOf(t *testing.T, build released.Build) []command {
 	_, list, found := strings.Cut(ask(t, build, dir, "what-commands-are-there").stderr, "there are: ")
 	list, _, _ = strings.Cut(list, "\n")
 	if !found {
-		t.Fatal("the released version does not list its commands any more; has this test been changed?")
+		t.Fatalf("%s does not list its commands after an unknown one", build.Name)
 	}
 	var all []command
 	var visit func(path []string)
@@ -93,14 +94,21 @@ func (c command) arguments() (all [][]string) {
 // TestCommands: each subcommand and flag of the released version is there, and takes the same values.
 func TestCommands(t *testing.T) {
 	t.Parallel()
-	old, current := released.Old(t), released.Current(t)
+	released.Each(t, sameCommands)
+}
+
+func sameCommands(t *testing.T, old, current released.Build) {
 	commands := commandsOf(t, old)
 	if len(commands) < 25 {
 		t.Fatalf("only %d commands were found in the help of the released version", len(commands))
 	}
-	dir := t.TempDir()
+	dir, now := t.TempDir(), commandsOf(t, current)
 	for _, c := range commands {
 		name := strings.Join(c.path, " ")
+		if !slices.ContainsFunc(now, func(other command) bool { return slices.Equal(other.path, c.path) }) {
+			t.Errorf("the command %q of %s is gone", name, old.Name)
+			continue
+		}
 		// With --help flags are read, and nothing is done. All at once first, since nearly always nothing is missing.
 		var together []string
 		for _, words := range c.arguments() {
@@ -110,10 +118,6 @@ func TestCommands(t *testing.T) {
 			return slices.Concat(c.path, words, []string{"--help"})
 		}
 		if ask(t, current, dir, line(together)...).code == 0 {
-			continue
-		}
-		if got := ask(t, current, dir, line(nil)...); got.code != 0 {
-			t.Errorf("the command %q of the released version is gone: %s", name, got.firstLine())
 			continue
 		}
 		for _, words := range c.arguments() {
@@ -127,7 +131,10 @@ func TestCommands(t *testing.T) {
 // TestExitCodes: without a node, and with so many arguments, each subcommand ends as it did.
 func TestExitCodes(t *testing.T) {
 	t.Parallel()
-	old, current := released.Old(t), released.Current(t)
+	released.Each(t, exitCodes)
+}
+
+func exitCodes(t *testing.T, old, current released.Build) {
 	for _, c := range commandsOf(t, old) {
 		most := 0
 		if regexp.MustCompile(`[A-Z]{2}`).MatchString(c.usage) {
@@ -135,6 +142,9 @@ func TestExitCodes(t *testing.T) {
 		}
 		for arguments := range most + 1 {
 			line := slices.Concat(c.path, slices.Repeat([]string{"x"}, arguments))
+			if c.path[0] == "init" {
+				line = append(line, "--dir", "config") // never the configuration of a package that is installed here
+			}
 			want := ask(t, old, t.TempDir(), line...)
 			if want.code == 2 {
 				continue // What was a wrong command line may have a meaning now.
@@ -144,4 +154,47 @@ func TestExitCodes(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestTexts compares the commands whose output packages and shells use: the completions and the manual pages.
+func TestTexts(t *testing.T) {
+	t.Parallel()
+	released.EachSince(t, "0.2.0", func(t *testing.T, old, current released.Build) {
+		compare(t, old, texts(t, old), texts(t, current))
+	})
+}
+
+// identifiers matches how a text is found: the title of a manual page, the command that a completion script is registered for, and the
+// label of pod-label.
+var identifiers = regexp.MustCompile(`(?m)^\.TH \S+ \S+|^#compdef \S+|complete -o default -F .*|^complete -c \S+|understudy/\w+=\w+`)
+
+func texts(t *testing.T, build released.Build) observations {
+	t.Helper()
+	dir, seen := t.TempDir(), observations{}
+	// Installed completion scripts call the program like this.
+	complete := func(words ...string) []string {
+		candidates, _, _ := strings.Cut(ask(t, build, dir, slices.Concat([]string{"__completeNoDesc"}, words, []string{""})...).stdout, "\n:")
+		seen.note(fmt.Sprintf("the completions after %q", words), strings.Fields(candidates)...)
+		return strings.Fields(candidates)
+	}
+	complete()
+	complete("pod-label")
+	lines := [][]string{{"pod-label", "--help"}}
+	for _, name := range []string{"completion", "manual"} {
+		for _, argument := range complete(name) {
+			lines = append(lines, []string{name, argument})
+		}
+	}
+	if len(lines) < 6 {
+		t.Errorf("%s completes only %q", build.Name, lines)
+	}
+	for _, line := range lines {
+		got := ask(t, build, dir, line...)
+		found := identifiers.FindAllString(got.stdout, -1)
+		if got.code != 0 || len(found) == 0 {
+			t.Errorf("bootstrap %s of %s does not print its text: %s", strings.Join(line, " "), build.Name, got.firstLine())
+		}
+		seen.note("bootstrap "+strings.Join(line, " "), found...)
+	}
+	return seen
 }

@@ -92,7 +92,10 @@ var fixed = []string{"data.dir", "lib.dir", "adapter.config", "adapterConfigUrl"
 // any, and compares what the plugins are told: their settings, with defaults, other spellings and paths resolved.
 func TestProperties(t *testing.T) {
 	t.Parallel()
-	old, current := released.Old(t), released.Current(t)
+	released.Each(t, properties)
+}
+
+func properties(t *testing.T, old, current released.Build) {
 	lib, values := recorder.Lib(t, old), collect(t, old).values
 	accepted := 0
 	for i := 0; ; i++ {
@@ -195,7 +198,10 @@ func without(lines, others []string) []string {
 // TestWeaveFiles: each weave file that the released version accepts weaves the same joinpoints.
 func TestWeaveFiles(t *testing.T) {
 	t.Parallel()
-	old, current := released.Old(t), released.Current(t)
+	released.Each(t, weaveFiles)
+}
+
+func weaveFiles(t *testing.T, old, current released.Build) {
 	lib, accepted := recorder.Lib(t, old), 0
 	for _, weave := range collect(t, old).weaves {
 		dir := folder(t, map[string]string{
@@ -226,7 +232,10 @@ func TestWeaveFiles(t *testing.T) {
 // TestAdapterFiles: each adapter file that the released version accepts is accepted.
 func TestAdapterFiles(t *testing.T) {
 	t.Parallel()
-	old, current := released.Old(t), released.Current(t)
+	released.Each(t, adapterFiles)
+}
+
+func adapterFiles(t *testing.T, old, current released.Build) {
 	lib, accepted := recorder.Lib(t, old), 0
 	for _, adapter := range collect(t, old).adapters {
 		dir := folder(t, map[string]string{"config/bootstrap.properties": "", "config/adapter.yaml": adapter})
@@ -247,7 +256,10 @@ func TestAdapterFiles(t *testing.T) {
 // TestEhcacheFiles: each ehcache.xml that the released version accepts is accepted.
 func TestEhcacheFiles(t *testing.T) {
 	t.Parallel()
-	old, current := released.Old(t), released.Current(t)
+	released.Each(t, ehcacheFiles)
+}
+
+func ehcacheFiles(t *testing.T, old, current released.Build) {
 	accepted := 0
 	for _, file := range collect(t, old).ehcaches {
 		dir := folder(t, map[string]string{

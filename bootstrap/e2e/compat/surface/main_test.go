@@ -1,6 +1,6 @@
-// Package surface_test compares what programs and people use of a node with the released version: commands, flags, exit codes, the
-// keys of JSON answers, HTTP routes, metrics, log lines, and what configuration files mean. What is expected is never written
-// down here: the released binaries are asked, and the new ones must answer the same. What is new may be there in addition.
+// Package surface_test compares the interfaces of a node with those of each release: commands, flags, exit codes, JSON, HTTP routes,
+// metrics, log lines, configuration files and packages. No expectation is written down here: the released binaries are run, and the
+// working tree must give the same results. Additions are allowed.
 package surface_test
 
 import (
@@ -8,9 +8,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,7 +21,7 @@ import (
 )
 
 // patience bounds every wait. It is no expectation of how long anything takes.
-const patience = 60 * time.Second
+const patience = 3 * time.Minute
 
 // answer is what a run of a binary came to.
 type answer struct {
@@ -34,6 +36,7 @@ func ask(tb testing.TB, build released.Build, dir string, args ...string) answer
 	defer cancel()
 	cmd := exec.CommandContext(ctx, build.Bootstrap, args...)
 	cmd.Dir, cmd.WaitDelay = dir, time.Second
+	cmd.Env = append(os.Environ(), "KUBERNETES_SERVICE_HOST=") // pod-label must not find a real cluster
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	err := cmd.Run()
@@ -61,4 +64,34 @@ func folder(tb testing.TB, files map[string]string) string {
 func (a answer) firstLine() string {
 	line, _, _ := strings.Cut(strings.TrimSpace(a.stderr+a.stdout), "\n")
 	return fmt.Sprintf("exit code %d: %s", a.code, line)
+}
+
+func read(tb testing.TB, path ...string) string {
+	tb.Helper()
+	text, err := os.ReadFile(filepath.Join(path...))
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return string(text)
+}
+
+// observations are what a build has shown, by where it was seen: in the answer of a command, at a route, in a package.
+type observations map[string][]string
+
+func (o observations) note(where string, items ...string) { o[where] = append(o[where], items...) }
+
+// compare reports everything that a release has shown and the working tree has not.
+func compare(tb testing.TB, old released.Build, want, got observations) {
+	tb.Helper()
+	for _, where := range slices.Sorted(maps.Keys(want)) {
+		if len(want[where]) > 0 && len(got[where]) == 0 {
+			tb.Errorf("%s: there is a result from %s, but none from the working tree", where, old.Name)
+			continue
+		}
+		for _, item := range slices.Compact(slices.Sorted(slices.Values(want[where]))) {
+			if !slices.Contains(got[where], item) && !intended(where, item) {
+				tb.Errorf("%s: %s has %q, but the working tree does not", where, old.Name, item)
+			}
+		}
+	}
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -16,6 +16,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/e2e/cluster"
 	"github.com/understudy-ha/understudy/bootstrap/e2e/compat/released"
+	"github.com/understudy-ha/understudy/bootstrap/e2e/compat/shape"
 	"github.com/understudy-ha/understudy/internal/freeport"
 )
 
@@ -42,24 +43,37 @@ const tourAdapter = `adapter:
           producer: {fs: {directory: DIR/out, journal: data/journal.log}}
 `
 
-// tour is a cluster of two nodes of one build, and what was seen there, by where: a command, a route, the metrics, the log.
+// tourTests are for the command test. One of them fails, so that the answer has every field.
+const tourTests = `adapter:
+  id: tested
+  channels:
+    - workflows:
+        - consumer: {fs: {directory: in}}
+          services: [{mapping: root = content().uppercase()}]
+          producer: {fs: {directory: out}}
+tests:
+  - {name: passes, input_batch: [{content: a}], output_batches: [[{content_equals: A}]]}
+  - {name: fails, input_batch: [{content: a}], output_batches: [[{content_equals: B}]]}
+`
+
+// tour is a cluster of two nodes of one build, and what was observed there.
 type tour struct {
 	*cluster.Cluster
 	build released.Build
-	seen  map[string][]string
+	observations
 	// http and metrics are the addresses of each node's probes and metrics.
 	http, metrics map[*cluster.Node]string
 }
 
-// newTour starts the cluster. Clusters with the same ports hear each other, and have to leave each other alone.
-func newTour(t *testing.T, build released.Build, ports map[string]string) *tour {
+// newTour starts the cluster with additional properties.
+func newTour(t *testing.T, build released.Build, more map[string]string) *tour {
 	t.Helper()
-	dir := t.TempDir()
+	dir := folder(t, map[string]string{"tests.yaml": tourTests})
+	settings := map[string]string{"failover.members": "2", "log.level": "trace"}
+	maps.Copy(settings, more)
 	c, err := cluster.New(cluster.Options{
 		Nodes: 2, Dir: dir, Binaries: build.Binaries, Adapter: strings.ReplaceAll(tourAdapter, "DIR", filepath.ToSlash(dir)),
-		Properties: map[string]string{
-			"failover.members": "2", "log.level": "trace", "failover.port": ports["failover.port"], "cachesync.port": ports["cachesync.port"],
-		},
+		Properties: settings,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -74,7 +88,7 @@ func newTour(t *testing.T, build released.Build, ports map[string]string) *tour 
 			}
 		}
 	})
-	tour := &tour{Cluster: c, build: build, seen: map[string][]string{}, http: map[*cluster.Node]string{}, metrics: map[*cluster.Node]string{}}
+	tour := &tour{Cluster: c, build: build, observations: observations{}, http: map[*cluster.Node]string{}, metrics: map[*cluster.Node]string{}}
 	for _, folder := range []string{"failing", "slow"} {
 		if err := os.Mkdir(filepath.Join(dir, folder), 0o755); err != nil {
 			t.Fatal(err)
@@ -101,8 +115,6 @@ func loud(node *cluster.Node) string {
 	return strings.Join(lines, "\n")
 }
 
-func (c *tour) note(where string, items ...string) { c.seen[where] = append(c.seen[where], items...) }
-
 // command runs a subcommand in a node's folder and notes its exit code and the shape of its answer. Words in capitals are replaced
 // by what they stand for.
 func (c *tour) command(t *testing.T, node *cluster.Node, role, line string, stand map[string]string) {
@@ -115,13 +127,16 @@ func (c *tour) command(t *testing.T, node *cluster.Node, role, line string, stan
 	}
 	got := ask(t, c.build, node.Dir, append(words, "-o", "json")...)
 	where := fmt.Sprintf("bootstrap %s -o json, on the %s", line, role)
+	if got.code == 2 && strings.Contains(got.stderr, "unknown command") {
+		return // a later release has added it
+	}
 	c.note(where, fmt.Sprintf("exit code %d", got.code))
 	if got.code != 0 {
 		t.Logf("%s: %s: %s", c.build.Dist, where, got.firstLine())
 	}
 	// What stands there is the same each time where nothing is under way.
 	steady := slices.Contains([]string{"status", "aspects", "plugins", "workflow list"}, line)
-	c.note(where, shape(t, where, got.stdout, steady)...)
+	c.note(where, shape.Of(t, where, got.stdout, steady)...)
 }
 
 // until polls until a node's answer to a command has what is looked for, and returns the first group.
@@ -155,35 +170,45 @@ func (c *tour) settled(t *testing.T) (master, standby *cluster.Node) {
 	return master, standby
 }
 
-// get asks over HTTP, and returns the status code and the text.
-func get(t *testing.T, url string) (int, string) {
+// twice makes read-only observations twice, further apart than a stall lasts. A node leaves out of its answer what a stalled plugin or
+// peer has not sent in time, and adds warnings. So a release is held to have shown only what both rounds have, and the working tree to
+// have shown what either has.
+func (c *tour) twice(t *testing.T, observe func()) {
 	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
-	if err != nil {
-		t.Fatal(err)
+	all, first, second := c.observations, observations{}, observations{}
+	defer func() { c.observations = all }()
+	c.observations = first
+	observe()
+	time.Sleep(2 * time.Second)
+	c.observations = second
+	observe()
+	if c.build.Name == released.Current(t).Name {
+		for _, round := range []observations{first, second} {
+			for where, items := range round {
+				all.note(where, items...)
+			}
+		}
+		return
 	}
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		t.Fatal(err)
+	for where, items := range first {
+		all.note(where, slices.DeleteFunc(items, func(item string) bool { return !slices.Contains(second[where], item) })...)
 	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return response.StatusCode, string(text)
 }
 
-// routes notes how each path of the released version's probes answers.
-func (c *tour) routes(t *testing.T, node *cluster.Node, role string, paths []string) {
+// fill gives each workflow a message. It returns the nodes, and the values of the placeholders in commands and requests.
+func (c *tour) fill(t *testing.T) (master, standby *cluster.Node, stand map[string]string) {
 	t.Helper()
-	for _, path := range paths {
-		code, text := get(t, "http://"+c.http[node]+path)
-		where := fmt.Sprintf("GET %s of management.listen, on the %s", path, role)
-		c.note(where, fmt.Sprintf("status %d", code))
-		if code != http.StatusNotFound {
-			c.note(where, shape(t, where, text, true)...)
+	master, standby = c.settled(t)
+	for _, name := range []string{"in", "failing", "slow"} {
+		if err := c.FeedTo(filepath.Join(c.Dir, name), "file-"+name, []byte("hello")); err != nil {
+			t.Fatal(err)
 		}
+	}
+	c.until(t, master, "status", `"produced": "(1)"`)
+	return master, standby, map[string]string{
+		"FAILED":  c.until(t, master, "failed list", `"messageId": "([^"]+)"`),
+		"FLIGHT":  c.until(t, master, "inflight list", `"messageId": "([^"]+)"[^}]*"workflow": "slow"`),
+		"STANDBY": standby.ID, "MASTER": master.ID,
 	}
 }
 
@@ -196,7 +221,7 @@ var (
 // scrape notes the metrics: their names with their labels, and their types.
 func (c *tour) scrape(t *testing.T, node *cluster.Node, role string) {
 	t.Helper()
-	_, text := get(t, "http://"+c.metrics[node]+"/metrics")
+	text := request(t, http.DefaultClient, http.MethodGet, "http://"+c.metrics[node]+"/metrics", "", "").body
 	where := "the metrics of a " + role
 	c.note(where, kind.FindAllString(text, -1)...)
 	for _, match := range sample.FindAllStringSubmatch(text, -1) {
@@ -223,7 +248,7 @@ func eventually(t *testing.T, what string, try func() error) {
 		}
 		select {
 		case <-ctx.Done():
-			t.Fatalf("waited %v until %s: %v", patience, what, err)
+			t.Fatalf("timed out after %v waiting until %s: %v", patience, what, err)
 		case <-ticker.C:
 		}
 	}

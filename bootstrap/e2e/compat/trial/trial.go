@@ -1,17 +1,16 @@
-// Package trial runs a cluster whose nodes have different versions in a test, and counts what comes out. Every wait ends when what
-// it waits for has happened, and says which promise was broken if it does not.
+// Package trial runs a cluster whose nodes have different versions, and counts the messages that come out.
+//
+// A failure that must never be retried has "lost", "duplicate" or "two masters" in its text. That includes a wait for a message that
+// times out. Other waits report "timed out" and the promise that they were waiting for.
 package trial
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/understudy-ha/understudy/bootstrap/e2e/cluster"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	failoverv1 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
 )
 
@@ -29,6 +29,10 @@ const patience = 3 * time.Minute
 type Trial struct {
 	*cluster.Cluster
 	t testing.TB
+	// exclusive is set if the election promises one master at any time. Without a quorum or servers, a stall can cause two for a moment.
+	exclusive bool
+	// sharedMirror is set if the mirror is on NATS servers, so that no standby has to be in sync.
+	sharedMirror bool
 	// Want is the SHA-256 of each file that was fed, by its name.
 	Want map[string]string
 }
@@ -73,7 +77,11 @@ func New(t testing.TB, options cluster.Options) *Trial {
 			}
 		}
 	})
-	return &Trial{Cluster: c, t: t, Want: map[string]string{}}
+	return &Trial{
+		Cluster: c, t: t, Want: map[string]string{},
+		exclusive:    options.Election != "" || options.Properties["failover.members"] != "",
+		sharedMirror: options.Properties["nats.mirror"] == "true",
+	}
 }
 
 // Within is a context for one wait.
@@ -83,33 +91,113 @@ func (r *Trial) Within() context.Context {
 	return ctx
 }
 
-// Eventually asks until there is nothing to complain about. Promise says what should happen, as a sentence.
+// Eventually polls until try returns nil. promise is a sentence that describes what should happen.
 func (r *Trial) Eventually(promise string, try func() error) {
 	r.t.Helper()
 	ctx := r.Within()
-	ticker := time.NewTicker(50 * time.Millisecond)
-	defer ticker.Stop()
-	for {
+	// Some polls start processes, so a long wait polls less often.
+	for pause := 50 * time.Millisecond; ; pause = min(pause*9/8, time.Second) {
 		err := try()
 		if err == nil {
 			return
 		}
 		select {
 		case <-ctx.Done():
-			r.t.Fatalf("broken promise: %s\nafter %v: %v", promise, patience, err)
-		case <-ticker.C:
+			r.t.Fatalf("timed out after %v waiting until %s: %v", patience, promise, err)
+		case <-time.After(pause):
 		}
 	}
 }
 
-// Settled waits until one node leads, and works, and all others that run mirror it, and returns it.
-func (r *Trial) Settled(promise string) *cluster.Node {
+// Delivered is Eventually for messages: if they do not arrive, they are reported as lost.
+func (r *Trial) Delivered(promise string, try func() error) {
 	r.t.Helper()
-	master, err := r.Cluster.Settled(r.Within())
-	if err != nil {
-		r.t.Fatalf("broken promise: %s\n%v", promise, err)
-	}
+	r.Eventually(promise, func() error {
+		if err := try(); err != nil {
+			return fmt.Errorf("messages are lost or stuck: %w", err)
+		}
+		return nil
+	})
+}
+
+// Settled waits until one node is the working master and all other running nodes follow it in sync. It returns the master.
+func (r *Trial) Settled(promise string) (master *cluster.Node) {
+	r.t.Helper()
+	r.Eventually(promise, func() (err error) {
+		master, err = r.settled()
+		return err
+	})
 	return master
+}
+
+func (r *Trial) settled() (master *cluster.Node, _ error) {
+	r.t.Helper()
+	var leading *controlv1.StatusResponse
+	var follows []string
+	for _, node := range r.Nodes {
+		if !node.Running() {
+			continue
+		}
+		status, err := r.status(node)
+		switch {
+		case err != nil:
+			return nil, err
+		case !cluster.Leads(status):
+			follows = append(follows, status.GetMasterId())
+		case master == nil:
+			master, leading = node, status
+		default:
+			err := fmt.Errorf("two masters: %s in term %v and %s in term %v", master.ID, leading.GetTerm(), node.ID, status.GetTerm())
+			// The nodes are asked one after the other. Only if the first one is still in its term have both led at the same time.
+			if again, _ := r.status(master); r.exclusive && cluster.Leads(again) && proto.Equal(again.GetTerm(), leading.GetTerm()) {
+				r.t.Fatal(err)
+			}
+			return nil, err
+		}
+	}
+	inSync := int(leading.GetMirror().GetState().GetInSyncStandbys())
+	switch {
+	case master == nil:
+		return nil, errors.New("there is no master")
+	case leading.GetPhase() != "running":
+		return nil, fmt.Errorf("%s is in the phase %s", master.ID, leading.GetPhase())
+	case slices.ContainsFunc(follows, func(id string) bool { return id != master.ID }):
+		return nil, fmt.Errorf("%s is master, but the standbys follow %q", master.ID, follows)
+	case !r.sharedMirror && inSync != len(follows):
+		return nil, fmt.Errorf("%s has %d of %d standbys in sync", master.ID, inSync, len(follows))
+	}
+	return master, nil
+}
+
+// Command runs a subcommand on a node and returns its output. The test ends if the command fails.
+func (r *Trial) Command(node *cluster.Node, args ...string) string {
+	r.t.Helper()
+	out, err := node.Command(r.Within(), args...)
+	if err != nil {
+		r.t.Fatal(out, err)
+	}
+	return out
+}
+
+// status asks the control socket directly: starting the command for every poll would take most of a test's processor time.
+func (r *Trial) status(node *cluster.Node) (*controlv1.StatusResponse, error) {
+	control, err := node.Control()
+	if err != nil {
+		return nil, err
+	}
+	defer control.Close()
+	return control.Status(r.Within())
+}
+
+// Status returns the status of a node.
+func (r *Trial) Status(node *cluster.Node) *controlv1.StatusResponse {
+	r.t.Helper()
+	var status *controlv1.StatusResponse
+	r.Eventually(node.ID+" reports its status", func() (err error) {
+		status, err = r.status(node)
+		return err
+	})
+	return status
 }
 
 // Start starts all nodes that do not run, and waits until they answer.
@@ -135,9 +223,9 @@ func (r *Trial) StartWith(node *cluster.Node, binaries cluster.Binaries) {
 func (r *Trial) answers(node *cluster.Node) {
 	r.t.Helper()
 	r.Eventually(node.ID+" starts", func() error {
-		_, err := node.Status(r.t.Context())
+		_, err := r.status(node)
 		if !node.Running() {
-			r.t.Fatalf("broken promise: %s starts on what is there; it has ended, see its log below", node.ID)
+			r.t.Fatalf("broken promise: %s starts with the existing data; it has exited, see its log below", node.ID)
 		}
 		return err
 	})
@@ -166,7 +254,7 @@ func (r *Trial) Replace(promise string, node *cluster.Node, binaries cluster.Bin
 func (r *Trial) HandOver(promise string, to *cluster.Node) {
 	r.t.Helper()
 	r.Eventually(to.ID+" is a standby, and may lead", func() error {
-		status, err := to.Status(r.t.Context())
+		status, err := r.status(to)
 		if err != nil || cluster.Leads(status) {
 			return err
 		}
@@ -192,7 +280,7 @@ func (r *Trial) Crash(promise string, node *cluster.Node) (next *cluster.Node) {
 	node.Kill()
 	r.Eventually(promise, func() error {
 		for _, other := range r.Others(node) {
-			if status, err := other.Status(r.t.Context()); err != nil {
+			if status, err := r.status(other); err != nil {
 				return err
 			} else if cluster.Leads(status) {
 				next = other
@@ -209,11 +297,7 @@ func (r *Trial) CrashAll() {
 	r.t.Helper()
 	var pids []int
 	for _, node := range r.Nodes {
-		status, err := node.Status(r.Within())
-		if err != nil {
-			r.t.Fatal(err)
-		}
-		for _, plugin := range status.GetPlugins() {
+		for _, plugin := range r.Status(node).GetPlugins() {
 			pids = append(pids, int(plugin.GetPid()))
 		}
 	}
@@ -246,74 +330,4 @@ func Ask(node *cluster.Node, answer proto.Message, args ...string) error {
 		return fmt.Errorf("%v: %w in %s", args, err, out)
 	}
 	return nil
-}
-
-// Content is that of a file with this name.
-func Content(name string) string { return "content of " + name }
-
-// Digest is the SHA-256 of that, in hex.
-func Digest(name string) string {
-	sum := sha256.Sum256([]byte(Content(name)))
-	return hex.EncodeToString(sum[:])
-}
-
-// Feed puts a file into the in folder and notes what must come of it.
-func (r *Trial) Feed(name string) error {
-	r.Want[name] = Digest(name)
-	return r.Cluster.Feed(name, []byte(Content(name)))
-}
-
-// Flow feeds a file every now and then until the function that it returns is called. Want belongs to it until then.
-func (r *Trial) Flow(every time.Duration) (end func()) {
-	ctx, cancel := context.WithCancel(r.t.Context())
-	var loop sync.WaitGroup
-	loop.Go(func() {
-		ticker := time.NewTicker(every)
-		defer ticker.Stop()
-		for i := 0; ctx.Err() == nil; i++ {
-			if err := r.Feed(fmt.Sprintf("flow-%06d", i)); err != nil {
-				r.t.Error(err)
-				return
-			}
-			select {
-			case <-ctx.Done():
-			case <-ticker.C:
-			}
-		}
-	})
-	end = func() { cancel(); loop.Wait() }
-	r.t.Cleanup(end)
-	return end
-}
-
-// Finish waits until the in folder is empty, stops all nodes, and checks that each file that was fed came out right, and once.
-func (r *Trial) Finish(promise string) cluster.Result {
-	r.t.Helper()
-	r.Eventually(promise+" (the in folder is emptied)", func() error {
-		waiting, err := r.Waiting()
-		if err == nil && waiting > 0 {
-			err = fmt.Errorf("%d files wait", waiting)
-		}
-		return err
-	})
-	if err := r.Stop(r.Within()); err != nil {
-		r.t.Error(err)
-	}
-	result, err := r.Verify(r.Want)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	r.Counted(promise, result)
-	return result
-}
-
-// Counted reports what a count has found wrong.
-func (r *Trial) Counted(promise string, result cluster.Result) {
-	r.t.Helper()
-	r.t.Logf("messages=%d lost=%d twice=%d terms=%v", result.Messages, result.Lost, result.Duplicated, result.Terms)
-	if len(result.Faults) == 0 {
-		return
-	}
-	r.t.Errorf("broken promise: %s: messages=%d lost=%d twice=%d\n%s", promise, result.Messages, result.Lost, result.Duplicated,
-		strings.Join(result.Faults[:min(20, len(result.Faults))], "\n"))
 }
