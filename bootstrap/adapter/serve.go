@@ -83,12 +83,12 @@ func (l *loop) serve(m *message, s *serviceStep) error {
 		}
 		return nil // done is all that the mirror needs to know
 	}
-	now, err := l.takeSnapshot(m)
+	now, err := l.stepSnapshot(m)
 	if err != nil {
 		return &stepError{step: s.id, err: err, needsRewind: true}
 	}
 	if !l.run.Unmirrored {
-		if err := l.mirrorStep(m, s, now.encoded); err != nil {
+		if err := l.mirrorSnapshot(m, s, now); err != nil {
 			return err
 		}
 		if len(m.diverted) > 0 && !m.mirrorBehind {

@@ -209,6 +209,7 @@ func TestInputsDoNotMisread(t *testing.T) {
 		{"codec: gzip/lines", "", lines, []string{inUTF8, inANSI}},
 		{"codec: 'csv:;'", "", charset.BOM + "\"name\";n\nMüller;1\n", []string{`{"n":"1","name":"Müller"}`}},
 		{"scanner: {re_match: {pattern: '[ab]'}}", "", charset.BOM + "a1b2", []string{"a1", "b2"}},
+		{"codec: gzip/all-bytes", "", lines, []string{lines}},
 		{"scanner: {to_the_end: {}}", "", lines, []string{lines}},
 		{"scanner: {json_documents: {}}", "", lines + surrogate + " 9007199254740993", []string{inUTF8, refused + inANSI, refused + surrogate, "9007199254740993"}},
 		{"scanner: {json_array: {}}", "", charset.BOM + "[" + inUTF8 + ", " + inANSI + "]", []string{inUTF8, refused + inANSI}},

@@ -127,7 +127,7 @@ var mappingSamples = map[string][]string{
 	"format_yaml":                 {`this.format_yaml()`},
 	"from":                        {`json("n").from(0)`},
 	"from_all":                    {`json("n").from_all()`},
-	"infer_schema":                {`{"n": 1, "t": this.text}.infer_schema()`},
+	"infer_schema":                {`{"t": this.text}.infer_schema()`},
 	"lowercase":                   {`this.text.lowercase()`},
 	"map":                         {`this.object.map(this.a)`},
 	"merge":                       {`{"a": {"b": [1]}}.merge(this.object)`, `[1, 2, 3].slice(0, 1).merge(this.n)`, `this.object.merge({"d": {"b": [1]}}).merge({"d": this.object.a})`},

@@ -15,6 +15,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/httpserver"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
@@ -42,6 +43,9 @@ func ParseIdentity(source document.Source, node *yaml.Node) (*Identity, error) {
 // on the bytes that parsing replaces: two messages could get the same one.
 func (i *Identity) evaluate(m *service.Message) (*service.Message, error) {
 	odd := message.PrepareJSON(m)
+	if _, tooLarge := errors.AsType[*budget.LimitError](odd); tooLarge {
+		return message.Query(m, i.query)
+	}
 	result, err := m.BloblangQuery(i.query)
 	if odd == nil || err != nil || result == nil || !m.HasStructured() {
 		return result, err

@@ -58,10 +58,10 @@ func withScanner(options *yaml.Node) *yaml.Node {
 	return out
 }
 
-// scannerOf returns the scanner for a codec that reads text, or nil. limit is the size of the largest message.
+// scannerOf returns the scanner for a codec, or nil. limit is the size of the largest message.
 func scannerOf(codec string, limit *yaml.Node) *yaml.Node {
-	if codec == "csv-gzip" {
-		codec = "gzip/csv"
+	if codec == "csv-gzip" || codec == "tar-gzip" {
+		codec = "gzip/" + strings.TrimSuffix(codec, "-gzip")
 	}
 	if first, rest, chained := strings.Cut(codec, "/"); chained {
 		inner := scannerOf(rest, limit)
@@ -77,6 +77,10 @@ func scannerOf(codec string, limit *yaml.Node) *yaml.Node {
 	name, argument, hasArgument := strings.Cut(codec, ":")
 	switch {
 	case hasArgument && argument == "":
+	case codec == "all-bytes":
+		return mapping("to_the_end", mapping())
+	case codec == "tar":
+		return mapping("tar", mapping())
 	case codec == "lines":
 		return mapping("lines", mapping("max_buffer_size", limit))
 	case name == "delim" && hasArgument:

@@ -1,8 +1,6 @@
 package guard
 
 import (
-	"bytes"
-	"encoding/json"
 	"io/fs"
 	"regexp"
 	"strings"
@@ -11,7 +9,6 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/charset"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
@@ -29,19 +26,12 @@ type expression struct {
 // wouldParse reports whether an expression would use a part that PrepareJSON has refused as JSON. It runs the expressions on a copy: whether
 // a mapping parses the content can depend on its conditions, and has to be known before the component sends anything.
 func (g *Guard) wouldParse(m *service.Message) bool {
-	content, _ := m.AsBytes() // PrepareJSON has read it
-	body := bytes.TrimPrefix(content, []byte(charset.BOM))
-	parses := json.Valid(body)
-	if !parses { // UTF-16: a failed attempt to parse it would leave no trace
-		body = []byte("{}")
-	}
 	for _, e := range g.expressions {
 		e.once.Do(func() { e.parse(g.files) })
+		trial, parses := message.Trial(m)
 		if e.trial == nil || e.mutates && parses {
 			return true
 		}
-		trial := m.Copy()
-		trial.SetBytes(body)
 		result, _ := trial.BloblangQuery(e.trial) // the component reports the errors of its mapping
 		if e.reads && trial.HasStructured() || e.mutates && (result == nil || !result.HasBytes()) {
 			return true

@@ -12,8 +12,10 @@
 package guard
 
 import (
+	"cmp"
 	"context"
 	"io/fs"
+	"slices"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
@@ -41,6 +43,9 @@ type Processor interface {
 
 // Run runs a processor. The parts that it must not get come back failed and unchanged, in their places among the results.
 func (g *Guard) Run(ctx context.Context, p Processor, given service.MessageBatch) ([]service.MessageBatch, error) {
+	if len(given) > chunkSize && g.perPart && !g.wholeBatch {
+		return g.runInChunks(ctx, p, given)
+	}
 	refused := g.refusals(given)
 	if len(refused) == 0 {
 		return g.run(ctx, p, given)
@@ -63,6 +68,33 @@ func (g *Guard) Run(ctx context.Context, p Processor, given service.MessageBatch
 	}
 	results[0] = g.merge(results[0], given, refused)
 	return results, nil
+}
+
+// chunkSize is how many parts are parsed at one time. Parsed JSON takes about ten times as much memory as its text.
+const chunkSize = 4096
+
+// runInChunks is Run for a large batch. Neither the given parts nor the results stay parsed.
+func (g *Guard) runInChunks(ctx context.Context, p Processor, given service.MessageBatch) ([]service.MessageBatch, error) {
+	all := make(service.MessageBatch, 0, len(given))
+	for chunk := range slices.Chunk(given, chunkSize) {
+		if g.copies {
+			chunk = chunk.Copy()
+		}
+		results, err := g.Run(ctx, p, chunk)
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		for _, batch := range results {
+			for _, m := range batch {
+				message.Compact(m)
+			}
+			all = append(all, batch...)
+		}
+	}
+	if len(all) == 0 {
+		return nil, nil
+	}
+	return []service.MessageBatch{all}, nil
 }
 
 // indexKey is the key of the index that a part had before refused parts were taken out.
@@ -177,11 +209,11 @@ func (g *Guard) run(ctx context.Context, p Processor, given service.MessageBatch
 	for _, batch := range results {
 		for i, m := range batch {
 			message.ExplainEncoding(m)
-			if g.sharesConstants && m.HasStructured() && !m.HasBytes() {
+			reason := message.CheckPart(m)
+			if reason == nil && g.sharesConstants && m.HasStructured() && !m.HasBytes() {
 				content, _ := m.AsStructured() // it is structured
 				m.SetStructuredMut(message.Clone(content))
 			}
-			reason := message.CheckPart(m)
 			if reason == nil && rounded != nil && m.GetError() == nil {
 				reason = rounded.check(m, i, aligned)
 			}

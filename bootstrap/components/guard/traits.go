@@ -19,6 +19,8 @@ type traits struct {
 	expressions []*expression
 	// wholeBatch says that the result for one part may depend on the other parts.
 	wholeBatch bool
+	// perPart says that the component does not care which parts are in one batch, unless wholeBatch is set.
+	perPart bool
 	// copies and overwrites say that the component makes at most one result of each part, in their order: a new part, or the same one.
 	copies, overwrites bool
 	rounds             rounding
@@ -37,6 +39,7 @@ func ForProcessor(node *yaml.Node, files fs.FS) *Guard {
 // addProcessor adds the traits of a processor. The list is that of Benthos v4.60.0; TestEveryServiceHasASample reports a new processor.
 func (t *traits) addProcessor(node *yaml.Node) {
 	kind, options := typeOf(node)
+	t.perPart = slices.Contains([]string{"mapping", "bloblang", "mutation", "jq", "jmespath", "json_schema", "grok", "parse_log"}, kind)
 	switch kind {
 	case "mapping", "bloblang":
 		t.copies = true

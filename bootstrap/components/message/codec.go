@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/internal/redact"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
@@ -41,14 +42,14 @@ func marshalPart(message *service.Message, forms adapter.Forms) (*mirrorv1.Paylo
 	}
 	part := &mirrorv1.PayloadPart{Content: content, Types: typesOf(message, forms)}
 	if failure := message.GetError(); failure != nil {
-		part.Failed, part.Error = true, []byte(failure.Error())
+		part.Failed, part.Error = true, []byte(redact.ErrorText(failure))
 	}
 	if at, ok := message.Context().Value(placeKey{}).(place); ok {
 		part.Place, part.Places = uint32(at.index+1), uint32(at.total)
 	}
 	err = message.MetaWalkMut(func(key string, value any) error {
 		part.Meta = append(part.Meta, marshalMeta(message, key, value))
-		return nil
+		return checkContainer(value)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("metadata: %w", err)
@@ -57,7 +58,7 @@ func marshalPart(message *service.Message, forms adapter.Forms) (*mirrorv1.Paylo
 	return part, nil
 }
 
-// marshalMeta writes a value that JSON cannot hold, say NaN, as text.
+// marshalMeta writes a NaN or an infinity as text.
 func marshalMeta(message *service.Message, key string, value any) *mirrorv1.PayloadMeta {
 	meta := &mirrorv1.PayloadMeta{Key: []byte(key), Kind: mirrorv1.PayloadMetaKind_PAYLOAD_META_KIND_TEXT}
 	switch value := value.(type) {
@@ -85,12 +86,13 @@ func (Codec) Unmarshal(data []byte) ([]adapter.Batch, error) {
 	batches := make([]adapter.Batch, 0, len(payload.GetBatches()))
 	for _, batch := range payload.GetBatches() {
 		messages := make(service.MessageBatch, 0, len(batch.GetParts()))
-		for _, part := range batch.GetParts() {
+		for i, part := range batch.GetParts() {
 			message, err := unmarshalPart(part)
 			if err != nil {
 				return nil, fmt.Errorf("unmarshal: %w", err)
 			}
-			messages = append(messages, message)
+			messages, batch.Parts[i] = append(messages, message), nil // the decoded part is larger than the message
+			shareMeta(messages, i)
 		}
 		batches = append(batches, NewBatch(messages))
 	}

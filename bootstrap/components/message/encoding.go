@@ -14,8 +14,8 @@ import (
 )
 
 // PrepareJSON gets a part ready for a component that may parse it as JSON. JSON after a byte order mark is parsed now. The result is an
-// error if the content is JSON in another encoding than UTF-8, or has a lone surrogate: the component must not parse that. All other
-// content, binary or not, gives nil.
+// error if the content is JSON in another encoding than UTF-8, has a lone surrogate, or would need too much memory: the component must not
+// parse that. All other content, binary or not, gives nil.
 func PrepareJSON(m *service.Message) error {
 	if !m.HasBytes() {
 		return nil
@@ -25,6 +25,11 @@ func PrepareJSON(m *service.Message) error {
 	first := firstASCII(body)
 	if first != '{' && first != '[' && first != '"' && len(body) == len(content) {
 		return nil
+	}
+	if !m.HasStructured() {
+		if err := CheckParsedSize(body); err != nil {
+			return err
+		}
 	}
 	_, err := charset.JSON(content)
 	switch {
@@ -48,26 +53,30 @@ func firstASCII(text []byte) byte {
 	return 0
 }
 
-// Query is BloblangQuery that accepts a byte order mark, and fails if the mapping has read JSON that parsing changes.
+// Query is BloblangQuery that accepts a byte order mark, and fails if the mapping reads JSON that PrepareJSON refuses. The mapping may run
+// twice for such content.
 func Query(m *service.Message, mapping *bloblang.Executor) (*service.Message, error) {
-	odd := PrepareJSON(m)
-	if odd == nil {
-		return m.BloblangQuery(mapping)
+	if odd := PrepareJSON(m); odd != nil {
+		trial, _ := Trial(m)
+		if _, _ = trial.BloblangQuery(mapping); trial.HasStructured() { // other errors show below
+			return nil, odd
+		}
 	}
-	unparsed := Unparsed(m)
-	result, err := unparsed.BloblangQuery(mapping)
-	if err != nil || unparsed.HasStructured() {
-		return nil, odd
-	}
-	return result, nil
+	return m.BloblangQuery(mapping)
 }
 
-// Unparsed returns a copy of a part that has only its bytes, so that HasStructured shows whether something has parsed it since.
-func Unparsed(m *service.Message) *service.Message {
-	out := m.Copy()
-	content, _ := out.AsBytes() // Benthos never returns an error
-	out.SetBytes(content)
-	return out
+// Trial returns an unparsed copy of a part that PrepareJSON has refused, so that HasStructured shows whether a mapping has parsed it.
+// Content that is too large, or that would fail to parse and so leave no trace, is replaced by an empty object. parses says whether Benthos
+// would parse the part itself.
+func Trial(m *service.Message) (trial *service.Message, parses bool) {
+	content, _ := m.AsBytes() // Benthos never returns an error
+	body := bytes.TrimPrefix(content, []byte(charset.BOM))
+	if parses = json.Valid(body); !parses || CheckParsedSize(body) != nil {
+		body = []byte("{}")
+	}
+	trial = m.Copy()
+	trial.SetBytes(body)
+	return trial, parses
 }
 
 // ExplainEncoding adds to the error of a failed part that its content is not UTF-8, which may be the cause.

@@ -41,28 +41,31 @@ func init() {
 
 	formatJSON := spec().Param(bloblang.NewStringParam("indent").Default("    ")).
 		Param(bloblang.NewBoolParam("no_indent").Default(false)).Param(bloblang.NewBoolParam("escape_html").Default(true))
-	clone := func(v any) (any, error) { return Clone(v), nil }
+	ofTarget := func(method bloblang.Method) func(any, []any) (any, error) {
+		return func(target any, _ []any) (any, error) { return method(target) }
+	}
+	clone := func(v any, _ []any) (any, error) { return Clone(v), nil }
 	for _, m := range []struct {
 		name, arguments string
 		spec            *bloblang.PluginSpec
 		// prepare checks the target, and returns what the original method gets.
-		prepare bloblang.Method
+		prepare func(target any, arguments []any) (any, error)
 	}{
-		{"format_json", "this.index(1), this.index(2), this.index(3)", formatJSON, func(v any) (any, error) { return v, CheckValue(v) }},
-		{"format_yaml", "", spec(), func(v any) (any, error) { return yamlNumbers(v), nil }},
+		{"format_json", "this.index(1), this.index(2), this.index(3)", formatJSON, checkFormatJSON},
+		{"format_yaml", "", spec(), prepareFormatYAML},
 		// These change lists and objects inside of their target, which may be a constant of the mapping that all messages share.
 		{"merge", "this.index(1)", spec().Param(bloblang.NewAnyParam("with")), clone},
 		{"assign", "this.index(1)", spec().Param(bloblang.NewAnyParam("with")), clone},
 		{"squash", "", spec(), clone},
-		{"unquote", "", spec(), mapText(func(text string) string { return text })},
-		{"parse_yaml", "", spec(), bloblang.BytesMethod(checkYAML)},
+		{"unquote", "", spec(), ofTarget(mapText(func(text string) string { return text }))},
+		{"parse_yaml", "", spec(), ofTarget(bloblang.BytesMethod(checkYAML))},
 	} {
 		original := sync.OnceValue(func() *bloblang.Executor { // lazily, for the start time of each command
 			return must(originals.Parse("root = this.index(0)." + m.name + "(" + m.arguments + ")"))
 		})
 		must(0, bloblang.RegisterMethodV2(m.name, m.spec, func(args *bloblang.ParsedParams) (bloblang.Method, error) {
 			return named(m.name, func(target any) (any, error) {
-				target, err := m.prepare(target)
+				target, err := m.prepare(target, args.AsSlice())
 				if err != nil {
 					return nil, err
 				}
@@ -176,10 +179,23 @@ func newParseJSON(args *bloblang.ParsedParams) (bloblang.Method, error) {
 	})), err
 }
 
+// checkFormatJSON takes the arguments indent, no_indent and escape_html.
+func checkFormatJSON(target any, arguments []any) (any, error) {
+	if indent, _ := arguments[0].(string); arguments[1] != true {
+		if err := CheckWrittenSize(target, len(indent)); err != nil {
+			return nil, err
+		}
+	}
+	return target, CheckValue(target)
+}
+
 // checkYAML refuses YAML of which parse_yaml would drop a document or round a number. Syntax errors are left to parse_yaml.
 func checkYAML(content []byte) (any, error) {
 	text, err := charset.Text(content)
 	if err != nil {
+		return nil, err
+	}
+	if err := CheckYAMLText(text); err != nil {
 		return nil, err
 	}
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
@@ -191,7 +207,7 @@ func checkYAML(content []byte) (any, error) {
 		var next yaml.Node
 		err := decoder.Decode(&next)
 		if errors.Is(err, io.EOF) {
-			return text, checkYAMLNumbers(&first)
+			return text, errors.Join(CheckYAMLSize(&first), checkYAMLNumbers(&first))
 		}
 		if err != nil || len(next.Content) > 0 && next.Content[0].Tag != "!!null" {
 			return nil, errors.New("there is more content after the first document; split the documents first")
@@ -213,8 +229,12 @@ func checkYAMLNumbers(node *yaml.Node) error {
 	return nil
 }
 
-// yamlNumbers returns a copy of a value in which the numbers of parsed JSON are numbers for package yaml, which would write them as
+// prepareFormatYAML returns a copy of a value in which the numbers of parsed JSON are numbers for package yaml, which would write them as
 // strings.
-func yamlNumbers(value any) any {
-	return mapNumbers(Clone(value), func(number json.Number) any { return &yaml.Node{Kind: yaml.ScalarNode, Value: string(number)} })
+func prepareFormatYAML(target any, _ []any) (any, error) {
+	const indent = 4
+	if err := CheckWrittenSize(target, indent); err != nil {
+		return nil, err
+	}
+	return mapNumbers(Clone(target), func(number json.Number) any { return &yaml.Node{Kind: yaml.ScalarNode, Value: string(number)} }), nil
 }

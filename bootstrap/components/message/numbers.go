@@ -40,6 +40,9 @@ func ParseJSON(content []byte, floats bool) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := CheckParsedSize(text); err != nil {
+		return nil, err
+	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
 	var value any

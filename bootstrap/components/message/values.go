@@ -29,7 +29,13 @@ func Structured(m *service.Message) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		if len(text) < len(content) && !m.HasStructured() {
+		if m.HasStructured() {
+			return m.AsStructured()
+		}
+		if err := CheckParsedSize(text); err != nil {
+			return nil, err
+		}
+		if len(text) < len(content) {
 			return parseAfterBOM(m, content)
 		}
 	}
@@ -62,8 +68,11 @@ func (e *valueError) Error() string {
 	return fmt.Sprintf("JSON cannot hold the value at %.200q: %s", strings.Join(path, "."), e.reason)
 }
 
-// CheckValue returns an error if a value, or one inside of it, cannot be written as JSON unchanged.
+// CheckValue returns an error if a value, or one inside of it, cannot be written as JSON unchanged, or if the JSON would be too large.
 func CheckValue(value any) error {
+	if err := CheckWrittenSize(value, 0); err != nil { // first, because it stops early
+		return err
+	}
 	if err := checkValue(value); err != nil {
 		return err
 	}
@@ -107,7 +116,11 @@ func checkValue(value any) *valueError {
 }
 
 // holdable returns a copy of a value that JSON can hold: strings that are not UTF-8 become bytes, and other such values null.
+// So does a value that is too large.
 func holdable(value any) any {
+	if CheckWrittenSize(value, 0) != nil {
+		return nil
+	}
 	if checkValue(value) == nil {
 		return value
 	}
@@ -154,12 +167,10 @@ func Clone(value any) any {
 
 // CheckPart is CheckValue for the parsed content and the metadata of a part. Strings in metadata may hold any bytes, as file names do.
 func CheckPart(m *service.Message) error {
-	if m.HasStructured() {
-		// Benthos tries again to write content that it could not write, so such content never has bytes.
-		if content, _ := m.AsStructured(); !m.HasBytes() {
-			if err := CheckValue(content); err != nil {
-				return err
-			}
+	if m.HasStructured() && !m.HasBytes() { // content that could not be written never has bytes
+		content, _ := m.AsStructured() // it is structured
+		if err := CheckValue(content); err != nil {
+			return err
 		}
 	}
 	return m.MetaWalkMut(func(key string, value any) error {
@@ -181,7 +192,7 @@ func MakeHoldable(m *service.Message) {
 	}
 	changes := map[string]any{}
 	_ = m.MetaWalkMut(func(key string, value any) error { // the function returns no error
-		if _, isText := value.(string); !isText && checkValue(value) != nil {
+		if _, isText := value.(string); !isText && CheckValue(value) != nil {
 			changes[key] = holdable(value)
 		}
 		return nil

@@ -24,6 +24,26 @@ func (b *Batch) setSharedMeta(key, value string) {
 	b.messages, b.sharesParsed = out, true
 }
 
+// shareMeta lets a new part of a large batch share its metadata with the one before, if that is equal.
+func shareMeta(messages service.MessageBatch, i int) {
+	if i >= manyParts && sameMeta(messages[i], messages[i-1]) {
+		model := messages[i-1]
+		messages[i-1] = model.Copy() // Benthos copies the metadata when a copy is changed, but not when its original is
+		messages[i] = withContentOf(model, messages[i])
+	}
+}
+
+// Compact leaves a part with only its bytes, if these say as much as its parsed content.
+func Compact(m *service.Message) {
+	if !m.HasStructured() {
+		return
+	}
+	if parsed, _ := m.AsStructured(); !hasTypedValue(parsed) {
+		content, _ := m.AsBytes() // Benthos never returns an error
+		m.SetBytes(content)
+	}
+}
+
 // withContentOf returns a part with the metadata of model, and everything else of m. A part can be given bytes or parsed content, not both.
 // It gets the bytes if they say as much.
 func withContentOf(model, m *service.Message) *service.Message {
