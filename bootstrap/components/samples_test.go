@@ -23,7 +23,11 @@ processor_resources: [{label: p, mapping: 'root.n = this.n + 1'}]`
 )
 
 // sampleFiles are in the folder of the adapter.
-var sampleFiles = map[string]string{}
+var sampleFiles = map[string]string{
+	"order.xsd": `<schema xmlns="http://www.w3.org/2001/XMLSchema"><element name="o"/></schema>`,
+	"order.xsl": `<stylesheet version="1.0" xmlns="http://www.w3.org/1999/XSL/Transform"><output method="text"/><param name="size"/>
+<template match="/"><value-of select="concat(sum(//q), '/', $size)"/></template></stylesheet>`,
+}
 
 // servicesWithoutSample has the reason for each service that TestServicesConcurrently leaves out.
 var servicesWithoutSample = map[string]string{
@@ -95,7 +99,11 @@ var serviceSamples = map[string][]serviceSample{
 	"xml": {
 		{options: `{operator: to_json}`, content: sampleXML},
 		{options: `{operator: split, path: '//q[. > 1]'}`, content: sampleXML},
+		{options: `{operator: to_json, form: ordered}`, content: sampleXML},
+		{options: `{operator: from_json}`, content: `{"o": {"q": [#, 2]}}`},
 	},
+	"xsd":  {{options: `{schema: order.xsd}`, content: sampleXML, program: "xmllint"}},
+	"xslt": {{options: `{stylesheet: order.xsl, parameters: {size: '${! content().length() }'}}`, content: sampleXML, program: "xsltproc"}},
 }
 
 // varyingResult matches mappings that give another result each time.
@@ -109,12 +117,17 @@ var mappingSamples = map[string][]string{
 	"bool":                        {`this.n.bool()`},
 	"bytes":                       {`this.text.bytes()`, `bytes(this.n)`},
 	"capitalize":                  {`this.text.capitalize()`},
+	"collapse":                    {`this.object.collapse()`},
 	"compress":                    {`this.text.compress("gzip")`},
 	"concat":                      {`[1, 2, 3].slice(0, 1).concat(this.list)`},
+	"decompress":                  {`this.text.compress("gzip").decompress("gzip")`},
 	"decrypt_aes":                 {`this.text.decrypt_aes("ctr", "0123456789abcdef", "0123456789abcdef")`},
 	"encrypt_aes":                 {`this.text.encrypt_aes("ctr", "0123456789abcdef", "0123456789abcdef")`},
+	"enumerated":                  {`this.list.enumerated()`},
+	"explode":                     {`this.explode("list")`},
 	"file":                        {`file("samples_test.go", true).length()`},
 	"file_rel":                    {`file_rel("samples_test.go", true).length()`},
+	"format":                      {`"%v: %s".format(this.n, this.text)`},
 	"format_csv":                  {`this.csv.parse_csv().format_csv()`},
 	"format_json":                 {`this.format_json()`},
 	"format_timestamp":            {`this.n.format_timestamp(tz: "UTC")`},
@@ -128,6 +141,8 @@ var mappingSamples = map[string][]string{
 	"from":                        {`json("n").from(0)`},
 	"from_all":                    {`json("n").from_all()`},
 	"infer_schema":                {`{"t": this.text}.infer_schema()`},
+	"join":                        {`[this.text, "x"].join(",")`},
+	"key_values":                  {`this.object.key_values()`},
 	"lowercase":                   {`this.text.lowercase()`},
 	"map":                         {`this.object.map(this.a)`},
 	"merge":                       {`{"a": {"b": [1]}}.merge(this.object)`, `[1, 2, 3].slice(0, 1).merge(this.n)`, `this.object.merge({"d": {"b": [1]}}).merge({"d": this.object.a})`},
@@ -142,11 +157,18 @@ var mappingSamples = map[string][]string{
 	"parse_xml":                   {`this.xml.parse_xml()`},
 	"parse_yaml":                  {`content().parse_yaml()`},
 	"range":                       {`range(0, this.n)`},
+	"re_find_all":                 {`this.text.re_find_all("[0-9]")`},
+	"re_find_all_object":          {`this.text.re_find_all_object("(?P<n>[0-9])")`},
+	"re_find_all_submatch":        {`this.text.re_find_all_submatch("r ([0-9])")`},
 	"re_replace":                  {`this.text.re_replace("l+", "x")`},
+	"re_replace_all":              {`this.text.re_replace_all("l+", "x")`},
 	"repeat":                      {`this.text.repeat(2)`},
 	"replace":                     {`this.text.replace("l", "x")`},
+	"replace_all":                 {`this.text.replace_all("l", "x")`},
+	"replace_all_many":            {`this.text.replace_all_many(["l", "x"])`},
 	"replace_many":                {`this.text.replace_many(["l", "x"])`},
 	"reverse":                     {`this.text.reverse()`},
+	"split":                       {`this.text.split(" ")`},
 	"squash":                      {`[{"a": {"b": [1]}}, this.object].squash()`},
 	"string":                      {`this.object.string()`},
 	"timestamp":                   {`this.n.timestamp()`},

@@ -12,8 +12,8 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 )
 
-// What WritesInside says of Bloblang, for all that it documents: merge and assign write to what they read, and nothing else does.
-// Neither changes an object that has plain values and full lists only. A new version of Benthos that does otherwise shows here.
+// What WritesInside says of Bloblang, for all that it documents: with the replacements of merge, assign and squash in methods.go, nothing
+// writes to what it reads. A new version of Benthos that does otherwise shows here.
 func TestWhatBloblangWritesTo(t *testing.T) {
 	wrote := map[string]bool{}
 	ran := 0
@@ -50,7 +50,7 @@ func TestWhatBloblangWritesTo(t *testing.T) {
 			try(name, category.Examples)
 		}
 	})
-	if len(wrote) != 2 || !wrote["merge"] || !wrote["assign"] || ran < 500 {
+	if len(wrote) != 0 || ran < 400 {
 		t.Errorf("%v write to what they read, in %d examples", wrote, ran)
 	}
 	for _, text := range []string{`root = this.merge({"a": [2], "b": {"c": 3}})`, `root = this.assign({"a": {"c": 3}})`} {
