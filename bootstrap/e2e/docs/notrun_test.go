@@ -24,6 +24,7 @@ var notRun = []excuse{
 	{"received + added =", "a formula", "bootstrap/components/workflow_test.go", "adapter.Account{"},
 	{"workload.stop.timeout  ≤", "a formula", "bootstrap/command/config_test.go", "func TestFit("},
 	{"1|<protocol version>|", "the form of a line", "plugins/contract/example/node_test.go", "func TestNodeConformance("},
+	{`"Account:";"12345"`, "an input file", "bootstrap/components/csv/table_test.go", `{"", bank, rent}`},
 }
 
 // excuseFor returns the entry of notRun for an example or a line, or nil.
