@@ -259,7 +259,7 @@ var importRules = []importRule{
 		ours:     []string{"bootstrap/components/...", "bootstrap/adapter", "bootstrap/budget", "profiler", "proto/gen/...", "internal/durable"},
 		third: []string{
 			"github.com/redpanda-data/benthos/v4/...", "google.golang.org/protobuf/...", "gopkg.in/yaml.v3", "golang.org/x/sys/...",
-			"golang.org/x/text/encoding/...",
+			"golang.org/x/text/encoding/...", "golang.org/x/text/cases", "golang.org/x/text/language",
 			"github.com/agnivade/levenshtein", "github.com/bmatcuk/doublestar/v4", "github.com/fsnotify/fsnotify", "github.com/magiconair/properties", "github.com/robfig/cron/v3",
 			"github.com/nats-io/nats.go/...", "github.com/cenkalti/backoff/v5",
 			"github.com/nsf/jsondiff", "github.com/google/uuid", "github.com/gorilla/handlers", "github.com/gorilla/websocket",
