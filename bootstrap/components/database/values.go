@@ -46,7 +46,7 @@ func (v *values) of(m *service.Message) ([]any, error) {
 	if v.count == 0 {
 		return nil, nil
 	}
-	result, err := m.BloblangQuery(v.mapping)
+	result, err := message.Query(m, v.mapping)
 	if err != nil {
 		return nil, &adapter.ContentError{Err: fmt.Errorf("values: %w", err)}
 	}
