@@ -256,16 +256,22 @@ func (b *Budget) grantLocked(q request) bool {
 	r := q.reservation
 	switch {
 	case r.overdrawn || b.fitsLocked(q):
-	case q.grows && (b.overdrawn == 0 || b.recentOverdrawn == 0 && b.heap(false) < b.memory/2):
+	case q.grows && (b.overdrawn == 0 || b.recentOverdrawn == 0 && b.heapHasRoomLocked(q)):
 		b.retireLocked(r)
 		r.overdrawn = true
 		b.overdrawn++
-	case !q.grows && (b.used == b.small || b.recent.Len() == 0 && b.heap(false) < b.memory/2):
+	case !q.grows && (b.used == b.small || b.recent.Len() == 0 && b.heapHasRoomLocked(q)):
 	default:
 		return false
 	}
 	b.addLocked(r, q.bytes)
 	return true
+}
+
+// heapHasRoomLocked reports whether at most half of the memory is in use after a request. A message is in memory at least twice, as its
+// content and in its encoded form; that counts if the last measurement of the heap is lower.
+func (b *Budget) heapHasRoomLocked(q request) bool {
+	return max(b.heap(false), 2*b.used)+2*q.bytes < b.memory/2
 }
 
 // fitsLocked reports whether a request fits into the capacity.

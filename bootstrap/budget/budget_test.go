@@ -139,6 +139,25 @@ func TestMessagesGrowBeyondTheCapacityOneAtATime(t *testing.T) {
 	})
 }
 
+// The measurement of the heap is that of the last garbage collection, and may be far too low.
+func TestSlowMessagesDoNotPileUp(t *testing.T) {
+	inBubble(t, func(b *testBudget) {
+		ctx, cancel := context.WithTimeout(b.t.Context(), time.Hour)
+		defer cancel()
+		granted := 0
+		for range 8 {
+			r := b.Empty()
+			defer r.Release()
+			if Grow(With(ctx, r), 120*mib) == nil {
+				granted++
+			}
+		}
+		if granted != 3 {
+			t.Errorf("%d large messages at a time", granted)
+		}
+	})
+}
+
 func TestTotalGrowthIsRefusedOnlyIfItFillsTheHeap(t *testing.T) {
 	inBubble(t, func(b *testBudget) {
 		r := b.Empty()
