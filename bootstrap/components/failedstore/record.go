@@ -17,6 +17,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/charset"
+	"github.com/understudy-ha/understudy/internal/redact"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
@@ -51,6 +52,8 @@ type record struct {
 	PossibleDuplicate bool      `json:"possible_duplicate"`
 	// Source is the file that the message came from, if it was one.
 	Source string `json:"source,omitempty"`
+	// Receipt is that of adapter.Failed.
+	Receipt string `json:"receipt,omitempty"`
 	// Batches has the number of parts of each batch.
 	Batches []int `json:"batches"`
 	// Forms are those of the payload.
@@ -88,6 +91,7 @@ func newRecord(f adapter.Failed) record {
 	r := record{
 		Version: version, MessageID: f.MessageID, Channel: f.Channel, Workflow: f.Workflow, Step: f.Step, ErrorStep: f.ErrorStep,
 		Error: f.Error, Received: f.Received, Failed: f.Failed, Attempts: f.Attempts, Term: f.Term, PossibleDuplicate: f.PossibleDuplicate,
+		Receipt: f.Receipt,
 	}
 	if !utf8.ValidString(f.MessageID) {
 		r.IDBytes = []byte(f.MessageID)
@@ -128,7 +132,7 @@ func (r *record) failed(size int64) adapter.Failed {
 	return adapter.Failed{
 		MessageID: r.MessageID, Channel: r.Channel, Workflow: r.Workflow, Step: r.Step, ErrorStep: r.ErrorStep, Error: r.Error,
 		Received: r.Received, Failed: r.Failed, Attempts: r.Attempts, Term: r.Term, PossibleDuplicate: r.PossibleDuplicate, Bytes: size,
-		Source: r.Source,
+		Source: r.Source, Receipt: r.Receipt,
 	}
 }
 
@@ -164,7 +168,7 @@ func files(f adapter.Failed) ([]file, error) {
 				Failed: part.GetFailed(), Error: part.GetError(), Meta: rest, Types: part.GetTypes(), Text: isText(part.GetContent()),
 				Place: part.GetPlace(), Places: part.GetPlaces(),
 			})
-			r.Source = cmp.Or(r.Source, sourceOf(part.GetMeta()))
+			r.Source = cmp.Or(r.Source, redact.Shorten(sourceOf(part.GetMeta()), redact.MaxError))
 			out = append(out, file{payloadFile + suffix + payloadExt, part.GetContent()},
 				file{metadataFile + suffix + metadataExt, text})
 		}

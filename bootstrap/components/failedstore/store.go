@@ -3,6 +3,7 @@
 package failedstore
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -289,6 +290,7 @@ func (s *Store) updateLocked(name string, f adapter.Failed) error {
 	}
 	r := newRecord(f)
 	r.Step, r.Batches, r.Parts, r.Received, r.Source, r.Forms = old.Step, old.Batches, old.Parts, old.Received, old.Source, old.Forms
+	r.Receipt = cmp.Or(r.Receipt, old.Receipt)
 	r.PossibleDuplicate = r.PossibleDuplicate || old.PossibleDuplicate
 	status, err := r.status()
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -30,6 +31,8 @@ type pipeline struct {
 	names map[string][]*yaml.Node
 	// workflows has those of an adapter file by their services, each with its channel and the adapter.
 	workflows map[*yaml.Node][]*yaml.Node
+	// secrets are the credentials among the file's environment variables.
+	secrets []string
 }
 
 // readPipeline reads a file. lookup finds environment variables.
@@ -47,12 +50,15 @@ func readPipeline(file string, lookup func(string) (string, bool)) (*pipeline, e
 		}
 		root = yaml.Node{}
 		if err := yaml.Unmarshal([]byte(replaced), &root); err != nil {
-			return nil, fmt.Errorf("%s: %w", file, err)
+			var secrets redact.Secrets
+			secrets.Add(redact.InYAML(replaced)...)
+			return nil, fmt.Errorf("%s: %w", file, secrets.Error(err))
 		}
 		replace(&root, adapter.KeepVariables)
 	}
 	p := &pipeline{
 		file: file, isAdapter: isAdapterFile(&root), names: map[string][]*yaml.Node{}, workflows: map[*yaml.Node][]*yaml.Node{},
+		secrets: adapter.SecretVariables(string(text), lookup),
 	}
 	if p.root, err = expand(file, &root); err != nil {
 		return nil, err

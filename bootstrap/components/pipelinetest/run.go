@@ -223,7 +223,7 @@ func build(target Target, c *testCase, dir string, options Options) (*steps, err
 	if err != nil {
 		return nil, err
 	}
-	made, err := components.New(components.Options{File: file, Resources: p.resources(others), Logger: options.Logger})
+	made, err := components.New(components.Options{File: file, Resources: p.resources(others), Logger: options.Logger, Secrets: p.secrets})
 	s := &steps{made: made}
 	for _, spec := range specs {
 		if err != nil {
