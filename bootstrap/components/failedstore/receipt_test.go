@@ -8,13 +8,13 @@ import (
 )
 
 func TestReceiptSurvivesARetryAndARestart(t *testing.T) {
-	dir := t.TempDir()
-	store, first := open(t, dir, failedstore.Limits{}), failed(t, "a", "order")
+	dir, limits := t.TempDir(), failedstore.Limits{MaxMessages: 10, MaxBytes: 1 << 20}
+	store, first := open(t, dir, limits), failed(t, "a", "order")
 	first.Receipt = "receipt"
 	if err := errors.Join(store.Put(t.Context(), first), store.Put(t.Context(), failed(t, "a", "order"))); err != nil {
 		t.Fatal(err)
 	}
-	list, err := open(t, dir, failedstore.Limits{}).List(t.Context())
+	list, err := open(t, dir, limits).List(t.Context())
 	if err != nil || len(list) != 1 || list[0].Receipt != first.Receipt {
 		t.Errorf("got %+v, %v", list, err)
 	}
