@@ -84,7 +84,7 @@ func summarize(out io.Writer, failures []failure) {
 		}
 		reasons := f.reasons()
 		for _, reason := range reasons[:min(len(reasons), maxLines)] {
-			fmt.Fprintln(out, "   ", reason)
+			fmt.Fprintln(out, "   ", shorten(reason))
 		}
 	}
 }

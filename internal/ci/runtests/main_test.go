@@ -52,22 +52,28 @@ func TestPolicy(t *testing.T) {
 		name, pkg, test, output, result string
 		retried                         bool
 	}{
-		{"timeout of a command", "bootstrap/cli", "TestA", timeout, "fail", true},
-		{"timeout of the web page", "bootstrap/e2e", "TestPage", timeout, "fail", true},
+		{"timeout of a command", "bootstrap/config", "TestA", timeout, "fail", true},
+		{"timeout of a listed test", "bootstrap/e2e", "TestAlertRules", timeout, "fail", true},
 		{"busy port", "cachesync/peer", "TestA", busy, "fail", true},
 		{"server that did not start", "plugins/etcd", "TestA", "    a_test.go:9: etcd at http://127.0.0.1:1 is not ready after 1m", "fail", true},
-		{"loss in a node's log only", "bootstrap/cli", "TestA", timeout + "\n" + `{"time":"1","msg":"connection lost"}`, "fail", true},
+		{"loss in a node's log only", "bootstrap/config", "TestA", timeout + "\n" + `{"time":"1","msg":"connection lost"}`, "fail", true},
 		{"busy port and another failure", "cachesync/peer", "TestA", busy + "\n" + timeout, "fail", false},
 		{"timeout while messages are counted", "bootstrap/e2e", "TestStory", timeout, "fail", false},
 		{"wrong list of messages", "bootstrap/adapter", "TestA", "    a_test.go:9: got [1 3], want [1 2 3]", "fail", false},
 		{"new package", "bootstrap/new", "TestA", timeout, "fail", false},
-		{"race", "bootstrap/cli", "TestA", raceReport, "fail", false},
-		{"race in a child process of a passing test", "bootstrap/cli", "TestA", raceReport, "pass", false},
-		{"lost message", "bootstrap/e2e", "TestPage", "    a_test.go:9: messages=9 lost=1", "fail", false},
-		{"duplicate", "bootstrap/cli", "TestA", "    a_test.go:9: order 7 was duplicated", "fail", false},
-		{"two masters", "bootstrap/cli", "TestA", "    a_test.go:9: 2 masters at once", "fail", false},
-		{"panic", "bootstrap/cli", "TestA", "panic: nil map", "fail", false},
-		{"hang", "bootstrap/cli", "TestA", "", "", false},
+		{"race", "bootstrap/config", "TestA", raceReport, "fail", false},
+		{"race in a child process of a passing test", "bootstrap/config", "TestA", raceReport, "pass", false},
+		{"lost message", "bootstrap/e2e", "TestAlertRules", "    a_test.go:9: messages=9 lost=1", "fail", false},
+		{"duplicate", "bootstrap/config", "TestA", "    a_test.go:9: order 7 was duplicated", "fail", false},
+		{"two masters", "bootstrap/config", "TestA", "    a_test.go:9: 2 masters at once", "fail", false},
+		{"two leaders", "bootstrap/config", "TestA", "    a_test.go:9: node-1 and node-2 both lead", "fail", false},
+		{"loss at the end of a long line", "bootstrap/config", "TestA", timeout + strings.Repeat(" x", 200) + " lost=1", "fail", false},
+		{"loss before a log", "bootstrap/config", "TestA", "    a_test.go:9: lost=1; log of node-1:\nx", "fail", false},
+		{"busy port and a quoted record", "cachesync/peer", "TestA", busy + "\n" + `    a_test.go:9: it said {"time":"1"}`, "fail", false},
+		{"busy port and a log", "cachesync/peer", "TestA", busy + "\n    a_test.go:9: log of node-1:\n" + `{"time":"1"}`, "fail", true},
+		{"race in a silent child process", "bootstrap/config", "TestA", "    a_test.go:9: exit status 66", "fail", false},
+		{"panic", "bootstrap/config", "TestA", "panic: nil map", "fail", false},
+		{"hang", "bootstrap/config", "TestA", "", "", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			test, calls := scripted(t, testRun(c.pkg, c.test, c.output, c.result), testRun(c.pkg, c.test, "", "pass"))
@@ -84,13 +90,13 @@ func TestPolicy(t *testing.T) {
 }
 
 func TestFailuresOutsideOfTests(t *testing.T) {
-	pkg := module + "bootstrap/cli"
+	pkg := module + "bootstrap/config"
 	for name, events := range map[string][]event{
 		"build":          {{Action: "build-output", ImportPath: pkg, Output: "undefined: x\n"}, {Action: "build-fail", ImportPath: pkg}},
 		"exit of main":   {{Action: "fail", Package: pkg}},
-		"goroutine leak": append(testRun("bootstrap/cli", "TestA", "slow", "fail"), event{Action: "output", Package: pkg, Output: "goleak: Errors\n"}),
+		"goroutine leak": append(testRun("bootstrap/config", "TestA", "slow", "fail"), event{Action: "output", Package: pkg, Output: "goleak: Errors\n"}),
 	} {
-		test, calls := scripted(t, events, testRun("bootstrap/cli", "TestA", "", "pass"))
+		test, calls := scripted(t, events, testRun("bootstrap/config", "TestA", "", "pass"))
 		if _, err := run(test, nil, io.Discard); err == nil || *calls != 1 {
 			t.Errorf("%s: %d runs, %v; want a failure without a retry", name, *calls, err)
 		}
@@ -99,7 +105,7 @@ func TestFailuresOutsideOfTests(t *testing.T) {
 
 func TestRetryMustPass(t *testing.T) {
 	for _, result := range []string{"fail", "skip"} {
-		test, _ := scripted(t, testRun("bootstrap/cli", "TestA", "slow", "fail"), testRun("bootstrap/cli", "TestA", "", result))
+		test, _ := scripted(t, testRun("bootstrap/config", "TestA", "slow", "fail"), testRun("bootstrap/config", "TestA", "", result))
 		if retries, err := run(test, nil, io.Discard); err == nil || len(retries) != 1 {
 			t.Errorf("retry ends with %s: %q, %v; want a listed failure", result, retries, err)
 		}
@@ -113,7 +119,15 @@ func TestPassingRun(t *testing.T) {
 	}
 }
 
-func TestRetryableTestsExist(t *testing.T) {
+func TestPassingBenchmark(t *testing.T) {
+	test, _ := scripted(t, []event{{Action: "run", Package: module, Test: "BenchmarkA"}, {Action: "pass", Package: module}})
+	if _, err := run(test, nil, io.Discard); err != nil {
+		t.Error(err)
+	}
+}
+
+// The listed tests exist, and none of them calls intact, with which the whole-system tests count messages.
+func TestRetryableTests(t *testing.T) {
 	for pkg, tests := range retryable {
 		files, err := filepath.Glob(filepath.Join("..", "..", "..", pkg, "*_test.go"))
 		if err != nil || len(files) == 0 {
@@ -128,8 +142,12 @@ func TestRetryableTestsExist(t *testing.T) {
 			source = append(source, text...)
 		}
 		for _, test := range tests {
-			if !bytes.Contains(source, []byte("func "+test+"(")) {
+			_, body, found := strings.Cut(string(source), "func "+test+"(")
+			body, _, _ = strings.Cut(body, "\n}\n")
+			if !found {
 				t.Errorf("%s has no %s", pkg, test)
+			} else if strings.Contains(body, "intact(") {
+				t.Errorf("%s %s counts messages; remove it from retryable", pkg, test)
 			}
 		}
 	}

@@ -13,13 +13,15 @@ const (
 )
 
 var (
-	crash = regexp.MustCompile(`(?m)panic: |fatal error: |^` + unfinished + `$`)
+	// raceExit matches the exit code of a child process in which the race detector found a race. Its report may have been discarded.
+	raceExit = regexp.MustCompile(`exit (status|code) 66\b`)
+	crash    = regexp.MustCompile(`(?m)panic: |fatal error: |^` + unfinished + `$`)
 	// brokenGuarantee matches reports of a lost or duplicated message, or of two masters.
-	brokenGuarantee = regexp.MustCompile(`(?i)\b(lost|loss|duplicat\w*|twice|(two|both|several|\d+) (open )?(masters|gates|leaders)|split.brain)\b`)
+	brokenGuarantee = regexp.MustCompile(`(?i)\b(lost|loss|duplicat\w*|twice|(two|both|several|\d+) (open )?(masters|gates|leaders)|both lead|split.brain)\b`)
 	// testMessage matches the first line of what a test has logged or reported.
-	testMessage = regexp.MustCompile(`^\w+\.go:\d+: `)
-	// setUpFailure matches the failures that the machine causes, not the product: a busy port, and a test server that did not start.
-	setUpFailure = regexp.MustCompile(`address already in use|(etcd at \S+|nats-server at \S+|kube-apiserver) is not ready after`)
+	testMessage = regexp.MustCompile(`^\w+\.go:\d+:`)
+	// setUpFailure matches the failures that the machine causes, not the product: a busy port, and a server or browser that did not start.
+	setUpFailure = regexp.MustCompile(`address already in use|(etcd at \S+|nats-server at \S+|kube-apiserver) is not ready after|websocket url timeout`)
 )
 
 // retryable lists the packages whose tests count neither messages nor masters. A package that has other tests too lists the names of those
@@ -27,10 +29,8 @@ var (
 //
 // In any other test a lost message can look like a timeout or a wrong list, so no failure there is retried unless it is a setUpFailure.
 var retryable = map[string][]string{
-	"bootstrap/cli":                nil,
 	"bootstrap/config":             nil,
 	"bootstrap/e2e/compat/plugins": {"TestAPI", "TestUses"},
-	"bootstrap/e2e/compat/surface": nil,
 	"bootstrap/loader":             nil,
 	"bootstrap/management":         nil,
 	"bootstrap/node":               nil,
@@ -44,9 +44,12 @@ var retryable = map[string][]string{
 	"plugins/trace/tracer":         nil,
 	"profiler":                     nil,
 	"bootstrap/e2e": {
-		"TestAlertRules", "TestAspects", "TestBadPlugin", "TestJavaFactory", "TestLogWithoutAReader", "TestMonitoringOfRealNodes",
-		"TestNoFactory", "TestPage", "TestPluginUnderADebugger", "TestSecondSignal", "TestSeedLines", "TestStatusWithoutNode",
-		"TestTelemetry", "TestUnixStartScript", "TestUnknownKey", "TestUnloadableFactory", "TestWrongConfiguration",
+		"TestAlertRules", "TestJavaFactory", "TestLogWithoutAReader", "TestMonitoringOfRealNodes", "TestSecondSignal", "TestStatusWithoutNode",
+		"TestUnknownKey", "TestUnloadableFactory", "TestWrongConfiguration",
+	},
+	"bootstrap/e2e/compat/surface": {
+		"TestAdapterFiles", "TestCommands", "TestEhcacheFiles", "TestExitCodes", "TestInit", "TestPackages", "TestProperties", "TestStarts",
+		"TestTexts", "TestWeaveFiles",
 	},
 }
 
@@ -54,7 +57,7 @@ var retryable = map[string][]string{
 func whyNoRetry(f failure) string {
 	reasons := f.reasons()
 	switch {
-	case strings.Contains(f.output, raceReport):
+	case strings.Contains(f.output, raceReport) || raceExit.MatchString(f.output):
 		return "data race"
 	case f.test == "":
 		return "the package failed outside of its tests"

@@ -76,7 +76,7 @@ func readReport(events io.Reader) (report, error) {
 			r.failures = append(r.failures, f)
 		case result == "pass":
 			r.passed = append(r.passed, id)
-		case result == "run":
+		case result == "run" && results[testID{pkg: id.pkg}] != "pass": // A benchmark that passes has no final event.
 			f.output += unfinished + "\n"
 			r.failures = append(r.failures, f)
 		case result == "fail" && id.test == "" && hasFailedTest[id.pkg] && len(f.reasons()) == 0:
@@ -89,16 +89,17 @@ func readReport(events io.Reader) (report, error) {
 	return r, nil
 }
 
-// noise matches the progress lines of go test, and the logs of nodes that tests print after a failure.
-var noise = regexp.MustCompile(`^(=== |--- |$)|\{"time"|^time=| log of | the last lines of `)
+// noise matches the progress lines of go test, and the logs of nodes that tests print after a failure, with their headings.
+var noise = regexp.MustCompile(`^(=== |--- |$|time=|\w+\.go:\d+: (the )?(log|last lines) of [^:]*:$)`)
 
-// reasons returns the lines of the output that can explain the failure, shortened.
+// reasons returns the lines of the output that can explain the failure, without the log records that they quote.
 func (f failure) reasons() []string {
-	const maxLength = 300
 	var reasons []string
 	for line := range strings.Lines(f.output) {
-		if line = strings.TrimSpace(line); !noise.MatchString(line) && !packageSummary.MatchString(line) {
-			reasons = append(reasons, line[:min(len(line), maxLength)])
+		line, _, quotes := strings.Cut(line, `{"time"`)
+		line = strings.TrimSpace(line)
+		if quotes && testMessage.MatchString(line) || !quotes && !noise.MatchString(line) && !packageSummary.MatchString(line) {
+			reasons = append(reasons, line)
 		}
 	}
 	return reasons
@@ -106,7 +107,13 @@ func (f failure) reasons() []string {
 
 func (f failure) firstReason() string {
 	if reasons := f.reasons(); len(reasons) > 0 {
-		return reasons[0]
+		return shorten(reasons[0])
 	}
 	return "no output"
+}
+
+// shorten cuts a reason for display. The policy reads it whole.
+func shorten(reason string) string {
+	const maxLength = 300
+	return reason[:min(len(reason), maxLength)]
 }
