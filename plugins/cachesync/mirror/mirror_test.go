@@ -11,11 +11,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/understudy-ha/understudy/cachesync"
 	"github.com/understudy-ha/understudy/cachesync/peer"
+	"github.com/understudy-ha/understudy/internal/freeport"
 	"github.com/understudy-ha/understudy/internal/leaktest"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
@@ -33,21 +35,16 @@ func loopback(t testing.TB) map[string]string {
 		if device.Flags&net.FlagLoopback == 0 || device.Flags&net.FlagUp == 0 {
 			continue
 		}
-		conn, err := net.ListenPacket("udp4", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		port := conn.LocalAddr().(*net.UDPAddr).Port
-		if err := conn.Close(); err != nil {
-			t.Fatal(err)
-		}
+		port := freeport.For(t)
 		properties := map[string]string{"cachesync.interface": device.Name, "cachesync.port": strconv.Itoa(port), "cachesync.ttl": "0"}
 		config, err := ConfigFromProperties(contract.MirrorConfig{Properties: properties})
 		if err != nil {
 			t.Fatal(err)
 		}
 		group, err := openMulticast(config)
-		if err != nil {
+		if errors.Is(err, syscall.EADDRINUSE) {
+			t.Fatal(err)
+		} else if err != nil {
 			t.Skipf("no multicast on %s: %v", device.Name, err)
 		}
 		t.Cleanup(func() { _ = group.Close() }) // until then nobody else is given the port
