@@ -454,7 +454,7 @@ type About struct {
 	// by it.
 	LacksTerm    *v1.Term `protobuf:"bytes,32,opt,name=lacks_term,json=lacksTerm,proto3" json:"lacks_term,omitempty"`
 	LacksVersion uint64   `protobuf:"varint,33,opt,name=lacks_version,json=lacksVersion,proto3" json:"lacks_version,omitempty"`
-	// The newest forms of data that the sender's host understands (bootstrap/adapter/forms.go). Version b8ea75b says nothing.
+	// The newest forms of data that the sender's host understands (bootstrap/adapter/forms.go). Version 0.1.0 says nothing.
 	Forms         uint32 `protobuf:"varint,34,opt,name=forms,proto3" json:"forms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -112,7 +112,7 @@ type SessionRequest struct {
 	// The last term of which the host has heard in this session that it is master, zero if none. A report that does not know the last one has
 	// crossed that word, and the work may have begun since. Absent: the host does not say.
 	HeardTerm *v1.Term `protobuf:"bytes,16,opt,name=heard_term,json=heardTerm,proto3" json:"heard_term,omitempty"`
-	// The newest forms of data that the host understands (bootstrap/adapter/forms.go). Version b8ea75b says nothing.
+	// The newest forms of data that the host understands (bootstrap/adapter/forms.go). Version 0.1.0 says nothing.
 	Forms         uint32 `protobuf:"varint,17,opt,name=forms,proto3" json:"forms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -296,7 +296,7 @@ type SessionResponse struct {
 	// Where the mirrors of the other nodes are, as far as they have told.
 	MirrorAddresses []string `protobuf:"bytes,13,rep,name=mirror_addresses,json=mirrorAddresses,proto3" json:"mirror_addresses,omitempty"`
 	// The newest forms that every node of the cluster understands. Only these are written. An election that cannot tell says nothing: then they
-	// are those of version b8ea75b.
+	// are those of version 0.1.0.
 	Forms         uint32 `protobuf:"varint,14,opt,name=forms,proto3" json:"forms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -663,7 +663,7 @@ type HelloReply struct {
 	Position *v1.Position           `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
 	// The last in-sync set that it knows.
 	InSyncSet *InSyncSet `protobuf:"bytes,3,opt,name=in_sync_set,json=inSyncSet,proto3" json:"in_sync_set,omitempty"`
-	// It understands Batch.first_index. Always set; version b8ea75b gives each entry its position without it.
+	// It understands Batch.first_index. Always set; version 0.1.0 gives each entry its position without it.
 	FirstIndex    bool `protobuf:"varint,4,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1621,7 +1621,7 @@ type Announcement struct {
 	Sequence uint64      `protobuf:"varint,13,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	Answers  []*Answered `protobuf:"bytes,14,rep,name=answers,proto3" json:"answers,omitempty"`
 	// It takes lines: a master may open a connection of its own for a stream, where "UMIR" comes first, and then the messages of
-	// Replicate, each with its length before it as four bytes, the highest first. Always set; a master of version b8ea75b uses gRPC without it.
+	// Replicate, each with its length before it as four bytes, the highest first. Always set; a master of version 0.1.0 uses gRPC without it.
 	Lines         bool `protobuf:"varint,15,opt,name=lines,proto3" json:"lines,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -744,7 +744,7 @@ type PremainResponse struct {
 	Name      string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Version   string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
 	Interests []*Interest            `protobuf:"bytes,3,rep,name=interests,proto3" json:"interests,omitempty"`
-	// The plugin also reads StepsRequest.packed. Hosts up to commit b8ea75b send steps in that form then, later ones always as events.
+	// The plugin also reads StepsRequest.packed. Hosts up to version 0.1.0 send steps in that form then, later ones always as events.
 	PackedSteps   bool `protobuf:"varint,4,opt,name=packed_steps,json=packedSteps,proto3" json:"packed_steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1178,7 +1178,7 @@ type StepsRequest struct {
 	Events []*StepEvent           `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
 	// How many events this agent has missed since the host started.
 	Dropped uint64 `protobuf:"varint,2,opt,name=dropped,proto3" json:"dropped,omitempty"`
-	// The events, in place of field 1, from a host up to commit b8ea75b, if PremainResponse.packed_steps was set. All numbers are
+	// The events, in place of field 1, from a host up to version 0.1.0, if PremainResponse.packed_steps was set. All numbers are
 	// little-endian.
 	//
 	//	uint8  version, 1
