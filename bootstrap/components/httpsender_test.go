@@ -1,0 +1,311 @@
+package components_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+// receiptMirror is a mirror that keeps receipts, and outlives the masters that write it.
+type receiptMirror struct {
+	*testCluster
+	entries  map[string]adapter.Entry
+	receipts map[string]string // of finished messages
+}
+
+func (m *receiptMirror) Receive(_ context.Context, e adapter.Entry) (bool, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if _, done := m.receipts[e.MessageID]; done {
+		return true, nil
+	}
+	if old, found := m.entries[e.MessageID]; found {
+		old.Receipt = e.Receipt
+		e = old
+	}
+	m.entries[e.MessageID] = e
+	return false, nil
+}
+
+func (m *receiptMirror) Hold(_ context.Context, id, reason string) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	e := m.entries[id]
+	e.State, e.Reason = cluster.EntryHeld, reason
+	m.entries[id] = e
+	return nil
+}
+
+func (m *receiptMirror) Done(_ context.Context, id string) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.receipts[id] = m.entries[id].Receipt
+	delete(m.entries, id)
+	return nil
+}
+
+func (m *receiptMirror) receipt(_ context.Context, id string) (string, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.receipts[id], nil
+}
+
+// shop is a cluster with one workflow that takes requests. Each master has a disk of its own.
+type shop struct {
+	*work
+	t             *testing.T
+	address, text string
+	mirror        *receiptMirror
+}
+
+// openShop starts a workflow with these lines. ADDRESS in them is where it listens.
+func openShop(t *testing.T, lines ...string) *shop {
+	t.Helper()
+	s := &shop{t: t, address: nobody(t), mirror: &receiptMirror{&testCluster{}, map[string]adapter.Entry{}, map[string]string{}}}
+	s.text = "adapter:\n  id: shop\n  resources: {rate_limit_resources: [{label: often, local: {count: 1000}}]}\n  channels:\n    - workflows:\n        - id: w\n          " +
+		strings.ReplaceAll(strings.Join(lines, "\n          "), "ADDRESS", s.address) + "\n"
+	s.takeOver()
+	t.Cleanup(s.stop)
+	return s
+}
+
+func (s *shop) stop() {
+	must(s.t, errors.Join(s.Stop(context.Background()), s.Close(context.Background())))
+}
+
+// takeOver stops the master, if there is one, and starts another.
+func (s *shop) takeOver() {
+	t := s.t
+	if s.work != nil {
+		s.stop()
+	}
+	s.work = &work{dir: t.TempDir(), log: &logBuffer{}}
+	cfg, made, err := configure(t, s.dir, s.text, components.Options{Logger: s.log.logger()})
+	must(t, err)
+	s.store, err = failedstore.Open(filepath.Join(s.dir, "failed"), failedstore.Limits{MaxMessages: 100, MaxBytes: 1 << 30})
+	must(t, err)
+	s.Adapter, err = adapter.New(cfg, made, nil, s.log.logger(), adapter.Options{Failed: s.store})
+	must(t, err)
+	with := adapter.Run{Gate: s.mirror, Mirror: s.mirror, Receipt: s.mirror.receipt, Shared: func() bool { return true }}
+	for _, e := range s.mirror.entries {
+		with.InFlight = append(with.InFlight, e)
+	}
+	must(t, errors.Join(s.Init(t.Context()), s.Start(t.Context(), with)))
+}
+
+// post returns the status and the text of the answer. headers are names and values in turn.
+func (s *shop) post(target, body string, headers ...string) (answer string) {
+	s.eventually(s.t, "the server listens", func() bool {
+		request, err := http.NewRequestWithContext(s.t.Context(), http.MethodPost, "http://"+s.address+target, strings.NewReader(body))
+		must(s.t, err)
+		request.Close = true
+		for i := 0; i < len(headers); i += 2 {
+			request.Header.Set(headers[i], headers[i+1])
+		}
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			return false
+		}
+		text, err := io.ReadAll(response.Body)
+		must(s.t, errors.Join(err, response.Body.Close()))
+		answer = fmt.Sprintf("%d %s", response.StatusCode, text)
+		return true
+	})
+	return answer
+}
+
+// expect posts under a key, and returns the answer, which has to begin with want.
+func (s *shop) expect(key, body, want string) string {
+	s.t.Helper()
+	answer := s.post("/post", body, "Idempotency-Key", key)
+	if !strings.HasPrefix(answer, want) {
+		s.t.Errorf("%s under key %s: %q, want %q", body, key, answer, want)
+	}
+	return answer
+}
+
+const (
+	keyReused   = "422 this Idempotency-Key was used"
+	refusesBad  = `services: [{mapping: 'root = if content() == "bad" { throw("no good") } else { content() }'}]`
+	plainServer = "consumer: {http: {address: 'ADDRESS'}}"
+)
+
+// A repeat gets the answer of the first request and another request gets 422, from the same master and from the next one.
+func TestIdempotencyKey(t *testing.T) {
+	const late, answers = "acknowledge: late", "producer: {sync_response: {}}"
+	for name, lines := range map[string][]string{
+		"stored":        {plainServer, late, "producer: {drop: {}}"},
+		"with on-error": {plainServer, answers, "on-error: {drop: {}}"},
+		"rate limit":    {"consumer: {http: {address: 'ADDRESS', rate_limit: often}}", answers},
+		"message-id":    {"consumer: {broker: {inputs: [{http_server: {address: 'ADDRESS'}}]}}", `message-id: meta("Idempotency-Key")`, answers},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := openShop(t, append(lines, refusesBad)...)
+			s.expect("k1", "one", "200")
+			refusal := s.expect("k2", "bad", "422 the message was refused because of its content: no good (reference ")
+			for range 2 {
+				s.expect("k1", "one", "200")
+				s.expect("k1", "two", keyReused)
+				s.expect("k2", "bad", refusal)
+				s.expect("k2", "corrected", keyReused)
+				s.takeOver()
+			}
+		})
+	}
+}
+
+// An id that a version without receipts has finished counts as a repeat, and so does an id that the workflow has chosen.
+func TestRepeatsWithoutADigest(t *testing.T) {
+	s := openShop(t, plainServer, "producer: {sync_response: {}}")
+	s.expect("k1", "one", "200 one")
+	s.mirror.mu.Lock()
+	for id := range s.mirror.receipts {
+		s.mirror.receipts[id] = ""
+	}
+	s.mirror.mu.Unlock()
+	s.expect("k1", "one", "200")
+	s = openShop(t, plainServer, "message-id: this.id", "producer: {sync_response: {}}")
+	s.expect("k1", `{"id": 1, "attempt": 1}`, "200 {")
+	if answer := s.post("/post", `{"id": 1, "attempt": 2}`); answer != "200 " {
+		t.Errorf("the redelivered event: %q", answer)
+	}
+}
+
+// backend is a receiver that notes what it gets.
+type backend struct {
+	url string
+	mu  sync.Mutex
+	// status is its answer, seen the headers and bodies of all requests.
+	status int
+	seen   string
+}
+
+func newBackend(t *testing.T, status int, before func()) *backend {
+	t.Helper()
+	b := &backend{status: status}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		before()
+		body, _ := io.ReadAll(request.Body)
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.seen += fmt.Sprintf("%v %s\n", request.Header, body)
+		http.Error(w, "INTERNAL detail", b.status)
+	}))
+	t.Cleanup(server.Close)
+	b.url = server.URL
+	return b
+}
+
+// answerWith sets the status, and returns what it has seen since the last call.
+func (b *backend) answerWith(status int) (seen string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	seen, b.seen, b.status = b.seen, "", status
+	return seen
+}
+
+// The only worker is busy with the first request, and the second one does not wait for it.
+func TestKeyIsReusedInFlight(t *testing.T) {
+	proceed := make(chan struct{})
+	to := newBackend(t, 200, func() { <-proceed })
+	s := openShop(t, plainServer, "pool: 1", "producer: {http: {timeout: 1m, url: '"+to.url+"'}}")
+	defer close(proceed)
+	s.expect("k1", "one", "200")
+	s.expect("k1", "two", keyReused)
+}
+
+// After an operator's retry has succeeded, a repeat is no longer refused.
+func TestRepeatAfterARetry(t *testing.T) {
+	to := newBackend(t, 422, func() {})
+	s := openShop(t, plainServer, "acknowledge: late", "producer: {http: {timeout: 1m, url: '"+to.url+"'}}")
+	s.expect("k1", "one", "422")
+	to.answerWith(200)
+	s.retryAll()
+	s.expect("k1", "one", "200")
+	s.expect("k1", "two", keyReused)
+}
+
+func (s *shop) retryAll() {
+	s.t.Helper()
+	failed, err := s.FailedMessages(s.t.Context())
+	if err != nil || len(failed) == 0 {
+		s.t.Fatalf("%d failed messages, %v", len(failed), err)
+	}
+	for _, f := range failed {
+		if outcome, err := s.RetryFailed(within(s.t), f.MessageID); err != nil || outcome.State != adapter.RetryDone {
+			s.t.Errorf("%+v, %v", outcome, err)
+		}
+	}
+}
+
+// The answer has a reference, and the log has the error under it. A mapping after a lookup may quote internal data.
+func TestSendersGetNoInternalText(t *testing.T) {
+	for status, want := range map[int]string{200: "422 the message was refused", 400: "422 the message was refused", 500: "502 the message could not"} {
+		to := newBackend(t, status, func() {})
+		s := openShop(t, plainServer, "producer: {sync_response: {}}",
+			"services: [{http: {retries: 0, timeout: 1m, url: '"+to.url+"'}}, {mapping: 'root = throw(content().string())'}]")
+		answer := s.expect("k1", "one", want)
+		text, reference, _ := strings.Cut(strings.TrimSuffix(answer, ")\n"), "(reference ")
+		if log := s.log.String(); strings.Contains(text, ":") || !strings.Contains(log, "reference="+reference) || !strings.Contains(log, "INTERNAL") {
+			t.Errorf("status %d: answer %q, log %s", status, answer, log)
+		}
+	}
+}
+
+func TestCredentialsOfSenders(t *testing.T) {
+	const check = `{mapping: 'root = if meta("X-Api-Key") == "SECRET-key" && @session == "SECRET-cookie" { content() } else { throw("who are you") }'}`
+	to := newBackend(t, 200, func() {})
+	s := openShop(t, plainServer, "acknowledge: late", "services: ["+check+", {mapping: 'root = @'}]",
+		"producer: {http: {timeout: 1m, url: '"+to.url+"', metadata: {include_patterns: ['.*']}, dump_request_log_level: INFO}}")
+	var shown string
+	post := func(key, want string) {
+		t.Helper()
+		answer := s.post("/post?access_token=SECRET-query&customer=PLAIN", "order", "X-API-Key", key, "Cookie", "session=SECRET-cookie; other=SECRET",
+			"Authorization", "Bearer SECRET", "Proxy-Authorization", "Basic SECRET", "Referer", "http://shop.test/?token=SECRET")
+		if shown += answer; !strings.HasPrefix(answer, want) {
+			t.Errorf("%q, want %s", answer, want)
+		}
+	}
+	post("SECRET-key", "200")
+	shown += to.answerWith(422)
+	post("SECRET-key", "422")
+	readStore := func() {
+		must(t, filepath.WalkDir(filepath.Join(s.dir, "failed"), func(path string, entry fs.DirEntry, err error) error {
+			if err == nil && !entry.IsDir() {
+				shown += readFile(t, path)
+			}
+			return err
+		}))
+	}
+	readStore()
+	shown += to.answerWith(200)
+	s.retryAll() // it has passed the check, and need not pass it again
+	post("SECRET-wrong", "422 the message was refused because of its content: who are you")
+	readStore()
+	if shown += to.answerWith(200) + s.log.String(); strings.Contains(shown, "SECRET") || !strings.Contains(shown, "PLAIN") {
+		t.Error(shown)
+	}
+}
+
+func TestCredentialIsForwardedOnRequest(t *testing.T) {
+	for _, option := range []string{`headers: {Authorization: '${! @Authorization }'}`, "metadata: {include_patterns: ['^Authorization$']}"} {
+		to := newBackend(t, 200, func() {})
+		s := openShop(t, plainServer, "acknowledge: late", "services: [{mapping: 'root = content()'}]", "producer: {http: {timeout: 1m, url: '"+to.url+"', "+option+"}}")
+		if answer := s.post("/post", "order", "Authorization", "Bearer abc"); answer != "200 " || !strings.Contains(to.answerWith(200), "Bearer abc") {
+			t.Errorf("%s: %q, and the receiver has not got the header", option, answer)
+		}
+	}
+}
