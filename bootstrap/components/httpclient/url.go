@@ -65,7 +65,7 @@ func leadingExpression(text string) (piece urlPiece, err error) {
 		if piece.expression, err = service.NewInterpolatedString(piece.text); err != nil {
 			continue
 		}
-		piece.escaped = strings.Contains(piece.text, "escape_url_")
+		piece.escaped = strings.Contains(piece.text, "escape_url_query")
 		for _, match := range parameterLiteral.FindAllStringSubmatch(piece.text, -1) {
 			piece.parameters = append(piece.parameters, match[1])
 		}

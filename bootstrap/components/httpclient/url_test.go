@@ -33,7 +33,7 @@ func TestValuesStayInTheirPlace(t *testing.T) {
 		{"http://h/V.json", "a", "http://h/a.json"},
 		{"http://h/?q=V&b=1", "1&admin=true +#", "http://h/?q=1%26admin%3Dtrue%20%2B%23&b=1"},
 		{"http://h/?q=${! content().escape_url_query() }", "a&b", "http://h/?q=a%26b"},
-		{"http://h/${! content().escape_url_path() }", "..", refused},
+		{"http://h/${! content().escape_url_query() }", "..", refused},
 		{`http://h/${! {"a": "}"}.a }/V`, "b", "http://h/%7D/b"},
 		{optional, "x&admin=1", "http://h/?a=1&next=x%26admin%3D1"},
 		{optional, "x&next=y", refused},
