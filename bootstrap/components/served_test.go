@@ -70,7 +70,8 @@ func TestSharedPaths(t *testing.T) {
 				parts, err := message.From(delivery.Batch)
 				if err == nil {
 					id, _ := parts[0].MetaGet("id")
-					err = errors.New("at " + path + " " + id + ".")
+					parts[0].SetBytes([]byte("at " + path + " " + id + "."))
+					err = parts.AddSyncResponse()
 				}
 				if err := delivery.Settle(ctx, err); err != nil {
 					t.Error(err)

@@ -115,6 +115,9 @@ func TestMemoryBudget(t *testing.T) {
 		e := testEndpoint(t, "{}")
 		e.memory = budget.New(256<<20, slog.New(slog.DiscardHandler))
 		other, err := e.memory.Reserve(t.Context(), 16<<20)
+		if err == nil {
+			err = other.Grow(t.Context(), 1<<20) // one growing message may exceed the capacity
+		}
 		if err != nil {
 			t.Fatal(err)
 		}
