@@ -1,6 +1,7 @@
 package adapter
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -129,6 +130,7 @@ func (a *Adapter) takeOverStored(r *run, entries map[string]Entry) (settle func(
 		}
 		l := r.loops.get(f.Workflow)
 		e, mirrored := entries[f.MessageID]
+		f.Receipt = cmp.Or(e.Receipt, f.Receipt)
 		if !mirrored && succeeds {
 			f.PossibleDuplicate = true
 			r.storeScan.noteUnproven(f.MessageID)

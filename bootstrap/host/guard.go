@@ -26,6 +26,21 @@ type guardedFactory struct {
 	fenced func(by contract.Term)
 }
 
+// Inspect passes adapter.Inspector on.
+func (f guardedFactory) Inspect(spec adapter.Spec) adapter.Inspection {
+	if inspector, is := f.Factory.(adapter.Inspector); is {
+		return inspector.Inspect(spec)
+	}
+	return adapter.Inspection{}
+}
+
+// UseMemory passes adapter.MemoryUser on.
+func (f guardedFactory) UseMemory(memory *adapter.Memory) {
+	if user, is := f.Factory.(adapter.MemoryUser); is {
+		user.UseMemory(memory)
+	}
+}
+
 // fenced notes a later term that a receiver knows.
 func (n *Node) fenced(by contract.Term) {
 	n.election.set(func(h *health) {
