@@ -52,6 +52,7 @@ type BoundedCodec interface {
 // stepSnapshot is takeSnapshot after a service. A result that the mirror would refuse is not encoded: each part has its own copy of the
 // metadata in a payload, so that of a large split is many times larger than the message.
 func (l *loop) stepSnapshot(m *message) (s snapshot, err error) {
+	l.dropCheckedCredentials(m)
 	codec, bounded := l.run.adapter.codec.(BoundedCodec)
 	if !bounded || l.run.Unmirrored || l.run.options.MaxMirrored == 0 {
 		return l.takeSnapshot(m)

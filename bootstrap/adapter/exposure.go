@@ -87,6 +87,14 @@ func (x *exposure) dropUnread(step int, batches ...Batch) (dropped bool) {
 	return dropped
 }
 
+// dropCheckedCredentials is called after a service, before its result is saved. The store keeps no credentials, so an operator's retry can
+// no longer begin before the step that has checked them.
+func (l *loop) dropCheckedCredentials(m *message) {
+	if l.workflow.exposure.dropUnread(m.next+1, m.batches...) {
+		m.original = snapshot{}
+	}
+}
+
 func dropCredentials(b Batch, except map[string]bool) bool {
 	carrier, is := b.(CredentialCarrier)
 	return is && carrier.DropCredentials(except)

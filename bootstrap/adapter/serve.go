@@ -83,9 +83,6 @@ func (l *loop) serve(m *message, s *serviceStep) error {
 		}
 		return nil // done is all that the mirror needs to know
 	}
-	if l.workflow.exposure.dropUnread(m.next+1, m.batches...) {
-		m.original = snapshot{} // the store keeps no credentials, so an operator's retry has to begin after the step that checks them
-	}
 	now, err := l.stepSnapshot(m)
 	if err != nil {
 		return &stepError{step: s.id, err: err, needsRewind: true}
