@@ -169,8 +169,10 @@ type IfExists string
 
 // The ways. The zero value is fail.
 const (
-	// ExistsFail: a repeat of the same message writes nothing, if the name tells that it is one; everything else fails.
+	// ExistsFail: a repeat of the same message writes nothing, if the name tells that it is one; any other message is a content fault.
 	ExistsFail IfExists = "fail"
+	// ExistsWait is ExistsFail for a name that a collector frees: the failure is temporary, so the workflow retries the message.
+	ExistsWait IfExists = "wait"
 	// ExistsReplace puts the new file in the old one's place, in one step.
 	ExistsReplace IfExists = "replace"
 	// ExistsAppend writes to the end of the file. A crash can leave a half of it, and a repeat writes it again.
@@ -185,8 +187,8 @@ func ReadProducerConfig(fields *document.Fields, dir string) ProducerConfig {
 		Sync:       fields.Bool("fsync", true),
 		Create:     fields.Bool("create", false),
 		Subfolders: fields.Bool("subfolders", false),
-		IfExists: IfExists(fields.Choice("if-exists", string(ExistsFail), string(ExistsFail), string(ExistsReplace),
-			string(ExistsAppend))),
+		IfExists: IfExists(fields.Choice("if-exists", string(ExistsFail), string(ExistsFail), string(ExistsWait),
+			string(ExistsReplace), string(ExistsAppend))),
 		Separator: fields.Text("separator", "\n"),
 	}
 	if mode, ok := fields.Mode("permissions"); ok {
@@ -208,7 +210,7 @@ func ReadProducerConfig(fields *document.Fields, dir string) ProducerConfig {
 		fields.Fault("if-exists", "append wants a name, say name: 'log-${! now().ts_format(\"2006-01-02\") }.txt'; "+
 			"without one each message has a file of its own")
 	}
-	config.Idempotent = config.Idempotent && config.IfExists == ExistsFail
+	config.Idempotent = config.Idempotent && (config.IfExists == ExistsFail || config.IfExists == ExistsWait)
 	return config
 }
 

@@ -121,7 +121,7 @@ func TestSubfoldersOfTheProducer(t *testing.T) {
 	for name, want := range map[string]string{
 		"../evil": "leads out of the folder", "a/../../evil": "leads out of the folder", "/etc/evil": "leads out of the folder", "a//b": "cannot be the name of a file",
 		"a/": "cannot be the name", "./": "cannot be the name", ".understudy-term/x": "are the producer's own", "a/" + strings.Repeat("n", 300): "too long",
-		"top.json/x": "make sub-folder", "a/b/c.json": "is there already",
+		"top.json/x": "make sub-folder", "a/b/c.json": "already exists",
 	} {
 		if err := send(name); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", name, err, want)

@@ -186,9 +186,11 @@ func (p *Producer) publish(ctx context.Context, w write, temporary string) error
 		p.config.Logger.Info("message was produced before, nothing is written",
 			"message-id", w.messageID, "path", path)
 		return errors.Join(remove(temporary), p.syncFolder(path))
+	case errors.Is(err, fs.ErrExist) && p.config.IfExists == ExistsWait:
+		return errors.Join(remove(temporary), fmt.Errorf("%s already exists; waiting until it is collected", path))
 	case errors.Is(err, fs.ErrExist):
-		return errors.Join(remove(temporary), fmt.Errorf("%s is there already, and its name does not tell "+
-			"whether it is the same message: move it away, put ${! meta(\"message-id\") } into name, or set if-exists", path))
+		return errors.Join(remove(temporary), &adapter.ContentError{Err: fmt.Errorf("%s already exists, and its name does not show whether it is "+
+			"the same message: move it away and retry, put ${! meta(\"message-id\") } into name, or set if-exists", path)})
 	case err != nil:
 		return errors.Join(err, remove(temporary))
 	}
