@@ -36,6 +36,9 @@ func (m *message) attemptContext(s *serviceStep) context.Context {
 	attempt := Attempt{
 		MessageID: m.id, Step: s.id, Repeated: triedAgain || m.resumed && m.attempted == 0 || m.attempted > m.next, Term: m.workflowWatch.term,
 	}
+	if m.repeatsAt(s.id) {
+		attempt.MessageID, attempt.Before = m.firstAttempt.messageID, m.firstAttempt.index
+	}
 	m.attempted = m.next + 1
 	return attempt.In(m.ctx)
 }

@@ -47,6 +47,9 @@ func (b *batch) Part(i int) adapter.Batch {
 	return &batch{Text: b.texts()[i], M: maps.Clone(b.M), failed: cmp.Or(b.bad[i], b.failed)}
 }
 
+func (b *batch) Place(i int) (index, total int) { return i, b.Parts() }
+func (b *batch) SetPlace(int, int)              {}
+
 // gone is the text of a batch without parts.
 const gone = "-"
 

@@ -85,7 +85,18 @@ type Gathering struct {
 	// worker is nil for an on-error.
 	worker *worker
 	last   <-chan struct{}
+	// persistent says that the message is tried until it is delivered, see retriesUntilSuccess.
+	persistent bool
 }
+
+// withGathering returns the context for the produce of a message.
+func (l *loop) withGathering(ctx context.Context, m *message) context.Context {
+	return context.WithValue(ctx, gatheringKey{}, &Gathering{worker: m.worker, last: l.slots.last, persistent: l.retriesUntilSuccess(m)})
+}
+
+// Persistent reports whether the message is tried until it is delivered, as one is whose sender has been acknowledged. If a batch has
+// such a message, the Gathering of that message has to decide about repeats.
+func (g *Gathering) Persistent() bool { return g != nil && g.persistent }
 
 // withoutGathering returns the context for the produce of an on-error. No workers wait for its batches, so it has to send at once.
 func withoutGathering(ctx context.Context) context.Context {
@@ -118,11 +129,7 @@ func (g *Gathering) Repeat(ctx context.Context, failure error, tries int) error 
 	}
 	l := g.worker.loop
 	step := &stepError{step: l.workflow.producer.id, err: failure}
-	one := &message{} // stands for those in the batch
-	if !l.acknowledgesEarly() {
-		one.settle = func(context.Context, error) error { return nil }
-	}
-	if !l.shouldRetry(one, step, tries) {
+	if !l.workflow.shouldRetry(step, tries, g.persistent) {
 		return &givenUpError{failure}
 	}
 	if tries >= l.workflow.cfg.Retry.Max {

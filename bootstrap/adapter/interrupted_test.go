@@ -45,8 +45,7 @@ func TestStopWhileAPartIsStored(t *testing.T) {
 			map[string][]error{"mirror held m!1.2": always(errors.New("later"))}, adapter.Account{Received: 5, Produced: 4, Repeated: 1},
 		},
 		"the disk is full": {
-			map[string][]error{"store put m!1.2": always(errDisk), "mirror released m!1.2": always(errors.New("later"))},
-			adapter.Account{Received: 4, Produced: 3, Stored: 1},
+			map[string][]error{"store put m!1.2": always(errDisk)}, adapter.Account{Received: 5, Produced: 4, Repeated: 1},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

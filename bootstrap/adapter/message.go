@@ -54,6 +54,8 @@ type content struct {
 	original snapshot
 	// forms is the version of the formats that the cluster wrote when the message arrived. It decides the ids of its batches to the end.
 	forms Forms
+	// firstAttempt is set for a split-off part that a receiver may have under another key; else it is nil.
+	firstAttempt *firstAttempt
 }
 
 // sending is what receivers have of a message.

@@ -78,7 +78,7 @@ func (l *loop) splitOff(m *message, part Batch, number int, failure *stepError) 
 	m.possibleDuplicate = l.run.splitParts.addFailed(id) || m.possibleDuplicate
 	m.parts--
 	l.noteFailure(child, failure)
-	err = l.divert(child, failure)
+	err = l.divertPart(m, child, failure)
 	if child.senderError != nil && m.senderError == nil {
 		m.senderError = &partError{number: number, err: child.senderError}
 	}

@@ -522,21 +522,20 @@ func TestAccountOfRetries(t *testing.T) {
 	}
 }
 
-// Nobody takes the part that a receiver has refused, so all parts come to the receiver again.
-func TestAccountWhenPartsComeAgain(t *testing.T) {
+// The on-error is down at first. The refused part waits for it, and the receiver does not get the other parts again.
+func TestRefusedPartWaitsForItsOnError(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.factory.traits = map[string]adapter.Traits{consumerPath: {Transient: true}}
 		w.fail["produce files/w/producer a|b|c as m"] = []error{&adapter.PartErrors{Failed: map[int]error{1: errContent}}}
 		w.fail["produce files/w/on-error b as m!1.2 error-step=producer error=no good"] = []error{errors.New("away")}
-		w.fail["produce files/w/on-error a|b|c as m possible-duplicate=true error-step=producer error=producer: no good; and on-error failed: orders/files/w/on-error: on-error: away"] = []error{errors.New("away")}
 		w.deliverText("m", "a|b|c")
 		close(w.source().input)
 		a := w.start(t, workflowText("retries: 0", "on-error: {out: {}}"))
 		<-a.Done()
-		if !w.has("produce files/w/producer a|b|c as m possible-duplicate=true") {
+		if w.has("produce files/w/producer a|b|c as m possible-duplicate=true") {
 			t.Errorf("%q", w.calls())
 		}
-		if got, want := a.Status().Workflows[0].Account, (adapter.Account{Received: 4, Produced: 4}); got != want {
+		if got, want := a.Status().Workflows[0].Account, (adapter.Account{Received: 3, Produced: 2, OnError: 1}); got != want {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 		stop(t, a)

@@ -30,6 +30,11 @@ type Batch interface {
 	ClearErr()
 	// Part returns a part as a batch of its own, which can be changed without changing this one.
 	Part(i int) Batch
+	// Place returns the index that a part had in its batch, and the size of that batch, before other parts were removed. Receivers derive
+	// the part's key from them. A batch that Part returns has the place 0 of 1.
+	Place(i int) (index, total int)
+	// SetPlace sets the place of a batch that has one part.
+	SetPlace(index, total int)
 	// Replace changes the parts whose indexes are the keys of with: all parts of the batches there take the place of each, and without
 	// batches it is removed. It costs as much as the batch has parts, so one call is for all changes.
 	Replace(with map[int][]Batch)

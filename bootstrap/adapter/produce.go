@@ -217,7 +217,7 @@ func (l *loop) splitRefused(m *message, numbers *[]int, failure *stepError) (*st
 		case reason == nil:
 			l.workflow.counters.parts.leave(m, partProduced, 1)
 		case IsContent(reason):
-			if err := l.splitOff(m, batch.Part(i), (*numbers)[i], &stepError{step: failure.step, err: reason}); err != nil {
+			if err := l.splitOff(m, m.producedPart(i, failure.step), (*numbers)[i], &stepError{step: failure.step, err: reason}); err != nil {
 				return nil, err
 			}
 		default:
@@ -244,13 +244,12 @@ func (l *loop) giveUp(m *message, numbers []int, next int, failure *stepError) e
 	m.unshare()
 	parts, named := errors.AsType[*PartErrors](failure.err)
 	for {
-		batch := m.batches[m.delivered]
 		for i, number := range numbers {
 			own := failure
 			if named && parts.Failed[i] != nil {
 				own = &stepError{step: failure.step, err: parts.Failed[i]}
 			}
-			if err := l.splitOff(m, batch.Part(i), number, own); err != nil {
+			if err := l.splitOff(m, m.producedPart(i, failure.step), number, own); err != nil {
 				return err
 			}
 		}
@@ -274,7 +273,7 @@ func (l *loop) produceOnce(m *message, p *producerStep, cause *stepError) (err e
 		m.unshare() // the metadata for the on-error must not get into the snapshot
 	}
 	b := m.batches[m.delivered]
-	b.SetMeta(MetaMessageID, batchID(m.id, m.delivered+1, m.forms))
+	m.identify(b, p.id, cause != nil)
 	b.SetMeta(MetaTerm, l.run.term)
 	if m.possibleDuplicate = m.possibleDuplicate || m.producedElsewhere.Load(); m.possibleDuplicate || cause != nil && l.mayBeDelivered(m) {
 		b.SetMeta(MetaPossibleDuplicate, "true")
@@ -293,6 +292,8 @@ func (l *loop) produceOnce(m *message, p *producerStep, cause *stepError) (err e
 	}
 	if cause != nil {
 		ctx = withoutGathering(ctx)
+	} else if l.slots != nil {
+		ctx = l.withGathering(ctx, m)
 	}
 	if m.forms < NewestForms {
 		ctx = WithForms(ctx, func() Forms { return m.forms })

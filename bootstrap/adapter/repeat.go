@@ -12,16 +12,21 @@ const maxEndlessPause = 5 * time.Second
 
 // shouldRetry reports whether a failed step is tried again. tries is how many retries there have been.
 func (l *loop) shouldRetry(m *message, failure *stepError, tries int) bool {
-	retry := &l.workflow.cfg.Retry
-	counted := retry.Services || failure.step == l.workflow.producer.id
+	return l.workflow.shouldRetry(failure, tries, l.retriesUntilSuccess(m))
+}
+
+// shouldRetry is loop.shouldRetry for a message of which persistent says whether it is tried until it works.
+func (w *workflow) shouldRetry(failure *stepError, tries int, persistent bool) bool {
+	retry := &w.cfg.Retry
+	counted := retry.Services || failure.step == w.producer.id
 	_, givenUp := errors.AsType[*givenUpError](failure.err)
 	switch {
-	case givenUp, len(l.workflow.errorPolicy.handlers) > 0 && IsContent(failure.err):
+	case givenUp, len(w.errorPolicy.handlers) > 0 && IsContent(failure.err):
 		return false // it would fail alike
 	case counted && tries < retry.Max:
 		return true
 	}
-	return l.retriesUntilSuccess(m) && !failure.byAgent && (!counted || !retry.Explicit)
+	return persistent && !failure.byAgent && (!counted || !retry.Explicit)
 }
 
 // retriesUntilSuccess reports whether a message is tried until it works, unless its content is at fault. That is so if the file has no

@@ -232,6 +232,9 @@ func (l *loop) separateFailed(m *message, s *serviceStep, made *result) error {
 			return err
 		}
 		if failure != nil {
+			if !s.pure {
+				part.SetMeta(metaFirstAttempt, firstAttempt{step: s.id, messageID: m.id, index: before}.String())
+			}
 			if err := l.splitOff(m, part, f.number, failure); err != nil {
 				return err
 			}

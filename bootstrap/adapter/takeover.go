@@ -168,7 +168,7 @@ func (l *loop) resume(m *message, e Entry) {
 	m.maybeDeduplicated = m.maybeDeduplicated || l.workflow.producer.Idempotent() // the mirror does not record a produce that may be repeated
 	err := l.rewind(m)
 	m.multipart = e.Step != "" || partsOf(m.batches) > 1
-	m.parts = e.parts
+	m.parts, m.firstAttempt = e.parts, firstAttemptOf(m.id, m.batches)
 	if uncounted := partsOf(m.batches) - m.parts; uncounted > 0 { // they are new in this term, or had left the account and will leave it again
 		l.workflow.counters.parts.enter(m, uncounted)
 	}

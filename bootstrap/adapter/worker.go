@@ -56,9 +56,6 @@ func (l *loop) newWorker() *worker {
 // renew gives the next messages a new context.
 func (w *worker) renew() {
 	w.ctx, w.cancel = context.WithCancel(context.WithValue(budget.With(w.loop.ctx, w.memory), workerKey{}, w))
-	if w.loop.slots != nil {
-		w.ctx = context.WithValue(w.ctx, gatheringKey{}, &Gathering{worker: w, last: w.loop.slots.last})
-	}
 	w.leaveCtx = context.WithValue(w.ctx, stoppingKey{}, w.loop.waiting)
 }
 

@@ -325,9 +325,11 @@ func errorOfMessage(all *adapter.PartErrors, places []int) error {
 	return &adapter.PartErrors{Failed: failed}
 }
 
-// jointContext returns a context that ends when the contexts of all waiting messages have ended.
+// jointContext returns a context that ends when the contexts of all waiting messages have ended. It has the values of a persistent
+// message, if there is one, so that the batch is repeated for as long as any of its messages requires.
 func jointContext(waiting []*gathered) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(waiting[0].ctx))
+	persistent := slices.IndexFunc(waiting, func(w *gathered) bool { return adapter.GatheringOf(w.ctx).Persistent() })
+	ctx, cancel := context.WithCancel(context.WithoutCancel(waiting[max(persistent, 0)].ctx))
 	var left atomic.Int64
 	left.Store(int64(len(waiting)))
 	stops := make([]func() bool, len(waiting))

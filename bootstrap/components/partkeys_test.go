@@ -1,0 +1,180 @@
+package components_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
+)
+
+// keyedReceiver records the idempotency key of each request. It answers bodies that begin with "bad" with status, unless that is 0.
+type keyedReceiver struct {
+	url    string
+	status atomic.Int64
+
+	mu   sync.Mutex
+	keys map[string][]string // by body; guarded by mu
+}
+
+func newKeyedReceiver(t *testing.T, status int) *keyedReceiver {
+	t.Helper()
+	r := &keyedReceiver{keys: map[string][]string{}}
+	r.status.Store(int64(status))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		body, _ := io.ReadAll(request.Body)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.keys[string(body)] = append(r.keys[string(body)], request.Header.Get("Idempotency-Key"))
+		if status := r.status.Load(); status != 0 && strings.HasPrefix(string(body), "bad") {
+			w.WriteHeader(int(status))
+		}
+		_, _ = w.Write(body)
+	}))
+	t.Cleanup(server.Close)
+	r.url = server.URL
+	return r
+}
+
+func (r *keyedReceiver) keysOf(body string) []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.keys[body])
+}
+
+// drop puts a file into the workflow's input folder.
+func (w *work) drop(t *testing.T, name, content string) {
+	t.Helper()
+	must(t, os.WriteFile(filepath.Join(w.dir, name), []byte(content), 0o600))
+	must(t, os.Rename(filepath.Join(w.dir, name), filepath.Join(w.dir, "in", name)))
+}
+
+// awaitStored returns the failed messages once there are so many, and no message is in flight.
+func (w *work) awaitStored(t *testing.T, count int) []adapter.Failed {
+	t.Helper()
+	w.eventually(t, "the failed parts are stored", func() bool {
+		status := w.Status().Workflows[0]
+		return int(status.Stored) == count && status.InFlight == 0
+	})
+	list, err := w.store.List(t.Context())
+	must(t, err)
+	return list
+}
+
+const fromFolder = "consumer: {fs: {directory: DIR/in, create: true, poll: 10ms, quiet: 0}}"
+
+// A receiver that books a request and answers too late must recognize the operator's retry of that part.
+func TestPartKeepsItsKeyInTheStore(t *testing.T) {
+	const lines = "{unarchive: {format: lines}}"
+	for name, steps := range map[string]string{
+		"producer":          "services: [" + lines + "]\n      producer: {http: {url: %q, retries: 0}}",
+		"several batches":   "services: [" + lines + ", {split: {size: 2}}]\n      producer: {http: {url: %q, retries: 0}}",
+		"batching producer": "services: [" + lines + "]\n      producer: {http: {url: %q, retries: 0, batching: {count: 9, period: 10ms}}}",
+		"service":           "services: [" + lines + ", {http: {url: %q, retries: 0}}]\n      producer: {drop: {}}",
+	} {
+		for _, status := range []int{http.StatusGatewayTimeout, http.StatusUnprocessableEntity} {
+			t.Run(fmt.Sprint(name, " ", status), func(t *testing.T) {
+				receiver := newKeyedReceiver(t, status)
+				w := run(t, workflow("retry: {max: 0}", fromFolder, fmt.Sprintf(steps, receiver.url)))
+				w.drop(t, "order", "one\ntwo\nthree\nbad")
+				part := w.awaitStored(t, 1)[0].MessageID
+				for _, want := range []adapter.RetryState{adapter.RetryFailedAgain, adapter.RetryDone} {
+					if outcome, err := w.RetryFailed(within(t), part); err != nil || outcome.State != want {
+						t.Fatalf("retry: %+v, %v; want %s", outcome, err, want)
+					}
+					receiver.status.Store(0)
+				}
+				keys := receiver.keysOf("bad")
+				if len(keys) != 3 || len(slices.Compact(slices.Clone(keys))) != 1 {
+					t.Errorf("the part was sent under the keys %q, want one key three times", keys)
+				}
+				for _, other := range []string{"one", "two", "three"} {
+					if got := receiver.keysOf(other); len(got) != 1 || got[0] == keys[0] {
+						t.Errorf("%s was sent under %q, the failed part under %q", other, got, keys[0])
+					}
+				}
+			})
+		}
+	}
+}
+
+func TestFullStoreRepeatsNoDeliveredPart(t *testing.T) {
+	receiver := newKeyedReceiver(t, http.StatusUnprocessableEntity)
+	w := run(t, workflow(fromFolder, "services: [{unarchive: {format: lines}}]", fmt.Sprintf("producer: {http: {url: %q}}", receiver.url)))
+	w.store.SetLimits(failedstore.Limits{MaxMessages: 1, MaxBytes: 1 << 20})
+	w.drop(t, "first", "bad0")
+	first := w.awaitStored(t, 1)[0].MessageID
+	w.drop(t, "second", "one\nbad1\ntwo")
+	w.eventually(t, "the store has refused the part twice", func() bool { return strings.Count(w.log.String(), "its message waits") >= 2 })
+
+	// The only worker is waiting, and still takes the retry that makes room.
+	receiver.status.Store(0)
+	if outcome, err := w.RetryFailed(within(t), first); err != nil || outcome.State != adapter.RetryDone {
+		t.Fatalf("retry: %+v, %v", outcome, err)
+	}
+	if stored := w.awaitStored(t, 1)[0].MessageID; !strings.HasSuffix(stored, "!2.2") {
+		t.Errorf("the store has %s, want the second line", stored)
+	}
+	for _, line := range []string{"one", "bad1", "two"} {
+		if n := len(receiver.keysOf(line)); n != 1 {
+			t.Errorf("%s was sent %d times", line, n)
+		}
+	}
+}
+
+func TestTakenNameBlocksNoOtherFile(t *testing.T) {
+	w := run(t, workflow(fromFolder, `producer: {fs: {directory: DIR/done, create: true, name: '${! meta("fs_name") }'}}`, "retry: {max: 1000}"))
+	must(t, os.WriteFile(filepath.Join(w.dir, "done", "daily"), []byte("monday"), 0o600))
+	w.drop(t, "daily", "tuesday")
+	failed := w.awaitStored(t, 1)[0]
+	if kept, err := os.ReadFile(filepath.Join(w.dir, "done", "daily")); err != nil || string(kept) != "monday" || !strings.Contains(failed.Error, "if-exists") {
+		t.Errorf("the folder has %q, %v; the error is %s", kept, err, failed.Error)
+	}
+}
+
+func TestTakenNameIsWaitedFor(t *testing.T) {
+	w := run(t, workflow(fromFolder, "producer: {fs: {directory: DIR/done, create: true, name: daily, if-exists: wait}}",
+		"retry: {max: 1000, delay: 1ms, max-delay: 100ms}"))
+	daily := filepath.Join(w.dir, "done", "daily")
+	must(t, os.WriteFile(daily, []byte("monday"), 0o600))
+	w.drop(t, "daily", "tuesday")
+	w.eventually(t, "the name is found taken", func() bool { return strings.Contains(w.log.String(), "already exists") })
+	must(t, os.Remove(daily))
+	w.eventually(t, "the next file is written", func() bool {
+		content, _ := os.ReadFile(daily)
+		return string(content) == "tuesday"
+	})
+}
+
+// The sender was acknowledged because a standby had the message. It stays acknowledged when the standby leaves.
+func TestBatchOfAcknowledgedMessagesIsRetriedWithoutAStandby(t *testing.T) {
+	receiver, address := newKeyedReceiver(t, http.StatusServiceUnavailable), nobody(t)
+	var alone atomic.Bool
+	text := workflow("consumer: {http: {address: "+address+", path: /in}}",
+		fmt.Sprintf("producer: {http: {url: %q, retries: 0, batching: {count: 9, period: 10ms}}}", receiver.url))
+	w := runWith(t, strings.Replace(text, "  on-error: store\n", "", 1), func() bool { return !alone.Load() })
+	defer http.DefaultClient.CloseIdleConnections()
+	w.eventually(t, "the message is acknowledged", func() bool {
+		request, err := http.NewRequestWithContext(within(t), http.MethodPost, "http://"+address+"/in", strings.NewReader("bad"))
+		must(t, err)
+		response, err := http.DefaultClient.Do(request)
+		return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
+	})
+	alone.Store(true)
+	attempts := len(receiver.keysOf("bad"))
+	w.eventually(t, "the batch is retried", func() bool { return len(receiver.keysOf("bad")) >= attempts+2 })
+	receiver.status.Store(0)
+	w.eventually(t, "it is delivered", func() bool { return w.Status().Workflows[0].Produced == 1 })
+	if stored := w.Status().Workflows[0].Stored; stored != 0 {
+		t.Errorf("%d messages are in the store", stored)
+	}
+}
