@@ -104,11 +104,11 @@ func (l *loop) beginTrial(m *message, step string) (end func()) {
 		return err
 	})
 	return func() {
-		timer.Stop()
-		leave()
-		if marked {
+		if marked { // before the next trial begins, or a crash in that one would be blamed on this message too
 			l.run.endTrial(l.ctx, mark.MessageID)
 		}
+		timer.Stop()
+		leave()
 	}
 }
 
