@@ -129,7 +129,7 @@ engines: servers $(TEST_TOOLS) ## the elections on NATS, etcd and so on, whose s
 
 .PHONY: compat
 compat: $(TEST_TOOLS) ## compare this tree with each release, by running the binaries of both
-	$(call go-test,-count=1 -vet=off -timeout=20m,./bootstrap/e2e/compat/...)
+	$(call go-test,-count=1 -vet=off -parallel=4 -timeout=20m,./bootstrap/e2e/compat/...)
 
 # Reports what has changed in the protocols since the tree in the folder AGAINST, and a node or plugin of that one would not understand.
 .PHONY: breaking
