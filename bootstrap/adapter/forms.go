@@ -9,7 +9,7 @@ type Forms uint32
 
 // The versions.
 const (
-	// ReleasedForms are those of version b8ea75b, which tells no number.
+	// ReleasedForms are those of version 0.1.0, which tells no number.
 	ReleasedForms Forms = iota
 	// PartForms: a part that fails becomes a message of its own, called 1001!2.3; batch 2 of message 1001 is 1001!0.2 and no more 1001#2, its
 	// part 2 is the file 1001!%2F2 and no more 1001-2; fs marks the name of a claimed file where its filter leaves no room for that; the
@@ -46,7 +46,7 @@ func FormsIn(ctx context.Context) func() Forms {
 }
 
 // splits reports whether a failed part becomes a message of its own. It does not with on-error: source, which takes whole messages, nor
-// beside nodes of version b8ea75b, which would repeat the part with its message.
+// beside nodes of version 0.1.0, which would repeat the part with its message.
 func (l *loop) splits() bool {
 	return len(l.workflow.errorPolicy.handlers) > 0 && l.run.understood() >= PartForms
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// As long as a node of the cluster is of version b8ea75b, ids are as they are there, and a message fails as a whole. A message keeps the
+// As long as a node of the cluster is of version 0.1.0, ids are as they are there, and a message fails as a whole. A message keeps the
 // ids with which it began.
 func TestFormsThatAllNodesUnderstand(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {

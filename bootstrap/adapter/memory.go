@@ -40,7 +40,7 @@ func (r *run) offerMemory(factory Factory) {
 	}
 }
 
-// Forms returns the newest forms that every node understands. Version b8ea75b takes a remembered text for a message of an unknown
+// Forms returns the newest forms that every node understands. Version 0.1.0 takes a remembered text for a message of an unknown
 // workflow.
 func (m *Memory) Forms() Forms { return m.run.understood() }
 

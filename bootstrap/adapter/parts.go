@@ -45,7 +45,7 @@ func (l *loop) sourceID(id string) string {
 		return id
 	}
 	if payload := l.run.idle.payloadOf(id); payload != nil && l.run.adapter.codec.Forms(payload) < PartForms {
-		return id // the message has begun under this id, beside nodes of version b8ea75b
+		return id // the message has begun under this id, beside nodes of version 0.1.0
 	}
 	return id + "!"
 }

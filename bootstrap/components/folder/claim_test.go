@@ -8,7 +8,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 )
 
-// Nodes of builds since b8ea75b take a claimed file up if their filter takes its name with the mark in it. What was the name is known
+// Nodes of builds since 0.1.0 take a claimed file up if their filter takes its name with the mark in it. What was the name is known
 // wherever the mark stands.
 func TestClaimedNames(t *testing.T) {
 	const number = "0123456789ab"
@@ -32,7 +32,7 @@ func TestClaimedNames(t *testing.T) {
 			t.Errorf("%s is claimed as %s, want %s", name, got, test.want)
 		}
 		want := test.want
-		if name == "exact.csv" { // no place for a mark that a node of version b8ea75b would accept
+		if name == "exact.csv" { // no place for a mark that a node of version 0.1.0 would accept
 			want = "exact.csv.wip"
 		}
 		if got := claimedName(name, number, &filter, adapter.ReleasedForms); got != want {

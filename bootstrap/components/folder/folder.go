@@ -9,13 +9,13 @@
 //	orders.csv  ->  orders.csv.wip
 //
 // The message id follows from the claimed name and from inode, size and times of the file, so every node that finds the claimed file knows
-// the id without any other record; builds since b8ea75b compute the same. To be a message of its own, each file gets a time of its own
+// the id without any other record; builds since 0.1.0 compute the same. To be a message of its own, each file gets a time of its own
 // within its second when it is claimed, see distinguish. Where the node may not set the time of a file, the name gets a number that is
 // drawn for each claim:
 //
 //	orders.csv  ->  orders_wip5f0c9a7d21be.csv.wip
 //
-// A build of b8ea75b compares the name without .wip with its filter. That is why the number stands inside of the name, see claimedName:
+// A build of 0.1.0 compares the name without .wip with its filter. That is why the number stands inside of the name, see claimedName:
 // such a build takes the file up under the same id. If the mirror does not have the message yet, its fs_name has the number in it.
 // Where the filter has room for no number, there is none as long as such a build is in the cluster.
 //

@@ -10,14 +10,14 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 )
 
-// A master of version b8ea75b gives its claimed files their names back when it loses its role, while the next master is at work already.
+// A master of version 0.1.0 gives its claimed files their names back when it loses its role, while the next master is at work already.
 // Such a file looks new, but its message is in flight or done. This file keeps it from becoming a second message.
 
 // inheritedPasses is the number of passes that may find a file which was given back. The first can miss a file that is renamed while the
 // folder is listed. A file that is given back later has been taken up as a claimed file by then.
 const inheritedPasses = 2
 
-// inherit notes an unclaimed file that a master of version b8ea75b may have claimed before. The mirror is asked about no other files: a file
+// inherit notes an unclaimed file that a master of version 0.1.0 may have claimed before. The mirror is asked about no other files: a file
 // that comes later is a new message, even if it looks like one that is done.
 func (s *scan) inherit(entry string) {
 	if s.afterReleased && s.pass <= inheritedPasses { // only this goroutine changes pass
@@ -51,7 +51,7 @@ func removeDone(path string, found info) error {
 	return err
 }
 
-// followsReleased reports whether the master before the one that opens a consumer with ctx may have had version b8ea75b.
+// followsReleased reports whether the master before the one that opens a consumer with ctx may have had version 0.1.0.
 func followsReleased(ctx context.Context) bool {
 	return adapter.FormsIn(ctx)() == adapter.ReleasedForms
 }

@@ -27,7 +27,7 @@ func (h *history) Finished(_ context.Context, id string) (bool, error) {
 	return id == h.finished, nil
 }
 
-// claimedByReleased leaves the file b claimed as a master of version b8ea75b does, and returns its message id.
+// claimedByReleased leaves the file b claimed as a master of version 0.1.0 does, and returns its message id.
 func claimedByReleased(t *testing.T, dir string) string {
 	t.Helper()
 	write(t, join(dir, "b.wip"), "begun")
@@ -97,7 +97,7 @@ func TestGivenBackDone(t *testing.T) {
 	}
 }
 
-// The mirror is not asked about a file that no master of version b8ea75b can have given back: it is new, whatever it looks like.
+// The mirror is not asked about a file that no master of version 0.1.0 can have given back: it is new, whatever it looks like.
 func TestSentAgainIsNotGivenBack(t *testing.T) {
 	t.Run("no such node is in the cluster", func(t *testing.T) {
 		dir := t.TempDir()

@@ -17,7 +17,7 @@ import (
 // PartID is the name under which a receiver gets a part of a message, the same each time that the part is produced, also when others
 // of its batch are done: the id of the message, the number of the part from the second one on, and "!error" if it goes to an on-error,
 // which may be the same receiver. It is empty if the message has no id. i counts from 0.
-// forms are those of the message for a receiver that version b8ea75b can write to, and else the newest.
+// forms are those of the message for a receiver that version 0.1.0 can write to, and else the newest.
 func PartID(messages service.MessageBatch, i int, forms adapter.Forms) string {
 	id := MetaText(messages[i], adapter.MetaMessageID)
 	if id == "" {
