@@ -107,7 +107,7 @@ var serviceSamples = map[string][]serviceSample{
 }
 
 // varyingResult matches mappings that give another result each time.
-var varyingResult = regexp.MustCompile(`\b(now|timestamp_unix\w*|uuid_v\d|nanoid|ksuid|random_int|count|counter)\(`)
+var varyingResult = regexp.MustCompile(`\b(now|timestamp_unix\w*|uuid_v[47]|nanoid|ksuid|random_int|count|counter)\(`)
 
 // mappingSamples are expressions about sampleDocument, for the functions and methods that have no example in their documentation, and for
 // those that could change a constant.
@@ -177,6 +177,7 @@ var mappingSamples = map[string][]string{
 	"understudy_checked":          {`this.understudy_checked()`},
 	"unquote":                     {`this.text.quote().unquote()`},
 	"uppercase":                   {`this.text.uppercase()`},
+	"uuid_v5":                     {`this.text.uuid_v5()`, `this.text.uuid_v5("77f836b7-9f61-46c0-851e-9b6ca3535e69")`},
 	"var":                         {`[var("none").catch(this.n)]`},
 	"xpath":                       {`this.xml.xpath("//q > 2")`, `this.xml.xpath("sum(//q)")`},
 	"xpath_all":                   {`this.xml.xpath_all("//q[. > 1]")`},

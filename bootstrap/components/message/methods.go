@@ -57,6 +57,11 @@ func init() {
 		{"merge", "this.index(1)", spec().Param(bloblang.NewAnyParam("with")), clone},
 		{"assign", "this.index(1)", spec().Param(bloblang.NewAnyParam("with")), clone},
 		{"squash", "", spec(), clone},
+		// With a constant namespace all calls write to one variable. An argument that is not constant makes a new method for each call.
+		{
+			"uuid_v5", "this.index(1)", spec().Param(bloblang.NewStringParam("ns").Default("00000000-0000-0000-0000-000000000000")),
+			func(v any, _ []any) (any, error) { return v, nil },
+		},
 		{"unquote", "", spec(), ofTarget(mapText(func(text string) string { return text }))},
 		{"parse_yaml", "", spec(), ofTarget(bloblang.BytesMethod(checkYAML))},
 	} {
