@@ -22,8 +22,9 @@ import (
 // CheckedMethod is the name of a Bloblang method that returns its target, or fails if an interpolation would garble it.
 const CheckedMethod = "understudy_checked"
 
-// init replaces the methods of Bloblang that silently change text that is not UTF-8, long numbers, values that JSON cannot hold, or their
-// own target. Like those in bloblang.go they are registered globally, because interpolations know no other environment.
+// init replaces the methods of Bloblang that silently change text that is not UTF-8, long numbers, values that JSON cannot hold, dates
+// that do not exist, or their own target. Like those in bloblang.go they are registered globally, because interpolations know no other
+// environment.
 // TestMethodsDoNotGarble and TestMappingsConcurrently find what is missing here.
 func init() {
 	originals := bloblang.NewEnvironment() // a copy
@@ -38,6 +39,9 @@ func init() {
 		}))
 	}
 	must(0, bloblang.RegisterMethodV2("parse_json", spec().Param(bloblang.NewBoolParam("use_number").Default(false)), newParseJSON))
+	for name, asText := range map[string]bool{"ts_strptime": false, "parse_timestamp_strptime": true} {
+		must(0, bloblang.RegisterMethodV2(name, spec().Static().Param(bloblang.NewStringParam("format")), newStrptime(asText)))
+	}
 
 	formatJSON := spec().Param(bloblang.NewStringParam("indent").Default("    ")).
 		Param(bloblang.NewBoolParam("no_indent").Default(false)).Param(bloblang.NewBoolParam("escape_html").Default(true))

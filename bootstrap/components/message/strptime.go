@@ -1,0 +1,40 @@
+package message
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/itchyny/timefmt-go"
+	"github.com/redpanda-data/benthos/v4/public/bloblang"
+)
+
+// newStrptime returns the constructor of ts_strptime, or with asText that of its older form, which returns RFC 3339.
+func newStrptime(asText bool) bloblang.MethodConstructorV2 {
+	return func(args *bloblang.ParsedParams) (bloblang.Method, error) {
+		format, err := args.GetString("format")
+		return bloblang.StringMethod(func(text string) (any, error) {
+			parsed, err := timefmt.Parse(text, format)
+			switch {
+			case err != nil:
+				return nil, err
+			case parsed.Day() <= 3 && overflowsMonth(text, format):
+				return nil, fmt.Errorf("failed to parse %q with %q: the month has no such day", text, format)
+			case asText:
+				return parsed.Format(time.RFC3339Nano), nil
+			}
+			return parsed, nil
+		}), err
+	}
+}
+
+// overflowsMonth reports whether timefmt has moved a day that its month lacks into the next month. It does not return the day that it has
+// read, but the last of two equal directives counts: so the text is parsed again as a day of January, which has all days. The second is
+// replaced too, because a leap second rightly leads into the next day.
+func overflowsMonth(text, format string) bool {
+	inMonth, err := timefmt.Parse(text+"|0", format+"|%S")
+	if err != nil {
+		return false
+	}
+	inJanuary, err := timefmt.Parse(text+"|0|1", format+"|%S|%m")
+	return err == nil && inJanuary.Day() != inMonth.Day()
+}
