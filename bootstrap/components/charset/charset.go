@@ -15,6 +15,7 @@ import (
 	"golang.org/x/text/encoding/ianaindex"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/encoding/unicode/utf32"
+	"golang.org/x/text/transform"
 )
 
 // Auto is the name of no encoding: each text is looked at.
@@ -140,9 +141,12 @@ func (e *Encoder) Encode(text []byte) ([]byte, error) {
 	if e.to == unicode.UTF8 {
 		return text, nil
 	}
-	content, err := e.to.NewEncoder().Bytes(declare(text, e.name))
+	text = declare(text, e.name)
+	content, done, err := transform.Bytes(e.to.NewEncoder(), text)
 	if err != nil {
-		return nil, fmt.Errorf("it cannot be written in %s: %w", e.name, err)
+		letter, _ := utf8.DecodeRune(text[done:])
+		return nil, fmt.Errorf("it cannot be written in %s, which lacks %#U in line %d; replace that character, or choose another encoding",
+			e.name, letter, 1+bytes.Count(text[:done], []byte("\n")))
 	}
 	return content, nil
 }
@@ -202,6 +206,18 @@ var declaration = regexp.MustCompile(`^(\s*<\?xml[^>]*?\sencoding\s*=\s*["'])([A
 
 // declarationSize is far more than a declaration takes.
 const declarationSize = 256
+
+// NamesEncoding reports whether a byte order mark or an XML declaration names a known encoding other than UTF-8.
+func NamesEncoding(content []byte) bool {
+	named, _, _ := byMark(content)
+	if match := declaration.FindSubmatch(content[:min(len(content), declarationSize)]); match != nil {
+		var err error
+		if named, err = lookUp(string(match[2])); err != nil {
+			return false
+		}
+	}
+	return named != nil && named != unicode.UTF8
+}
 
 func declareUTF8(text []byte) []byte { return declare(text, "UTF-8") }
 

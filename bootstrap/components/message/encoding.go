@@ -79,13 +79,17 @@ func Trial(m *service.Message) (trial *service.Message, parses bool) {
 	return trial, parses
 }
 
-// ExplainEncoding adds to the error of a failed part that its content is not UTF-8, which may be the cause.
+// ExplainEncoding adds to the error of a failed part that its content is not UTF-8, which may be the cause. XML that names its
+// encoding is left out: the XML steps decode it, so they have failed for another reason.
 func ExplainEncoding(m *service.Message) {
 	failure := m.GetError()
 	if failure == nil || !m.HasBytes() || strings.Contains(failure.Error(), charset.Remedy) {
 		return
 	}
 	content, _ := m.AsBytes() // it has bytes
+	if firstASCII(content) == '<' && charset.NamesEncoding(content) {
+		return
+	}
 	if odd := charset.Describe(bytes.TrimPrefix(content, []byte(charset.BOM))); odd != "" {
 		m.SetError(fmt.Errorf("%w; the encoding may be the cause: %s; %s", failure, odd, charset.Remedy))
 	}
