@@ -90,6 +90,8 @@ type Factory struct {
 	broken error
 	// secrets are those of this file and of the one before.
 	secrets *secrets.Secrets
+	// updates are the tables that the sql statements of this file update.
+	updates database.Updates
 
 	mu sync.Mutex
 	// paths are the shapes of those on the shared server that were checked or made, with their owners; guarded by mu.
@@ -353,7 +355,7 @@ func (f *Factory) readOwn(source document.Source, spec adapter.Spec, node *yaml.
 				result.published = jetstream.ReadProducerConfig(fields, place)
 			}
 		case spec.Type == typeSQL:
-			place := database.Place{Path: spec.Path, Dir: f.options.Dir, Logger: f.options.Logger}
+			place := database.Place{Path: spec.Path, Dir: f.options.Dir, Logger: f.options.Logger, Updates: &f.updates}
 			switch spec.Kind {
 			case profiler.KindConsumer:
 				result.rows = database.ReadConsumerConfig(fields, place)

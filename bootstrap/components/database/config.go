@@ -21,6 +21,8 @@ type Place struct {
 	// Path is adapter/channel/workflow/id; Dir is where relative paths begin.
 	Path, Dir string
 	Logger    *slog.Logger
+	// Updates is shared by the components of an adapter file.
+	Updates *Updates
 }
 
 // adapterID is the first part of the path.
@@ -157,6 +159,7 @@ func readWriter(fields *document.Fields) WriterConfig {
 func ReadProducerConfig(fields *document.Fields, place Place) ProducerConfig {
 	c := ProducerConfig{connectionConfig: readConnection(fields, place), WriterConfig: readWriter(fields)}
 	c.statement, c.values = readStatement(fields, c.dialect, "insert into orders (id, content) values ($1, $2)")
+	place.Updates.record(&c.connectionConfig, c.statement)
 	return c
 }
 
@@ -168,6 +171,7 @@ func ReadServiceConfig(fields *document.Fields, place Place) ServiceConfig {
 		one:   fields.Choice("result", "rows", "rows", "row") == "row",
 	}
 	c.statement, c.values = readStatement(fields, c.dialect, "select name from customers where id = $1")
+	place.Updates.record(&c.connectionConfig, c.statement)
 	return c
 }
 

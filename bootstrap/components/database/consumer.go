@@ -45,6 +45,11 @@ func (c *Consumer) Open(ctx context.Context) error {
 		namer: namer{path: c.config.Path, log: c.config.Logger, history: adapter.HistoryIn(ctx), forms: adapter.FormsIn(ctx)},
 		rows:  map[string]*rowState{}, settled: map[string]bool{}, scanned: make(chan struct{}),
 	}
+	if len(c.config.compare) == 0 && c.config.Updates.has(&c.config.connectionConfig, c.config.table) {
+		c.open.namer.byKey = true
+		c.config.Logger.Warn("the workflow updates its own table, so only the key identifies a row, and a new row under a reused key can be "+
+			"marked without being sent: list columns that never change in compare", "component", c.config.Path, "table", c.config.table)
+	}
 	return nil
 }
 
@@ -93,7 +98,7 @@ func (c *Consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
 		Batch:     message.NewBatch(service.MessageBatch{part}),
 		Settle:    func(ctx context.Context, failure error) error { return p.settle(ctx, next, failure) },
 	}
-	if named.short {
+	if named.short && !p.namer.byKey {
 		delivery.Digest = named.digest
 	}
 	if named.fault != nil {

@@ -109,5 +109,5 @@ func (d *doneTable) keep(ctx context.Context, l *link, parts []*part) (int, erro
 			values = append(values, []any{literal(p.rows), literal(p.key)})
 		}
 	}
-	return l.runAll(ctx, d.dialect.keep, values, nil)
+	return l.runAll(internal(ctx), d.dialect.keep, values, nil)
 }

@@ -94,15 +94,24 @@ func (l *link) run(ctx context.Context, text string, values [][]any, visit visit
 	return done, err
 }
 
-// exec runs a statement once, and returns how many rows it has changed.
+type internalKey struct{}
+
+// internal marks the context of one of this package's own statements, which runs in whatever time zone the session has.
+func internal(ctx context.Context) context.Context {
+	return context.WithValue(ctx, internalKey{}, true)
+}
+
+func isInternal(ctx context.Context) bool { return ctx.Value(internalKey{}) != nil }
+
+// exec runs one of this package's own statements once, and returns how many rows it has changed.
 func (l *link) exec(ctx context.Context, text string, values ...any) (int64, error) {
-	_, err := l.run(ctx, text, [][]any{values}, nil)
+	_, err := l.run(internal(ctx), text, [][]any{values}, nil)
 	return l.session.changed(), err
 }
 
 // query runs one of this package's own queries, and returns its rows as text. NULL is "".
 func (l *link) query(ctx context.Context, text string, values ...any) (rows [][]string, err error) {
-	_, err = l.run(ctx, text, [][]any{values}, func(_ int, _ []column, cells [][]byte) error {
+	_, err = l.run(internal(ctx), text, [][]any{values}, func(_ int, _ []column, cells [][]byte) error {
 		if cells != nil {
 			rows = append(rows, texts(cells))
 		}

@@ -32,25 +32,24 @@ func mysqlDialer(c connectionConfig) (dialFunc, error) {
 	return func(ctx context.Context, _ bool) (session, error) {
 		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 		defer cancel()
-		s := &mysqlSession{
-			utc: config.Params["time_zone"] == mysqlUTC, prepared: map[string]mysqlStmt{}, statements: map[string]*mysqlStatement{},
-		}
+		s := &mysqlSession{prepared: map[string]mysqlStmt{}, statements: map[string]*mysqlStatement{}}
 		conn, err := connector.Connect(ctx)
 		if err != nil {
 			return nil, s.classify(err)
 		}
 		s.conn, _ = conn.(mysqlConn)
-		version, err := s.query(ctx, "select version()")
+		server, err := s.query(ctx, "select version(), "+zoneColumns)
+		if err == nil && len(server) == 0 {
+			err = errors.New("the server does not report its version")
+		}
 		if err != nil {
 			return nil, errors.Join(err, conn.Close())
 		}
-		s.mariaDB = len(version) > 0 && strings.Contains(version[0][0], "MariaDB")
-		s.blocks = s.mariaDB
+		s.mariaDB = strings.Contains(server[0][0], "MariaDB")
+		s.blocks, s.zones = s.mariaDB, newZones(server[0][1:], config.Params["time_zone"] != "")
 		return s, nil
 	}, nil
 }
-
-const mysqlUTC = "'+00:00'"
 
 var zoneName = regexp.MustCompile(`^[\w/:+-]+$`)
 
@@ -73,8 +72,6 @@ func mysqlConfig(text string) (*mysql.Config, error) {
 		// A server that is not strict truncates what does not fit a column. In the mode that is replaced, an empty literal would be NULL.
 		"sql_mode": "concat(replace(@@sql_mode, 'EMPTY_STRING_IS_NULL', 'STRICT_ALL_TABLES'), " +
 			"',STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO')",
-		// The protocol has a TIMESTAMP in the zone of the session. In a zone with summer time, one hour a year is ambiguous.
-		"time_zone":    mysqlUTC,
 		"autocommit":   "1",
 		"wait_timeout": seconds, "net_read_timeout": seconds,
 	}
@@ -123,9 +120,10 @@ type (
 // mysqlSession sends a batch as one prepared statement, because the protocol has no pipelines: see mysqlStatement.
 type mysqlSession struct {
 	conn mysqlConn
-	// blocks says that the server runs compound statements outside of stored programs. utc says that the session's zone is UTC.
-	mariaDB, blocks, utc bool
-	rowsAffected         int64
+	// blocks says that the server runs compound statements outside of stored programs. readOnly says that the last transaction is.
+	mariaDB, blocks, readOnly bool
+	zones                     mysqlZones
+	rowsAffected              int64
 	// prepared are statements on the server, and statements are those that were analysed, both by their text.
 	prepared   map[string]mysqlStmt
 	statements map[string]*mysqlStatement
@@ -136,7 +134,7 @@ const maxPrepared = 24
 
 func (s *mysqlSession) begin(ctx context.Context, mode txMode) error {
 	text := "start transaction"
-	if mode == txReadOnly {
+	if s.readOnly = mode == txReadOnly; s.readOnly {
 		text += " read only"
 	}
 	_, err := s.conn.ExecContext(ctx, text, nil)
@@ -144,14 +142,28 @@ func (s *mysqlSession) begin(ctx context.Context, mode txMode) error {
 }
 
 func (s *mysqlSession) run(ctx context.Context, text string, values [][]any, visit visitor) (int, error) {
+	statement := s.analyse(text)
+	done, err := s.runInZone(ctx, statement, values, visit)
+	if errors.Is(err, errNeedsOffset) {
+		statement.hasTimestamp = true
+		return s.runInZone(ctx, statement, values, visit)
+	}
+	return done, err
+}
+
+func (s *mysqlSession) runInZone(ctx context.Context, statement *mysqlStatement, values [][]any, visit visitor) (int, error) {
+	values = values[:min(len(values), statement.batchSize(s.blocks, visit != nil))]
+	n, err := s.enterZone(ctx, statement, values, visit != nil)
+	if err != nil {
+		return 0, err
+	}
+	values = values[:n]
 	if len(values[0]) == 0 && visit == nil { // not every statement can be prepared
-		if err := s.count(s.conn.ExecContext(ctx, text, nil)); err != nil {
+		if err := s.count(s.conn.ExecContext(ctx, statement.text, nil)); err != nil {
 			return 0, err
 		}
 		return 1, nil
 	}
-	statement := s.analyse(text)
-	values = values[:min(len(values), statement.batchSize(s.blocks, visit != nil))]
 	var arguments []driver.NamedValue
 	for i, list := range values {
 		encoded, err := s.encode(ctx, statement, list)
@@ -296,7 +308,10 @@ func (s *mysqlSession) read(rows driver.Rows, visit visitor, owner func(result i
 }
 
 func (s *mysqlSession) readSet(rows driver.Rows, i int, visit visitor) error {
-	columns := s.columns(rows)
+	columns, hasTimestamp := s.columns(rows)
+	if hasTimestamp && !s.zones.exact() {
+		return errNeedsOffset
+	}
 	values, cells := make([]driver.Value, len(columns)), make([][]byte, len(columns))
 	err := visit(i, columns, nil)
 	for err == nil {

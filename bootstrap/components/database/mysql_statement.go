@@ -18,6 +18,8 @@ type mysqlStatement struct {
 	single bool
 	// oneResult says that each execution returns at most one result set.
 	oneResult bool
+	// noResult says that it returns no result set. hasTimestamp is set once a result has had a TIMESTAMP.
+	noResult, hasTimestamp bool
 	// rowStart and rowEnd are the offsets of the parentheses after VALUES, if repeating them is the same as repeating the statement.
 	rowStart, rowEnd int
 	// table is the only table of an insert or update, or "".
@@ -75,7 +77,7 @@ func analyseMySQL(text string) *mysqlStatement {
 	if write == nil {
 		return s
 	}
-	s.table = write[1] + write[2]
+	s.table, s.noResult = write[1]+write[2], !strings.Contains(strings.ToLower(masked), "returning")
 	hasQuery := mysqlQuery.MatchString(masked)
 	for i, at := range mysqlPlaceholder.FindAllStringSubmatchIndex(masked, -1) {
 		if at[2] >= 0 && !hasQuery && mysqlValueEnd.MatchString(masked[at[1]:]) {

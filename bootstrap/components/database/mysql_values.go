@@ -27,10 +27,10 @@ func mysqlCell(value driver.Value) []byte {
 	return fmt.Append(nil, value) // an integer, or a float with the digits that identify it
 }
 
-func (s *mysqlSession) columns(rows driver.Rows) []column {
+func (s *mysqlSession) columns(rows driver.Rows) (columns []column, hasTimestamp bool) {
 	types, _ := rows.(driver.RowsColumnTypeDatabaseTypeName)
 	names := rows.Columns()
-	columns := make([]column, len(names))
+	columns = make([]column, len(names))
 	for i, name := range names {
 		c := column{name: name, form: textForm, parameter: func(cell []byte) any { return literal(cell) }}
 		switch typ := types.ColumnTypeDatabaseTypeName(i); {
@@ -49,14 +49,16 @@ func (s *mysqlSession) columns(rows driver.Rows) []column {
 			}
 		case typ == "JSON":
 			c.form = jsonForm
-		case typ == "DATETIME", typ == "TIMESTAMP":
+		case typ == "DATETIME":
 			c.form = s.timeForm
+		case typ == "TIMESTAMP":
+			c.form, hasTimestamp = s.timestampForm, true
 		case strings.HasSuffix(typ, "BLOB"), strings.HasSuffix(typ, "BINARY"), typ == "GEOMETRY", typ == "VECTOR":
 			c.form = func(cell []byte) (any, error) { return cell, nil }
 		}
 		columns[i] = c
 	}
-	return columns
+	return columns, hasTimestamp
 }
 
 // integer returns the digits as an int64 or a uint64, or nil if they are neither.
@@ -76,10 +78,19 @@ func (s *mysqlSession) timeForm(cell []byte) (any, error) {
 	if strings.Contains(text, ".") {
 		text = strings.TrimSuffix(strings.TrimRight(text, "0"), ".")
 	}
-	if s.utc {
+	if !s.zones.pinned {
 		text += "Z"
 	}
 	return text, nil
+}
+
+const mysqlTime = "2006-01-02 15:04:05.999999"
+
+func (s *mysqlSession) timestampForm(cell []byte) (any, error) {
+	if at, err := time.ParseInLocation(mysqlTime, string(cell), s.zones.location()); err == nil {
+		cell = at.UTC().AppendFormat(nil, mysqlTime)
+	}
+	return s.timeForm(cell)
 }
 
 func (s *mysqlSession) encode(ctx context.Context, statement *mysqlStatement, values []any) ([]driver.NamedValue, error) {
@@ -88,7 +99,7 @@ func (s *mysqlSession) encode(ctx context.Context, statement *mysqlStatement, va
 		var typ string
 		var err error
 		switch value.(type) {
-		case string, json.Number, float64:
+		case string, json.Number, float64, time.Time:
 			if typ, err = s.target(ctx, statement, i); err != nil {
 				return nil, err
 			}
@@ -135,10 +146,13 @@ func (s *mysqlSession) argument(value any, typ string) (driver.Value, error) {
 	case jsonValue:
 		return value.text, nil
 	case time.Time:
-		if !s.utc {
+		if s.zones.pinned {
 			return nil, contentFault("the url sets time_zone, so a time must be text in that zone: use ts_format with the zone")
 		}
-		return value.UTC().Format("2006-01-02 15:04:05.999999"), nil
+		if typ == "timestamp" {
+			return value.In(s.zones.location()).Format(mysqlTime), nil
+		}
+		return value.UTC().Format(mysqlTime), nil
 	case float64:
 		if math.IsNaN(value) || math.IsInf(value, 0) {
 			return nil, contentFault("MySQL and MariaDB cannot store NaN or infinity")

@@ -232,7 +232,8 @@ func (p *poller) mark(ctx context.Context, l *link, r *row) error {
 				return nil
 			}
 			last, changed := len(cells)-1, 0
-			if fields, err := readObject(columns[:last], cells); err != nil || !r.identity.within(identityOf(fields, columns, c.compare)) {
+			if fields, err := readObject(columns[:last], cells); !p.namer.byKey &&
+				(err != nil || !r.identity.within(identityOf(fields, columns, c.compare))) {
 				changed = 1
 			}
 			rows.all, rows.changed = rows.all+1, rows.changed+changed

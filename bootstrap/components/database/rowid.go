@@ -103,6 +103,8 @@ type namer struct {
 	log     *slog.Logger
 	history adapter.History
 	forms   func() adapter.Forms
+	// byKey says that the workflow updates its rows, and no columns are known to stay the same. A row that has changed is the same row then.
+	byKey bool
 }
 
 // name returns the naming of a row. before is that of the last delivery of its key, if the key has not been marked since.
@@ -112,11 +114,11 @@ func (n *namer) name(ctx context.Context, r *row, before naming) (naming, error)
 	named.id = short + "-" + named.digest
 	// An earlier master may have begun or finished only a row that was in the table when this one took over.
 	inherited := r.inherited && before.id == ""
-	current := n.forms() >= adapter.RowForms
+	current := n.forms() >= adapter.RowForms && !n.byKey
 	switch {
 	case before.reused:
 		return named, nil
-	case before.digest == named.digest:
+	case before.digest == named.digest, n.byKey && before.id != "":
 		before.changed = false
 		return before, nil
 	case before.changed:
@@ -137,7 +139,8 @@ func (n *namer) name(ctx context.Context, r *row, before naming) (naming, error)
 	case used && inherited && current:
 		named.fault = errMaybeSent
 	case used && inherited: // the usual state after a crash of the master
-		n.log.Warn("a row has the key of a finished message; if version 0.2.0 or older finished that, the row is marked without being sent", "message-id", short)
+		n.log.Warn("a row has the key of a finished message; unless the content of that is recorded and differs, the row is marked without being sent",
+			"message-id", short)
 		named.id, named.short = short, true
 	case !used && !current:
 		// If the short id is used, the long one is safe beside older nodes, too: they replay it from the mirror, and only mark the row.
