@@ -147,6 +147,11 @@ func TestFooter(t *testing.T) {
 		"as data":                {"footer: none", table + "Total,3\n", with("Total", "3")},
 		"a sum by chance":        {"", table + "Ring,3\n", with("Ring", "3")},
 		"a customer":             {"", table + "Total,4\n", with("Total", "4")},
+		"more words and the sum": {"footer: total", table + "Total price,3\n", boltAndNut},
+		"only zeros agree":       {"footer: total", "n,a,b\nA,5,0\nB,7,0\nTotal,99,0\n", "error: could be a total or data"},
+		"a name above zeros":     {"footer: total", "n,a\nShell,0\nBP,0\nTotal Energies,0\n", "error: could be a total or data"},
+		"a name and one sum":     {"footer: total", "n,a,b\nA,1,10\nB,1,5\nTotal Fitness,2,25\n", "error: could be a total or data"},
+		"a name below one row":   {"footer: total", "n,a\nA,1\nTotal Fitness,1\n", "error: could be a total or data"},
 		"TotalEnergies":          {"footer: total", table + "TotalEnergies,3\n", with("TotalEnergies", "3")},
 		"Summers":                {"", table + "Summers,3\n", with("Summers", "3")},
 	}.run(t)

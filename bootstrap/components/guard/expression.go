@@ -21,6 +21,8 @@ type expression struct {
 	once sync.Once
 	// trial is a second instance of the mapping, so that a trial run does not advance the component's counters; nil if it cannot be parsed.
 	trial *bloblang.Executor
+	// replaces is the result of replacesRoot.
+	replaces bool
 }
 
 // wouldParse reports whether an expression would use a part that PrepareJSON has refused as JSON. It runs the expressions on a copy: whether
@@ -33,11 +35,24 @@ func (g *Guard) wouldParse(m *service.Message) bool {
 			return true
 		}
 		result, _ := trial.BloblangQuery(e.trial) // the component reports the errors of its mapping
-		if e.reads && trial.HasStructured() || e.mutates && (result == nil || !result.HasBytes()) {
+		if e.reads && trial.HasStructured() || e.mutates && !e.replaces && (result == nil || !result.HasBytes()) {
 			return true
 		}
 	}
 	return false
+}
+
+var (
+	// assignsRoot matches a mapping whose first statement sets all of root, without a condition.
+	assignsRoot = regexp.MustCompile(`^(\s*#.*\n)*\s*root\s*=\s*(content\(\)|this\b|[{\[])`)
+	// rootAsTarget matches root at the start of an assignment.
+	rootAsTarget = regexp.MustCompile(`(?m)^\s*root\b[^\s=]*\s*=[^=>]`)
+	rootAnywhere = regexp.MustCompile(`\broot\b`)
+)
+
+// replacesRoot reports whether a mapping certainly does not depend on what root was before it.
+func replacesRoot(mapping string) bool {
+	return assignsRoot.MatchString(mapping) && !rootAnywhere.MatchString(rootAsTarget.ReplaceAllString(mapping, " "))
 }
 
 // namedCounter matches a call of the function count, whose counters all mappings of the process share by name.
@@ -46,6 +61,7 @@ var namedCounter = regexp.MustCompile(`\bcount\(\s*"`)
 func (e *expression) parse(files fs.FS) {
 	environment := bloblang.GlobalEnvironment().WithCustomImporter(func(name string) ([]byte, error) { return fs.ReadFile(files, name) })
 	e.trial, _ = environment.Parse(namedCounter.ReplaceAllString(e.text, "${0}trial of ")) // see trial
+	e.replaces = replacesRoot(e.text)
 }
 
 // span is where the expression of an interpolation is in a text.

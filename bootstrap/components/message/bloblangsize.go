@@ -198,7 +198,7 @@ func newFormat(_ string, arguments []any) (bloblang.Method, error) {
 		if err := budget.CheckSize(formatSize(format, arguments)); err != nil {
 			return nil, err
 		}
-		return fmt.Sprintf(format, arguments...), nil
+		return fmt.Sprintf(format, formattable(format, arguments)...), nil
 	}), nil
 }
 

@@ -84,7 +84,8 @@ func checkValue(value any) *valueError {
 	case nil, bool, int, int64, uint64, []byte, json.Number:
 	case string:
 		if !utf8.ValidString(value) {
-			return &valueError{reason: "the string is not UTF-8; " + charset.Remedy + `; for binary data use encode("base64")`}
+			return &valueError{reason: "the string is not UTF-8; " + charset.Remedy + `; for binary data use encode("base64"); ` +
+				`slice() counts bytes and can cut a character, so use split("").slice(0, 35).join() for text`}
 		}
 	case float64:
 		if math.IsNaN(value) || math.IsInf(value, 0) {

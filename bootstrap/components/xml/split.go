@@ -19,6 +19,8 @@ type splitter struct {
 	path *xpath.Expression
 	// filter drops a message without a match, instead of failing it.
 	filter bool
+	// byPrefix is set if the names in the path match by how an element is written, because no namespaces are given.
+	byPrefix bool
 }
 
 func newSplit(parsed *service.ParsedConfig) (processor, error) {
@@ -38,7 +40,7 @@ func newSplit(parsed *service.ParsedConfig) (processor, error) {
 	if !path.SelectsNodes() {
 		return nil, fmt.Errorf("XPath %s returns a value, but %s requires elements", source, operatorSplit)
 	}
-	return splitter{path, filter}.split, nil
+	return splitter{path, filter, len(namespaces) == 0}.split, nil
 }
 
 func (s splitter) split(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
@@ -56,6 +58,9 @@ func (s splitter) split(ctx context.Context, m *service.Message) (service.Messag
 			s.path, describe(doc), choiceFilter)
 	}
 	if err := budget.CheckParts(len(nodes)); err != nil {
+		return nil, err
+	}
+	if err := s.checkSpellings(doc, nodes); err != nil {
 		return nil, err
 	}
 	parts := make(service.MessageBatch, len(nodes))
@@ -81,6 +86,35 @@ func (s splitter) split(ctx context.Context, m *service.Message) (service.Messag
 		parts[i].SetBytes(content)
 	}
 	return parts, nil
+}
+
+// checkSpellings fails if the path has selected only elements without a prefix, and so has missed the same element with one.
+func (s splitter) checkSpellings(doc *dom.Document, selected []xpath.Node) error {
+	if !s.byPrefix {
+		return nil
+	}
+	type place struct{ namespace, name, parent string }
+	placeOf := func(n dom.Node) place {
+		return place{doc.Name(n).Namespace, doc.Name(n).Local(), doc.Name(doc.Parent(n)).Local()}
+	}
+	places := map[place]bool{}
+	for _, node := range selected {
+		element, is := node.Element(doc)
+		switch {
+		case !is || doc.Name(element).Namespace == "":
+		case doc.Name(element).Prefix() != "":
+			return nil // the path does not depend on prefixes, as with *
+		default:
+			places[placeOf(element)] = true
+		}
+	}
+	for n := dom.Root; len(places) > 0 && n < doc.End(dom.Root); n++ {
+		if name := doc.Name(n); doc.Kind(n) == dom.Element && name.Prefix() != "" && places[placeOf(n)] {
+			return doc.Errorf(n, `the path %s matches <%.80s> but not <%.80s>, which is in the same namespace; set namespaces: {"": %.200q}`,
+				s.path, name.Local(), name.Qualified, name.Namespace)
+		}
+	}
+	return nil
 }
 
 // describe names the root element and the first namespaces of a document.

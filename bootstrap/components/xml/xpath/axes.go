@@ -112,12 +112,13 @@ func (e *evaluation) walkNamespaces(from Node, visit func(Node) bool) {
 		return
 	}
 	inScope := e.doc.Namespaces(element)
+	e.spend(len(inScope))
 	slices.Sort(inScope)
 	for _, n := range inScope {
-		if e.doc.Value(n) == "" || e.doc.Name(n).Qualified == "xmlns:xml" {
+		if e.value(treeNode(n)) == "" || e.doc.Name(n).Qualified == "xmlns:xml" {
 			continue
 		}
-		if !e.spend(1) || !visit(namespaceNode(element, n)) {
+		if !visit(namespaceNode(element, n)) {
 			return
 		}
 	}

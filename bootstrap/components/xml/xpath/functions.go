@@ -247,8 +247,10 @@ func translate(c focus, args []*expr) string {
 func lang(c focus, args []*expr) bool {
 	wanted := strings.ToLower(args[0].asText(c))
 	for n := c.node.tree(); n != dom.Root && c.spend(1); n = c.doc.Parent(n) {
-		if language, found := c.doc.Attribute(n, "xml:lang"); found {
-			return strings.HasPrefix(strings.ToLower(language)+"-", wanted+"-")
+		for a := range c.doc.Attributes(n) {
+			if c.spend(1) && c.doc.Name(a).Qualified == "xml:lang" {
+				return strings.HasPrefix(strings.ToLower(c.value(treeNode(a)))+"-", wanted+"-")
+			}
 		}
 	}
 	return false

@@ -176,6 +176,25 @@ func TestWork(t *testing.T) {
 	}
 }
 
+func TestAttributesOfAncestorsCountAsSteps(t *testing.T) {
+	const count = 300
+	var attributes strings.Builder
+	for i := range count {
+		fmt.Fprintf(&attributes, " xmlns:p%d='u'", i)
+	}
+	doc := mustParse(t, "<r"+attributes.String()+">"+strings.Repeat("<i/>", count)+"</r>")
+	for _, source := range []string{"//i[lang('de')]", "//i/namespace::*[2]"} {
+		x, err := Compile(source, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		x.maxSteps = 50 * count
+		if _, err := x.Evaluate(doc); err == nil {
+			t.Errorf("%s: quadratic work is not counted", source)
+		}
+	}
+}
+
 func FuzzEvaluate(f *testing.F) {
 	for _, source := range []string{"//i[@id = 'x']/preceding::*[1]", "sum(//p) div 2", "//namespace::*/following::o:a", "replace(/r, '(a)', '$1')", "/r/(i, p)[last()]"} {
 		f.Add(source)
