@@ -255,7 +255,7 @@ func adoptionOps(e *cluster.Entry) []cluster.Op {
 		ops = append(ops, cluster.Op{Kind: cluster.OpStepped, MessageID: e.MessageID, Step: e.Step, Time: e.Changed})
 	}
 	if e.FinishedElsewhere {
-		ops = append(ops, cluster.Op{Kind: cluster.OpElsewhere, MessageID: e.MessageID, Time: e.Changed})
+		ops = append(ops, cluster.Op{Kind: cluster.OpElsewhere, MessageID: e.MessageID, Time: e.Changed, Receipt: e.Receipt})
 	}
 	if e.Released {
 		ops = append(ops, cluster.Op{Kind: cluster.OpResumed, MessageID: e.MessageID, Time: e.Changed})

@@ -125,7 +125,7 @@ func (m *mirror) Producing(ctx context.Context, messageID string) error {
 }
 
 func (m *mirror) Done(ctx context.Context, messageID string) error {
-	_, err := m.commit(ctx, contract.Op{Kind: contract.OpDone, MessageID: messageID})
+	_, err := m.commit(ctx, contract.Op{Kind: contract.OpDone, MessageID: messageID, Receipt: cluster.KeepReceipt})
 	return err
 }
 

@@ -35,7 +35,7 @@ func TestReceiptStaysWithItsID(t *testing.T) {
 			t.Errorf("receipt %q: verdict %d, want nothing written", receipt, verdict)
 		}
 	}
-	done := cluster.Op{Kind: cluster.OpDone, MessageID: "m"}
+	done := cluster.Op{Kind: cluster.OpDone, MessageID: "m", Receipt: cluster.KeepReceipt}
 	apply(done)
 	if got := table.Changed(&done).Receipt; got != "second" {
 		t.Errorf("the store gets the receipt %q", got)
@@ -53,5 +53,18 @@ func TestReceiptStaysWithItsID(t *testing.T) {
 	apply(cluster.Op{Kind: cluster.OpElsewhere, MessageID: "n", Receipt: "third"})
 	if m, n := table.Receipt("m"), table.Receipt("n"); m != "" || n != "third" {
 		t.Errorf("after m has left the window the receipts are %q and %q", m, n)
+	}
+
+	// A refusal must not outlast the delivery by a master without receipts, or by another node.
+	apply(cluster.Op{Kind: cluster.OpReceived, MessageID: "old", Receipt: "refused"})
+	apply(cluster.Op{Kind: cluster.OpDone, MessageID: "old"})
+	if got := table.Receipt("old"); got != "" {
+		t.Errorf("after the Done of an older master the receipt is %q", got)
+	}
+	apply(cluster.Op{Kind: cluster.OpReceived, MessageID: "there", Receipt: "refused"})
+	apply(cluster.Op{Kind: cluster.OpElsewhere, MessageID: "there", Receipt: "delivered"})
+	apply(cluster.Op{Kind: cluster.OpDone, MessageID: "there", Receipt: cluster.KeepReceipt})
+	if got := table.Receipt("there"); got != "delivered" {
+		t.Errorf("after another node has finished the message the receipt is %q", got)
 	}
 }

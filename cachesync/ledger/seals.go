@@ -88,7 +88,9 @@ func (s *Snapshot) Beyond(other Log) *Snapshot {
 			beyond.entries = append(beyond.entries, e)
 		case e.FinishedElsewhere && !other.Holds(e.Position):
 			// The message is known there, and perhaps not that a third node has finished it.
-			beyond.finished = append(beyond.finished, Finished{MessageID: e.MessageID, UnixMilli: e.Changed.UnixMilli(), Position: e.Position, Elsewhere: true})
+			beyond.finished = append(beyond.finished, Finished{
+				MessageID: e.MessageID, UnixMilli: e.Changed.UnixMilli(), Position: e.Position, Elsewhere: true, Receipt: e.Receipt,
+			})
 		case e.PossibleDuplicate && !other.Holds(e.Position):
 			bare := *e
 			bare.Payload = nil

@@ -215,16 +215,18 @@ func (t *Table) change(op *cluster.Op) {
 		})
 	case cluster.OpDone:
 		t.remove(old)
-		t.finished.add(Finished{
-			MessageID: op.MessageID, UnixMilli: op.Time.UnixMilli(), Position: t.position, Elsewhere: old.FinishedElsewhere, Receipt: old.Receipt,
-		})
+		finished := Finished{MessageID: op.MessageID, UnixMilli: op.Time.UnixMilli(), Position: t.position, Elsewhere: old.FinishedElsewhere}
+		if op.Receipt == cluster.KeepReceipt {
+			finished.Receipt = old.Receipt
+		}
+		t.finished.add(finished)
 	case cluster.OpElsewhere:
 		if old == nil {
 			t.finished.add(Finished{MessageID: op.MessageID, UnixMilli: op.Time.UnixMilli(), Position: t.position, Elsewhere: true, Receipt: op.Receipt})
 			return
 		}
 		e := *old
-		e.Changed, e.Position, e.FinishedElsewhere = op.Time, t.position, true
+		e.Changed, e.Position, e.FinishedElsewhere, e.Receipt = op.Time, t.position, true, op.Receipt
 		t.put(&e)
 	case cluster.OpReleased:
 		t.remove(old)

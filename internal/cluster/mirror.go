@@ -66,7 +66,7 @@ type Op struct {
 	Time time.Time
 	// Reason is for people; only OpHeld has one.
 	Reason string
-	// Receipt is that of the Entry; only OpReceived and OpElsewhere have one. OpReceived of a message in flight replaces its receipt.
+	// Receipt is that of the Entry with OpReceived and OpElsewhere; for a message in flight it replaces the old one. OpDone has KeepReceipt.
 	Receipt string
 	// More: another change follows at once, and the standbys may hear of both together. It is no part of the change.
 	More bool
@@ -116,6 +116,10 @@ type Entry struct {
 func (e *Entry) Size() int {
 	return overhead + len(e.MessageID) + len(e.WorkflowID) + len(e.Step) + len(e.Payload) + len(e.Reason) + len(e.Receipt)
 }
+
+// KeepReceipt is the Receipt of an OpDone whose writer has kept the entry's receipt up to date. Any other OpDone drops the receipt: a
+// master up to 0.2.0 may have delivered a message whose receipt still says that it was refused.
+const KeepReceipt = "="
 
 // overhead stands for the fixed fields of an entry or a change.
 const overhead = 64

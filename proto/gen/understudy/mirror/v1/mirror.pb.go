@@ -273,6 +273,7 @@ type Op struct {
 	TimeUnixMillis int64  `protobuf:"varint,7,opt,name=time_unix_millis,json=timeUnixMillis,proto3" json:"time_unix_millis,omitempty"`
 	Reason         string `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
 	// With RECEIVED and ELSEWHERE: see Entry.receipt. RECEIVED of a message in flight replaces its receipt, and changes nothing else.
+	// With DONE: "=" keeps the receipt of the entry, and anything else drops it.
 	Receipt       string `protobuf:"bytes,9,opt,name=receipt,proto3" json:"receipt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
