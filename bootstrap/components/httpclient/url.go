@@ -12,7 +12,7 @@ import (
 )
 
 // urlTemplate is the option url. The value of an expression in it stays in its place: it cannot lead to another host, leave its segment of
-// the path, or add a parameter. The exception is an expression at the very beginning, whose value is taken as a URL.
+// the path, or add a parameter, unless the expression is written to do so. One at the very beginning is taken as a URL.
 type urlTemplate []urlPiece
 
 // urlPiece is a literal text or an expression.
@@ -25,10 +25,16 @@ type urlPiece struct {
 	escaped bool
 	// parameters are the literals such as "&page=" in the expression, by which it adds an optional parameter.
 	parameters []string
+	// literals are the texts in quotes in the expression.
+	literals []string
+	// segments is set if the expression makes a path: it has a literal with a slash, or reads the path of a request.
+	segments bool
 }
 
 var (
-	parameterLiteral = regexp.MustCompile(`"([?&][\w.$\[\]-]+=)`)
+	parameterLiteral = regexp.MustCompile(`[?&][\w.$\[\]-]+=`)
+	stringLiteral    = regexp.MustCompile(`"((?:[^"\\]|\\.)*)"`)
+	notInQuery       = regexp.MustCompile(`[^!-~]|#`)
 	hostAndPort      = regexp.MustCompile(`^(?:[\pL\pN_.-]+|\[[0-9A-Fa-f:.]+\])(?::\d+)?$`)
 	hostLabels       = regexp.MustCompile(`^[\pL\pN_.-]*$`)
 	hostLabel        = regexp.MustCompile(`^[\pL\pN_-]*$`)
@@ -66,13 +72,22 @@ func leadingExpression(text string) (piece urlPiece, err error) {
 			continue
 		}
 		piece.escaped = strings.Contains(piece.text, "escape_url_query")
-		for _, match := range parameterLiteral.FindAllStringSubmatch(piece.text, -1) {
-			piece.parameters = append(piece.parameters, match[1])
+		for _, match := range stringLiteral.FindAllStringSubmatch(piece.text, -1) {
+			piece.literals = append(piece.literals, match[1])
+			piece.parameters = append(piece.parameters, parameterLiteral.FindAllString(match[1], -1)...)
 		}
+		piece.segments = piece.quotes("/") || strings.Contains(piece.text, "http_server_request_path")
 		return piece, nil
 	}
 	return piece, errors.Join(errors.New("url: an expression cannot be parsed"), err)
 }
+
+// quotes reports whether a literal of the expression contains a text.
+func (p *urlPiece) quotes(text string) bool {
+	return slices.ContainsFunc(p.literals, func(literal string) bool { return strings.Contains(literal, text) })
+}
+
+var errParameters = errors.New("has several parameters: write name=${! ... } for each, or use escape_url_query()")
 
 // errURL does not show the URL, which may have a secret in it.
 var errURL = errors.New("url: want one such as https://example.com/orders")
@@ -125,19 +140,24 @@ func (p *urlPiece) fit(value, before, after string) (string, error) {
 	}
 	for _, literal := range p.parameters {
 		if parameter, adds := strings.CutPrefix(value, literal); adds {
+			if slices.Contains(p.literals, value) {
+				return value, nil
+			}
 			if !p.escaped && slices.ContainsFunc(p.parameters, func(other string) bool { return strings.Contains(parameter, other) }) {
-				return "", errors.New("has several parameters: use one expression for each, or escape_url_query()")
+				return "", errParameters
 			}
 			return literal + p.escape(parameter, escapeQuery), nil
 		}
 	}
 	switch {
 	case strings.ContainsAny(rest, "?#"):
-		return p.escape(value, escapeQuery), nil
+		return p.fitQuery(value, before, after)
+	case strings.Contains(rest, "/") && p.segments:
+		return p.fitPath(value, before, after, escapeSegments)
 	case strings.Contains(rest, "/"):
 		return p.fitPath(value, before, after, url.PathEscape)
 	case strings.HasPrefix(value, "/") && rest != "" && !strings.ContainsAny(upTo(after, "/?#"), "@.:"):
-		return p.fitPath(value, before, after, func(path string) string { return (&url.URL{Path: path}).EscapedPath() })
+		return p.fitPath(value, before, after, escapeSegments)
 	}
 	return p.fitAuthority(value, rest[strings.LastIndex(rest, "@")+1:], upTo(after, "/?#"))
 }
@@ -151,6 +171,23 @@ func (p *urlPiece) escape(value string, escape func(string) string) string {
 
 // escapeQuery writes a space as %20, which servers decode in every part of a URL.
 func escapeQuery(value string) string { return strings.ReplaceAll(url.QueryEscape(value), "+", "%20") }
+
+func escapeSegments(path string) string { return (&url.URL{Path: path}).EscapedPath() }
+
+// fitQuery escapes a value in the query. One that stands for whole parameters keeps its = and &: a server would ignore them otherwise.
+func (p *urlPiece) fitQuery(value, before, after string) (string, error) {
+	whole := (strings.HasSuffix(before, "?") || strings.HasSuffix(before, "&")) && upTo(after, "&#") == ""
+	name, parameter, assigns := strings.Cut(value, "=")
+	switch {
+	case p.escaped || !whole || !assigns:
+		return p.escape(value, escapeQuery), nil
+	case !p.quotes("=") || slices.Contains(p.literals, value): // the value is a query already
+		return notInQuery.ReplaceAllStringFunc(value, escapeQuery), nil
+	case p.quotes("&"): // its own separators cannot be told from those in the data
+		return "", errParameters
+	}
+	return escapeQuery(name) + "=" + escapeQuery(parameter), nil
+}
 
 // upTo returns a text up to the first of these characters.
 func upTo(text, characters string) string {
