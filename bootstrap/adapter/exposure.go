@@ -17,11 +17,11 @@ type Inspector interface {
 	Inspect(spec Spec) Inspection
 }
 
-// Inspection is what the configuration of a service or a producer shows.
+// Inspection is what the configuration of a component shows.
 type Inspection struct {
 	// SelfContained is set if the component works on the message alone, without a server, a database, a cache or a program.
 	SelfContained bool
-	// Names has, in lower case, every name by which the component may read metadata.
+	// Names has, in lower case, every name by which the component may read metadata. For a consumer they are those that its answer reads.
 	Names map[string]bool
 }
 
@@ -43,7 +43,7 @@ type exposure struct {
 	// step before it.
 	public map[string]bool
 	// readFrom[i] has the names that service i or any later step reads; its last element is for the producer. All elements include
-	// readOnError, the names that the on-errors read.
+	// readOnError, the names that the on-errors and the consumer's answer read.
 	readFrom    []map[string]bool
 	readOnError map[string]bool
 }
@@ -54,6 +54,7 @@ func (b *builder) exposure(w *workflow) exposure {
 		return exposure{}
 	}
 	x := exposure{public: map[string]bool{}, readOnError: map[string]bool{}}
+	maps.Copy(x.readOnError, inspector.Inspect(w.cfg.Consumer).Names)
 	for _, h := range w.errorPolicy.handlers {
 		if h.producer != nil {
 			maps.Copy(x.readOnError, inspector.Inspect(h.spec).Names)

@@ -309,3 +309,13 @@ func TestCredentialIsForwardedOnRequest(t *testing.T) {
 		}
 	}
 }
+
+func TestAnswerReadsACredential(t *testing.T) {
+	for _, consumer := range []string{"http", "http_server"} {
+		s := openShop(t, "consumer: {"+consumer+`: {address: 'ADDRESS', sync_response: {status: '${! if meta("X-Api-Key") == "k" { 201 } else { 403 } }'}}}`,
+			"services: [{mapping: 'root = content()'}]", "producer: {sync_response: {}}")
+		if answer := s.post("/post", "order", "X-Api-Key", "k"); answer != "201 order" {
+			t.Errorf("%s: %q", consumer, answer)
+		}
+	}
+}

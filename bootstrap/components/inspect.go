@@ -10,6 +10,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -24,10 +25,26 @@ func (f *Factory) Inspect(spec adapter.Spec) adapter.Inspection {
 		configurations = f.runtime.Configurations(node)
 		found.SelfContained = spec.Kind == profiler.KindService && f.runtime.SelfContained(node) || spec.Type == "reject"
 	}
+	if spec.Kind == profiler.KindConsumer { // all else in it has run before the workflow gets the message
+		configurations = valuesOf("sync_response", configurations)
+	}
 	for _, configuration := range configurations {
 		f.namesInNode(configuration, found.Names)
 	}
 	return found
+}
+
+// valuesOf returns the values of a key at any depth.
+func valuesOf(key string, nodes []*yaml.Node) (values []*yaml.Node) {
+	for _, node := range nodes {
+		for name, value := range document.Pairs(node) {
+			if name.Value == key {
+				values = append(values, value)
+			}
+		}
+		values = append(values, valuesOf(key, node.Content)...)
+	}
+	return values
 }
 
 // metadataName matches a name as Bloblang reads metadata by it: meta("name"), @name, @.name, metadata().name.
