@@ -56,6 +56,11 @@ func TestPath(t *testing.T) {
 		{`${! if this.x == "a" { "../a/f" } else { "b/f" } }`, "a", "../a/f"},
 		{`${! env("CONFINE_OUT") }/${! this.x }`, "a", "../out/a"},
 		{`${! env("CONFINE_OUT") }/${! this.x }`, "../a", refused},
+		{`${! (env("CONFINE_OUT") + "/" + this.x).string() }`, "a", "../out/a"},
+		{`${! (env("CONFINE_OUT") + "/" + this.x).string() }`, "../a", refused},
+		{`${! "%s/%s".format(env("CONFINE_OUT"), this.x) }`, "a", "../out/a"},
+		{`${! env("CONFINE_UNSET").or("") + this.x }`, "/etc/x", refused},
+		{`${! (@target + ".done").string() }`, "/data/a", "/data/a.done"},
 		{"${! @target }", "/data/a", "/data/a"},
 		{"${! @target }", "/data/../a", refused},
 		{"${! @target }/a.json", "", refused},
@@ -115,4 +120,3 @@ func TestArchiveNames(t *testing.T) {
 		t.Error(err)
 	}
 }
-

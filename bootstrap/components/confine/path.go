@@ -5,6 +5,7 @@ package confine
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -25,9 +26,9 @@ const (
 )
 
 var (
-	// fromEnvironment and fromMetadata match an expression that begins with such a value.
-	fromEnvironment = regexp.MustCompile(`^\$\{!\s*env\(`)
-	fromMetadata    = regexp.MustCompile(`^\$\{!\s*(?:@|meta\(|metadata\()`)
+	envCall = regexp.MustCompile(`\benv\(\s*"([^"]+)"`)
+	// fromMetadata matches an expression that begins with metadata, also in the parentheses that a guard puts around it.
+	fromMetadata = regexp.MustCompile(`^\$\{![\s(]*(?:@|meta\(|metadata\()`)
 	// fromSender matches metadata that senders are known to choose: HTTP headers, parts of a request, and the names in an archive.
 	fromSender = regexp.MustCompile(`(?:@"?|\(\s*")(?:[A-Z]|http_server_|archive_filename)`)
 	literal    = regexp.MustCompile(`"([^"]*)"`)
@@ -144,12 +145,13 @@ func (p *Path) root(value string) string {
 			return match[1][:strings.LastIndexAny(match[1], `/\`)+1]
 		}
 	}
-	volume := len(filepath.VolumeName(value))
-	switch {
-	case fromEnvironment.MatchString(p.leadText) && strings.Count(p.leadText, "(") == 1 && !strings.Contains(p.leadText, "+"):
-		return value
-	case isAbsolute(value) && (fromEnvironment.MatchString(p.leadText) || TakesFolderFromMetadata(p.leadText)):
-		return value[:min(len(value), volume+1)]
+	for _, match := range envCall.FindAllStringSubmatch(p.leadText, -1) {
+		if folder := os.Getenv(match[1]); folder != "" && strings.HasPrefix(value+"/", folder) {
+			return value[:min(len(value), len(folder))]
+		}
+	}
+	if isAbsolute(value) && TakesFolderFromMetadata(p.leadText) {
+		return value[:min(len(value), len(filepath.VolumeName(value))+1)]
 	}
 	return ""
 }
