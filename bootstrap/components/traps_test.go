@@ -27,8 +27,8 @@ func TestTrapsHaveTests(t *testing.T) {
 		}
 	}
 	rows := regexp.MustCompile(`(?m)^\| (\d+) \|.*\|(.*)\|$`).FindAllStringSubmatch(section, -1)
-	if len(rows) != 29 {
-		t.Errorf("%d rows, want 29", len(rows))
+	if want := strings.Count(section, "\n| ") - 1; len(rows) == 0 || len(rows) != want { // all but the header
+		t.Errorf("%d rows have a number and a column of tests, want %d", len(rows), want)
 	}
 	for _, row := range rows {
 		tests := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(row[2], -1)

@@ -20,6 +20,8 @@ var notRun = []excuse{
 	{"$ podman load", "it needs an engine for containers and a registry; only the image itself is tested", "packaging/check-image", "bwrap"},
 	{"#!/bin/sh\ncase", "ip and arping need root and a real network; only the script's syntax is checked", "", ""},
 	{"        node-1 (master)", "a picture", "", ""},
+	{"go test ./bootstrap/e2e/compat/... -run", "it takes minutes", ".ci/run", "make compat"},
+	{"memory budget limit-bytes=", "a log line", "", ""},
 	{"flowchart LR", "a picture", "", ""},
 	{"received + added =", "a formula", "bootstrap/components/workflow_test.go", "adapter.Account{"},
 	{"workload.stop.timeout  ≤", "a formula", "bootstrap/command/config_test.go", "func TestFit("},
