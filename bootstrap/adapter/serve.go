@@ -45,7 +45,7 @@ func (l *loop) serve(m *message, s *serviceStep) error {
 	}
 	m.setCurrentStep(&s.id)
 	s.begin(&m.stepWatch)
-	made := process(m.attemptContext(s), s, m.batches, m.shared)
+	made := process(l.workflow.serviceContext(m.attemptContext(s)), s, m.batches, m.shared)
 	if l.workflow.errorPolicy.pass {
 		made.failed = nil // failed parts continue with their errors on them
 	}
@@ -262,7 +262,7 @@ func (l *loop) retryPart(m *message, s *serviceStep, part Batch, before int, rea
 		if err := l.mayGoOn(m); err != nil {
 			return nil, nil, err
 		}
-		r := process(withPartsBefore(m.attemptContext(s), before), s, []Batch{part}, true)
+		r := process(withPartsBefore(l.workflow.serviceContext(m.attemptContext(s)), before), s, []Batch{part}, true)
 		switch {
 		case r.err == nil && len(r.failed) == 0:
 			return r.batches, nil, nil

@@ -36,6 +36,9 @@ const (
 
 // processorReach returns the reach of a processor.
 func (r *Runtime) processorReach(node *yaml.Node) reach {
+	if r.Has(node, "subprocess") {
+		return reachSome // a reply on standard error rejects the content; isExternal knows the other failures
+	}
 	if slices.Contains(externalProcessors, onlyKey(node)) && onlyKey(node) != "resource" {
 		return reachAll
 	}
@@ -83,8 +86,11 @@ func isExternal(err error) bool {
 	return errors.As(err, &external) || errors.As(err, &network) || errors.As(err, &path) ||
 		errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) ||
 		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, service.ErrNotConnected) ||
-		errors.Is(err, service.ErrKeyNotFound)
+		errors.Is(err, service.ErrKeyNotFound) || strings.HasSuffix(err.Error(), programEnded)
 }
+
+// programEnded is the error of a subprocess whose program has ended. Benthos does not export it.
+const programEnded = "type was closed"
 
 // partErrors returns which parts of a batch an output has refused, if the output says so. index was taken from the batch before the
 // write.

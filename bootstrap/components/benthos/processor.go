@@ -27,6 +27,8 @@ type Service struct {
 	ignoresCancel bool
 	merges        bool
 	reach         reach
+	// subprocess says that the processor itself is of that type.
+	subprocess bool
 }
 
 var (
@@ -46,7 +48,7 @@ func NewService(runtime *Runtime, path string, node *yaml.Node) (*Service, error
 		path: path, processor: processor, guard: guard.ForProcessor(node, Files(runtime.config.Dir)), release: release,
 		writes: processorWrites(node), maps: isMapping(node), pure: onlyMaps(node),
 		ignoresCancel: runtime.Has(node, "http") || runtime.Has(node, "subprocess"),
-		merges:        runtime.mergesParts(node), reach: runtime.processorReach(node),
+		merges:        runtime.mergesParts(node), reach: runtime.processorReach(node), subprocess: onlyKey(node) == "subprocess",
 	}, nil
 }
 
@@ -62,7 +64,11 @@ func (s *Service) Process(ctx context.Context, batch adapter.Batch) ([]adapter.B
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.path, err)
 	}
-	message.Trace(results, given, s.reach.classify) //nolint:contextcheck // parts have contexts of their own
+	reach := s.reach
+	if s.subprocess && adapter.RetriesServices(ctx) {
+		reach = reachAll
+	}
+	message.Trace(results, given, reach.classify) //nolint:contextcheck // parts have contexts of their own
 	if len(results) == 1 && len(results[0]) > 0 {
 		return own.Become(results[0]), nil
 	}

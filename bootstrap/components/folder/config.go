@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/charset"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/guard"
 )
 
 // ConsumerConfig is what an fs consumer is made from.
@@ -263,16 +264,16 @@ var (
 )
 
 // parseName reads a name so that what is missing in a message fails it. Benthos would write "null" there, which is one name
-// for all such messages. An expression with a } in it stays Benthos's own.
+// for all such messages. That does not hold for an expression with a } in it. NaN and infinity fail in any expression.
 func parseName(name string) (*service.InterpolatedString, error) {
-	parsed, err := service.NewInterpolatedString(name)
-	if err != nil {
+	if _, err := service.NewInterpolatedString(name); err != nil {
 		return nil, err
 	}
-	if strict, err := service.NewInterpolatedString(interpolation.ReplaceAllString(name, "$${!($1).not_null()}")); err == nil {
-		return strict, nil
+	strict := interpolation.ReplaceAllString(name, "$${!($1).not_null()}")
+	if _, err := service.NewInterpolatedString(strict); err == nil {
+		name = strict
 	}
-	return parsed, nil
+	return service.NewInterpolatedString(guard.CheckedText(name))
 }
 
 // stable says whether a name surely contains the message id and is the same each time that the message is

@@ -69,6 +69,9 @@ func (r *Rewriter) Output(node *yaml.Node, catches bool) *yaml.Node {
 // Benthos and so has no processors.
 func Interpolations(node *yaml.Node) *yaml.Node { return new(Rewriter).rewrite("", node, position{}) }
 
+// CheckedText is Interpolations for one text.
+func CheckedText(text string) string { return checkInterpolations(text) }
+
 // literalKeys are options that may have "${!" in them without being interpolated.
 var literalKeys = []string{"args", "query", "schema", "expressions", "init_values", "env", "password", "secret"}
 

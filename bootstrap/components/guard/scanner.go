@@ -12,6 +12,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/components/charset"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/processors"
 )
 
 // registerScanners registers the guard of scanners, and replaces json_documents, which rounds numbers and garbles text before a guard
@@ -30,23 +31,23 @@ func registerScanners(environment *service.Environment) error {
 }
 
 // scannerCreator makes scanners that skip a byte order mark and refuse UTF-16. Lines in an encoding with one byte a character pass unchanged,
-// so that the service charset can convert them.
+// so that the service charset can convert them. The size of one message is limited.
 type scannerCreator struct{ *service.OwnedScannerCreator }
 
 // Create implements service.BatchScannerCreator.
 func (c scannerCreator) Create(from io.ReadCloser, ack service.AckFunc, details *service.ScannerSourceDetails) (service.BatchScanner, error) {
-	guarded, err := c.OwnedScannerCreator.Create(&textReader{Closer: from, buffer: bufio.NewReader(from)}, ack, details)
+	guarded, err := processors.LimitedScanner(&textReader{Closer: from, buffer: bufio.NewReader(from)}, c.OwnedScannerCreator, ack, details)
 	if err != nil {
 		return nil, err
 	}
 	return scanner{guarded}, nil
 }
 
-type scanner struct{ *service.OwnedScanner }
+type scanner struct{ service.BatchScanner }
 
 // NextBatch checks the elements that json_array returns. They are neither bytes nor parsed, so a mapping would find no field in them.
 func (s scanner) NextBatch(ctx context.Context) (service.MessageBatch, service.AckFunc, error) {
-	batch, ack, err := s.OwnedScanner.NextBatch(ctx)
+	batch, ack, err := s.BatchScanner.NextBatch(ctx)
 	for _, m := range batch {
 		if !m.HasStructured() {
 			continue

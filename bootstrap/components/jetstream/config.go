@@ -12,6 +12,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/guard"
 )
 
 // StreamConfig says which stream a component works with.
@@ -138,6 +139,11 @@ func ReadProducerConfig(fields *document.Fields, place Place) ProducerConfig {
 		return config
 	}
 	parsed, err := service.NewInterpolatedString(text)
+	if err == nil {
+		if _, static := parsed.Static(); !static {
+			parsed, err = service.NewInterpolatedString(guard.CheckedText(text))
+		}
+	}
 	if err != nil {
 		fields.Fault("subject", "%q: %v", text, err)
 		return config

@@ -28,6 +28,7 @@ func Register(environment *service.Environment) error {
 		environment.RegisterBatchProcessor("parallel", parallel, newParallel),
 		environment.RegisterBatchProcessor("decompress", service.NewConfigSpec().Field(service.NewStringField("algorithm")), newDecompress),
 		environment.RegisterBatchProcessor("unarchive", service.NewConfigSpec().Field(service.NewStringField("format")), newUnarchive),
+		environment.RegisterProcessor("command", commandSpec(), newCommand),
 		registerScanners(environment),
 		environment.RegisterBatchProcessor("log", logSpec(), newLogging))
 }

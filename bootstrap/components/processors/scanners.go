@@ -56,13 +56,23 @@ func newDecompressScanner(parsed *service.ParsedConfig, _ *service.Resources) (s
 		if err != nil {
 			return nil, err
 		}
-		meter := &meter{from: plain, Closer: from}
-		inner, err := into.Create(meter, ack, details)
-		if err != nil {
-			return nil, err
-		}
-		return &limitedScanner{BatchScanner: inner, meter: meter}, nil
+		return LimitedScanner(struct {
+			io.Reader
+			io.Closer
+		}{plain, from}, into, ack, details)
 	}), err
+}
+
+// LimitedScanner returns a scanner that may read no more for one message than the limit for results allows.
+func LimitedScanner(
+	from io.ReadCloser, creator *service.OwnedScannerCreator, ack service.AckFunc, details *service.ScannerSourceDetails,
+) (service.BatchScanner, error) {
+	meter := &meter{from: from, Closer: from}
+	inner, err := creator.Create(meter, ack, details)
+	if err != nil {
+		return nil, err
+	}
+	return &limitedScanner{BatchScanner: inner, meter: meter}, nil
 }
 
 // meter fails when more has been read for one message than the limit for results allows.

@@ -5,7 +5,6 @@
 package program
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/child"
 )
 
 // DocumentError is a failure that the document causes, so that another attempt would fail too. Any other error of this package is one of
@@ -100,37 +100,24 @@ func (c Config) run(ctx context.Context, input []byte, args ...string) (result, 
 	name := filepath.Base(c.Program)
 	limited, cancel := context.WithTimeoutCause(ctx, c.Timeout, errTimeout)
 	defer cancel()
-	running, kill := context.WithCancelCause(limited)
-	defer kill(nil)
 
-	stdout, stderr := &limitedOutput{exceeded: kill}, &report{}
-	cmd := exec.CommandContext(running, c.Program, args...)
-	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = c.Dir, bytes.NewReader(input), stdout, stderr, pipeDelay
-	if err := cmd.Start(); err != nil {
-		return result{}, fmt.Errorf("cannot start %s: %w", name, err)
-	}
-	watched := make(chan struct{})
-	go func() {
-		defer close(watched)
-		c.watchMemory(running, cmd.Process.Pid, kill)
-	}()
-	err := cmd.Wait()
-	cause := context.Cause(running)
-	kill(nil)
-	<-watched
-
+	stderr := &report{}
+	command := child.Command{Name: c.Program, Args: args, Dir: c.Dir, Input: input, Stderr: stderr, PipeDelay: pipeDelay, Watch: c.watchMemory}
+	r, err := command.Run(limited)
 	switch _, exited := errors.AsType[*exec.ExitError](err); {
 	case err == nil:
+	case r.State == nil:
+		return result{}, fmt.Errorf("cannot start %s: %w", name, err)
 	case ctx.Err() != nil:
 		return result{}, ctx.Err()
-	case errors.Is(cause, errTimeout) && cmd.ProcessState != nil:
-		return result{}, c.timeoutError(cmd.ProcessState.UserTime())
-	case cause != nil:
-		return result{}, cause
-	case !exited || !cmd.ProcessState.Exited():
+	case errors.Is(r.Killed, errTimeout):
+		return result{}, c.timeoutError(r.State.UserTime())
+	case r.Killed != nil: // it has taken too much memory, or written too much
+		return result{}, &DocumentError{r.Killed}
+	case !exited || !r.State.Exited():
 		return result{}, fmt.Errorf("%s crashed: %w", name, err)
 	}
-	return result{exitCode: cmd.ProcessState.ExitCode(), output: stdout.content, report: stderr}, nil
+	return result{exitCode: r.State.ExitCode(), output: r.Stdout, report: stderr}, nil
 }
 
 // timeoutError blames the document only if the process was computing. Otherwise the machine was busy or paused.
@@ -153,7 +140,7 @@ func (c Config) watchMemory(ctx context.Context, pid int, kill context.CancelCau
 			return
 		case <-ticker.C:
 			if limit := maxMemory(); residentMemory(pid) > limit {
-				kill(documentErrorf("%s needs more than %d bytes of memory; split the document first, or raise memory.max.result.size", filepath.Base(c.Program), limit))
+				kill(fmt.Errorf("%s needs more than %d bytes of memory; split the document first, or raise memory.max.result.size", filepath.Base(c.Program), limit))
 			}
 		}
 	}
@@ -171,19 +158,4 @@ func residentMemory(pid int) int64 {
 	}
 	pages, _ := strconv.ParseInt(fields[1], 10, 64)
 	return pages * int64(os.Getpagesize())
-}
-
-// limitedOutput collects the output of a process up to the limit for the result of a step.
-type limitedOutput struct {
-	content  []byte
-	exceeded context.CancelCauseFunc
-}
-
-func (o *limitedOutput) Write(data []byte) (int, error) {
-	if err := budget.CheckSize(int64(len(o.content) + len(data))); err != nil {
-		o.exceeded(&DocumentError{err})
-		return 0, err
-	}
-	o.content = append(o.content, data...)
-	return len(data), nil
 }

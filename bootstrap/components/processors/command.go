@@ -1,0 +1,165 @@
+package processors
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"syscall"
+
+	"github.com/redpanda-data/benthos/v4/public/bloblang"
+	"github.com/redpanda-data/benthos/v4/public/service"
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/child"
+	"github.com/understudy-ha/understudy/bootstrap/components/message"
+)
+
+// command replaces Benthos's processor of that name, which collects any amount of output and does not say whether a retry can help.
+type command struct {
+	name *service.InterpolatedString
+	// args is nil for a program without arguments.
+	args *bloblang.Executor
+	// temporary reports whether an exit code is one of temporary_exit_codes. It is nil without that option.
+	temporary func(code int) bool
+}
+
+// alwaysTemporary are EX_TEMPFAIL, the codes of a shell that cannot start a program, and those of a shell whose program got SIGINT, SIGKILL
+// or SIGTERM.
+var alwaysTemporary = []int{75, 126, 127, 130, 137, 143}
+
+const (
+	temporaryField = "temporary_exit_codes"
+	// maxQuotedStderr is how much of the standard error a failure has in its text.
+	maxQuotedStderr = 64 << 10
+)
+
+func commandSpec() *service.ConfigSpec {
+	return service.NewConfigSpec().Fields(service.NewInterpolatedStringField("name"), service.NewBloblangField("args_mapping").Optional(),
+		service.NewAnyField(temporaryField).Optional())
+}
+
+func newCommand(parsed *service.ParsedConfig, _ *service.Resources) (service.Processor, error) {
+	c := &command{}
+	var nameErr, argsErr, codesErr error
+	c.name, nameErr = parsed.FieldInterpolatedString("name")
+	if parsed.Contains("args_mapping") {
+		c.args, argsErr = parsed.FieldBloblang("args_mapping")
+	}
+	if parsed.Contains(temporaryField) {
+		c.temporary, codesErr = temporaryCodes(parsed)
+	}
+	return c, errors.Join(nameErr, argsErr, codesErr)
+}
+
+func temporaryCodes(parsed *service.ParsedConfig) (func(int) bool, error) {
+	value, err := parsed.FieldAny(temporaryField)
+	if err != nil {
+		return nil, err
+	}
+	var node yaml.Node
+	if err := node.Encode(value); err != nil {
+		return nil, err
+	}
+	if node.Value == "all" {
+		return func(int) bool { return true }, nil
+	}
+	var codes []int
+	if node.Decode(&codes) != nil || slices.Contains(codes, 0) {
+		return nil, errors.New(temporaryField + ": want all, or a list of exit codes other than 0, such as [6, 7]")
+	}
+	return func(code int) bool { return slices.Contains(codes, code) }, nil
+}
+
+// Process implements service.Processor.
+func (c *command) Process(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
+	run, err := c.commandFor(m)
+	if err != nil {
+		return nil, &adapter.ContentError{Err: err}
+	}
+	result, err := run.Run(ctx)
+	if err != nil {
+		return nil, c.failure(ctx, result, err)
+	}
+	if err := budget.Grow(ctx, int64(len(result.Stdout)+len(result.Stderr)-len(run.Input))); err != nil {
+		return nil, err
+	}
+	m.SetBytes(result.Stdout)
+	if len(result.Stderr) > 0 {
+		m.MetaSet("command_stderr", string(result.Stderr))
+	}
+	return service.MessageBatch{m}, nil
+}
+
+func (c *command) commandFor(m *service.Message) (run child.Command, err error) {
+	if run.Name, err = c.name.TryString(m); err != nil {
+		return run, fmt.Errorf("name interpolation error: %w", err)
+	}
+	if c.args != nil {
+		if run.Args, err = c.arguments(m); err != nil {
+			return run, err
+		}
+	}
+	run.Input, err = m.AsBytes()
+	return run, err
+}
+
+func (c *command) arguments(m *service.Message) ([]string, error) {
+	var value any
+	mapped, err := m.BloblangQuery(c.args)
+	if mapped != nil {
+		value, err = mapped.AsStructured()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("args mapping error: %w", err)
+	}
+	got := "null"
+	switch value := value.(type) {
+	case []string:
+		return value, nil
+	case []any:
+		args := make([]string, len(value))
+		for i, arg := range value {
+			args[i] = bloblang.ValueToString(arg)
+		}
+		return args, nil
+	case nil:
+	case map[string]any:
+		got = "object"
+	case string:
+		got = `string ("` + value + `")`
+	case bool:
+		got = fmt.Sprintf("bool (%v)", value)
+	default:
+		got = fmt.Sprintf("number (%v)", value)
+	}
+	return nil, fmt.Errorf("args mapping result error: expected array value, got %s", got)
+}
+
+// failure returns the error of a run, marked as a content fault or as temporary.
+func (c *command) failure(ctx context.Context, result child.Result, err error) error {
+	if limit, exceeded := errors.AsType[*budget.LimitError](result.Killed); exceeded {
+		return fmt.Errorf("execution error: the program writes too much: %w", limit)
+	}
+	err = fmt.Errorf("execution error: %w: %s", err, result.Stderr[:min(len(result.Stderr), maxQuotedStderr)])
+	var content bool
+	switch state := result.State; {
+	case result.Killed != nil:
+	case state == nil: // arguments that are too long or have a NUL byte never work
+		content = errors.Is(err, syscall.E2BIG) || errors.Is(err, syscall.EINVAL)
+	case !state.Exited(), state.Success(), slices.Contains(alwaysTemporary, state.ExitCode()):
+	case c.temporary != nil:
+		content = !c.temporary(state.ExitCode())
+	default:
+		content = !adapter.RetriesServices(ctx)
+	}
+	if content {
+		return &adapter.ContentError{Err: err}
+	}
+	return &message.ExternalError{Err: err}
+}
+
+// Close implements service.Processor.
+func (*command) Close(context.Context) error { return nil }
