@@ -28,8 +28,9 @@ type Command struct {
 	Watch func(ctx context.Context, pid int, kill context.CancelCauseFunc)
 }
 
-// Result is what a run has left, also after an error.
+// Result is what a run has left.
 type Result struct {
+	// Stdout and Stderr are nil if the program was killed for the reason in Killed.
 	Stdout, Stderr []byte
 	// State is nil if the program has not started.
 	State *os.ProcessState
@@ -42,7 +43,7 @@ func (c Command) Run(ctx context.Context) (Result, error) {
 	running, kill := context.WithCancelCause(ctx)
 	defer kill(nil)
 
-	stdout, stderr := &limitedOutput{content: []byte{}, exceeded: kill}, &limitedOutput{exceeded: kill}
+	stdout, stderr := &limitedOutput{exceeded: kill}, &limitedOutput{exceeded: kill}
 	cmd := exec.CommandContext(running, c.Name, c.Args...)
 	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = c.Dir, bytes.NewReader(c.Input), stdout, stderr, c.PipeDelay
 	if c.Stderr != nil {
@@ -56,23 +57,36 @@ func (c Command) Run(ctx context.Context) (Result, error) {
 		}
 		err = cmd.Wait()
 	}
-	result := Result{Stdout: stdout.content, Stderr: stderr.content, State: cmd.ProcessState, Killed: context.Cause(running)}
+	result := Result{State: cmd.ProcessState, Killed: context.Cause(running)}
+	if err == nil || result.Killed == nil {
+		result.Stdout, result.Stderr = bytes.Join(stdout.chunks, nil), bytes.Join(stderr.chunks, nil)
+	}
 	kill(nil)
 	watching.Wait()
 	return result, err
 }
 
+// minChunk keeps a program that writes single bytes from making a chunk of each.
+const minChunk = 4096
+
 // limitedOutput collects one output of a process up to the limit for the result of a step.
 type limitedOutput struct {
-	content  []byte
+	// chunks are joined at the end: one growing slice would take several times the limit.
+	chunks   [][]byte
+	size     int64
 	exceeded context.CancelCauseFunc
 }
 
 func (o *limitedOutput) Write(data []byte) (int, error) {
-	if err := budget.CheckSize(int64(len(o.content) + len(data))); err != nil {
+	o.size += int64(len(data))
+	if err := budget.CheckSize(o.size); err != nil {
 		o.exceeded(err)
 		return 0, err
 	}
-	o.content = append(o.content, data...)
+	if last := len(o.chunks) - 1; last >= 0 && len(o.chunks[last]) < minChunk {
+		o.chunks[last] = append(o.chunks[last], data...)
+	} else {
+		o.chunks = append(o.chunks, bytes.Clone(data))
+	}
 	return len(data), nil
 }
