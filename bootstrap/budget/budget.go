@@ -62,6 +62,9 @@ type Budget struct {
 	// starved is closed and replaced when a request can only proceed if an old reservation is released.
 	starved           chan struct{}
 	logged, collected time.Time
+	// setGCPercent is nil unless BoundGarbage was called. tight says that the percentage is lowered.
+	setGCPercent func(int) int
+	tight        bool
 }
 
 // request asks for more bytes for a reservation. granted is closed when it has them.
@@ -300,6 +303,7 @@ func (b *Budget) addLocked(r *Reservation, bytes int64) {
 	b.retireLocked(r)
 	r.bytes += bytes
 	b.used += bytes
+	b.adjustGCLocked()
 	r.since, r.element = time.Now(), b.recent.PushBack(r)
 	b.recentBytes += r.bytes - r.small
 	if r.overdrawn {

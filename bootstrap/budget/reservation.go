@@ -40,6 +40,7 @@ func (r *Reservation) Release() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	r.clearLocked()
+	b.adjustGCLocked()
 	b.serveLocked()
 }
 

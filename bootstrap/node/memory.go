@@ -72,6 +72,9 @@ func (s *setup) limitMemory(log *slog.Logger) {
 	}
 	budget.SetLimits(s.memory.limits)
 	s.budget = budget.New(s.memory.bytes, log)
+	if _, set := s.options.Env("GOGC"); !set {
+		s.budget.BoundGarbage(debug.SetGCPercent)
+	}
 	log.Info("memory budget", "limit-bytes", s.memory.bytes, "from", s.memory.origin, "budget-bytes", s.budget.Usage().Capacity,
 		"max-result-bytes", s.memory.limits.Size, "max-result-parts", s.memory.limits.Parts)
 }

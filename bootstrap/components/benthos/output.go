@@ -116,6 +116,9 @@ func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
 
 // write hands a batch to the output, unless an earlier attempt has done so, and says which parts of it have failed.
 func (p *Producer) write(ctx context.Context, output *stream, batch adapter.Batch) error {
+	if p.traits.drops && batch.Parts() > dropSlice {
+		return dropInSlices(ctx, output, batch)
+	}
 	p.writing.Add(1)
 	defer p.writing.Add(-1)
 	w, found := p.ongoing.take(batch)
@@ -148,6 +151,19 @@ func (p *Producer) write(ctx context.Context, output *stream, batch adapter.Batc
 		return asBatchError(err)
 	}
 	return withRefusals(err, w.receipts)
+}
+
+// dropSlice is how many parts a drop gets at a time. Benthos needs several hundred bytes for each part of a write.
+const dropSlice = 4096
+
+// dropInSlices writes a large batch to a drop. Other outputs get a batch whole: its size can show in what they send, and the parts of
+// another message could get between two slices.
+func dropInSlices(ctx context.Context, output *stream, batch adapter.Batch) error {
+	own, err := message.Own(batch)
+	for start := 0; err == nil && start < own.Parts(); start += dropSlice {
+		err = output.write(ctx, own.LendRange(start, min(start+dropSlice, own.Parts()), message.WritesNowhere))
+	}
+	return err
 }
 
 // withRefusals adds to the result of a write the refusals that Benthos has not heard of. After a failure of the whole batch they stay

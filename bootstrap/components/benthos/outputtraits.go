@@ -21,7 +21,9 @@ type outputTraits struct {
 	// stopsOnCancel says that it ends a write when the produce is cancelled, and reports which parts the receiver has.
 	stopsOnCancel bool
 	// repacks says that it has an archive or an unarchive inside.
-	repacks  bool
+	repacks bool
+	// drops says that the output is a drop and nothing else.
+	drops    bool
 	receipts message.ReceiptUse
 }
 
@@ -29,7 +31,7 @@ func (r *Runtime) outputTraits(node *yaml.Node) outputTraits {
 	return outputTraits{
 		writes: outputWrites(node), reach: r.outputReach(node), withdrawable: isWithdrawable(node), stopsOnCancel: stopsOnCancel(node),
 		failsWhole: r.mergesParts(node) || slices.ContainsFunc(r.withResources(node), isSequential),
-		repacks:    r.mergesParts(node) || r.Has(node, "unarchive"), receipts: r.receiptUse(node),
+		repacks:    r.mergesParts(node) || r.Has(node, "unarchive"), receipts: r.receiptUse(node), drops: onlyKey(node) == "drop",
 	}
 }
 

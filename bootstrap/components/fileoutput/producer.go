@@ -35,14 +35,14 @@ func (*Producer) Open(context.Context) error { return nil }
 
 // Produce returns when the file has all parts, each behind the other.
 func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
-	messages, err := message.Lend(batch, p.writes)
+	own, err := message.Own(batch)
 	if err != nil {
 		return fmt.Errorf("%s: %w", p.path, err)
 	}
-	return adapter.InTurn(len(messages), func(i int) error {
+	return adapter.InTurn(own.Parts(), func(i int) error {
 		err := ctx.Err()
 		if err == nil {
-			err = p.Write(ctx, messages[i])
+			err = p.Write(ctx, own.LendRange(i, i+1, p.writes)[0])
 		}
 		if err != nil {
 			return fmt.Errorf("%s: produce: %w", p.path, err)

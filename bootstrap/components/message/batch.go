@@ -185,9 +185,14 @@ func Lend(batch adapter.Batch, w Writes) (service.MessageBatch, error) {
 	if err != nil {
 		return nil, err
 	}
+	return own.LendRange(0, own.Parts(), w), nil
+}
+
+// LendRange is Lend for the parts from start up to, but not including, end.
+func (b *Batch) LendRange(start, end int, w Writes) service.MessageBatch {
 	// Benthos copies the metadata when a copy is changed, but not when its original is.
-	own.shared = true
-	return copied(own.messages, w), nil
+	b.shared = true
+	return copied(b.messages[start:end], w)
 }
 
 var errForeign = errors.New("a batch that was not made by these components")

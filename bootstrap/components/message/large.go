@@ -1,27 +1,30 @@
 package message
 
-import "github.com/redpanda-data/benthos/v4/public/service"
+import (
+	"slices"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+)
 
 // manyParts is the size from which a batch saves memory rather than time. A map of metadata takes several times as much as a row of a file.
 const manyParts = 1000
 
 // setSharedMeta is SetMeta for a large batch. Neighbors with equal metadata, such as the rows of one file, share one map afterwards.
 func (b *Batch) setSharedMeta(key, value string) {
-	out := make(service.MessageBatch, len(b.messages)) // the old list may be that of a snapshot
+	// The old list may be that of a snapshot. If it is not, each old part can be collected as soon as it is replaced.
+	b.messages, b.sharesParsed = slices.Clone(b.messages), true
 	// model has the metadata of last, and the new value.
 	var last, model *service.Message
 	for i, m := range b.messages {
 		if old, found := m.MetaGetMut(key); found && old == value {
-			out[i] = m
 			continue
 		}
 		if last == nil || !sameMeta(m, last) {
 			last, model = m, m.Copy()
 			model.MetaSetMut(key, value)
 		}
-		out[i] = withContentOf(model, m)
+		b.messages[i] = withContentOf(model, m)
 	}
-	b.messages, b.sharesParsed = out, true
 }
 
 // shareMeta lets a new part of a large batch share its metadata with the one before, if that is equal.

@@ -41,6 +41,9 @@ func (Codec) MarshalUpTo(batches []adapter.Batch, forms adapter.Forms, limit int
 		if err != nil {
 			return nil, fmt.Errorf("marshal: %w", err)
 		}
+		if own.Parts() > keptParts && int64(total)+own.leastPayloadSize() > limit {
+			return nil, adapter.ErrPayloadTooLarge
+		}
 		size := 0
 		for _, message := range own.messages {
 			part, err := marshalPart(message, forms)
@@ -82,6 +85,23 @@ func (Codec) MarshalUpTo(batches []adapter.Batch, forms adapter.Forms, limit int
 		payload = protowire.AppendVarint(protowire.AppendTag(payload, fieldForms, protowire.VarintType), uint64(forms))
 	}
 	return payload, nil
+}
+
+// leastPayloadSize returns a lower bound for the size of the batch in a payload, without converting any part.
+func (b *Batch) leastPayloadSize() (size int64) {
+	add := func(key string, value any) error {
+		text, _ := value.(string)
+		size += int64(len(key) + len(text))
+		return nil
+	}
+	for _, m := range b.messages {
+		if m.HasBytes() {
+			content, _ := m.AsBytes() // it has bytes
+			size += int64(len(content))
+		}
+		_ = m.MetaWalkMut(add) // add returns no error
+	}
+	return size
 }
 
 // appendLength begins a length-delimited field.
