@@ -79,24 +79,35 @@ func marshalMeta(message *service.Message, key string, value any) *mirrorv1.Payl
 
 // Unmarshal gives the batches of a payload, which may come from another version of this program.
 func (Codec) Unmarshal(data []byte) ([]adapter.Batch, error) {
-	var payload mirrorv1.Payload
-	if err := proto.Unmarshal(data, &payload); err != nil {
+	batches := []adapter.Batch{}
+	err := fields(data, fieldBatches, func(batch []byte) error {
+		messages, err := unmarshalBatch(batch)
+		batches = append(batches, NewBatch(messages))
+		return err
+	})
+	if err != nil {
 		return nil, fmt.Errorf("unmarshal: %w", err)
 	}
-	batches := make([]adapter.Batch, 0, len(payload.GetBatches()))
-	for _, batch := range payload.GetBatches() {
-		messages := make(service.MessageBatch, 0, len(batch.GetParts()))
-		for i, part := range batch.GetParts() {
-			message, err := unmarshalPart(part)
-			if err != nil {
-				return nil, fmt.Errorf("unmarshal: %w", err)
-			}
-			messages, batch.Parts[i] = append(messages, message), nil // the decoded part is larger than the message
-			shareMeta(messages, i)
-		}
-		batches = append(batches, NewBatch(messages))
-	}
 	return batches, nil
+}
+
+// unmarshalBatch decodes one part at a time: a decoded PayloadPart is many times larger than the message that is made of it.
+func unmarshalBatch(data []byte) (service.MessageBatch, error) {
+	messages := service.MessageBatch{}
+	err := fields(data, fieldParts, func(encoded []byte) error {
+		var part mirrorv1.PayloadPart
+		if err := proto.Unmarshal(encoded, &part); err != nil {
+			return err
+		}
+		message, err := unmarshalPart(&part)
+		if err != nil {
+			return err
+		}
+		messages = append(messages, message)
+		shareMeta(messages, len(messages)-1)
+		return nil
+	})
+	return messages, err
 }
 
 // Forms returns the forms that the payload was written with. They stand at its end.
@@ -119,36 +130,37 @@ func (Codec) Forms(data []byte) (forms adapter.Forms) {
 	return forms
 }
 
-// Parts counts the parts of a payload without reading what is in them.
+// Parts counts the parts of a payload without reading what is in them. It stops at the first fault.
 func (Codec) Parts(data []byte) (n int) {
-	fields(data, fieldBatches, func(batch []byte) {
-		fields(batch, fieldParts, func([]byte) { n++ })
+	_ = fields(data, fieldBatches, func(batch []byte) error {
+		return fields(batch, fieldParts, func([]byte) error {
+			n++
+			return nil
+		})
 	})
 	return n
 }
 
-// fields calls see with the value of each length-delimited field with this number, up to the first fault.
-func fields(data []byte, number protowire.Number, see func([]byte)) {
+// fields calls see with the value of each length-delimited field with this number, up to the first error.
+func fields(data []byte, number protowire.Number, see func([]byte) error) error {
 	for len(data) > 0 {
 		found, kind, n := protowire.ConsumeTag(data)
 		if n < 0 {
-			return
+			return protowire.ParseError(n)
 		}
 		data = data[n:]
-		if found == number && kind == protowire.BytesType {
-			value, n := protowire.ConsumeBytes(data)
-			if n < 0 {
-				return
-			}
-			see(value)
-			data = data[n:]
-			continue
-		}
 		if n = protowire.ConsumeFieldValue(found, kind, data); n < 0 {
-			return
+			return protowire.ParseError(n)
+		}
+		if found == number && kind == protowire.BytesType {
+			value, _ := protowire.ConsumeBytes(data) // its length has just been checked
+			if err := see(value); err != nil {
+				return err
+			}
 		}
 		data = data[n:]
 	}
+	return nil
 }
 
 func unmarshalPart(part *mirrorv1.PayloadPart) (*service.Message, error) {
