@@ -233,11 +233,22 @@ func (b *Budget) review(q *request) {
 	}
 }
 
-// serveLocked grants waiting requests in their order.
+// serveLocked grants waiting requests in their order. If only old reservations are in the way of the first, it may wait for hours, so a
+// later one that has room passes it. Only one does at a time, so the first gets the next chance.
 func (b *Budget) serveLocked() {
 	for len(b.queue) > 0 && b.grantLocked(*b.queue[0]) {
 		close(b.queue[0].granted)
 		b.queue = slices.Delete(b.queue, 0, 1)
+	}
+	if len(b.queue) < 2 {
+		return
+	}
+	b.retireOldLocked()
+	for i := 1; i < len(b.queue) && b.recent.Len() == 0; i++ {
+		if b.grantLocked(*b.queue[i]) {
+			close(b.queue[i].granted)
+			b.queue = slices.Delete(b.queue, i, i+1)
+		}
 	}
 }
 
@@ -283,13 +294,7 @@ func (b *Budget) fitsLocked(q request) bool {
 	if counted+q.bytes <= b.capacity {
 		return true
 	}
-	for e := b.recent.Front(); e != nil; e = b.recent.Front() {
-		oldest := e.Value.(*Reservation)
-		if time.Since(oldest.since) < estimateFor {
-			break
-		}
-		b.retireLocked(oldest)
-	}
+	b.retireOldLocked()
 	estimated := b.recentBytes
 	if r := q.reservation; r.element == nil {
 		estimated += r.bytes - r.small
@@ -308,6 +313,17 @@ func (b *Budget) addLocked(r *Reservation, bytes int64) {
 	b.recentBytes += r.bytes - r.small
 	if r.overdrawn {
 		b.recentOverdrawn++
+	}
+}
+
+// retireOldLocked retires the reservations that have counted with their full size for long enough.
+func (b *Budget) retireOldLocked() {
+	for e := b.recent.Front(); e != nil; e = b.recent.Front() {
+		oldest := e.Value.(*Reservation)
+		if time.Since(oldest.since) < estimateFor {
+			break
+		}
+		b.retireLocked(oldest)
 	}
 }
 
