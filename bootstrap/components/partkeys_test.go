@@ -58,16 +58,16 @@ func (w *work) drop(t *testing.T, name, content string) {
 	must(t, os.Rename(filepath.Join(w.dir, name), filepath.Join(w.dir, "in", name)))
 }
 
-// awaitStored returns the failed messages once there are so many, and no message is in flight.
-func (w *work) awaitStored(t *testing.T, count int) []adapter.Failed {
+// awaitStored returns the failed message once there is exactly one, and no message is in flight.
+func (w *work) awaitStored(t *testing.T) adapter.Failed {
 	t.Helper()
 	w.eventually(t, "the failed parts are stored", func() bool {
 		status := w.Status().Workflows[0]
-		return int(status.Stored) == count && status.InFlight == 0
+		return status.Stored == 1 && status.InFlight == 0
 	})
 	list, err := w.store.List(t.Context())
 	must(t, err)
-	return list
+	return list[0]
 }
 
 const fromFolder = "consumer: {fs: {directory: DIR/in, create: true, poll: 10ms, quiet: 0}}"
@@ -86,7 +86,7 @@ func TestPartKeepsItsKeyInTheStore(t *testing.T) {
 				receiver := newKeyedReceiver(t, status)
 				w := run(t, workflow("retry: {max: 0}", fromFolder, fmt.Sprintf(steps, receiver.url)))
 				w.drop(t, "order", "one\ntwo\nthree\nbad")
-				part := w.awaitStored(t, 1)[0].MessageID
+				part := w.awaitStored(t).MessageID
 				for _, want := range []adapter.RetryState{adapter.RetryFailedAgain, adapter.RetryDone} {
 					if outcome, err := w.RetryFailed(within(t), part); err != nil || outcome.State != want {
 						t.Fatalf("retry: %+v, %v; want %s", outcome, err, want)
@@ -112,7 +112,7 @@ func TestFullStoreRepeatsNoDeliveredPart(t *testing.T) {
 	w := run(t, workflow(fromFolder, "services: [{unarchive: {format: lines}}]", fmt.Sprintf("producer: {http: {url: %q}}", receiver.url)))
 	w.store.SetLimits(failedstore.Limits{MaxMessages: 1, MaxBytes: 1 << 20})
 	w.drop(t, "first", "bad0")
-	first := w.awaitStored(t, 1)[0].MessageID
+	first := w.awaitStored(t).MessageID
 	w.drop(t, "second", "one\nbad1\ntwo")
 	w.eventually(t, "the store has refused the part twice", func() bool { return strings.Count(w.log.String(), "its message waits") >= 2 })
 
@@ -121,7 +121,7 @@ func TestFullStoreRepeatsNoDeliveredPart(t *testing.T) {
 	if outcome, err := w.RetryFailed(within(t), first); err != nil || outcome.State != adapter.RetryDone {
 		t.Fatalf("retry: %+v, %v", outcome, err)
 	}
-	if stored := w.awaitStored(t, 1)[0].MessageID; !strings.HasSuffix(stored, "!2.2") {
+	if stored := w.awaitStored(t).MessageID; !strings.HasSuffix(stored, "!2.2") {
 		t.Errorf("the store has %s, want the second line", stored)
 	}
 	for _, line := range []string{"one", "bad1", "two"} {
@@ -135,7 +135,7 @@ func TestTakenNameBlocksNoOtherFile(t *testing.T) {
 	w := run(t, workflow(fromFolder, `producer: {fs: {directory: DIR/done, create: true, name: '${! meta("fs_name") }'}}`, "retry: {max: 1000}"))
 	must(t, os.WriteFile(filepath.Join(w.dir, "done", "daily"), []byte("monday"), 0o600))
 	w.drop(t, "daily", "tuesday")
-	failed := w.awaitStored(t, 1)[0]
+	failed := w.awaitStored(t)
 	if kept, err := os.ReadFile(filepath.Join(w.dir, "done", "daily")); err != nil || string(kept) != "monday" || !strings.Contains(failed.Error, "if-exists") {
 		t.Errorf("the folder has %q, %v; the error is %s", kept, err, failed.Error)
 	}

@@ -74,7 +74,7 @@ func configure(ctx context.Context, options Options, checkOnly bool) (*setup, er
 	}
 	if checkOnly { // else they are looked at while they are used
 		faults = append(faults, s.checkInterface(), s.checkCertificates(), s.checkManagement())
-		faults = append(faults, s.checkElection(errors.Join(faults...) == nil))
+		faults = append(faults, s.checkElection(errors.Join(faults...) == nil)) //nolint:contextcheck // name lookups have their own timeout
 		faults = append(faults, s.checkDataDir(), s.checkListeners())
 		faults = append(faults, s.checkPlugins(ctx, s.logger(options.Stderr, func() []slog.Attr { return nil })))
 	}

@@ -190,10 +190,11 @@ func InYAML(text string) (found []string) {
 		rest := strings.TrimSpace(line)
 		found = append(found, InText(rest)...)
 		for at := yamlPair.FindStringSubmatchIndex(rest); at != nil; at = yamlPair.FindStringSubmatchIndex(rest) {
-			name, value := rest[at[2]:at[3]], ""
+			name := rest[at[2]:at[3]]
 			if rest = rest[at[1]:]; strings.HasPrefix(rest, "{") || !isSecretName(name) && !endsWith(name, weakSuffixes) {
 				continue
 			}
+			var value string
 			value, rest = cutBefore(rest, ",}]")
 			if value = strings.Trim(value, ` "'`); strings.HasPrefix(value, "${") {
 				continue

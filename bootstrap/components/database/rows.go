@@ -112,7 +112,7 @@ func (r *results) visit(i int, columns []column, cells [][]byte) error {
 	}
 	isFirst := len(p.rows) == len("[]")
 	if p.err != nil || r.first && !isFirst {
-		return nil
+		return nil //nolint:nilerr // the part keeps its failure
 	}
 	row, err := readObject(columns, cells)
 	if p.err = err; err != nil {

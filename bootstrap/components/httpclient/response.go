@@ -154,8 +154,9 @@ func hide(text, secret string) string {
 
 // messages makes an answer the content of the messages that were sent, whose metadata stays. A multipart answer has one for each part.
 func (c *Client) messages(sent service.MessageBatch, got *answer) (service.MessageBatch, error) {
-	parts, err := []httpbody.Part{{}}, error(nil)
+	parts := []httpbody.Part{{}}
 	if len(got.body) > 0 {
+		var err error
 		if parts, err = httpbody.Split(got.body, got.header.Get("Content-Type")); err != nil {
 			return nil, fmt.Errorf("the answer cannot be read: %w", err)
 		}

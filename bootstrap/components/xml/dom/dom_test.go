@@ -103,7 +103,8 @@ func TestWellFormednessAgainstLibxml2(t *testing.T) {
 		cmd := exec.CommandContext(t.Context(), "xmllint", "--noout")
 		for len(documents) < batch {
 			text := g.Document()
-			root := strings.LastIndex(text[:strings.Index(text, " xmlns:o=")], "<")
+			start, _, _ := strings.Cut(text, " xmlns:o=")
+			root := strings.LastIndex(start, "<")
 			at := root + 1 + g.IntN(len(text)-root-3)
 			text = text[:at] + g.Pick("", "", "<", ">", "&", "'", `"`, " ", "/", "=", "-", "]]>", "x", "1", ";", "\x02", "<!", "<?", " x='1'", "\ufffe") + text[at+g.IntN(3):]
 			if utf8.ValidString(text) {
