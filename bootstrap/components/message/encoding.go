@@ -100,6 +100,8 @@ type refusedKey struct{}
 
 // Refuse returns a failed part that the outputs of this project do not write. Benthos gives an output the parts that its processors have
 // failed like all others.
+//
+//nolint:contextcheck,nolintlint // a part has its own context; the finding would appear at each caller
 func Refuse(m *service.Message) *service.Message {
 	return m.WithContext(context.WithValue(m.Context(), refusedKey{}, true))
 }

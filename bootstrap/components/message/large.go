@@ -49,6 +49,8 @@ func Compact(m *service.Message) {
 
 // withContentOf returns a part with the metadata of model, and everything else of m. A part can be given bytes or parsed content, not both.
 // It gets the bytes if they say as much.
+//
+//nolint:contextcheck,nolintlint // a part has its own context; the finding would appear at each caller
 func withContentOf(model, m *service.Message) *service.Message {
 	out := model.Copy()
 	var parsed any
