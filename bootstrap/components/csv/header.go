@@ -56,7 +56,8 @@ func (o *options) skipTitle(rows []sampleRow) (int, error) {
 	if at > 0 && at <= maxTitleRows {
 		head := rows[at]
 		narrower := !slices.ContainsFunc(rows[:at], func(r sampleRow) bool { return r.filled() >= head.filled() })
-		switch header := o.isClearHeader(head, rows[at+1:]); {
+		header := o.namesNumbers(head.row) || o.isClearHeader(head, rows[at+1:]) && !mayBeOneColumn(rows[:at], head, rows[at+1:])
+		switch {
 		case header && (narrower || isSetApart(head, rows[at+1:])):
 			return at, nil
 		case rows[0].filled() == 1:
@@ -75,9 +76,6 @@ func (o *options) skipTitle(rows []sampleRow) (int, error) {
 
 // isClearHeader reports whether a row begins a table, and is not a value with a separator in a file that has one column.
 func (o *options) isClearHeader(head sampleRow, below []sampleRow) bool {
-	if o.namesNumbers(head.row) {
-		return true
-	}
 	if o.separator == auto && bytes.HasPrefix(head.cells[1].text, []byte(" ")) { // as in "Smith, John"
 		return false
 	}

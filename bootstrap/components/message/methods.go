@@ -23,8 +23,8 @@ import (
 const CheckedMethod = "understudy_checked"
 
 // init replaces the methods of Bloblang that silently change text that is not UTF-8, long numbers, values that JSON cannot hold, dates
-// that do not exist, or their own target. Like those in bloblang.go they are registered globally, because interpolations know no other
-// environment.
+// that do not exist, times in unknown zones, or their own target. Like those in bloblang.go they are registered globally, because
+// interpolations know no other environment.
 // TestMethodsDoNotGarble and TestMappingsConcurrently find what is missing here.
 func init() {
 	originals := bloblang.NewEnvironment() // a copy
@@ -42,6 +42,16 @@ func init() {
 	for name, asText := range map[string]bool{"ts_strptime": false, "parse_timestamp_strptime": true} {
 		must(0, bloblang.RegisterMethodV2(name, spec().Static().Param(bloblang.NewStringParam("format")), newStrptime(asText)))
 	}
+	for name, asText := range map[string]bool{"ts_parse": false, "parse_timestamp": true} {
+		must(0, bloblang.RegisterMethodV2(name, spec().Static().Param(bloblang.NewStringParam("format")), newParseTime(asText)))
+	}
+	for name, method := range map[string]bloblang.Method{"sum": sum, "max": extreme(true), "min": extreme(false)} {
+		must(0, bloblang.RegisterMethodV2(name, spec(), func(*bloblang.ParsedParams) (bloblang.Method, error) { return named(name, method), nil }))
+	}
+	must(0, bloblang.RegisterAdvancedMethod("number", spec().Param(bloblang.NewFloat64Param("default").Optional()), newNumber))
+	registerWithQuery("unique", "emit", true, unique)
+	registerWithQuery("sort", "compare", true, sortWith)
+	registerWithQuery("sort_by", "query", false, sortBy)
 
 	formatJSON := spec().Param(bloblang.NewStringParam("indent").Default("    ")).
 		Param(bloblang.NewBoolParam("no_indent").Default(false)).Param(bloblang.NewBoolParam("escape_html").Default(true))

@@ -2,22 +2,31 @@ package message
 
 import (
 	"fmt"
+	"regexp"
+	"strings"
 	"time"
 
 	"github.com/itchyny/timefmt-go"
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 )
 
+var offsetDirective = regexp.MustCompile(`%:*z`)
+
 // newStrptime returns the constructor of ts_strptime, or with asText that of its older form, which returns RFC 3339.
 func newStrptime(asText bool) bloblang.MethodConstructorV2 {
 	return func(args *bloblang.ParsedParams) (bloblang.Method, error) {
 		format, err := args.GetString("format")
+		hasOffset := offsetDirective.MatchString(strings.ReplaceAll(format, "%%", ""))
 		return bloblang.StringMethod(func(text string) (any, error) {
-			parsed, err := timefmt.Parse(text, format)
+			parsed, err := timefmt.ParseInLocation(text, format, time.UTC)
+			day := parsed.Day()
+			if err == nil && !hasOffset {
+				parsed, err = resolveZone(parsed)
+			}
 			switch {
 			case err != nil:
 				return nil, err
-			case parsed.Day() <= 3 && overflowsMonth(text, format):
+			case day <= 3 && overflowsMonth(text, format):
 				return nil, fmt.Errorf("failed to parse %q with %q: the month has no such day", text, format)
 			case asText:
 				return parsed.Format(time.RFC3339Nano), nil

@@ -130,6 +130,24 @@ func TestXSLT(t *testing.T) {
 	expectOutcome(t, p, "<order/>", "external: rates.xml")
 }
 
+func TestXSLTMessageIsNoLoadFailure(t *testing.T) {
+	xmltest.Require(t, "xsltproc")
+	dir := folder(t, map[string]string{
+		"main.xsl": stylesheet(`<xsl:import href="echo.xsl"/>`), "a.xml": "<a>1</a>", "b.xml": "<b>2</b>",
+		"echo.xsl": printing(`<xsl:message><xsl:value-of select="."/></xsl:message>
+			<xsl:value-of select="concat(document('a.xml'), document ( &quot;b.xml&quot; ), count(document('')))"/>`),
+	})
+	p := mustBuild(t, dir, "xslt: {stylesheet: main.xsl}")
+	notes := []string{`<n>warning: failed to load external entity "b.xml"</n>`, "<n>a.xml:1: parser error</n>", "<n>-:1: text</n>"}
+	for _, note := range notes {
+		expectOutcome(t, p, note, "121")
+	}
+	xmltest.WriteFile(t, dir, "b.xml", "<b>2</")
+	for _, note := range notes {
+		expectOutcome(t, p, note, "external: b.xml")
+	}
+}
+
 func TestProgramsAreCheckedAtTheStart(t *testing.T) {
 	xmltest.Require(t, "xmllint", "xsltproc")
 	dir := folder(t, map[string]string{

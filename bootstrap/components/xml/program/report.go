@@ -23,6 +23,8 @@ type report struct {
 	omitted int
 	// unloaded is the first message about a file that could not be loaded.
 	unloaded string
+	// suspect is the first line that looks like such a message, even if it may be text of the document.
+	suspect string
 	// quotesInput is set after the first message about the document. Later lines can be text of the document.
 	quotesInput bool
 	// last is the last line, and partial the start of an unfinished one.
@@ -47,8 +49,11 @@ var inputLine = regexp.MustCompile(`^-:(\d+): (?:element \S+: )?(?:Schemas valid
 func (r *report) add(line string) {
 	r.last = line
 	r.quotesInput = r.quotesInput || inputLine.MatchString(line)
-	if r.unloaded == "" && !r.quotesInput && loadFailure.MatchString(line) {
-		r.unloaded = line
+	if r.suspect == "" && loadFailure.MatchString(line) {
+		r.suspect = line
+		if !r.quotesInput {
+			r.unloaded = line
+		}
 	}
 	switch {
 	case line == "" || line == verdictInvalid || line == verdictValid:

@@ -27,6 +27,9 @@ const maxParameters = 16 << 10
 //go:embed inspect.xsl
 var inspector []byte
 
+//go:embed load.xsl
+var loader []byte
+
 // Stylesheet transforms documents with XSLT 1.0. It is safe for concurrent use.
 type Stylesheet struct {
 	config Config
@@ -95,15 +98,9 @@ func (s *Stylesheet) Transform(ctx context.Context, doc *dom.Document, parameter
 	if err != nil {
 		return nil, &DocumentError{err}
 	}
-	r, err := s.run(ctx, doc.WithoutDTD(), append(args, s.path, "-")...)
+	r, err := s.runWithAllFiles(ctx, doc.WithoutDTD(), append(args, s.path, "-"))
 	switch {
 	case err != nil:
-		return nil, err
-	case r.report.unloaded != "" && r.exitCode != exitTerminated:
-		err = fmt.Errorf("a file that the stylesheet reads is missing, damaged or not local: %s", r.report.unloaded)
-		if s.trustPaths { // the document may have named it
-			err = &DocumentError{err}
-		}
 		return nil, err
 	case r.exitCode == 0:
 		return r.output, nil
@@ -111,6 +108,37 @@ func (s *Stylesheet) Transform(ctx context.Context, doc *dom.Document, parameter
 		return nil, documentErrorf("the transformation failed: %s", r.report)
 	}
 	return nil, r.failure(s.config.Program)
+}
+
+// runWithAllFiles runs a transformation, and fails if xsltproc went on without a file. An xsl:message can print text of the document that
+// looks like the warning about that, so the warning is confirmed by loading the files without the document.
+func (s *Stylesheet) runWithAllFiles(ctx context.Context, input []byte, args []string) (result, error) {
+	first, err := s.run(ctx, input, args...)
+	if err != nil || first.report.suspect == "" || first.exitCode == exitTerminated {
+		return first, err
+	}
+	if s.trustPaths { // the document may have named the file
+		return first, &DocumentError{unloadedError(first.report.suspect)}
+	}
+	loaded, err := s.run(ctx, loader, "-", s.path)
+	switch {
+	case err != nil:
+		return loaded, err
+	case loaded.report.suspect != "":
+		return loaded, unloadedError(loaded.report.suspect)
+	case loaded.exitCode != 0:
+		return loaded, loaded.failure(s.config.Program)
+	}
+	// The first result may lack a file that has been repaired since.
+	second, err := s.run(ctx, input, args...)
+	if err == nil && second.report.suspect != "" && second.report.suspect != first.report.suspect {
+		err = unloadedError(second.report.suspect)
+	}
+	return second, err
+}
+
+func unloadedError(warning string) error {
+	return fmt.Errorf("a file that the stylesheet reads is missing, damaged or not local: %s", warning)
 }
 
 func parameterArguments(parameters map[string]string) (args []string, err error) {
