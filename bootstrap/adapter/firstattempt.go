@@ -41,9 +41,9 @@ func firstAttemptOf(id string, batches []Batch) *firstAttempt {
 }
 
 // repeatsAt reports whether the message is a split-off part that is back at the step which failed it. If a new service has split the
-// part since, its pieces cannot share one key.
+// part since, its pieces cannot share one key, and the last one that is left keeps its own.
 func (m *message) repeatsAt(step string) bool {
-	return m.firstAttempt != nil && m.firstAttempt.step == step && len(m.batches) == 1 && m.batches[0].Parts() == 1
+	return m.firstAttempt != nil && m.firstAttempt.step == step && m.isWhole() && len(m.batches) == 1 && m.batches[0].Parts() == 1
 }
 
 // producedPart returns a part of the batch that is being produced, marked with the identity that the producer got.
