@@ -259,12 +259,12 @@ var importRules = []importRule{
 		ours:     []string{"bootstrap/components/...", "bootstrap/adapter", "bootstrap/budget", "profiler", "proto/gen/...", "internal/durable"},
 		third: []string{
 			"github.com/redpanda-data/benthos/v4/...", "google.golang.org/protobuf/...", "gopkg.in/yaml.v3", "golang.org/x/sys/...",
-			"golang.org/x/text/encoding/...", "golang.org/x/text/cases", "golang.org/x/text/language",
+			"golang.org/x/text/encoding/...", "golang.org/x/text/cases", "golang.org/x/text/language", "golang.org/x/text/transform",
 			"github.com/agnivade/levenshtein", "github.com/bmatcuk/doublestar/v4", "github.com/fsnotify/fsnotify", "github.com/magiconair/properties", "github.com/robfig/cron/v3",
 			"github.com/nats-io/nats.go/...", "github.com/cenkalti/backoff/v5",
 			"github.com/nsf/jsondiff", "github.com/google/uuid", "github.com/gorilla/handlers", "github.com/gorilla/websocket",
 			"golang.org/x/net/http/httpguts", "golang.org/x/oauth2/...", "github.com/jackc/pgx/v5/...", "github.com/go-sql-driver/mysql",
-			"github.com/klauspost/compress/...", "github.com/pierrec/lz4/v4",
+			"github.com/klauspost/compress/...", "github.com/pierrec/lz4/v4", "github.com/itchyny/timefmt-go",
 			"github.com/gorilla/mux", // from which Benthos takes the variables of a path
 		},
 		why: "the only package that knows Benthos knows nothing else but the engine's ports",
