@@ -72,6 +72,9 @@ func run(test tester, packages []string, out io.Writer) (retries []string, err e
 	return retries, nil
 }
 
+// onlyPosition matches what is left of a test's message that only quoted a log record.
+var onlyPosition = regexp.MustCompile(`^\w+\.go:\d+:$`)
+
 // summarize repeats the failures without the nodes' logs, so that a viewer that shortens long output still shows the reasons.
 func summarize(out io.Writer, failures []failure) {
 	const maxLines = 12
@@ -82,7 +85,7 @@ func summarize(out io.Writer, failures []failure) {
 		} else {
 			fmt.Fprintln(out, f)
 		}
-		reasons := f.reasons()
+		reasons := slices.DeleteFunc(f.reasons(), onlyPosition.MatchString)
 		for _, reason := range reasons[:min(len(reasons), maxLines)] {
 			fmt.Fprintln(out, "   ", shorten(reason))
 		}
