@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"math"
 	"strconv"
 	"strings"
 
@@ -56,7 +57,8 @@ func ParseJSON(content []byte, floats bool) (any, error) {
 		return value, nil
 	}
 	return mapNumbers(value, func(number json.Number) any {
-		if f, exact := ExactFloat(string(number)); exact {
+		// A long integer can be written the same as its float, and still differ from it: int64() would show that.
+		if f, exact := ExactFloat(string(number)); exact && (math.Abs(f) <= 1<<53 || strings.ContainsAny(string(number), ".eE")) {
 			return f
 		}
 		return number
