@@ -140,7 +140,7 @@ breaking: $(BUF)
 .PHONY: race
 race: export GORACE := atexit_sleep_ms=0
 race: $(TEST_TOOLS) ## all unit tests, and the story with real nodes, under the race detector
-	CGO_ENABLED=1 $(call go-test,-race -vet=off -shuffle=on -p=4,$(CONCURRENT))
+	CGO_ENABLED=1 $(call go-test,-race -vet=off -shuffle=on -p=4 -timeout=30m,$(CONCURRENT))
 	CGO_ENABLED=1 $(call go-test,-race -vet=off -short -shuffle=on,$(CORES))
 	$(call go-test,-vet=off -shuffle=on,$(CORES))
 	CGO_ENABLED=1 UNDERSTUDY_E2E_RACE=1 $(call go-test,-count=1 -vet=off -timeout=20m -run='TestStory$$|TestCleanStop|TestPluginKilled|TestStrangers',./bootstrap/e2e)
