@@ -28,7 +28,7 @@ linters:
     - usetesting
     - wastedassign
   settings:
-    # Who may import whom: the same rules as in bootstrap/e2e/imports_test.go, here for the editor.
+    # Who may import whom: the same rules as in test/e2e/imports_test.go, here for the editor.
     depguard:
       rules:
         pure-cores:
@@ -95,9 +95,9 @@ linters:
           files:
             - "!**/bootstrap/components/**"
             # Runs the same pipelines in Benthos and in the engine.
-            - "!**/bootstrap/e2e/pipelines/**"
+            - "!**/test/e2e/pipelines/**"
             # Runs native Benthos beside the nodes.
-            - "!**/bootstrap/e2e/posts_bench_test.go"
+            - "!**/test/e2e/posts_bench_test.go"
           deny:
             - pkg: github.com/redpanda-data/benthos
               desc: "Benthos is known to bootstrap/components alone; the engine sees interfaces of its own"
@@ -125,8 +125,8 @@ linters:
         e2e-from-outside:
           list-mode: lax
           files:
-            - "**/bootstrap/e2e/**"
-            - "!**/bootstrap/e2e/pipelines/**"
+            - "**/test/e2e/**"
+            - "!**/test/e2e/pipelines/**"
           # A Java member at bytes and timers, written apart from what it tests.
           allow:
             - github.com/understudy-ha/understudy/failover/interlok/interloktest

@@ -49,13 +49,13 @@ ETCD               := $(TOOLS)/etcd-$(ETCD_VERSION)/bin/etcd
 KUBE_APISERVER     := $(TOOLS)/kubernetes-$(KUBERNETES_VERSION)/bin/kube-apiserver
 
 # Packages with whole-system tests; they want the machine for themselves and come after the others.
-UNIT := $$(go list ./... | grep -v /bootstrap/e2e)
-E2E  := $$(go list ./bootstrap/e2e/... | grep -v /e2e/compat)
+UNIT := $$(go list ./... | grep -v /test/e2e)
+E2E  := $$(go list ./test/e2e/... | grep -v /e2e/compat)
 # Packages without goroutines, whose simulations take their time.
 CORES      := ./failover/election ./failover/wire ./failover/interlok/rules ./cachesync/ledger ./plugins/lease ./plugins/nats/streamlog
 # The elections on servers of others, and what starts those servers.
 ENGINES    := ./internal/testserver ./plugins/lease/... ./plugins/nats ./plugins/etcd ./plugins/kubernetes
-CONCURRENT := $$(go list ./... | grep -v -e /bootstrap/e2e $(CORES:.%=-e '%$$'))
+CONCURRENT := $$(go list ./... | grep -v -e /test/e2e $(CORES:.%=-e '%$$'))
 # The stories with real nodes that prove the main job: a master killed and one stopped under load, a handover, a mirror that survives the
 # whole cluster, failed messages, and the configuration's faults. The rules for imports are checked with them.
 STORIES := TestStory$$|TestExample$$|TestHandover$$|TestDiskSurvivesTheCluster|TestFailedMessagesOutliveTheirNode|TestWrongConfiguration|TestImports$$
@@ -96,7 +96,7 @@ packages: $(NFPM) ## deb, rpm and tar.gz for amd64 and arm64, a container image,
 
 .PHONY: demo
 demo: dist ## three nodes, one killed and one stopped while 2000 files flow; KEEP=1 keeps the folder
-	@go build -buildvcs=false -o dist/e2e/demo$(EXE) ./bootstrap/e2e/demo
+	@go build -buildvcs=false -o dist/e2e/demo$(EXE) ./test/e2e/demo
 	@dist/e2e/demo$(EXE) -dist dist -dir dist/demo $(if $(KEEP),-keep)
 
 NODE ?= 1
@@ -108,13 +108,13 @@ run: dist ## one node to play with: drop a file into dist/in, see dist/out; make
 
 .PHONY: picture
 picture: dist ## take the README's screenshot of the web page again; needs Chromium
-	bootstrap/e2e/screenshot $(DIST) docs/web-page.png
+	test/e2e/screenshot $(DIST) docs/web-page.png
 
 .PHONY: test
 test: $(TEST_TOOLS) ## unit and scenario tests, and the main stories with real nodes on loopback
 # Many packages wait for processes and connections most of the time, so more of them run at once than there are processors.
-	$(call go-test,-short -vet=off -shuffle=on -p=4,$(UNIT) ./bootstrap/e2e/docs ./bootstrap/e2e/pipelines)
-	$(call go-test,-count=1 -vet=off -parallel=4 -run='$(STORIES)',./bootstrap/e2e)
+	$(call go-test,-short -vet=off -shuffle=on -p=4,$(UNIT) ./test/e2e/docs ./test/e2e/pipelines)
+	$(call go-test,-count=1 -vet=off -parallel=4 -run='$(STORIES)',./test/e2e)
 
 .PHONY: stories
 stories: $(TEST_TOOLS) ## every story with real nodes on loopback, which takes some ten minutes; TESTED=1 leaves out those of make test
@@ -129,7 +129,7 @@ engines: servers $(TEST_TOOLS) ## the elections on NATS, etcd and so on, whose s
 
 .PHONY: compat
 compat: $(TEST_TOOLS) ## compare this tree with each release, by running the binaries of both
-	$(call go-test,-count=1 -vet=off -parallel=4 -timeout=20m,./bootstrap/e2e/compat/...)
+	$(call go-test,-count=1 -vet=off -parallel=4 -timeout=20m,./test/e2e/compat/...)
 
 # Reports what has changed in the protocols since the tree in the folder AGAINST, and a node or plugin of that one would not understand.
 .PHONY: breaking
@@ -143,7 +143,7 @@ race: $(TEST_TOOLS) ## all unit tests, and the story with real nodes, under the 
 	CGO_ENABLED=1 $(call go-test,-race -vet=off -shuffle=on -p=4 -timeout=30m,$(CONCURRENT))
 	CGO_ENABLED=1 $(call go-test,-race -vet=off -short -shuffle=on,$(CORES))
 	$(call go-test,-vet=off -shuffle=on,$(CORES))
-	CGO_ENABLED=1 UNDERSTUDY_E2E_RACE=1 $(call go-test,-count=1 -vet=off -timeout=20m -run='TestStory$$|TestCleanStop|TestPluginKilled|TestStrangers',./bootstrap/e2e)
+	CGO_ENABLED=1 UNDERSTUDY_E2E_RACE=1 $(call go-test,-count=1 -vet=off -timeout=20m -run='TestStory$$|TestCleanStop|TestPluginKilled|TestStrangers',./test/e2e)
 
 .PHONY: e2e
 e2e: ## whole-system tests alone; as root with iproute2 also in network namespaces
@@ -151,7 +151,7 @@ e2e: ## whole-system tests alone; as root with iproute2 also in network namespac
 
 .PHONY: netns
 netns: $(TEST_TOOLS) ## as root, with iproute2 and nftables: clusters in network namespaces, with lost, late and cut-off traffic
-	UNDERSTUDY_NETNS=1 $(call go-test,-count=1 -vet=off -timeout=30m,./bootstrap/e2e/netns)
+	UNDERSTUDY_NETNS=1 $(call go-test,-count=1 -vet=off -timeout=30m,./test/e2e/netns)
 
 .PHONY: bench
 bench: ## benchmarks, in the format that benchstat reads
@@ -167,7 +167,7 @@ sim: ## the simulations of election and mirror: N=1000000 schedules, of each of 
 TIME ?= 20m
 .PHONY: chaos
 chaos: ## as root: every fault there is at a cluster under load, and every message counted; TIME=20m, SEED=7 draws the same faults
-	UNDERSTUDY_NETNS=1 go test -count=1 -timeout=0 -run='TestChaos$$' -v ./bootstrap/e2e/netns -chaos.time=$(TIME) -chaos.seed=$(SEED)
+	UNDERSTUDY_NETNS=1 go test -count=1 -timeout=0 -run='TestChaos$$' -v ./test/e2e/netns -chaos.time=$(TIME) -chaos.seed=$(SEED)
 
 FUZZTIME ?= 10s
 .PHONY: fuzz

@@ -30,8 +30,6 @@ func productCode(t *testing.T, folders ...string) string {
 			switch {
 			case err != nil:
 				return err
-			case path == "bootstrap/e2e":
-				return fs.SkipDir
 			case !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
 				return nil
 			}

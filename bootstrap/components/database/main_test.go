@@ -25,7 +25,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/database"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
-	"github.com/understudy-ha/understudy/bootstrap/e2e/cluster"
+	"github.com/understudy-ha/understudy/test/e2e/cluster"
 )
 
 func TestMain(m *testing.M) {

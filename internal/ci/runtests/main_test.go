@@ -53,17 +53,17 @@ func TestPolicy(t *testing.T) {
 		retried                         bool
 	}{
 		{"timeout of a command", "bootstrap/config", "TestA", timeout, "fail", true},
-		{"timeout of a listed test", "bootstrap/e2e", "TestAlertRules", timeout, "fail", true},
+		{"timeout of a listed test", "test/e2e", "TestAlertRules", timeout, "fail", true},
 		{"busy port", "cachesync/peer", "TestA", busy, "fail", true},
 		{"server that did not start", "plugins/etcd", "TestA", "    a_test.go:9: etcd at http://127.0.0.1:1 is not ready after 1m", "fail", true},
 		{"loss in a node's log only", "bootstrap/config", "TestA", timeout + "\n" + `{"time":"1","msg":"connection lost"}`, "fail", true},
 		{"busy port and another failure", "cachesync/peer", "TestA", busy + "\n" + timeout, "fail", false},
-		{"timeout while messages are counted", "bootstrap/e2e", "TestStory", timeout, "fail", false},
+		{"timeout while messages are counted", "test/e2e", "TestStory", timeout, "fail", false},
 		{"wrong list of messages", "bootstrap/adapter", "TestA", "    a_test.go:9: got [1 3], want [1 2 3]", "fail", false},
 		{"new package", "bootstrap/new", "TestA", timeout, "fail", false},
 		{"race", "bootstrap/config", "TestA", raceReport, "fail", false},
 		{"race in a child process of a passing test", "bootstrap/config", "TestA", raceReport, "pass", false},
-		{"lost message", "bootstrap/e2e", "TestAlertRules", "    a_test.go:9: messages=9 lost=1", "fail", false},
+		{"lost message", "test/e2e", "TestAlertRules", "    a_test.go:9: messages=9 lost=1", "fail", false},
 		{"duplicate", "bootstrap/config", "TestA", "    a_test.go:9: order 7 was duplicated", "fail", false},
 		{"two masters", "bootstrap/config", "TestA", "    a_test.go:9: 2 masters at once", "fail", false},
 		{"two leaders", "bootstrap/config", "TestA", "    a_test.go:9: node-1 and node-2 both lead", "fail", false},
@@ -113,7 +113,7 @@ func TestRetryMustPass(t *testing.T) {
 }
 
 func TestPassingRun(t *testing.T) {
-	test, calls := scripted(t, testRun("bootstrap/e2e", "TestStory", "    a_test.go:9: lost=0", "pass"))
+	test, calls := scripted(t, testRun("test/e2e", "TestStory", "    a_test.go:9: lost=0", "pass"))
 	if retries, err := run(test, nil, io.Discard); err != nil || len(retries) != 0 || *calls != 1 {
 		t.Errorf("%d runs, %q, %v", *calls, retries, err)
 	}

@@ -29,25 +29,25 @@ var (
 //
 // In any other test a lost message can look like a timeout or a wrong list, so no failure there is retried unless it is a setUpFailure.
 var retryable = map[string][]string{
-	"bootstrap/config":             nil,
-	"bootstrap/e2e/compat/plugins": {"TestAPI", "TestUses"},
-	"bootstrap/loader":             nil,
-	"bootstrap/management":         nil,
-	"bootstrap/node":               nil,
-	"bootstrap/scaffold":           nil,
-	"internal/kubeapi":             nil,
-	"internal/pipe":                nil,
-	"internal/testserver":          nil,
-	"plugins/contract/example":     nil,
-	"plugins/contract/keyring":     nil,
-	"plugins/metrics/meter":        nil,
-	"plugins/trace/tracer":         nil,
-	"profiler":                     nil,
-	"bootstrap/e2e": {
+	"bootstrap/config":         nil,
+	"test/e2e/compat/plugins":  {"TestAPI", "TestUses"},
+	"bootstrap/loader":         nil,
+	"bootstrap/management":     nil,
+	"bootstrap/node":           nil,
+	"bootstrap/scaffold":       nil,
+	"internal/kubeapi":         nil,
+	"internal/pipe":            nil,
+	"internal/testserver":      nil,
+	"plugins/contract/example": nil,
+	"plugins/contract/keyring": nil,
+	"plugins/metrics/meter":    nil,
+	"plugins/trace/tracer":     nil,
+	"profiler":                 nil,
+	"test/e2e": {
 		"TestAlertRules", "TestJavaFactory", "TestLogWithoutAReader", "TestMonitoringOfRealNodes", "TestSecondSignal", "TestStatusWithoutNode",
 		"TestUnknownKey", "TestUnloadableFactory", "TestWrongConfiguration",
 	},
-	"bootstrap/e2e/compat/surface": {
+	"test/e2e/compat/surface": {
 		"TestAdapterFiles", "TestCommands", "TestEhcacheFiles", "TestExitCodes", "TestInit", "TestPackages", "TestProperties", "TestStarts",
 		"TestTexts", "TestWeaveFiles",
 	},

@@ -1,0 +1,80 @@
+// Package clusters_test runs nodes of a release and of the working tree in one cluster.
+package clusters_test
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-ha/understudy/test/e2e/cluster"
+	"github.com/understudy-ha/understudy/test/e2e/compat/released"
+	"github.com/understudy-ha/understudy/test/e2e/compat/trial"
+)
+
+// TestRollingUpgrade upgrades a cluster under load node by node, rolls it back before the last node, and then upgrades it completely.
+// Each node leads. Standbys of either version follow a master of the other one, and take over from it by handover and after a crash.
+// No message may be lost or duplicated.
+func TestRollingUpgrade(t *testing.T) {
+	t.Parallel()
+	released.Each(t, rollingUpgrade)
+}
+
+func rollingUpgrade(t *testing.T, old, current released.Build) {
+	for name, properties := range map[string]map[string]string{
+		"mirror in memory":             {"failover.delay": "500"},
+		"quorum, mirror on disk, keys": {"failover.delay": "500", "failover.members": "3", "cachesync.store": "disk", "failover.key.file": "cluster.keys"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir := trial.Folder(t)
+			if key := "failover.key.file"; properties[key] != "" {
+				properties[key] = filepath.Join(dir, properties[key])
+			}
+			r := trial.New(t, cluster.Options{Nodes: 3, Dir: dir, Binaries: old.Binaries, Properties: properties, Adapter: adapter(dir)})
+			if file := properties["failover.key.file"]; file != "" {
+				r.Command(r.Nodes[0], "keygen", "-o", file)
+			}
+			upgrade(t, r, old.Binaries, current.Binaries)
+		})
+	}
+}
+
+// adapter has messages between two steps at any time, so that every change of master meets some.
+func adapter(dir string) string {
+	return strings.Replace(cluster.Adapter(dir, cluster.AdapterOptions{Pool: 8}), "          producer:\n",
+		"            - {id: rest, sleep: {duration: 60ms}}\n          producer:\n", 1)
+}
+
+func upgrade(t *testing.T, r *trial.Trial, old, current cluster.Binaries) {
+	t.Helper()
+	r.Start()
+	first := r.Settled("the released version works")
+	second, third := r.Others(first)[0], r.Others(first)[1]
+	end := r.Flow(40 * time.Millisecond)
+
+	r.Replace("a node of this version joins a released cluster", second, current)
+	r.HandOver("a released master hands over to this version", second)
+	r.Replace("a node of this version follows a master of its own, with a released standby", third, current)
+	r.Crash("the standbys take over from a master of this version that has died", second)
+	r.StartWith(second, current)
+	r.HandOver("this version leads a released standby", third)
+
+	r.Replace("a node goes back to the released version while another one has it still", third, old)
+	r.Replace("the last node of this version goes back", second, old)
+	r.HandOver("a released node leads that never had another version, and all of its standbys had", first)
+
+	r.Replace("a node changes again", third, current)
+	r.Crash("a standby takes over from a released master that has died", first)
+	r.StartWith(first, current)
+	r.Settled("this version starts on the data of a released master that has died")
+	r.Replace("the last node changes", second, current)
+
+	end()
+	result := r.Finish("each message comes out once during an upgrade")
+	for _, node := range r.Nodes {
+		if !strings.Contains(strings.Join(result.Terms, " ")+" ", ":"+node.ID+" ") {
+			t.Errorf("%s has never led; the test wants each node to", node.ID)
+		}
+	}
+}

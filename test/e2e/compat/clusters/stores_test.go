@@ -1,0 +1,161 @@
+package clusters_test
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/understudy-ha/understudy/internal/testserver"
+	"github.com/understudy-ha/understudy/test/e2e/compat/released"
+)
+
+// store is a server that keeps the records of an election, and nothing else.
+type store struct {
+	// election is the plugin for the server, and properties connect a node to it.
+	election   string
+	properties map[string]string
+	// records reads all records with the server's own API. It returns JSON by key.
+	records func(context.Context) (map[string]string, error)
+}
+
+func startNATS(t *testing.T) store {
+	t.Helper()
+	server := testserver.StartNATS(t, released.NATSServer(t), 1)[0]
+	js, err := jetstream.New(connect(t, server.URL))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return store{"nats", map[string]string{"nats.url": server.URL, "nats.replicas": "1"}, func(ctx context.Context) (map[string]string, error) {
+		records := map[string]string{}
+		streams := js.ListStreams(ctx)
+		for stream := range streams.Info() {
+			records[fmt.Sprintf("stream %s for %s", stream.Config.Name, stream.Config.Subjects)] = ""
+			if name, isBucket := strings.CutPrefix(stream.Config.Name, "KV_"); isBucket {
+				if err := readBucket(ctx, js, name, records); err != nil {
+					return nil, err
+				}
+			}
+		}
+		return records, streams.Err()
+	}}
+}
+
+func readBucket(ctx context.Context, js jetstream.JetStream, name string, records map[string]string) error {
+	bucket, err := js.KeyValue(ctx, name)
+	if err != nil {
+		return err
+	}
+	keys, err := bucket.Keys(ctx)
+	if err != nil {
+		return err
+	}
+	for _, key := range keys {
+		entry, err := bucket.Get(ctx, key)
+		if err != nil {
+			return err
+		}
+		records[name+" "+key] = string(entry.Value())
+	}
+	return nil
+}
+
+func startNATSWithMirror(t *testing.T) store {
+	t.Helper()
+	s := startNATS(t)
+	s.properties["nats.mirror"] = "true"
+	return s
+}
+
+func startEtcd(t *testing.T) store {
+	t.Helper()
+	url := testserver.StartEtcd(t, 1).URLs()[0]
+	return store{"etcd", map[string]string{"etcd.endpoints": url}, func(ctx context.Context) (map[string]string, error) {
+		const allKeys = `{"key": "AA==", "range_end": "AA=="}`
+		request, err := http.NewRequestWithContext(ctx, http.MethodPost, url+"/v3/kv/range", strings.NewReader(allKeys))
+		if err != nil {
+			return nil, err
+		}
+		var answer struct{ Kvs []struct{ Key, Value []byte } }
+		err = askJSON(http.DefaultClient, request, &answer)
+		records := map[string]string{}
+		for _, kv := range answer.Kvs {
+			records[string(kv.Key)] = string(kv.Value)
+		}
+		return records, err
+	}}
+}
+
+func startKubernetes(t *testing.T) store {
+	t.Helper()
+	k := testserver.StartKubernetes(t, 1)
+	authority, err := os.ReadFile(k.Authority)
+	roots := x509.NewCertPool()
+	if err != nil || !roots.AppendCertsFromPEM(authority) {
+		t.Fatalf("no certificate in %s: %v", k.Authority, err)
+	}
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}}
+	properties := map[string]string{"kubernetes.kubeconfig": k.Kubeconfig(k.AdminToken)}
+	return store{"kubernetes", properties, func(ctx context.Context) (map[string]string, error) {
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, k.URL+"/apis/coordination.k8s.io/v1/namespaces/default/leases", nil)
+		if err != nil {
+			return nil, err
+		}
+		request.Header.Set("Authorization", "Bearer "+k.AdminToken)
+		var answer struct{ Items []lease }
+		if err := askJSON(client, request, &answer); err != nil {
+			return nil, err
+		}
+		records := map[string]string{}
+		for _, item := range answer.Items {
+			if records[item.Metadata.Name], err = item.record(); err != nil {
+				return nil, err
+			}
+		}
+		return records, nil
+	}}
+}
+
+// lease is the part of a Kubernetes Lease that its writer decides.
+type lease struct {
+	Metadata struct {
+		Name                string
+		Labels, Annotations map[string]string
+	}
+	Spec map[string]any
+}
+
+// record returns the Lease as one JSON object, with the JSON inside of its annotations unpacked.
+func (l lease) record() (string, error) {
+	fields := map[string]any{"spec": l.Spec}
+	for name, value := range l.Metadata.Labels {
+		fields["label "+name] = value
+	}
+	for name, value := range l.Metadata.Annotations {
+		if fields["annotation "+name] = value; json.Valid([]byte(value)) {
+			fields["annotation "+name] = json.RawMessage(value)
+		}
+	}
+	text, err := json.Marshal(fields)
+	return string(text), err
+}
+
+func askJSON(client *http.Client, request *http.Request, answer any) error {
+	request.Close = true
+	response, err := client.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", request.URL, response.Status)
+	}
+	return json.NewDecoder(response.Body).Decode(answer)
+}

@@ -1,0 +1,92 @@
+// Package released builds each released version, and the working tree, for the tests that compare them. All are built by make dist, as
+// users build them. A release is taken from the history of the repository, built once, and kept in .tools/.
+package released
+
+import (
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/understudy-ha/understudy/test/e2e/cluster"
+)
+
+// Release is a released version.
+type Release struct{ Version, Commit string }
+
+// All returns the releases, oldest first. docs/compatibility.md has the same table for users.
+func All() []Release {
+	return []Release{
+		{"0.1.0", "b8ea75bf8c367af025f69ba9dd944ed220dc192a"},
+		{"0.2.0", "a019062ba6ecaae1e7bc206c4055fa66eafaf12a"},
+	}
+}
+
+// Build is a release or the working tree, built.
+type Build struct {
+	// Name is the version of a release, or "the working tree".
+	Name string
+	// Binaries are the host and its plugins.
+	cluster.Binaries
+	// Source is the folder of the Go module. Dist is the output of make dist: bin, lib with its checksums, and config. Tests share both
+	// folders and must not change them.
+	Source, Dist string
+}
+
+// Since reports whether the build is that release or a later one, or the working tree.
+func (b Build) Since(version string) bool {
+	return b.Name == workingTree || index(b.Name) >= index(version)
+}
+
+const workingTree = "the working tree"
+
+func index(version string) int {
+	i := slices.IndexFunc(All(), func(r Release) bool { return r.Version == version })
+	if i < 0 {
+		panic("there is no release " + version)
+	}
+	return i
+}
+
+// Each runs a test for every release, as parallel subtests that are named after the versions.
+func Each(t *testing.T, test func(t *testing.T, old, current Build)) {
+	t.Helper()
+	EachSince(t, All()[0].Version, test)
+}
+
+// EachSince is Each for a feature that a later release has introduced.
+func EachSince(t *testing.T, version string, test func(t *testing.T, old, current Build)) {
+	t.Helper()
+	for _, release := range All()[index(version):] {
+		t.Run(release.Version, func(t *testing.T) {
+			t.Parallel()
+			test(t, get(t, release.build), Current(t))
+		})
+	}
+}
+
+// Latest returns the newest release.
+func Latest(tb testing.TB) Build {
+	tb.Helper()
+	all := All()
+	return get(tb, all[len(all)-1].build)
+}
+
+var current = sync.OnceValues(buildCurrent)
+
+// Current returns the working tree.
+func Current(tb testing.TB) Build {
+	tb.Helper()
+	return get(tb, current)
+}
+
+func get(tb testing.TB, build func() (Build, error)) Build {
+	tb.Helper()
+	if testing.Short() {
+		tb.Skip("builds and runs whole versions; run without -short")
+	}
+	b, err := build()
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return b
+}

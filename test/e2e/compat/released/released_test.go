@@ -1,0 +1,40 @@
+package released_test
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/test/e2e/compat/released"
+)
+
+// TestBuilds checks that each release builds and reports its version.
+func TestBuilds(t *testing.T) {
+	released.Each(t, func(t *testing.T, old, _ released.Build) {
+		out, err := exec.CommandContext(t.Context(), old.Bootstrap, "--version").CombinedOutput()
+		if err != nil || !strings.Contains(string(out), old.Name) {
+			t.Errorf("%s --version: %s, %v; want %s", old.Bootstrap, out, err, old.Name)
+		}
+	})
+}
+
+// TestTable checks that the manual names the same releases and commits as this package.
+func TestTable(t *testing.T) {
+	page, err := os.ReadFile("../../../../docs/compatibility.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var documented []released.Release
+	for _, row := range regexp.MustCompile("(?m)^\\| (\\d+\\.\\d+\\.\\d+) \\| `([0-9a-f]{7,40})` \\|").FindAllStringSubmatch(string(page), -1) {
+		documented = append(documented, released.Release{Version: row[1], Commit: row[2]})
+	}
+	same := func(code, manual released.Release) bool {
+		return code.Version == manual.Version && strings.HasPrefix(code.Commit, manual.Commit)
+	}
+	if !slices.EqualFunc(released.All(), documented, same) {
+		t.Errorf("docs/compatibility.md lists the releases %v, but released.All returns %v", documented, released.All())
+	}
+}

@@ -1,0 +1,169 @@
+package surface_test
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/cookiejar"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/test/e2e/cluster"
+	"github.com/understudy-ha/understudy/test/e2e/compat/released"
+	"github.com/understudy-ha/understudy/test/e2e/compat/shape"
+)
+
+const operatorToken = "0123456789abcdef0123456789abcdef"
+
+// TestPageRoutes sends the requests of the web page, and of scripts with a token, to a standby of each version. It compares the status
+// codes, the content types and the JSON.
+func TestPageRoutes(t *testing.T) {
+	t.Parallel()
+	released.EachSince(t, "0.2.0", func(t *testing.T, old, current released.Build) {
+		dir := t.TempDir()
+		tokens, key := filepath.Join(dir, "tokens"), filepath.Join(dir, "key")
+		if err := os.WriteFile(tokens, []byte("alice "+operatorToken+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := ask(t, old, dir, "keygen", "-o", key); got.code != 0 {
+			t.Fatal(got.firstLine())
+		}
+		settings := map[string]string{"management.token.file": tokens, "failover.key.file": key}
+		paths := routesOf(t, old)
+		want, got := newTour(t, old, settings), newTour(t, current, settings)
+		operate(t, want, paths)
+		for _, path := range paths {
+			if !slices.ContainsFunc(slices.Collect(maps.Keys(want.observations)), func(where string) bool {
+				return regexp.MustCompile(`^\w+ `+path+`[ ?]`).MatchString(where) && slices.Contains(want.observations[where], "status 200")
+			}) {
+				t.Errorf("no request to %s has succeeded in %s; add one to func operate", path, old.Name)
+			}
+		}
+		defer compare(t, old, want.observations, got.observations) // also after a fatal error: the first difference explains it
+		operate(t, got, paths)
+	})
+}
+
+// operate reads everything, and makes every change that an operator can make over HTTP.
+func operate(t *testing.T, c *tour, paths []string) {
+	t.Helper()
+	master, standby, stand := c.fill(t)
+	c.twice(t, func() {
+		c.routes(t, master, "master", paths)
+		c.routes(t, standby, "standby", paths)
+	})
+	jar, err := cookiejar.New(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	browser := &http.Client{Jar: jar}
+	values := strings.NewReplacer("TOKEN", operatorToken, "FAILED", stand["FAILED"], "FLIGHT", stand["FLIGHT"], "STANDBY", standby.ID)
+	send := func(who, token string, lines ...string) {
+		t.Helper()
+		for _, line := range lines {
+			method, rest, _ := strings.Cut(values.Replace(line), " ")
+			path, body, _ := strings.Cut(rest, " ")
+			c.noteResponse(t, line+" "+who, request(t, browser, method, "http://"+c.http[standby]+path, token, body), false)
+		}
+	}
+	send("without a login", "", `POST /pause {}`, `GET /failed/show?id=FAILED`, `POST /login {"token": "wrong"}`)
+	send("with a session", "", `POST /login {"token": "TOKEN"}`, `GET /login`, `GET /failed/show?id=FAILED`, `GET /inflight/show?id=FLIGHT`,
+		`POST /pause {}`, `POST /resume {}`, `POST /logout {}`)
+	send("after the logout", "", `POST /resume {}`)
+	send("with a token", operatorToken, `GET /failed/show?id=unknown`, `POST /workflow/stop {"id": "failing"}`, `POST /workflow/start {"id": "failing"}`,
+		`POST /failed/retry {"messageId": "FAILED"}`, `POST /failed/drop {"messageId": "FAILED"}`,
+		`POST /handover {"to": "STANDBY", "timeoutNanos": "1000000000"}`)
+	next, _ := c.settled(t)
+	c.until(t, next, "inflight list", `"state": "(held)"`)
+	send("with a token", operatorToken, `POST /inflight/release {"messageId": "FLIGHT"}`,
+		`POST /inflight/drop {"messageId": "FLIGHT", "force": true, "waitNanos": "30000000000", "reason": "a test"}`)
+	if err := c.Stop(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
+var route = regexp.MustCompile(`^(?:GET |POST )?(/[a-z][a-z/]*)$`)
+
+// routesOf returns the paths that a release serves at management.listen, as its source names them.
+func routesOf(t *testing.T, old released.Build) (paths []string) {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(old.Source, "bootstrap", "management", "*.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range slices.DeleteFunc(files, func(file string) bool { return strings.HasSuffix(file, "_test.go") }) {
+		if err := eachText(file, func(text, _ string) {
+			if match := route.FindStringSubmatch(text); match != nil {
+				paths = append(paths, match[1])
+			}
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	slices.Sort(paths)
+	if paths = slices.Compact(paths); len(paths) < 8 {
+		t.Fatalf("only the routes %q were found in the source of %s", paths, old.Name)
+	}
+	return paths
+}
+
+// routes notes the answer to a GET of each path, for the node alone and for its cluster.
+func (c *tour) routes(t *testing.T, node *cluster.Node, role string, paths []string) {
+	t.Helper()
+	for _, path := range paths {
+		for _, query := range []string{"", "?of=cluster"} {
+			got := request(t, http.DefaultClient, http.MethodGet, "http://"+c.http[node]+path+query, "", "")
+			if got.code != http.StatusNotFound && got.code != http.StatusMethodNotAllowed { // these may get a meaning later
+				// The words in a list of takeovers or messages depend on what has happened.
+				words := !slices.Contains([]string{"/takeovers", "/failed", "/inflight"}, path)
+				c.noteResponse(t, fmt.Sprintf("GET %s%s on the %s", path, query, role), got, words)
+			}
+		}
+	}
+}
+
+func (c *tour) noteResponse(t *testing.T, where string, got response, words bool) {
+	t.Helper()
+	c.note(where, fmt.Sprintf("status %d", got.code), "content type "+got.kind)
+	if got.kind == "application/json" {
+		c.note(where, shape.Of(t, where, got.body, words)...)
+	} else if got.code != http.StatusOK && got.code != http.StatusUnauthorized {
+		t.Logf("%s: %s: %d %s", c.build.Name, where, got.code, got.body)
+	}
+}
+
+type response struct {
+	code       int
+	kind, body string
+}
+
+// request sends an HTTP request. token and body may be empty.
+func request(t *testing.T, client *http.Client, method, url, token, body string) response {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if token != "" {
+		r.Header.Set("Authorization", "Bearer "+token)
+	}
+	if body != "" {
+		r.Header.Set("Content-Type", "application/json")
+	}
+	got, err := client.Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer got.Body.Close()
+	text, err := io.ReadAll(got.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	kind, _, _ := strings.Cut(got.Header.Get("Content-Type"), ";")
+	return response{got.StatusCode, kind, string(text)}
+}

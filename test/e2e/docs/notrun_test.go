@@ -1,0 +1,62 @@
+package docs_test
+
+import (
+	"strings"
+	"testing"
+)
+
+// excuse says why an example, or one command of it, is not run, and what covers it instead.
+type excuse struct {
+	// begins is the beginning of the example or of the command's line.
+	begins, reason string
+	// file has the test or script that covers it, and proof is a text in that file. Both are empty if nothing covers it.
+	file, proof string
+}
+
+// notRun lists all that TestExamples leaves out.
+var notRun = []excuse{
+	{"$ make test", "it would run this package again", ".ci/run", "make test"},
+	{"node-1# apt install", "it needs root and two machines with systemd", "packaging/check", "understudy init --join"},
+	{"$ podman load", "it needs an engine for containers and a registry; only the image itself is tested", "packaging/check-image", "bwrap"},
+	{"#!/bin/sh\ncase", "ip and arping need root and a real network; only the script's syntax is checked", "", ""},
+	{"        node-1 (master)", "a picture", "", ""},
+	{"go test ./test/e2e/compat/... -run", "it takes minutes", ".ci/run", "make compat"},
+	{"memory budget limit-bytes=", "a log line", "", ""},
+	{"flowchart LR", "a picture", "", ""},
+	{"received + added =", "a formula", "bootstrap/components/workflow_test.go", "adapter.Account{"},
+	{"workload.stop.timeout  ≤", "a formula", "bootstrap/command/config_test.go", "func TestFit("},
+	{"1|<protocol version>|", "the form of a line", "plugins/contract/example/node_test.go", "func TestNodeConformance("},
+	{`"Account:";"12345"`, "an input file", "bootstrap/components/csv/table_test.go", `{"", bank, rent}`},
+}
+
+// excuseFor returns the entry of notRun for an example or a line, or nil.
+func excuseFor(text string) *excuse {
+	for i := range notRun {
+		if strings.HasPrefix(text, notRun[i].begins) {
+			return &notRun[i]
+		}
+	}
+	return nil
+}
+
+// TestNoExampleIsLeftOut: each example is run by TestExamples or listed in notRun, and each entry there is true of exactly one.
+func TestNoExampleIsLeftOut(t *testing.T) {
+	var all strings.Builder
+	for _, page := range manual(t) {
+		for _, block := range page.blocks() {
+			all.WriteString("\n" + block.text)
+			if runner(block) == nil && excuseFor(block.text) == nil {
+				t.Errorf("%s:%d: no test runs this example (%s %s); fence it as a kind that runner knows, or list it in notRun",
+					page.name, block.line, block.language, block.name)
+			}
+		}
+	}
+	for _, entry := range notRun {
+		if n := strings.Count(all.String(), "\n"+entry.begins); n != 1 {
+			t.Errorf("%d examples begin with %q (%s), want one", n, entry.begins, entry.reason)
+		}
+		if entry.file != "" && !strings.Contains(read(t, entry.file).text, entry.proof) {
+			t.Errorf("%s should cover %q, and has no %q", entry.file, entry.begins, entry.proof)
+		}
+	}
+}

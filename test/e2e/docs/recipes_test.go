@@ -1,0 +1,231 @@
+package docs_test
+
+// The examples here need another setting than the running cluster: a checkout, new machines, Kubernetes. Each ends with a look at what its
+// page promises.
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/internal/freeport"
+	"github.com/understudy-ha/understudy/internal/testserver"
+	"github.com/understudy-ha/understudy/test/e2e/cluster"
+)
+
+var (
+	makeRun = regexp.MustCompile(`^make (run[^#]*)`)
+	// askSecond is the command that the README has in the text below its example.
+	askSecond = regexp.MustCompile("`(cd dist && [^`]*)`")
+)
+
+// inCheckout runs the README's example: a file comes out as JSON, and the second node continues when the first has ended.
+func (s *stage) inCheckout(t *testing.T, block block) {
+	t.Helper()
+	dist, options := s.cleanDist(t), ownPorts(t)
+	var nodes []*testserver.Process
+	console(t, block.text, func(_, line string) (string, error) {
+		// -o dist leaves the binaries alone, which the cluster runs as well.
+		if target := makeRun.FindStringSubmatch(line); target != nil {
+			// The shell runs the recipe itself, so that it becomes the node and signals reach that.
+			nodes = append(nodes, startNode(t, s.checkout, `eval "$(make -s -n -o dist `+target[1]+`)"`, options...))
+			if len(nodes) == 1 {
+				awaitOutput(t, s.checkout, "cd dist && bin/bootstrap status -Ddata.dir=data/node-1", `role +master`)
+			}
+			return "", nil
+		}
+		return shell(t, s.checkout, `make() { command make -o dist "$@"; }; `+line)
+	})
+	var message struct{ Name string }
+	if out := takeOutput(t, dist); json.Unmarshal(out, &message) != nil || message.Name != "README.md" {
+		t.Errorf("this is not the README as JSON: %s", out)
+	}
+	ask := askSecond.FindStringSubmatch(strings.ReplaceAll(read(t, "README.md").prose(), "\n", " "))
+	if ask == nil {
+		t.Fatal("the README no longer says how to ask the second node")
+	}
+	awaitOutput(t, s.checkout, ask[1], `node-2 +standby +ready +in sync`)
+	nodes[0].Stop()
+	awaitOutput(t, s.checkout, ask[1], `role +master`)
+	passFile(t, dist)
+}
+
+// inDist runs an example whose nodes share the folder of make dist, and passes a file through them.
+func (s *stage) inDist(t *testing.T, block block) {
+	t.Helper()
+	dist, options := s.cleanDist(t), ownPorts(t)
+	console(t, block.text, func(_, line string) (string, error) {
+		if line = s.shared.Replace(line); start.MatchString(line) {
+			startNode(t, dist, "exec "+line, options...)
+			return "", nil
+		}
+		return shell(t, dist, line)
+	})
+	passFile(t, dist)
+}
+
+// onNewMachines runs an example on two machines that have nothing but the program. If it starts their nodes, they must form one cluster.
+func (s *stage) onNewMachines(t *testing.T, block block) {
+	t.Helper()
+	if _, err := os.Stat("/etc/understudy"); err == nil {
+		t.Skip("init would write to /etc/understudy, which belongs to an installed package")
+	}
+	dir, ports := t.TempDir(), map[string]int{"node-1": freeport.For(t), "node-2": freeport.For(t)}
+	for machine := range ports {
+		bin := filepath.Join(dir, machine, "bin")
+		if err := errors.Join(os.MkdirAll(bin, 0o755), os.Link(s.binaries.Bootstrap, filepath.Join(bin, "bootstrap"))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const onPath = "PATH=$PWD/bin:$PATH; "
+	options, started := ownPorts(t), false
+	console(t, block.text, func(machine, line string) (string, error) {
+		line, starts := strings.CutSuffix(line, " && bootstrap bootstrap.properties")
+		out, err := shell(t, filepath.Join(dir, machine), onPath+strings.Replace(line, "--join node-1", "--join 127.0.0.1", 1))
+		if strings.Contains(out, "this machine has no network") {
+			t.Skip(out)
+		}
+		if starts && err == nil {
+			// init has written the name and the network of this machine. Key, cluster and workflow stay as it wrote them.
+			startNode(t, filepath.Join(dir, machine), onPath+"exec bootstrap bootstrap.properties", append(options, "-Dnode.id="+machine,
+				fmt.Sprint("-Dfailover.tcp.port=", ports[machine]), fmt.Sprint("-Dfailover.tcp.peers=127.0.0.1:", ports["node-1"]))...)
+			if !started {
+				awaitOutput(t, filepath.Join(dir, machine), "bin/bootstrap status", `role +master`)
+			}
+			started = true
+		}
+		return out, err
+	})
+	if started {
+		awaitOutput(t, filepath.Join(dir, "node-1"), "bin/bootstrap status", `standbys in sync: 1`)
+		passFile(t, filepath.Join(dir, "node-1"))
+	}
+}
+
+// inKubernetes runs an example against a real API server. That starts no pods, so three nodes outside stand in for them; TestKubernetes in
+// test/e2e has nodes with the rights and the configuration of the pods.
+func (s *stage) inKubernetes(t *testing.T, block block) {
+	t.Helper()
+	kubectl := testserver.Program(t, "kubectl")
+	server, dir, dist := testserver.StartKubernetes(t, 1), t.TempDir(), s.cleanDist(t)
+	kubeconfig := server.Kubeconfig(server.AdminToken)
+	if err := os.CopyFS(dir, os.DirFS(filepath.Join(root, "docs", "examples"))); err != nil {
+		t.Fatal(err)
+	}
+	programs := fmt.Sprintf(`understudy() { %q "$@"; }; kubectl() { %q --kubeconfig=%q --cache-dir=cache "$@"; }; `,
+		s.binaries.Bootstrap, kubectl, kubeconfig)
+	options := append(ownPorts(t), "-Dcluster.name=orders", "-Dprofiler.plugin.factory=kubernetes", "-Dkubernetes.kubeconfig="+kubeconfig)
+	for _, pod := range []string{"orders-0", "orders-1", "orders-2"} {
+		startNode(t, dist, "exec bin/bootstrap bootstrap.properties", append(options, "-Dnode.id="+pod, "-Ddata.dir=data/"+pod)...)
+	}
+	awaitOutput(t, dir, programs+"kubectl get lease", `(?s)orders +orders-\d.*orders\.orders-0.*orders\.orders-1.*orders\.orders-2`)
+	console(t, block.text, func(_, line string) (string, error) { return shell(t, dir, programs+line) })
+}
+
+// onStoppedCluster runs the example that leaves node-1 as the only voter, and then the steps that follow it on the page.
+func (s *stage) onStoppedCluster(t *testing.T, block block) {
+	t.Helper()
+	if err := s.Stop(within(t)); err != nil {
+		t.Fatal(err)
+	}
+	s.onCluster(t, block)
+	for _, nodes := range [][]*cluster.Node{s.Nodes[:1], s.Nodes[1:]} {
+		var err error
+		for _, node := range nodes {
+			err = errors.Join(err, s.start(node))
+		}
+		if err == nil {
+			s.master, err = s.Settled(within(t))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, node := range s.Nodes[1:] {
+		if out, err := s.command(t, "master", "bin/bootstrap members add "+node.ID); err != nil {
+			t.Fatal(err, out)
+		}
+	}
+}
+
+// cleanDist returns the folder of make dist, without what the nodes of other examples have left in it.
+func (s *stage) cleanDist(t *testing.T) string {
+	t.Helper()
+	dist := filepath.Join(s.checkout, "dist")
+	for _, name := range []string{"data", "in", "out"} {
+		if err := os.RemoveAll(filepath.Join(dist, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dist
+}
+
+// ownPorts returns the options that keep the nodes of one example on loopback and apart from all others. The detection time is
+// short, but longer than a busy machine holds a process up.
+func ownPorts(t *testing.T) []string {
+	t.Helper()
+	return []string{
+		"-Dfailover.interface=lo", "-Dfailover.delay=500",
+		fmt.Sprint("-Dfailover.port=", freeport.For(t)), fmt.Sprint("-Dcachesync.port=", freeport.For(t)),
+	}
+}
+
+// startNode runs a line of bash that becomes a node, with further options, and waits until that takes part in the election. The node is
+// stopped at the end of the example.
+func startNode(t *testing.T, dir, line string, options ...string) *testserver.Process {
+	t.Helper()
+	node := testserver.Start(t, "bash", "-c", `cd "$1" && export BOOTSTRAP_TOOL_OPTIONS=$2 && { `+line+"\n}", "-", dir, strings.Join(options, " "))
+	t.Cleanup(node.Stop)
+	eventually(t, line+" starts a node", func() error {
+		select {
+		case <-node.Ended():
+			t.Fatalf("%s: the node has ended", line)
+		default:
+		}
+		if !strings.Contains(node.Output(), " role=") {
+			return errors.New("its log names no role")
+		}
+		return nil
+	})
+	return node
+}
+
+// awaitOutput repeats a command until its output matches a regular expression.
+func awaitOutput(t *testing.T, dir, line, want string) {
+	t.Helper()
+	pattern := regexp.MustCompile(want)
+	eventually(t, line+" prints "+want, func() error {
+		if out, _ := shell(t, dir, line); !pattern.MatchString(out) {
+			return errors.New(out)
+		}
+		return nil
+	})
+}
+
+// passFile puts a file into the folder in below dir, and waits for it in out.
+func passFile(t *testing.T, dir string) {
+	t.Helper()
+	eventually(t, "the folder in is there", func() error {
+		return os.WriteFile(filepath.Join(dir, "in", "order.txt"), []byte("an order"), 0o644)
+	})
+	takeOutput(t, dir)
+}
+
+// takeOutput waits for a file in the folder out below dir, removes it and returns its content.
+func takeOutput(t *testing.T, dir string) (content []byte) {
+	t.Helper()
+	eventually(t, "a file comes out", func() (err error) {
+		files, _ := filepath.Glob(filepath.Join(dir, "out", "[^.]*"))
+		if len(files) != 1 {
+			return fmt.Errorf("out has %q", files)
+		}
+		content, err = os.ReadFile(files[0])
+		return errors.Join(err, os.Remove(files[0]))
+	})
+	return content
+}

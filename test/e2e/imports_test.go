@@ -1,0 +1,448 @@
+package e2e_test
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"os/exec"
+	"path"
+	"strings"
+	"testing"
+)
+
+const module = "github.com/understudy-ha/understudy"
+
+// importRule says what the packages that match may import. The first rule that matches a package is its rule.
+type importRule struct {
+	// packages are patterns for path.Match, relative to the module; "/..." at the end takes what is below, too.
+	packages []string
+	// ours are patterns for the packages of the module that may be imported, third for those of other modules.
+	// Packages of the standard library may be imported unless std names them.
+	ours, third []string
+	// anyThird lets every other module in.
+	anyThird bool
+	// std are patterns for packages of the standard library that may not be imported.
+	std []string
+	why string
+}
+
+// noIO keeps a core pure. Only direct imports are looked at: fmt alone brings os in.
+var noIO = []string{"net", "net/...", "os", "os/...", "log", "log/...", "syscall", "io/ioutil", "math/rand", "testing/..."}
+
+// importRules is who may import whom. CONTRIBUTING.md shows it as a picture.
+var importRules = []importRule{
+	{
+		packages: []string{"failover/election", "failover/election/...", "cachesync/ledger"},
+		ours:     []string{"failover/election/quorum", "failover/election/insync"},
+		std:      noIO,
+		why:      "a core is pure: events in, actions out, no I/O, no clock, no randomness of its own, so that any run can be replayed",
+	},
+	{
+		packages: []string{"plugins/lease"},
+		std:      noIO,
+		why:      "a core is pure; it is told what the key shows, and says what to write",
+	},
+	{
+		packages: []string{"failover/wire"},
+		ours:     []string{"proto/gen/..."},
+		third:    []string{"google.golang.org/protobuf/...", "golang.org/x/crypto/chacha20poly1305"},
+		std:      noIO,
+		why:      "a core is pure; wire only knows what a datagram looks like",
+	},
+	{
+		packages: []string{"proto/gen/..."},
+		ours:     []string{"proto/gen/..."},
+		third:    []string{"google.golang.org/...", "github.com/planetscale/vtprotobuf/protohelpers"},
+		why:      "generated code imports nothing of ours but generated code",
+	},
+	{
+		packages: []string{"internal/cluster"},
+		ours:     []string{"proto/gen/understudy/cluster/v1"}, // for two methods that the contract has promised
+		std:      noIO,
+		why:      "it has the words that all parts share, so it knows none of them",
+	},
+	{
+		packages: []string{"internal/clusterproto"},
+		ours:     []string{"proto/gen/..."},
+		why:      "it turns these words into messages, and knows no part either",
+	},
+	{
+		packages: []string{"internal/testserver"},
+		ours:     []string{"internal/freeport"},
+		why:      "a server for tests is a program of others and a place on loopback",
+	},
+	{
+		packages: []string{"internal/kubeapi"},
+		third:    []string{"gopkg.in/yaml.v3"},
+		why:      "it is in the host, and client-go would take half a minute more to compile",
+	},
+	{
+		packages: []string{"internal/..."},
+		ours:     []string{"internal/property"}, // its generator
+		third:    []string{"go.uber.org/goleak", "golang.org/x/sys/...", "golang.org/x/text/..."},
+		why:      "a helper of several parts knows none of them",
+	},
+	{
+		packages: []string{"profiler/..."},
+		ours:     []string{"profiler/...", "internal/textfile"},
+		why:      "weaving and step events know neither processes nor gRPC",
+	},
+	{
+		packages: []string{"failover"},
+		ours:     []string{"failover/election/...", "failover/liveness", "failover/wire", "proto/gen/...", "internal/boottime", "internal/clusterproto", "internal/durable", "internal/property"},
+		third:    []string{"golang.org/x/sys/..."},
+		why:      "the node drives its two cores over a Transport, and knows none of the transports, nor cachesync, nor the host",
+	},
+	{
+		packages: []string{"failover/liveness"},
+		ours:     []string{"failover/election", "failover/wire"},
+		third:    []string{"golang.org/x/sys/..."},
+		why:      "any election can watch the process of another node's host, whatever its nodes say to each other",
+	},
+	{
+		packages: []string{"failover/multicast", "failover/tcp", "failover/memnet", "failover/transporttest"},
+		ours:     []string{"failover"},
+		third:    []string{"golang.org/x/net/...", "golang.org/x/sys/...", "github.com/cenkalti/backoff/v5"},
+		why:      "a transport knows failover's Transport and Packet only",
+	},
+	{
+		packages: []string{"failover/interlok", "failover/interlok/..."},
+		ours:     []string{"failover", "failover/election/...", "failover/wire", "failover/multicast", "failover/interlok/...", "internal/property"},
+		third:    []string{"golang.org/x/net/...", "golang.org/x/sys/..."},
+		why:      "another wire and other rules: a member of an Interlok cluster shares only the node's types with the rest",
+	},
+	{
+		packages: []string{"cachesync"},
+		ours:     []string{"cachesync/ledger", "internal/property"},
+		why:      "the replicator drives its core over Peers, and knows none of the transports, nor failover, nor the host",
+	},
+	{
+		packages: []string{"cachesync/*"},
+		ours:     []string{"cachesync", "cachesync/ledger", "cachesync/translate", "proto/gen/...", "internal/clusterproto", "internal/textfile"},
+		third:    []string{"google.golang.org/...", "golang.org/x/sys/...", "github.com/cockroachdb/pebble/v2/..."},
+		why:      "what connects peers knows cachesync's interfaces only",
+	},
+	{
+		packages: []string{"plugins/contract/..."},
+		ours:     []string{"plugins/contract/...", "proto/gen/...", "profiler", "internal/clusterproto", "internal/property", "internal/textfile"},
+		third:    []string{"github.com/hashicorp/...", "google.golang.org/...", "golang.org/x/sync/..."},
+		why:      "the border knows both sides' types and no side's implementation",
+	},
+	{
+		packages: []string{"plugins/failover/..."},
+		ours:     []string{"plugins/failover/elector", "plugins/contract/...", "profiler", "failover", "failover/...", "internal/property"},
+		anyThird: true,
+		why:      "a plugin is its domain package, that package's adapters, and the contract",
+	},
+	{
+		packages: []string{"plugins/cachesync/..."},
+		// The multicast sockets, and the place on the network, are the same as the election's; the two domain packages still do not know each other.
+		ours:     []string{"plugins/cachesync/mirror", "plugins/contract", "plugins/contract/keyring", "cachesync", "cachesync/...", "failover", "failover/multicast", "failover/tcp", "internal/property"},
+		anyThird: true,
+		why:      "a plugin is its domain package, that package's adapters, and the contract",
+	},
+	{
+		packages: []string{"plugins/lease/elector"},
+		// Of failover the clock, which goes on while the machine sleeps, and what notices that a host has died.
+		ours: []string{"plugins/lease", "plugins/contract", "profiler", "failover", "failover/election/...", "failover/liveness", "internal/property"},
+		why:  "the election is the same whichever servers hold the role; what knows their protocol is the engine's plugin",
+	},
+	{
+		packages: []string{"plugins/nats/streamlog"},
+		ours:     []string{"cachesync/ledger", "cachesync/translate", "internal/clusterproto", "proto/gen/..."},
+		std:      noIO,
+		why:      "a core is pure; it only knows what stands in the stream",
+	},
+	{
+		packages: []string{"plugins/nats/..."},
+		// Of failover only the clock, in tests.
+		ours:     []string{"plugins/nats/...", "plugins/lease/elector", "plugins/contract", "internal/property", "internal/freeport", "failover", "cachesync/ledger"},
+		anyThird: true,
+		why:      "the plugin of an engine is the shared election, and the servers that it asks",
+	},
+	{
+		packages: []string{"plugins/etcd"},
+		// Of failover only the clock, in tests.
+		ours:     []string{"plugins/lease/elector", "plugins/contract", "internal/property", "failover"},
+		anyThird: true,
+		why:      "the plugin of an engine is the shared election, and the servers that it asks",
+	},
+	{
+		packages: []string{"plugins/kubernetes"},
+		// Of lease the record of the role, which the Lease repeats for other programs; of failover only the clock, in tests.
+		ours:  []string{"plugins/lease", "plugins/lease/elector", "plugins/contract", "internal/kubeapi", "internal/property", "failover"},
+		third: []string{"gopkg.in/yaml.v3"},
+		why:   "the plugin of an engine is the shared election, and the servers that it asks",
+	},
+	{
+		packages: []string{"plugins/metrics/..."},
+		// It asks its node over the control socket, as the subcommands of bootstrap do.
+		ours:     []string{"plugins/metrics/meter", "plugins/contract", "plugins/contract/contracttest", "profiler", "proto/gen/...", "internal/property"},
+		anyThird: true,
+		why:      "an agent is the contract, the event types, and what it makes of them",
+	},
+	{
+		packages: []string{"plugins/trace/..."},
+		ours:     []string{"plugins/trace/tracer", "plugins/contract", "plugins/contract/contracttest", "profiler", "internal/property"},
+		anyThird: true,
+		why:      "an agent is the contract, the event types, and what it makes of them",
+	},
+	{
+		packages: []string{"bootstrap"},
+		ours:     []string{"bootstrap/cli", "bootstrap/builtin"},
+		why:      "main has arguments, signals and the exit code; everything else is cli's",
+	},
+	{
+		packages: []string{"bootstrap/builtin"},
+		ours: []string{
+			"bootstrap/loader", "plugins/cachesync/mirror", "plugins/failover/elector", "plugins/metrics/meter", "plugins/trace/tracer",
+		},
+		why: "it carries the plugins, which stay processes of their own; the rest of the host never calls them",
+	},
+	{
+		packages: []string{"bootstrap/cli"},
+		ours: []string{
+			"bootstrap/node", "bootstrap/config", "bootstrap/management", "bootstrap/scaffold", "bootstrap/components/pipelinetest", "bootstrap/command",
+			"bootstrap/adapter", "bootstrap/host", "failover", "plugins/contract/...", "proto/gen/...", "internal/kubeapi", "internal/property",
+		},
+		anyThird: true,
+		// Of adapter the ids of messages, of host the takeover reports, of failover the files of a node that is stopped.
+		why: "a command asks a node that runs, or reads what a stopped one has left",
+	},
+	{
+		packages: []string{"bootstrap/node"},
+		ours: []string{
+			"bootstrap/config", "bootstrap/host", "bootstrap/loader", "bootstrap/management", "bootstrap/adapter", "bootstrap/command",
+			"bootstrap/budget", "bootstrap/components/...", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
+			"proto/gen/...", "internal/boottime", "internal/durable", "internal/property",
+		},
+		anyThird: true,
+		// Of failover only where the others reach this node; of cachesync only the files that users write, whose faults are named before a
+		// plugin runs.
+		why: "node puts the parts of the host together",
+	},
+	{
+		packages: []string{"bootstrap/scaffold"},
+		ours:     []string{"plugins/contract/keyring"},
+		why:      "the first configuration is text for people; what reads it is config's",
+	},
+	{
+		packages: []string{"bootstrap/config/..."},
+		ours:     []string{"bootstrap/config/...", "profiler", "internal/property", "internal/textfile"},
+		third:    []string{"github.com/magiconair/properties", "github.com/google/uuid", "gopkg.in/yaml.v3", "github.com/agnivade/levenshtein"},
+		why:      "reading the configuration starts nothing and needs nobody",
+	},
+	{
+		packages: []string{"bootstrap/host"},
+		ours:     []string{"bootstrap/adapter", "bootstrap/command", "profiler", "plugins/contract"},
+		third:    []string{"golang.org/x/sys/...", "github.com/cenkalti/backoff/v5"},
+		why:      "the host's life is told over small interfaces of its own; package node fills them",
+	},
+	{
+		packages: []string{"bootstrap/command"},
+		ours:     []string{"internal/boottime", "internal/pipe"},
+		third:    []string{"golang.org/x/sys/...", "github.com/cenkalti/backoff/v5"},
+		why:      "the shim knows a program and the time; what a mastership is comes in through an interface of command's own",
+	},
+	{
+		packages: []string{"bootstrap/budget"},
+		why:      "the memory budget counts bytes, and depends on nothing that it counts",
+	},
+	{
+		packages: []string{"bootstrap/adapter/..."},
+		ours:     []string{"bootstrap/adapter/...", "bootstrap/budget", "profiler", "internal/textfile"},
+		third:    []string{"gopkg.in/yaml.v3", "github.com/agnivade/levenshtein", "github.com/google/uuid", "github.com/cenkalti/backoff/v5", "golang.org/x/time/rate", "golang.org/x/sync/errgroup"},
+		why:      "the engine does no I/O: components, gate and mirror come in through its ports",
+	},
+	{
+		packages: []string{"bootstrap/components/..."},
+		ours:     []string{"bootstrap/components/...", "bootstrap/adapter", "bootstrap/budget", "profiler", "proto/gen/...", "internal/durable"},
+		third: []string{
+			"github.com/redpanda-data/benthos/v4/...", "google.golang.org/protobuf/...", "gopkg.in/yaml.v3", "golang.org/x/sys/...",
+			"golang.org/x/text/encoding/...", "golang.org/x/text/cases", "golang.org/x/text/language", "golang.org/x/text/transform",
+			"github.com/agnivade/levenshtein", "github.com/bmatcuk/doublestar/v4", "github.com/fsnotify/fsnotify", "github.com/magiconair/properties", "github.com/robfig/cron/v3",
+			"github.com/nats-io/nats.go/...", "github.com/cenkalti/backoff/v5",
+			"github.com/nsf/jsondiff", "github.com/google/uuid", "github.com/gorilla/handlers", "github.com/gorilla/websocket",
+			"golang.org/x/net/http/httpguts", "golang.org/x/oauth2/...", "github.com/jackc/pgx/v5/...", "github.com/go-sql-driver/mysql",
+			"github.com/klauspost/compress/...", "github.com/pierrec/lz4/v4", "github.com/itchyny/timefmt-go",
+			"github.com/gorilla/mux", // from which Benthos takes the variables of a path
+		},
+		why: "the only package that knows Benthos knows nothing else but the engine's ports",
+	},
+	{
+		packages: []string{"bootstrap/loader/..."},
+		ours:     []string{"plugins/contract/...", "profiler", "internal/pipe"},
+		third: []string{
+			"github.com/hashicorp/...", "google.golang.org/grpc/...", "golang.org/x/sys/...", "github.com/cenkalti/backoff/v5", "golang.org/x/time/rate",
+		},
+		why: "the loader launches whatever speaks the contract",
+	},
+	{
+		packages: []string{"bootstrap/management/..."},
+		ours:     []string{"bootstrap/management/...", "proto/gen/...", "internal/textfile"},
+		third:    []string{"google.golang.org/...", "golang.org/x/time/rate"},
+		why:      "the endpoints ask the node over an interface of their own",
+	},
+	{
+		packages: []string{"test/e2e/pipelines"},
+		ours:     []string{"bootstrap/adapter", "bootstrap/components/..."},
+		third:    []string{"github.com/redpanda-data/benthos/v4/public/...", "gopkg.in/yaml.v3"},
+		why:      "it runs pipelines in Benthos and in the engine side by side, in one process, so that hundreds take seconds",
+	},
+	{
+		packages: []string{"test/e2e/..."},
+		// interloktest is bytes and timers only, written apart from what it tests.
+		ours: []string{"test/e2e/...", "proto/gen/...", "failover/interlok/interloktest", "internal/freeport", "internal/testserver"},
+		third: []string{
+			"google.golang.org/...", "golang.org/x/net/ipv4", "golang.org/x/sys/unix", "github.com/gofrs/flock", "gopkg.in/yaml.v3",
+			// What receivers have got is counted with clients of theirs, and a benchmark runs native Benthos beside the nodes.
+			"github.com/go-sql-driver/mysql", "github.com/jackc/pgx/v5/stdlib", "github.com/redpanda-data/benthos/v4/public/...",
+		},
+		why: "whole-system tests drive the binary that users start, from outside",
+	},
+}
+
+// testImports are the modules that tests may import whatever the rule of their package says.
+var testImports = []string{
+	"go.uber.org/goleak",
+	module + "/internal/boottime", module + "/internal/leaktest", module + "/internal/freeport", module + "/internal/testserver",
+	// Judges whether a history is linearizable.
+	"github.com/anishathalye/porcupine",
+	// Drives a browser.
+	"github.com/chromedp/chromedp",
+	// What a collector of spans is sent.
+	"go.opentelemetry.io/proto/otlp/...",
+	// A NATS server in the test's own process, and what asks it.
+	"github.com/nats-io/nats-server/v2/server", "github.com/nats-io/nats.go/...", "github.com/nats-io/jwt/v2", "github.com/nats-io/nkeys",
+}
+
+type goPackage struct {
+	ImportPath, Dir                    string
+	Standard                           bool
+	Imports, TestImports, XTestImports []string
+	Deps                               []string
+}
+
+// TestImports holds every package of the module to its rule.
+func TestImports(t *testing.T) {
+	t.Parallel()
+	packages := listPackages(t, "list", "-json=ImportPath,Imports,TestImports,XTestImports", module+"/...")
+	if len(packages) < 10 {
+		t.Fatalf("go list shows %d packages", len(packages))
+	}
+	for _, p := range packages {
+		name := relative(p.ImportPath)
+		rule, found := ruleFor(name)
+		if !found {
+			t.Errorf("%s: no rule says what it may import; add one to importRules in test/e2e/imports_test.go", name)
+			continue
+		}
+		for _, imported := range p.Imports {
+			if !rule.allows(imported) {
+				t.Errorf("%s must not import %s: %s", name, imported, rule.why)
+			}
+		}
+		// Tests may use anything of the standard library and the package's own folder, and otherwise what the package
+		// may, or what its neighbours below may.
+		for _, imported := range append(p.TestImports, p.XTestImports...) {
+			if isStandard(imported) || matches(testImports, imported) || rule.allows(imported) {
+				continue
+			}
+			if top, _, _ := strings.Cut(name, "/"); strings.HasPrefix(relative(imported), top+"/") || relative(imported) == top {
+				continue
+			}
+			t.Errorf("a test of %s must not import %s: %s", name, imported, rule.why)
+		}
+	}
+}
+
+// engineLibraries are the clients of the engines' servers, by the only plugin that links each.
+var engineLibraries = map[string]string{"github.com/nats-io/": "plugins/nats", "go.etcd.io/": "plugins/etcd"}
+
+// TestPluginsStayLight: a plugin that links Benthos starts 50 ms later and is three times as large, and no plugin carries what another needs.
+func TestPluginsStayLight(t *testing.T) {
+	t.Parallel()
+	for _, p := range listPackages(t, "list", "-json=ImportPath,Deps", module+"/plugins/...") {
+		for _, dep := range p.Deps {
+			others := false
+			for library, plugin := range engineLibraries {
+				others = others || strings.HasPrefix(dep, library) && !strings.HasPrefix(relative(p.ImportPath), plugin)
+			}
+			if others || strings.HasPrefix(dep, "github.com/redpanda-data/") || strings.HasPrefix(dep, module+"/bootstrap") {
+				t.Errorf("%s links %s, directly or not; see go mod why", relative(p.ImportPath), dep)
+			}
+		}
+	}
+}
+
+func listPackages(t *testing.T, args ...string) []goPackage {
+	t.Helper()
+	var stderr strings.Builder
+	cmd := exec.Command("go", args...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("go %s: %v\n%s", strings.Join(args, " "), err, &stderr)
+	}
+	var packages []goPackage
+	for decoder := json.NewDecoder(strings.NewReader(string(out))); ; {
+		var p goPackage
+		err := decoder.Decode(&p)
+		if errors.Is(err, io.EOF) {
+			return packages
+		}
+		if err != nil {
+			t.Fatalf("go list: %v", err)
+		}
+		packages = append(packages, p)
+	}
+}
+
+func ruleFor(name string) (importRule, bool) {
+	for _, rule := range importRules {
+		if matches(rule.packages, name) {
+			return rule, true
+		}
+	}
+	return importRule{}, false
+}
+
+func (r importRule) allows(imported string) bool {
+	switch {
+	case imported == "C":
+		return false
+	case imported == module+"/internal/cluster":
+		return true // the words that all parts share
+	case imported == module+"/internal/redact":
+		return true // every part that reports errors must keep secrets out of them
+	case imported == module || strings.HasPrefix(imported, module+"/"):
+		return matches(r.ours, relative(imported))
+	case isStandard(imported):
+		return !matches(r.std, imported)
+	default:
+		return r.anyThird || matches(r.third, imported)
+	}
+}
+
+func matches(patterns []string, name string) bool {
+	for _, pattern := range patterns {
+		if stem, deep := strings.CutSuffix(pattern, "/..."); deep {
+			if name == stem || strings.HasPrefix(name, stem+"/") {
+				return true
+			}
+		} else if ok, err := path.Match(pattern, name); ok && err == nil {
+			return true
+		}
+	}
+	return false
+}
+
+func relative(importPath string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(importPath, module), "/")
+}
+
+// isStandard: other modules have a dot in the first element of their path.
+func isStandard(importPath string) bool {
+	first, _, _ := strings.Cut(importPath, "/")
+	return !strings.Contains(first, ".")
+}
