@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/understudy-ha/understudy/bootstrap/command"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/node"
+	"github.com/understudy-ha/understudy/bootstrap/supervisor"
 )
 
 // Exit codes.
@@ -44,8 +44,8 @@ type Process struct {
 
 // Main runs the command line until it is done or ctx ends, which is a clean stop, and returns the exit code.
 func Main(ctx context.Context, p Process) int {
-	if len(p.Args) > 0 && p.Args[0] == command.ShimArgument {
-		return command.ShimMain()
+	if len(p.Args) > 0 && p.Args[0] == supervisor.ShimArgument {
+		return supervisor.ShimMain()
 	}
 	p.Name = cmp.Or(p.Name, programName)
 	err := p.dispatch(ctx)

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/command"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/host"
+	"github.com/understudy-ha/understudy/bootstrap/supervisor"
 	"github.com/understudy-ha/understudy/failover"
 	"github.com/understudy-ha/understudy/internal/boottime"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -21,15 +21,15 @@ import (
 )
 
 // programConfig is the workload that is a program; false if it is an adapter.
-func (s *setup) programConfig() (command.Config, bool) {
+func (s *setup) programConfig() (supervisor.Config, bool) {
 	w := s.cfg.Workload
 	signal := w.StopSignal
 	if s.cfg.Origin("workload.stop.signal") == "default" {
-		signal = command.StopSignalOf(w.Command, signal)
+		signal = supervisor.StopSignalOf(w.Command, signal)
 	}
-	return command.Config{
+	return supervisor.Config{
 		Command: w.Command, Dir: w.Dir, Env: w.Env, StopSignal: signal, StopTimeout: w.StopTimeout,
-		NoCgroup: w.Cgroup == config.ToggleOff, Restart: command.Restart(w.Restart), RestartMax: w.RestartMax,
+		NoCgroup: w.Cgroup == config.ToggleOff, Restart: supervisor.Restart(w.Restart), RestartMax: w.RestartMax,
 		RestartWindow: w.RestartWindow, CoolDown: w.CoolDown,
 	}, w.Enabled() && !s.cfg.Witness
 }
@@ -64,27 +64,27 @@ func (s *setup) checkProgram() error {
 // fit checks that a program can be stopped before the lease of its master has ended, so that it never runs beside that of the next master.
 func (s *setup) fit(stop time.Duration) error {
 	if i := s.cfg.Interlok; i != nil {
-		return command.FitPings(stop, i.Interval, s.cfg.FailoverLease())
+		return supervisor.FitPings(stop, i.Interval, s.cfg.FailoverLease())
 	}
 	drift := 0.0
 	if s.cfg.FailoverMembers > 0 {
 		election, _ := failover.ConfigFromProperties(s.cfg.Properties()) // checkElection, or the plugin, says what is wrong with them.
 		drift = election.Drift
 	}
-	return command.Fit(stop, s.cfg.FailoverDelay, s.cfg.FailoverRetries, drift)
+	return supervisor.Fit(stop, s.cfg.FailoverDelay, s.cfg.FailoverRetries, drift)
 }
 
 // programID names the program at joinpoints and in the log.
-func programID(cfg command.Config) string { return cfg.Name() }
+func programID(cfg supervisor.Config) string { return cfg.Name() }
 
 // programDigest identifies the command. Nodes compare their digests to find out whether they run the same program.
-func programDigest(cfg command.Config) string {
+func programDigest(cfg supervisor.Config) string {
 	sum := sha256.Sum256([]byte(strings.Join(cfg.Command, "\x00")))
 	return hex.EncodeToString(sum[:])
 }
 
 // buildProgram makes the program of one mastership.
-func (r *runner) buildProgram(cfg command.Config) (host.Workload, error) {
+func (r *runner) buildProgram(cfg supervisor.Config) (host.Workload, error) {
 	shim, err := shimCommand()
 	if err != nil {
 		return nil, err
@@ -93,7 +93,7 @@ func (r *runner) buildProgram(cfg command.Config) (host.Workload, error) {
 	if r.gated {
 		lease = r.setup.cfg.FailoverLease()
 	}
-	p := &program{id: programID(cfg), Workload: command.New(command.Options{
+	p := &program{id: programID(cfg), Workload: supervisor.New(supervisor.Options{
 		Config: cfg, NodeID: r.nodeID, Cluster: r.setup.cluster(), DataDir: r.setup.cfg.DataDir, Lease: lease, Clock: boottime.Now,
 		Shim: shim, Liveness: r.node.Load().LivenessFile, Log: r.log,
 	})}
@@ -114,12 +114,12 @@ func shimCommand() ([]string, error) {
 			path = self
 		}
 	}
-	return []string{path, command.ShimArgument}, nil
+	return []string{path, supervisor.ShimArgument}, nil
 }
 
-// program is a command.Workload as the host sees it.
+// program is a supervisor.Workload as the host sees it.
 type program struct {
-	*command.Workload
+	*supervisor.Workload
 	id string
 }
 
@@ -131,13 +131,13 @@ var (
 
 // termLease is what a program needs to know of the gate: the term and how long the lease lasts. host.Pass implements it.
 type termLease interface {
-	command.Lease
+	supervisor.Lease
 	TermHeld() contract.Term
 }
 
 // Start implements host.Workload. A program is told its term and its lease; no messages are handed over to it.
 func (p *program) Start(ctx context.Context, run adapter.Run) error {
-	m := command.Mastership{Context: run.Gate.Context()}
+	m := supervisor.Mastership{Context: run.Gate.Context()}
 	if h, ok := run.Gate.(termLease); ok {
 		term := h.TermHeld()
 		m.Term, m.TermNode, m.Lease = term.Number, term.Node, h
@@ -153,8 +153,8 @@ func (p *program) PausesAtGate() bool { return true }
 func (p *program) Status() adapter.Status {
 	s := adapter.Status{ID: p.id, State: adapter.StateInitialised}
 	switch p.Workload.Status().State {
-	case command.StateIdle:
-	case command.StateFailed:
+	case supervisor.StateIdle:
+	case supervisor.StateFailed:
 		s.State = adapter.StateStopped
 	default:
 		s.State = adapter.StateStarted

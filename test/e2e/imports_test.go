@@ -202,7 +202,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/cli"},
 		ours: []string{
-			"bootstrap/node", "bootstrap/config", "bootstrap/management", "bootstrap/scaffold", "bootstrap/components/pipelinetest", "bootstrap/command",
+			"bootstrap/node", "bootstrap/config", "bootstrap/management", "bootstrap/scaffold", "bootstrap/components/pipelinetest", "bootstrap/supervisor",
 			"bootstrap/adapter", "bootstrap/host", "failover", "plugins/contract/...", "proto/gen/...", "internal/kubeapi", "internal/property",
 		},
 		anyThird: true,
@@ -212,7 +212,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/node"},
 		ours: []string{
-			"bootstrap/config", "bootstrap/host", "bootstrap/loader", "bootstrap/management", "bootstrap/adapter", "bootstrap/command",
+			"bootstrap/config", "bootstrap/host", "bootstrap/loader", "bootstrap/management", "bootstrap/adapter", "bootstrap/supervisor",
 			"bootstrap/budget", "bootstrap/components/...", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
 			"proto/gen/...", "internal/boottime", "internal/durable", "internal/property",
 		},
@@ -234,15 +234,15 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/host"},
-		ours:     []string{"bootstrap/adapter", "bootstrap/command", "profiler", "plugins/contract"},
+		ours:     []string{"bootstrap/adapter", "bootstrap/supervisor", "profiler", "plugins/contract"},
 		third:    []string{"golang.org/x/sys/...", "github.com/cenkalti/backoff/v5"},
 		why:      "the host's life is told over small interfaces of its own; package node fills them",
 	},
 	{
-		packages: []string{"bootstrap/command"},
+		packages: []string{"bootstrap/supervisor"},
 		ours:     []string{"internal/boottime", "internal/pipe"},
 		third:    []string{"golang.org/x/sys/...", "github.com/cenkalti/backoff/v5"},
-		why:      "the shim knows a program and the time; what a mastership is comes in through an interface of command's own",
+		why:      "the shim knows a program and the time; what a mastership is comes in through an interface of its own",
 	},
 	{
 		packages: []string{"bootstrap/budget"},

@@ -1,0 +1,4 @@
+package supervisor
+
+// FindCgroup looks a group's path up among the mounts.
+var FindCgroup = findCgroup

@@ -1,0 +1,97 @@
+//go:build unix
+
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/understudy-ha/understudy/internal/boottime"
+)
+
+const (
+	// lockPause is the time between two looks at a lock that is taken.
+	lockPause = 20 * time.Millisecond
+	// lockPatience is added to the time within which a shim ends its program.
+	lockPatience = time.Second
+)
+
+// takeOver locks command.lock in the data folder. The lock lives as long as the shim and anything of the program that
+// has not closed it, also when the host has long gone: so that a node which is started anew cannot start the program
+// while the one of its former life is still being stopped. Of the other nodes it says nothing: only the election
+// does.
+//
+// What a host and a shim that were killed together have left of the program is killed first.
+func takeOver(ctx context.Context, dataDir string, within time.Duration, log *slog.Logger) (*os.File, error) {
+	f, err := os.OpenFile(filepath.Join(dataDir, "command.lock"), os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := waitForLock(ctx, f, dataDir, within+lockPatience, log); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	awaitLastWords(ctx, dataDir)
+	// Programs that close what they inherit hold no lock.
+	if err := clearAway(f, dataDir, log); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+func waitForLock(ctx context.Context, f *os.File, dataDir string, patience time.Duration, log *slog.Logger) error {
+	prefix := markPrefix(dataDir)
+	said := false
+	for deadline := boottime.Now() + patience; ; {
+		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+		if err == nil || !errors.Is(err, unix.EWOULDBLOCK) && !errors.Is(err, unix.EINTR) {
+			return os.NewSyscallError("lock "+f.Name(), err)
+		}
+		shims := marked(trace{name: shimName, mark: prefix})
+		if !said {
+			said = true
+			log.Info("a former life of this node is still stopping its program; waiting for it", "shim", shims)
+		}
+		if late := boottime.Now() >= deadline; len(shims) == 0 || late {
+			if err := clearAway(f, dataDir, log); err != nil {
+				return err
+			}
+			if late && boottime.Now() >= deadline+lockPatience {
+				return fmt.Errorf("%s is still locked by a process that this node does not know; end it", f.Name())
+			}
+		}
+		select {
+		case <-time.After(lockPause):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// awaitLastWords gives a shim that has let the lock go the time to end by itself: it still hands on what its program has said last.
+func awaitLastWords(ctx context.Context, dataDir string) {
+	shim := trace{name: shimName, mark: markPrefix(dataDir)}
+	for deadline := boottime.Now() + destroyTimeout; len(marked(shim)) > 0 && boottime.Now() < deadline && ctx.Err() == nil; {
+		time.Sleep(lockPause)
+	}
+}
+
+// clearAway kills what former lives of the node have left: frozen shims and orphans.
+func clearAway(lock *os.File, dataDir string, log *slog.Logger) error {
+	prefix := markPrefix(dataDir)
+	var faults []error
+	for _, t := range []trace{{name: shimName, mark: prefix}, {name: markName, mark: prefix, lock: openPath(lock)}} {
+		if old := marked(t); len(old) > 0 {
+			log.Warn("killing what a former life of this node has left of its program", "pids", old)
+			faults = append(faults, killMarked(t, cgroup{}, destroyTimeout))
+		}
+	}
+	removeOldCgroups(cgroupName(prefix))
+	return errors.Join(faults...)
+}
