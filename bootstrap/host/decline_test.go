@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/gate"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -14,7 +15,7 @@ import (
 func TestMasterThatDeclinesDoesNotOpen(t *testing.T) {
 	clock := func() time.Duration { return time.Second }
 	e := newElection(slog.New(slog.DiscardHandler), clock, time.Second)
-	e.gate = NewGate(GateConfig{Clock: clock})
+	e.gate = gate.New(gate.Config{Clock: clock})
 	lead := func(number uint64) contract.Term {
 		term := contract.Term{Number: number, Node: "a"}
 		e.mu.Lock()
@@ -49,7 +50,7 @@ func TestMasterThatDeclinesDoesNotOpen(t *testing.T) {
 func TestOpenedIsNotAtRest(t *testing.T) {
 	clock := func() time.Duration { return time.Second }
 	e := newElection(slog.New(slog.DiscardHandler), clock, time.Second)
-	e.gate = NewGate(GateConfig{Clock: clock})
+	e.gate = gate.New(gate.Config{Clock: clock})
 	e.set(func(h *health) { h.canLead, h.atRest = true, true })
 	_, _, session := e.link.get()
 	e.take(contract.RoleReport{Role: contract.RoleMaster, Term: contract.Term{Number: 7, Node: "a"}, EchoClock: clock(), Valid: time.Second}, session)
@@ -73,7 +74,7 @@ func (deafFailover) Resign(context.Context, contract.Term, string) error {
 func TestResignedTermDoesNotComeBack(t *testing.T) {
 	clock := func() time.Duration { return time.Second }
 	e := newElection(slog.New(slog.DiscardHandler), clock, time.Second)
-	e.gate = NewGate(GateConfig{Clock: clock})
+	e.gate = gate.New(gate.Config{Clock: clock})
 	e.link.set(deafFailover{})
 	e.set(func(h *health) { h.canLead, h.atRest = true, true })
 	_, _, session := e.link.get()
@@ -105,7 +106,7 @@ func TestResignedTermDoesNotComeBack(t *testing.T) {
 func TestNextSessionHasNotHeard(t *testing.T) {
 	clock := func() time.Duration { return time.Second }
 	e := newElection(slog.New(slog.DiscardHandler), clock, time.Second)
-	e.gate = NewGate(GateConfig{Clock: clock})
+	e.gate = gate.New(gate.Config{Clock: clock})
 	_, _, session := e.link.get()
 	term := contract.Term{Number: 7, Node: "a"}
 	e.take(contract.RoleReport{Role: contract.RoleMaster, Term: term, EchoClock: clock(), Valid: time.Second}, session)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/gate"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -16,8 +17,8 @@ import (
 // plugin answered last, which it turns into the state of the gate.
 type election struct {
 	log   *slog.Logger
-	clock Clock
-	gate  *Gate
+	clock gate.Clock
+	gate  *gate.Gate
 	// every is the time between two reports while nothing happens.
 	every time.Duration
 	link  *link[contract.Failover]
@@ -139,7 +140,7 @@ func (e *election) standLocked(now time.Duration) (bool, string) {
 	return true, h.reason
 }
 
-func newElection(log *slog.Logger, clock Clock, every time.Duration) *election {
+func newElection(log *slog.Logger, clock gate.Clock, every time.Duration) *election {
 	return &election{
 		log: log, clock: clock, every: every,
 		link: newLink[contract.Failover](), kick: make(chan struct{}, 1),
@@ -262,7 +263,7 @@ func (e *election) take(r contract.RoleReport, session <-chan struct{}) {
 		if reason == "" {
 			reason = "no longer master"
 		}
-		e.gate.shutTerm(g.Term, reason)
+		e.gate.ShutTerm(g.Term, reason)
 	}
 	e.noteLocked(r)
 	if r.Role == contract.RoleMaster && r.Handover.To != "" {
@@ -418,7 +419,7 @@ func (e *election) declineLocked(mayOpen bool) bool {
 // tryOpen opens the gate if this node is master, has a lease, and has not declined the term. Otherwise it returns the role and a channel
 // that is closed when that changes. Once the gate was opened this node counts as working, even if it is shut again before the work has
 // begun.
-func (e *election) tryOpen() (*Pass, contract.RoleReport, <-chan struct{}) {
+func (e *election) tryOpen() (*gate.Pass, contract.RoleReport, <-chan struct{}) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if r := e.latest; r.Role == contract.RoleMaster && r.Term != e.terms.declined && r.EchoClock+r.Valid > e.clock() {
@@ -447,7 +448,7 @@ func (e *election) awaitPromotion(ctx context.Context) (contract.Term, error) {
 }
 
 // open opens the gate as soon as this master has a lease: with a quorum the first one comes with the first answer of a majority.
-func (e *election) open(ctx context.Context) (*Pass, error) {
+func (e *election) open(ctx context.Context) (*gate.Pass, error) {
 	for {
 		pass, r, changed := e.tryOpen() //nolint:contextcheck // an opening outlives this call
 		if pass != nil {

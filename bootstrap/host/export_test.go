@@ -7,9 +7,6 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// Tick runs one round of the gate's watch.
-func (g *Gate) Tick() { g.tick() }
-
 // LivenessSocket and the functions below are the liveness socket without a node around it.
 type LivenessSocket = liveness
 

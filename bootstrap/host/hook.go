@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/gate"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -235,21 +236,15 @@ func (n *Node) showMaster(m *mastership) {
 	}
 	master := HookEvent{Role: HookMaster, Term: m.term, Master: n.opt.NodeID, Reason: n.Role().Reason}
 	n.hooks.become(master)
-	pass, ok := m.gate.(*Pass)
+	pass, ok := m.gate.(*gate.Pass)
 	if !ok {
 		return // nothing shuts the gate of a lone node
 	}
 	m.showing.Go(func() {
-		for {
-			lease := pass.leased().ctx
-			<-lease.Done()
-			n.hookStandby(context.Cause(lease).Error())
-			if pass.await(context.Background()) != nil {
-				return
-			}
+		pass.Follow(func(cause error) { n.hookStandby(cause.Error()) }, func() {
 			master.Reason = "the lease came back"
 			n.hooks.become(master)
-		}
+		})
 	})
 }
 

@@ -17,68 +17,6 @@ import (
 // lapsedMaster is the report of an election that keeps the role, but has lost its majority.
 var lapsedMaster = contract.RoleReport{Role: contract.RoleMaster, Term: term7}
 
-func TestGateOpensAgainInTheSameTerm(t *testing.T) {
-	clock := &handClock{}
-	var events []host.GateEvent
-	gate := host.NewGate(host.GateConfig{
-		Clock: clock.read, MaxGap: maxGap, Grace: 5 * time.Second, Ask: func() {}, Noted: func(e host.GateEvent) { events = append(events, e) },
-	})
-	pass := gate.Open(term7, clock.read(), clock.until(time.Second))
-	clock.advance(time.Second)
-	gate.Tick()
-	if s := gate.State(); !s.Opened || s.Open || s.Term != term7 {
-		t.Fatalf("after the lapse: %+v", s)
-	}
-	if pass.Context().Err() != nil {
-		t.Fatal("the lapse ended the mastership")
-	}
-	clock.advance(time.Second / 2)
-	gate.Renew(contract.Term{Number: 8, Node: "a"}, clock.read(), clock.until(time.Hour))
-	if s := gate.State(); s.Open {
-		t.Fatal("another term's renewal opened the gate")
-	}
-	gate.Renew(term7, clock.read(), clock.until(time.Second))
-	gate.Tick()
-	if err := pass.Check(); err != nil {
-		t.Errorf("after the lease came back: %v", err)
-	}
-	if len(events) != 2 || events[0].Kind != host.GateLapsed || events[1].Kind != host.GateReopened {
-		t.Errorf("events %+v", events)
-	}
-	clock.advance(time.Second + 5*time.Second)
-	gate.Tick()
-	if err := pass.Check(); !errors.Is(err, adapter.ErrGateShut) {
-		t.Errorf("after the time in which it could come back: %v", err)
-	}
-}
-
-// A renewal that says nothing of the future does not open the gate, however new it is.
-func TestGateStaysShutWithoutALease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		clock := &handClock{}
-		reopened := false
-		gate := host.NewGate(host.GateConfig{
-			Clock: clock.read, MaxGap: maxGap, Grace: 5 * time.Second, Ask: func() {},
-			Noted: func(e host.GateEvent) { reopened = reopened || e.Kind == host.GateReopened },
-		})
-		pass := gate.Open(term7, clock.read(), clock.until(time.Second))
-		clock.advance(2 * time.Second)
-		gate.Tick()
-		passed := make(chan error, 1)
-		go func() { passed <- pass.Check() }()
-		synctest.Wait()
-		gate.Renew(term7, clock.read(), clock.read())
-		synctest.Wait()
-		if gate.State().Open || reopened || len(passed) > 0 {
-			t.Errorf("open without a lease: %+v, passed %d", gate.State(), len(passed))
-		}
-		gate.Shut("the end")
-		if err := <-passed; !errors.Is(err, adapter.ErrGateShut) {
-			t.Error(err)
-		}
-	})
-}
-
 func TestLeaseLapsesAndComesBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := leading(t)

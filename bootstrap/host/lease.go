@@ -8,25 +8,10 @@ import (
 	"os"
 	"syscall"
 	"time"
-
-	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
 // A workload that cannot ask the gate, a program, needs more of its mastership than the gate: the end of the lease, a
 // copy of the liveness socket, and a way to say that it cannot go on.
-
-// Until returns until when the opening is valid by the node's clock, and a channel that is closed at the next renewal.
-func (p *Pass) Until() (until time.Duration, renewed <-chan struct{}) {
-	p.gate.mu.Lock()
-	defer p.gate.mu.Unlock()
-	if p.renewed == nil {
-		p.renewed = make(chan struct{})
-	}
-	return time.Duration(p.validUntil.Load()), p.renewed
-}
-
-// TermHeld is the term of the opening.
-func (p *Pass) TermHeld() contract.Term { return p.term }
 
 // Failing is a Workload that can fail after it has been started.
 type Failing interface {

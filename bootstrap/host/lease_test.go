@@ -70,34 +70,6 @@ func TestLoneWorkloadFails(t *testing.T) {
 	})
 }
 
-// What waits for a renewal is told of each.
-func TestPassUntil(t *testing.T) {
-	now := time.Duration(0)
-	g := host.NewGate(host.GateConfig{Clock: func() time.Duration { return now }, MaxGap: time.Second, Ask: func() {}})
-	p := g.Open(term7, 0, 5*time.Second)
-	if p.TermHeld() != term7 {
-		t.Errorf("term %s", p.TermHeld())
-	}
-	for i := range 3 {
-		until, renewed := p.Until()
-		if want := time.Duration(5+i) * time.Second; until != want {
-			t.Errorf("until %s, want %s", until, want)
-		}
-		select {
-		case <-renewed:
-			t.Error("renewed before it was")
-		default:
-		}
-		now += time.Second
-		g.Renew(term7, now, now+5*time.Second)
-		select {
-		case <-renewed:
-		default:
-			t.Error("a renewal was not told")
-		}
-	}
-}
-
 // A port that a former life of the node still holds is waited for, not longer than a lease, and not beyond the order to
 // stop.
 func TestLivenessPortIsTaken(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/gate"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -59,7 +60,7 @@ type liveness struct {
 }
 
 // listenLiveness opens the socket and serves it until close.
-func listenLiveness(cfg LivenessConfig, node, cluster string, gate *Gate, log *slog.Logger) (*liveness, error) {
+func listenLiveness(cfg LivenessConfig, node, cluster string, g *gate.Gate, log *slog.Logger) (*liveness, error) {
 	listen, advertise, err := cfg.addresses()
 	if err != nil {
 		return nil, err
@@ -76,11 +77,11 @@ func listenLiveness(cfg LivenessConfig, node, cluster string, gate *Gate, log *s
 		Address: netip.AddrPortFrom(advertise.Unmap(), bound.Port()).String(), Process: drawProcess(),
 	}
 	hello := func() string {
-		g := gate.State()
-		if !g.Open {
-			g.Valid = 0
+		state := g.State()
+		if !state.Open {
+			state.Valid = 0
 		}
-		return at.Hello(node, cluster, g.Term.Number, g.Valid)
+		return at.Hello(node, cluster, state.Term.Number, state.Valid)
 	}
 	return serveLiveness(listener, at, hello, log), nil
 }

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/gate"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/internal/boottime"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -24,12 +25,12 @@ var loopback = host.LivenessConfig{Listen: "127.0.0.1:0"}
 
 func listen(t *testing.T, cfg host.LivenessConfig) *host.LivenessSocket {
 	t.Helper()
-	return listenFor(t, cfg, host.NewGate(host.GateConfig{Clock: boottime.Now}))
+	return listenFor(t, cfg, gate.New(gate.Config{Clock: boottime.Now}))
 }
 
-func listenFor(t *testing.T, cfg host.LivenessConfig, gate *host.Gate) *host.LivenessSocket {
+func listenFor(t *testing.T, cfg host.LivenessConfig, g *gate.Gate) *host.LivenessSocket {
 	t.Helper()
-	socket, err := host.ListenLiveness(cfg, "orders-1", "Orders (test)", gate, slog.New(slog.DiscardHandler))
+	socket, err := host.ListenLiveness(cfg, "orders-1", "Orders (test)", g, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,8 +94,8 @@ func TestLivenessSaysHelloAndEnds(t *testing.T) {
 // TestLivenessTellsOfTheGate: the hello says how long the gate stays open at that moment, and nothing while it is shut.
 func TestLivenessTellsOfTheGate(t *testing.T) {
 	var now atomic.Int64
-	gate := host.NewGate(host.GateConfig{Clock: func() time.Duration { return time.Duration(now.Load()) }, Grace: time.Minute})
-	socket := listenFor(t, loopback, gate)
+	g := gate.New(gate.Config{Clock: func() time.Duration { return time.Duration(now.Load()) }, Grace: time.Minute})
+	socket := listenFor(t, loopback, g)
 	says := func(at, open time.Duration) {
 		t.Helper()
 		now.Store(int64(at))
@@ -104,13 +105,13 @@ func TestLivenessTellsOfTheGate(t *testing.T) {
 		}
 	}
 	says(0, 0)
-	gate.Open(term7, 0, 5*time.Second)
+	g.Open(term7, 0, 5*time.Second)
 	says(0, 5*time.Second)
 	says(4*time.Second, time.Second)
 	says(5*time.Second, 0) // The lease has run out.
-	gate.Renew(term7, 5*time.Second, 9*time.Second)
+	g.Renew(term7, 5*time.Second, 9*time.Second)
 	says(6*time.Second, 3*time.Second)
-	gate.Shut("demoted")
+	g.Shut("demoted")
 	says(6*time.Second, 0)
 	if err := socket.Close(); err != nil {
 		t.Error(err)

@@ -50,11 +50,11 @@ func (n *Node) work(leading, stop context.Context, m *mastership, healthy func()
 	starting, cancel := context.WithCancel(leading)
 	defer cancel()
 	defer context.AfterFunc(stop, func() {
-		n.gate.finish(m.term) // nothing may wait for the lease now
+		n.gate.Finish(m.term) // nothing may wait for the lease now
 		cancel()
 	})()
 	if r, ok := m.workload.(Pausable); !ok || !r.PausesAtGate() {
-		n.gate.finish(m.term)
+		n.gate.Finish(m.term)
 	}
 	report := n.promotionReport(m.term)
 	if err := n.start(leading, starting, m, &report); err != nil {
@@ -183,7 +183,7 @@ func (n *Node) seal(ctx context.Context, m *mastership) (adapter.Mirror, []adapt
 	}
 	m.plugin = plugin
 	m.endedCleanly = endedCleanly(lead.Entries)
-	m.sealed = &mirror{sync: plugin, term: term, now: n.opt.Now, lost: func(reason string) { n.gate.shutTerm(term, reason) }}
+	m.sealed = &mirror{sync: plugin, term: term, now: n.opt.Now, lost: func(reason string) { n.gate.ShutTerm(term, reason) }}
 	return m.sealed, taken, lead.TakenFrom, nil
 }
 
@@ -193,7 +193,7 @@ func (n *Node) seal(ctx context.Context, m *mastership) (adapter.Mirror, []adapt
 func (n *Node) standDown(ctx context.Context, m *mastership, d departure) error {
 	n.setPhase(PhaseStopping, "")
 	background := context.WithoutCancel(ctx)
-	n.gate.finish(m.term)
+	n.gate.Finish(m.term)
 	ran := time.Duration(0)
 	if m.runs > 0 {
 		ran = n.opt.Clock() - m.runs
@@ -202,7 +202,7 @@ func (n *Node) standDown(ctx context.Context, m *mastership, d departure) error 
 	m.end = n.opt.Clock() + d.patience
 	end, err := n.drain(background, m, d)
 	if err != nil {
-		n.gate.shutTerm(m.term, d.reason)
+		n.gate.ShutTerm(m.term, d.reason)
 		m.showing.Wait()
 		d.reply(HandoverResult{}, err)
 		if n.opt.Part != Alone {
@@ -217,7 +217,7 @@ func (n *Node) standDown(ctx context.Context, m *mastership, d departure) error 
 		return nil
 	}
 	n.releaseMirror(background, m) // while the gate is open: a workload that could not start has survived its messages, too
-	n.gate.shutTerm(m.term, d.reason)
+	n.gate.ShutTerm(m.term, d.reason)
 	m.showing.Wait() // what is shown of this mastership comes before the news of its end
 	<-m.released
 	n.election.set(func(h *health) { h.atRest = true })

@@ -1,6 +1,6 @@
 // Package host is the life of a node: it builds the workload, waits at the gate until the election promotes this
 // node, seals the mirror, starts the work, and stops it again in an orderly way when the node is demoted or asked to
-// end. It owns the gate that every message passes.
+// end. It opens and closes the gate (package gate) as the election decides.
 package host
 
 import (
@@ -15,6 +15,7 @@ import (
 	"github.com/cenkalti/backoff/v5"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/gate"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -52,7 +53,7 @@ type Options struct {
 	// Answer answers the questions of other nodes, see Node.Ask; nil: they are not answered.
 	Answer contract.Answer
 	Log    *slog.Logger
-	Clock  Clock
+	Clock  gate.Clock
 	Now    func() time.Time
 }
 
@@ -128,7 +129,8 @@ const mostSurvivals = 256
 type Node struct {
 	opt      Options
 	log      *slog.Logger
-	gate     *Gate
+	gate     *gate.Gate
+	gateLog  *gate.EventLog
 	election *election
 	mirror   *link[contract.CacheSync]
 	// mirrorSilent is since when the mirror does not answer, in nanoseconds since the epoch; 0: it does.
@@ -140,9 +142,8 @@ type Node struct {
 	unfit  chan struct{}
 	// reloaded is filled when another adapter file counts; capacity 1.
 	reloaded chan struct{}
-	// changes are reports on their way to Options.Changed, gateEvents those of the gate on their way to the log.
-	changes    chan Change
-	gateEvents chan GateEvent
+	// changes are reports on their way to Options.Changed.
+	changes chan Change
 	// running are the goroutines of the node, which end with life.
 	running sync.WaitGroup
 	life    context.Context
@@ -177,7 +178,7 @@ const (
 	minPingEvery = 250 * time.Millisecond
 )
 
-// maxWaitingReports bounds the takeover reports that wait for a slow disk, and the events of the gate.
+// maxWaitingReports bounds the takeover reports that wait for a slow disk.
 const maxWaitingReports = 32
 
 // New returns a node that has not begun to live.
@@ -188,12 +189,12 @@ func New(opt Options) *Node {
 		opt: opt, log: opt.Log, phase: PhaseStarting, moved: make(chan struct{}),
 		election: newElection(opt.Log, opt.Clock, every), mirror: newLink[contract.CacheSync](),
 		hooks: newHooks(opt.Hook, opt.Log), orders: make(chan departure), unfit: make(chan struct{}, 1), reloaded: make(chan struct{}, 1),
-		changes: make(chan Change, maxWaitingReports), gateEvents: make(chan GateEvent, maxWaitingReports),
+		changes: make(chan Change, maxWaitingReports), gateLog: gate.NewEventLog(opt.Log, opt.Clock, opt.Election.Patience),
 	}
 	n.election.leased = opt.Election.Leased
 
-	n.gate = NewGate(GateConfig{
-		Clock: opt.Clock, MaxGap: max(opt.Election.Delay, minReportEvery), Grace: opt.Election.Patience, Ask: n.election.ask, Noted: n.noteGate,
+	n.gate = gate.New(gate.Config{
+		Clock: opt.Clock, MaxGap: max(opt.Election.Delay, minReportEvery), Grace: opt.Election.Patience, Ask: n.election.ask, OnEvent: n.gateLog.Add,
 	})
 	n.election.gate = n.gate
 	n.election.health.mirror = mirrorHealth{absent: true}
@@ -254,8 +255,8 @@ func (n *Node) Run(ctx context.Context) (ended error) {
 				ended = errors.Join(ended, watched.close())
 			}
 		}()
-		n.running.Go(func() { n.gate.watch(background) })
-		n.running.Go(func() { n.logGate(background) })
+		n.running.Go(func() { n.gate.Watch(background) })
+		n.running.Go(func() { n.gateLog.Run(background) })
 		n.running.Go(func() { n.election.run(background) })
 		n.running.Go(func() { n.watchElection(background) })
 		n.running.Go(func() { n.followMaster(background) })
@@ -397,13 +398,13 @@ func (n *Node) open(ctx context.Context) (adapter.Gate, contract.Term, error) {
 			return nil, contract.Term{}, context.Cause(ctx)
 		}
 		// The gate of a lone node ends after its work: a clean stop finishes what is under way.
-		return openGate{context.WithoutCancel(ctx)}, contract.Term{}, nil
+		return gate.AlwaysOpen(context.WithoutCancel(ctx)), contract.Term{}, nil
 	}
 	pass, err := n.election.open(ctx)
 	if err != nil {
 		return nil, contract.Term{}, err
 	}
-	return pass, pass.term, nil
+	return pass, pass.TermHeld(), nil
 }
 
 // withdraw ends a candidacy: a node that is stopping must not be promoted, and if it just was, the others need not

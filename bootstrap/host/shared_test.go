@@ -79,3 +79,5 @@ func TestStopMarksAreNoMessages(t *testing.T) {
 		}
 	})
 }
+
+var term7 = contract.Term{Number: 7, Node: "a"}

@@ -73,7 +73,7 @@ func (n *Node) watchMirror(ctx context.Context) {
 				return
 			}
 			if refused {
-				n.gate.shutTerm(g.Term, "a standby knows the higher term "+s.RefusedBy.String())
+				n.gate.ShutTerm(g.Term, "a standby knows the higher term "+s.RefusedBy.String())
 			}
 			if s.Stalled {
 				n.gate.Shut(mirrorStalled)

@@ -233,8 +233,13 @@ var importRules = []importRule{
 		why:      "reading the configuration starts nothing and needs nobody",
 	},
 	{
+		packages: []string{"bootstrap/gate"},
+		ours:     []string{"bootstrap/adapter", "plugins/contract"},
+		why:      "the gate depends only on a clock and on the leases that the host passes to it",
+	},
+	{
 		packages: []string{"bootstrap/host"},
-		ours:     []string{"bootstrap/adapter", "bootstrap/supervisor", "profiler", "plugins/contract"},
+		ours:     []string{"bootstrap/adapter", "bootstrap/gate", "bootstrap/supervisor", "profiler", "plugins/contract"},
 		third:    []string{"golang.org/x/sys/...", "github.com/cenkalti/backoff/v5"},
 		why:      "the host's life is told over small interfaces of its own; package node fills them",
 	},
