@@ -77,6 +77,11 @@ var importRules = []importRule{
 		why:      "it is in the host, and client-go would take half a minute more to compile",
 	},
 	{
+		packages: []string{"internal/spelling"},
+		third:    []string{"github.com/agnivade/levenshtein"},
+		why:      "it compares names, and knows no part",
+	},
+	{
 		packages: []string{"internal/..."},
 		ours:     []string{"internal/property"}, // its generator
 		third:    []string{"go.uber.org/goleak", "golang.org/x/sys/...", "golang.org/x/text/..."},
@@ -121,6 +126,12 @@ var importRules = []importRule{
 		ours:     []string{"cachesync", "cachesync/ledger", "cachesync/translate", "proto/gen/...", "internal/clusterproto", "internal/textfile"},
 		third:    []string{"google.golang.org/...", "golang.org/x/sys/...", "github.com/cockroachdb/pebble/v2/..."},
 		why:      "what connects peers knows cachesync's interfaces only",
+	},
+	{
+		packages: []string{"plugins/component"},
+		ours:     []string{"internal/spelling"},
+		third:    []string{"gopkg.in/yaml.v3"},
+		why:      "the public API for components exposes neither Benthos nor the engine",
 	},
 	{
 		packages: []string{"plugins/contract/..."},
@@ -261,11 +272,11 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/components/..."},
-		ours:     []string{"bootstrap/components/...", "bootstrap/adapter", "bootstrap/budget", "profiler", "proto/gen/...", "internal/durable"},
+		ours:     []string{"bootstrap/components/...", "bootstrap/adapter", "bootstrap/budget", "plugins/component/...", "profiler", "proto/gen/...", "internal/spelling", "internal/durable"},
 		third: []string{
 			"github.com/redpanda-data/benthos/v4/...", "google.golang.org/protobuf/...", "gopkg.in/yaml.v3", "golang.org/x/sys/...",
 			"golang.org/x/text/encoding/...", "golang.org/x/text/cases", "golang.org/x/text/language", "golang.org/x/text/transform",
-			"github.com/agnivade/levenshtein", "github.com/bmatcuk/doublestar/v4", "github.com/fsnotify/fsnotify", "github.com/magiconair/properties", "github.com/robfig/cron/v3",
+			"github.com/bmatcuk/doublestar/v4", "github.com/fsnotify/fsnotify", "github.com/magiconair/properties", "github.com/robfig/cron/v3",
 			"github.com/nats-io/nats.go/...", "github.com/cenkalti/backoff/v5",
 			"github.com/nsf/jsondiff", "github.com/google/uuid", "github.com/gorilla/handlers", "github.com/gorilla/websocket",
 			"golang.org/x/net/http/httpguts", "golang.org/x/oauth2/...", "github.com/jackc/pgx/v5/...", "github.com/go-sql-driver/mysql",

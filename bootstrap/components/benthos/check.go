@@ -13,6 +13,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/internal/spelling"
 )
 
 // Kind is what Benthos calls a kind of component.
@@ -85,7 +86,7 @@ func (r *Runtime) Check(
 	view, known := r.view(kind, name)
 	if !known {
 		return []error{source.Fault(keyLine(node, name), "%s: unknown type %q; %s", what, name,
-			document.Allowed(name, names))}
+			spelling.Allowed(name, names))}
 	}
 	text, err := document.NewText(trimmed(node))
 	if err != nil {
@@ -98,7 +99,7 @@ func (r *Runtime) Check(
 	for i, lint := range lints {
 		if field, found := strings.CutPrefix(lint.What, "field "); found && lint.Type == service.LintUnknown {
 			field = strings.TrimSuffix(field, " not recognised")
-			lints[i].What += "; " + document.Allowed(field, fieldNames(view))
+			lints[i].What += "; " + spelling.Allowed(field, fieldNames(view))
 		}
 	}
 	faults := lintFaults(source, what+" "+name, lints, text)

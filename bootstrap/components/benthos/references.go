@@ -8,6 +8,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/internal/spelling"
 )
 
 // Benthos looks for the resources that a component names when it builds the component, which for inputs and outputs is when the node is
@@ -184,7 +185,7 @@ func (r *Runtime) missing(source document.Source, what string, node *yaml.Node) 
 		}
 		there := "adapter.resources has none"
 		if len(labels) > 0 {
-			there = document.Allowed(ref.label, labels)
+			there = spelling.Allowed(ref.label, labels)
 		}
 		faults = append(faults, source.Fault(ref.line, "%s: there is no %s resource %q; %s", what, kind, ref.label, there))
 	}

@@ -9,6 +9,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/internal/spelling"
 )
 
 func parse(t *testing.T, text string) *yaml.Node {
@@ -127,11 +128,11 @@ func TestAllowedPutsTheNearestFirst(t *testing.T) {
 		"directry": `did you mean "directory"? allowed here: directory, filter, poll`,
 		"zzz":      "allowed here: poll, filter, directory",
 	} {
-		if got := document.Allowed(name, []string{"filter", "directory", "poll"}); got != want {
+		if got := spelling.Allowed(name, []string{"filter", "directory", "poll"}); got != want {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
-	if got := document.Allowed("a", nil); got != "nothing is allowed here" {
+	if got := spelling.Allowed("a", nil); got != "nothing is allowed here" {
 		t.Error(got)
 	}
 }

@@ -3,13 +3,9 @@
 package document
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
-
-	"github.com/agnivade/levenshtein"
 )
 
 // Fault is something wrong in a file.
@@ -42,20 +38,4 @@ func lineOf(err error) int {
 		return fault.Line
 	}
 	return 0
-}
-
-// Allowed says what could have been written in place of name: what looks most like it comes first.
-func Allowed(name string, names []string) string {
-	if len(names) == 0 {
-		return "nothing is allowed here"
-	}
-	sorted := slices.Clone(names)
-	slices.SortFunc(sorted, func(a, b string) int {
-		return cmp.Or(cmp.Compare(levenshtein.ComputeDistance(name, a), levenshtein.ComputeDistance(name, b)), cmp.Compare(a, b))
-	})
-	list := "allowed here: " + strings.Join(sorted, ", ")
-	if levenshtein.ComputeDistance(name, sorted[0]) <= max(1, (len(name)+1)/3) {
-		return fmt.Sprintf("did you mean %q? %s", sorted[0], list)
-	}
-	return list
 }

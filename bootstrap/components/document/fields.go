@@ -10,6 +10,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/internal/spelling"
 )
 
 // Fields reads the options of one component strictly: what it does not know is a fault, and all faults are
@@ -162,7 +163,7 @@ func (f *Fields) Choice(key, fallback string, options ...string) string {
 		return fallback
 	}
 	if !slices.Contains(options, text) {
-		f.fault(line, "%s: unknown value %q; %s", key, text, Allowed(text, options))
+		f.fault(line, "%s: unknown value %q; %s", key, text, spelling.Allowed(text, options))
 		return fallback
 	}
 	return text
@@ -186,7 +187,7 @@ func (f *Fields) Size(key string, fallback int64) int64 {
 func (f *Fields) Faults() []error {
 	for key, node := range f.keys {
 		if !slices.Contains(f.known, key) {
-			f.fault(node.Line, "unknown option %q; %s", key, Allowed(key, f.known))
+			f.fault(node.Line, "unknown option %q; %s", key, spelling.Allowed(key, f.known))
 		}
 	}
 	slices.SortStableFunc(f.faults, func(a, b error) int { return lineOf(a) - lineOf(b) })

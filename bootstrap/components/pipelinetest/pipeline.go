@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/internal/redact"
+	"github.com/understudy-ha/understudy/internal/spelling"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -158,7 +159,7 @@ func (p *pipeline) find(name string) (*yaml.Node, error) {
 		case 1:
 			return found[0], nil
 		case 0:
-			return nil, fmt.Errorf("%s has no %q; %s", p.file, name, document.Allowed(name, slices.Collect(maps.Keys(p.names))))
+			return nil, fmt.Errorf("%s has no %q; %s", p.file, name, spelling.Allowed(name, slices.Collect(maps.Keys(p.names))))
 		default:
 			return nil, fmt.Errorf("%s has %q %d times; name it by its place, say /pipeline/processors/0, or WORKFLOW/SERVICE", p.file, name, len(found))
 		}

@@ -1,0 +1,100 @@
+// Package component is the public API for the consumers, services and producers of a workflow.
+//
+// A component is a type that implements [Consumer], [Service] or [Producer], a [Spec] that describes its options and capabilities, and a
+// constructor. [DefineConsumer], [DefineService] and [DefineProducer] combine them to a [Definition], which goes into a [Registry]. The
+// same definition can be compiled into the node or served by a plugin.
+//
+// A failure is temporary unless it is marked as a content failure ([Content]) or as fenced ([Fenced]); see [Class].
+package component
+
+import "context"
+
+// Component is what consumers, services and producers have in common.
+type Component interface {
+	// Open acquires connections and other resources. It is called only on the master, and may be called again after Close. ctx bounds
+	// the call, not the life of the component.
+	//
+	// Return an error if the component cannot work, as with a wrong login: Open is then retried. If the server is merely unreachable,
+	// prefer to return nil, connect in the background and implement [Connector].
+	Open(ctx context.Context) error
+	// Close releases what Open has acquired. It is called when no other call is in progress and every delivery has been settled. It must
+	// be safe without Open, and twice.
+	Close(ctx context.Context) error
+}
+
+// Consumer reads messages from a source.
+type Consumer interface {
+	Component
+	// Receive waits for the next message. It is called from one goroutine, while earlier deliveries may still be unsettled.
+	//
+	// When ctx ends it returns an error and loses nothing. When the source is exhausted for good it returns [ErrEndOfInput]. After any
+	// other error it is called again.
+	Receive(ctx context.Context) (*Delivery, error)
+}
+
+// Delivery is one message as a consumer hands it over.
+type Delivery struct {
+	// ID identifies the message in its source, and is the same for each redelivery. The node drops a delivery whose ID it has finished
+	// already, so two different messages must never share one. If it is empty, the node assigns a UUID.
+	ID string
+	// Parts has at least one element. Only Content and Metadata are read. They belong to the node from now on.
+	Parts []*Message
+	// Digest optionally stands for the content, as one short line. A delivery with a known ID and another Digest is settled with
+	// [ErrIDReused].
+	Digest string
+	// Fault, if not nil, makes the message fail before its first step, for example because the consumer could not decode it.
+	Fault error
+	// Settle is called once, from any goroutine. A nil failure acknowledges the message: remove it from the source. Any other returns
+	// it to the source; see [ErrHandover]. Settle is not called if the node crashes. It may be nil.
+	Settle func(ctx context.Context, failure error) error
+	// Reservation is the result of [Host.Reserve] for this message, or nil. The node releases it.
+	Reservation Reservation
+}
+
+// Service changes, splits or filters messages.
+type Service interface {
+	Component
+	// Process is called concurrently, once for each batch of parts. It returns the parts that continue: the given ones, changed or not,
+	// and those made with [Message.Derive]. A part that is left out is filtered.
+	//
+	// To fail one part, set its Err and return it. An error result fails all parts.
+	Process(ctx context.Context, parts []*Message) ([]*Message, error)
+}
+
+// Producer writes messages to a receiver.
+type Producer interface {
+	Component
+	// Produce is called concurrently. It returns nil only when the receiver has all parts durably, and returns promptly when ctx ends.
+	// It must not change the parts or keep them after it returns.
+	//
+	// A [PartErrors] names the parts that failed; the others count as delivered. Any other error fails all parts. See [InTurn].
+	Produce(ctx context.Context, parts []*Message) error
+}
+
+// Connector is a consumer or a producer that connects in the background. The node reports a missing connection in its status.
+type Connector interface {
+	// Unconnected returns why there is no connection, or nil. It may be called at any time, and must not block.
+	Unconnected() error
+}
+
+// Rescanner is a consumer that detects when it has delivered everything that was in the source at Open. A new master then stops
+// waiting for redeliveries that will not come.
+type Rescanner interface {
+	// Rescanned returns a channel that is closed at that point. It is called after Open.
+	Rescanned() <-chan struct{}
+}
+
+// Restricter is a component that lacks some capabilities of its Spec, because of its options or its server.
+type Restricter interface {
+	// Restrict returns the declared capabilities without those that the component lacks now. It may be called at any time, and must
+	// not block.
+	Restrict(declared Capabilities) Capabilities
+}
+
+// CapabilitiesOf returns what an instance of a component can do now.
+func CapabilitiesOf(spec Spec, instance Component) Capabilities {
+	if restricter, is := instance.(Restricter); is {
+		return restricter.Restrict(spec.Capabilities)
+	}
+	return spec.Capabilities
+}

@@ -1,0 +1,161 @@
+package component
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Class determines what the node does after a failure.
+type Class string
+
+// The classes.
+const (
+	// ClassTemporary is any failure that is not marked. The step is retried.
+	ClassTemporary Class = "temporary"
+	// ClassContent means that the same content would fail again. The message goes to the workflow's on-error without a retry.
+	ClassContent Class = "content"
+	// ClassFenced means that the receiver has seen a newer term. The node steps down and leaves the message to the new master.
+	ClassFenced Class = "fenced"
+)
+
+// ClassOf returns the class of a failure. For a [PartErrors], ask for each part.
+func ClassOf(err error) Class {
+	if errors.Is(err, ErrFenced) {
+		return ClassFenced
+	}
+	if IsContent(err) {
+		return ClassContent
+	}
+	return ClassTemporary
+}
+
+// Errors that a component returns.
+var (
+	// ErrEndOfInput is returned by Receive when the source will never have another message.
+	ErrEndOfInput = errors.New("end of input")
+	// ErrFenced matches every fenced failure. See [Fenced].
+	ErrFenced = errors.New("fenced off by a newer master")
+	// ErrNotSent is returned by Produce if it stopped waiting because [Host.Stopping] ended, and a repeat does no harm: nothing was
+	// sent, or the receiver removes duplicates.
+	ErrNotSent = errors.New("nothing was sent before the workflow stopped")
+)
+
+// Errors that a component receives. Test for them with errors.Is.
+var (
+	// ErrHandover matches the failure in [Delivery.Settle] if the message has not failed, but this node stops working on it. Make the
+	// message available again without a delay.
+	ErrHandover = errors.New("the message is left to the next master")
+	// ErrIDReused matches the failure in [Delivery.Settle] if the ID belongs to a message with another digest. The delivery was not
+	// processed.
+	ErrIDReused = errors.New("the id belongs to a message with different content")
+	// ErrNotLeading matches the error of [Host.Leads].
+	ErrNotLeading = errors.New("this node does not lead")
+)
+
+// ContentError is a failure of [ClassContent].
+type ContentError struct{ Err error }
+
+// Content marks err as a content failure. It returns nil for nil.
+func Content(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &ContentError{Err: err}
+}
+
+// IsContent reports whether err is or wraps a content failure.
+func IsContent(err error) bool {
+	_, is := errors.AsType[*ContentError](err)
+	return is
+}
+
+// Error returns the text of Err.
+func (e *ContentError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *ContentError) Unwrap() error { return e.Err }
+
+// FencedError is a failure of [ClassFenced].
+type FencedError struct {
+	// By is the newer term that the receiver has seen, or zero if that is unknown.
+	By  Term
+	Err error
+}
+
+// Fenced returns the failure for a write that the receiver refused because it has seen the newer term by.
+func Fenced(by Term) error {
+	return &FencedError{By: by, Err: fmt.Errorf("%w, of term %s", ErrFenced, by)}
+}
+
+// Error returns the text of Err.
+func (e *FencedError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *FencedError) Unwrap() error { return e.Err }
+
+// Is matches [ErrFenced].
+func (e *FencedError) Is(target error) bool { return target == ErrFenced }
+
+// RetryError is a temporary failure whose receiver has asked for a pause.
+type RetryError struct {
+	// After is the minimum time until the next attempt. The component must bound it.
+	After time.Duration
+	Err   error
+}
+
+// Error returns the text of Err.
+func (e *RetryError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *RetryError) Unwrap() error { return e.Err }
+
+// RetryAfter returns After.
+func (e *RetryError) RetryAfter() time.Duration { return e.After }
+
+// PartErrors is the result of a Produce that has delivered only some parts. Each failure has its own class.
+type PartErrors struct {
+	// Failed has the failures by index in the argument of Produce.
+	Failed map[int]error
+}
+
+// Error lists the failed parts in order.
+func (e *PartErrors) Error() string {
+	texts := make([]string, 0, len(e.Failed))
+	for _, i := range slices.Sorted(maps.Keys(e.Failed)) {
+		texts = append(texts, fmt.Sprintf("part %d: %v", i+1, e.Failed[i]))
+	}
+	return strings.Join(texts, "; ")
+}
+
+// InTurn implements Produce for a receiver that takes one part at a time. It continues after a content failure. After any other failure
+// it stops, because later parts would overtake the failed one.
+func InTurn(parts []*Message, produce func(part *Message) error) error {
+	if len(parts) == 1 {
+		return produce(parts[0])
+	}
+	failed := map[int]error{}
+	var stuck error
+	for i, part := range parts {
+		err := stuck
+		if err == nil {
+			err = produce(part)
+		}
+		if err == nil {
+			continue
+		}
+		if failed[i] = err; IsContent(err) {
+			continue
+		}
+		if stuck = err; i == 0 {
+			return err
+		}
+	}
+	if len(failed) == 0 {
+		return nil
+	}
+	return &PartErrors{Failed: failed}
+}

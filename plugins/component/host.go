@@ -1,0 +1,151 @@
+package component
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+)
+
+// Env is what a constructor gets beside the options.
+type Env struct {
+	// Path identifies the component in the cluster: adapter/channel/workflow/id.
+	Path string `json:"path"`
+	// Dir is the directory that relative paths in the options start from; "" is the working directory.
+	Dir string `json:"dir,omitempty"`
+	// StateDir is a directory on this node that outlasts restarts, or "". All components share it, and it may not exist yet.
+	StateDir string `json:"stateDir,omitempty"`
+	// MaxContent is the size of the largest content that the mirror accepts, or 0 for no limit.
+	MaxContent int64 `json:"maxContent,omitempty"`
+	// Logger is not nil. The node removes secret options from its output.
+	Logger *slog.Logger `json:"-"`
+	// Process is shared by all components of the process, and Adapter by those of one version of the adapter file. Both may be nil.
+	Process, Adapter *Scope `json:"-"`
+}
+
+// Scope holds values that several components share. The zero value is ready for use.
+type Scope struct{ values sync.Map }
+
+// Shared returns the value of type T in a scope, which create makes on first use. Use a type of your own package.
+func Shared[T any](scope *Scope, create func() *T) *T {
+	if scope == nil {
+		return create()
+	}
+	key := (*T)(nil)
+	value, found := scope.values.Load(key)
+	if !found {
+		value, _ = scope.values.LoadOrStore(key, create())
+	}
+	shared, _ := value.(*T)
+	return shared
+}
+
+// Host is the node as a component sees it during a call; see [HostFrom]. Most components need none of it. It is safe for concurrent use.
+//
+// The methods from Format on are for consumers. Call them on the Host of Open, which stays valid until Close.
+type Host interface {
+	// Leads returns an error that matches [ErrNotLeading] if this node has lost its role. The node checks that before each call; check
+	// again after a long wait, before a change that the receiver cannot fence.
+	Leads() error
+	// Stopping returns a context that ends when the workflow begins to stop and another node can continue the message. A producer that
+	// waits for a connection should then return [ErrNotSent].
+	Stopping() context.Context
+	// Draining reports whether this Receive is one of the last before Close. Return what has been read ahead, and then any error.
+	Draining() bool
+	// Reserve waits until the node's memory budget has room. A consumer calls it before it reads a large message.
+	Reserve(ctx context.Context, bytes int64) (Reservation, error)
+
+	// Format returns the newest data format that all nodes can read. In Produce it is the format of the message.
+	Format() Format
+	// InFlight reports whether an earlier master began the message with this ID, and it has not been delivered again yet.
+	InFlight(id string) bool
+	// Finished reports whether the mirror records the message with this ID as done.
+	Finished(ctx context.Context, id string) (bool, error)
+	// Takeover describes how this node became the master.
+	Takeover() Takeover
+	// LoadState returns what this consumer saved last on any node, or "".
+	LoadState(ctx context.Context) (string, error)
+	// SaveState stores a short text, such as a read position, and returns when the standbys have it. Without a mirror it does nothing.
+	SaveState(ctx context.Context, state string) error
+}
+
+// Reservation is a share of the memory budget.
+type Reservation interface {
+	// Release returns the share. Call it only if the reservation does not go into a [Delivery].
+	Release()
+}
+
+// Takeover describes the time in which no node is known to have worked.
+type Takeover struct {
+	// Since is the last sign of life of the previous master, or zero if there was none.
+	Since time.Time
+	// Mirrored is set if the ids of the messages that the previous master began are known.
+	Mirrored bool
+}
+
+// Format is a version of the ids and names that nodes exchange. It matters only to components that have changed theirs between releases.
+type Format uint32
+
+// The formats. Each includes those before it.
+const (
+	// FormatInitial is that of release 0.1.0.
+	FormatInitial Format = iota
+	// FormatParts gives each part of a message an unambiguous name.
+	FormatParts
+	// FormatRows puts a digest into the ids of database rows.
+	FormatRows
+	// FormatNewest is the newest format of this release.
+	FormatNewest = FormatRows
+)
+
+type hostKey struct{}
+
+// WithHost returns a context for a call of a component.
+func WithHost(ctx context.Context, host Host) context.Context {
+	return context.WithValue(ctx, hostKey{}, host)
+}
+
+// HostFrom returns the Host of a call of Open, Receive, Process or Produce. Outside of a node it returns [Standalone].
+func HostFrom(ctx context.Context) Host {
+	if host, is := ctx.Value(hostKey{}).(Host); is {
+		return host
+	}
+	return Standalone{}
+}
+
+// Standalone is a Host that always leads, and has no mirror and no memory limit. Embed it to implement a Host in a test.
+type Standalone struct{}
+
+// Leads returns nil.
+func (Standalone) Leads() error { return nil }
+
+// Stopping never ends.
+func (Standalone) Stopping() context.Context { return context.Background() }
+
+// Draining returns false.
+func (Standalone) Draining() bool { return false }
+
+// Reserve never waits.
+func (Standalone) Reserve(context.Context, int64) (Reservation, error) { return unlimited{}, nil }
+
+// Format returns [FormatNewest].
+func (Standalone) Format() Format { return FormatNewest }
+
+// InFlight returns false.
+func (Standalone) InFlight(string) bool { return false }
+
+// Finished returns false.
+func (Standalone) Finished(context.Context, string) (bool, error) { return false, nil }
+
+// Takeover returns the zero value.
+func (Standalone) Takeover() Takeover { return Takeover{} }
+
+// LoadState returns "".
+func (Standalone) LoadState(context.Context) (string, error) { return "", nil }
+
+// SaveState does nothing.
+func (Standalone) SaveState(context.Context, string) error { return nil }
+
+type unlimited struct{}
+
+func (unlimited) Release() {}

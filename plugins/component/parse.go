@@ -1,0 +1,238 @@
+package component
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/understudy-ha/understudy/internal/spelling"
+)
+
+// expected has, for each type, the words that an error uses for it.
+var expected = map[Type]string{
+	TypeString: "text", TypeFile: "text", TypeTemplate: "text",
+	TypeStrings: "text, or a list of texts", TypeExpressions: "text, or a list of texts",
+	TypeBool: "true or false", TypeInt: "a whole number", TypeDuration: "a duration, say 200ms", TypeSize: "a size, say 64MiB",
+	TypePermissions: `permissions, say "0640"`,
+	TypeMap:         "a mapping of names to texts", TypeObject: "a mapping", TypeObjects: "a list of mappings",
+}
+
+// Parse checks a mapping against the description of its options. The result is always usable: an option that has an error gets its
+// default. [Config.Err] returns the errors. Relative paths start from dir.
+func Parse(options []Option, node Node, dir string) *Config {
+	config := &Config{options: options, node: node, dir: dir, report: &report{}}
+	if node.Shape != ShapeMapping {
+		config.report.add(node.Line, "", "wants a mapping, say {"+example(options)+"}")
+	}
+	config.parse()
+	return config
+}
+
+// example returns the first required option with its example.
+func example(options []Option) string {
+	for _, option := range options {
+		if option.Required {
+			return option.Name + ": " + cmp.Or(option.Example, "...")
+		}
+	}
+	return ""
+}
+
+func (c *Config) parse() {
+	c.values, c.invalid = make(map[string]any, len(c.options)), map[string]bool{}
+	names := make([]string, len(c.options))
+	for i, option := range c.options {
+		names[i] = option.Name
+		before := len(c.report.errors)
+		c.values[option.Name] = c.parseOption(option)
+		c.invalid[option.Name] = len(c.report.errors) > before
+	}
+	for _, item := range c.node.Items {
+		if c.node.Shape == ShapeMapping && !slices.Contains(names, item.Key) {
+			c.report.add(item.KeyLine, c.prefix+item.Key, fmt.Sprintf("unknown option %q; %s", c.prefix+item.Key, spelling.Allowed(item.Key, names)))
+		}
+	}
+}
+
+// parseOption returns the value of an option, its default, or nil.
+func (c *Config) parseOption(option Option) any {
+	node, found := c.node.get(option.Name)
+	if found {
+		if value := c.parseValue(option, node); value != nil {
+			return value
+		}
+	} else if name := c.prefix + option.Name; option.Required && !c.absent {
+		c.report.add(c.node.Line, name, fmt.Sprintf("%s is missing; say %s", name, example([]Option{option})))
+	}
+	if option.Type == TypeObject {
+		return c.nested(option, Node{Line: c.node.Line}, true)
+	}
+	if option.Default == "" {
+		return nil
+	}
+	value, _ := option.parseScalar(option.Default) // Spec.Validate has checked it
+	return value
+}
+
+// parseValue returns nil after an error.
+func (c *Config) parseValue(option Option, node Node) any {
+	list := option.Type == TypeStrings || option.Type == TypeExpressions
+	empty := node.Shape != ShapeNull && node.Text == "" && len(node.Items) == 0
+	switch {
+	case option.Type == TypeObject && node.Shape == ShapeMapping:
+		return c.nested(option, node, false)
+	case option.Required && empty && (list || node.Shape == ShapeScalar):
+		c.errorAt(node.Line, option.Name, "must not be empty; say "+cmp.Or(option.Example, expected[option.Type]))
+	case option.Type == TypeObjects && node.Shape == ShapeList:
+		var objects []*Config
+		for _, item := range c.itemsOf(option, node, ShapeMapping, expected[TypeObjects]) {
+			objects = append(objects, c.nested(option, item, false))
+		}
+		return objects
+	case option.Type == TypeMap && node.Shape == ShapeMapping:
+		texts := map[string]string{}
+		for _, item := range c.itemsOf(option, node, ShapeScalar, expected[TypeMap]) {
+			texts[item.Key] = item.Text
+		}
+		return texts
+	case list && node.Shape == ShapeList:
+		var texts []string
+		for _, item := range c.itemsOf(option, node, ShapeScalar, "a list of texts") {
+			texts = append(texts, item.Text)
+		}
+		return texts
+	case node.Shape == ShapeScalar && option.Type != TypeMap && len(option.Options) == 0:
+		if node.Text == "" && option.Type == TypeInt {
+			return nil // an empty variable means the default
+		}
+		value, err := option.parseScalar(node.Text)
+		if err == nil {
+			return value
+		}
+		c.errorAt(node.Line, option.Name, err.Error())
+	default:
+		c.errorAt(node.Line, option.Name, "want "+option.want())
+	}
+	return nil
+}
+
+// itemsOf returns the items that have this shape, and reports the others.
+func (c *Config) itemsOf(option Option, node Node, shape Shape, want string) []Node {
+	var items []Node
+	for _, item := range node.Items {
+		if item.Shape == shape {
+			items = append(items, item)
+		} else {
+			c.errorAt(item.Line, option.Name, "want "+want)
+		}
+	}
+	return items
+}
+
+func (c *Config) nested(option Option, node Node, absent bool) *Config {
+	nested := &Config{options: option.Options, node: node, dir: c.dir, report: c.report, prefix: c.prefix + option.Name + ".", absent: absent}
+	nested.parse()
+	return nested
+}
+
+func (o Option) want() string {
+	switch {
+	case len(o.Choices) > 0:
+		return "one of " + strings.Join(o.Choices, ", ")
+	case o.Required && o.Example != "":
+		return expected[o.Type] + ", say " + o.Example
+	}
+	return expected[o.Type]
+}
+
+func (o Option) parseScalar(text string) (any, error) {
+	switch o.Type {
+	case TypeStrings, TypeExpressions:
+		return []string{text}, nil
+	case TypeBool:
+		value, err := strconv.ParseBool(text)
+		if err != nil {
+			return nil, fmt.Errorf("%q: want true or false", text)
+		}
+		return value, nil
+	case TypeInt:
+		return o.parseInt(text)
+	case TypeDuration:
+		return o.parseDuration(text)
+	case TypeSize:
+		value, ok := ParseSize(text)
+		if !ok {
+			return nil, fmt.Errorf("%q: want a size in bytes above 0, say 4096, 10kB or 64MiB", text)
+		}
+		return value, nil
+	case TypePermissions:
+		value, err := strconv.ParseUint(strings.TrimPrefix(text, "0o"), 8, 32)
+		if err != nil || value == 0 || value > 0o7777 {
+			return nil, fmt.Errorf(`%q: want permissions as octal digits, say "0640"`, text)
+		}
+		return fs.FileMode(value), nil
+	}
+	if len(o.Choices) > 0 && !slices.Contains(o.Choices, text) {
+		return nil, fmt.Errorf("unknown value %q; %s", text, spelling.Allowed(text, o.Choices))
+	}
+	return text, nil
+}
+
+func (o Option) parseInt(text string) (any, error) {
+	value, err := strconv.Atoi(text)
+	least, noMin := strconv.Atoi(o.Min)
+	most, noMax := strconv.Atoi(o.Max)
+	switch {
+	case err == nil && noMax == nil && value > most:
+		return nil, fmt.Errorf("%q: want a whole number, at most %d", text, most)
+	case noMin == nil && (err != nil || value < least):
+		return nil, fmt.Errorf("%q: want a whole number, %d or more", text, least)
+	case err != nil:
+		return nil, fmt.Errorf("%q: want a whole number", text)
+	}
+	return value, nil
+}
+
+func (o Option) parseDuration(text string) (any, error) {
+	value, err := time.ParseDuration(text)
+	least, _ := time.ParseDuration(o.Min)
+	most, noMax := time.ParseDuration(o.Max)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%q: want a duration, say 200ms or 5s", text)
+	case value < least:
+		return nil, fmt.Errorf("%s is too short: at least %s", text, least)
+	case noMax == nil && value > most:
+		return nil, fmt.Errorf("%s is too long: at most %s", text, most)
+	}
+	return value, nil
+}
+
+var sizeUnits = []struct {
+	suffix string
+	factor int64
+}{
+	{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40},
+	{"kB", 1e3}, {"KB", 1e3}, {"MB", 1e6}, {"GB", 1e9}, {"TB", 1e12}, {"B", 1},
+}
+
+// ParseSize reads a number of bytes above 0, with or without a unit: 4096, 10kB, 64MiB.
+func ParseSize(text string) (size int64, ok bool) {
+	factor := int64(1)
+	for _, unit := range sizeUnits {
+		if number, found := strings.CutSuffix(text, unit.suffix); found {
+			text, factor = strings.TrimSpace(number), unit.factor
+			break
+		}
+	}
+	number, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || number <= 0 || number > math.MaxInt64/factor {
+		return 0, false
+	}
+	return number * factor, true
+}
