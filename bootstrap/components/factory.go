@@ -20,18 +20,18 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
-	"github.com/understudy-ha/understudy/bootstrap/components/database"
+	"github.com/understudy-ha/understudy/bootstrap/components/cron"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/filename"
-	"github.com/understudy-ha/understudy/bootstrap/components/fileoutput"
-	"github.com/understudy-ha/understudy/bootstrap/components/folder"
+	"github.com/understudy-ha/understudy/bootstrap/components/fs"
+	"github.com/understudy-ha/understudy/bootstrap/components/fs/fileoutput"
 	"github.com/understudy-ha/understudy/bootstrap/components/guard"
-	"github.com/understudy-ha/understudy/bootstrap/components/httpclient"
-	"github.com/understudy-ha/understudy/bootstrap/components/httpserver"
+	"github.com/understudy-ha/understudy/bootstrap/components/http/httpclient"
+	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
 	"github.com/understudy-ha/understudy/bootstrap/components/jetstream"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
-	"github.com/understudy-ha/understudy/bootstrap/components/schedule"
 	"github.com/understudy-ha/understudy/bootstrap/components/secrets"
+	"github.com/understudy-ha/understudy/bootstrap/components/sql"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -79,7 +79,7 @@ type Options struct {
 type Factory struct {
 	options Options
 	runtime *benthos.Runtime
-	claims  *folder.Claims
+	claims  *fs.Claims
 	// server is nil if nobody shares one, served its settings; mux has the paths of all.
 	server *httpserver.Server
 	served string
@@ -91,7 +91,7 @@ type Factory struct {
 	// secrets are those of this file and of the one before.
 	secrets *secrets.Secrets
 	// updates are the tables that the sql statements of this file update.
-	updates database.Updates
+	updates sql.Updates
 
 	mu sync.Mutex
 	// paths are the shapes of those on the shared server that were checked or made, with their owners; guarded by mu.
@@ -119,7 +119,7 @@ func New(options Options) (*Factory, error) {
 	if options.LookupEnv == nil {
 		options.LookupEnv = os.LookupEnv
 	}
-	factory := &Factory{options: options, claims: folder.NewClaims(), mux: options.Mux, secrets: &secrets.Secrets{}}
+	factory := &Factory{options: options, claims: fs.NewClaims(), mux: options.Mux, secrets: &secrets.Secrets{}}
 	factory.clients = &httpclient.Shared{TokenDir: options.TokenDir, Hide: factory.secrets.Error}
 	var before *benthos.Runtime
 	if after := options.After; after != nil {
@@ -238,16 +238,16 @@ func (f *Factory) expectPaths() {
 // part is a component's configuration after it was read: one of the fields is set.
 type part struct {
 	node     *yaml.Node
-	consumer folder.ConsumerConfig
-	producer folder.ProducerConfig
-	cron     schedule.Config
+	consumer fs.ConsumerConfig
+	producer fs.ProducerConfig
+	cron     cron.Config
 	// fetched and published are a jetstream consumer's and producer's.
 	fetched   jetstream.ConsumerConfig
 	published jetstream.ProducerConfig
 	// rows, filled and written are a sql consumer's, service's and producer's.
-	rows    database.ConsumerConfig
-	filled  database.ServiceConfig
-	written database.ProducerConfig
+	rows    sql.ConsumerConfig
+	filled  sql.ServiceConfig
+	written sql.ProducerConfig
 	// served: it is, or has in it, an input on the shared server.
 	served bool
 	// identity names the messages of a Benthos input; nil: they have no names.
@@ -342,7 +342,7 @@ func (f *Factory) readOwn(source document.Source, spec adapter.Spec, node *yaml.
 		fields := document.NewFields(source, fmt.Sprintf("%s %s", spec.Kind, spec.Type), value)
 		switch {
 		case spec.Type == typeCron:
-			result.cron = schedule.ReadConfig(fields)
+			result.cron = cron.ReadConfig(fields)
 			result.cron.Path, result.cron.Logger = spec.Path, f.options.Logger
 			if f.options.StateDir != "" {
 				result.cron.StateFile = filepath.Join(f.options.StateDir, filename.ForID(spec.Path))
@@ -355,21 +355,21 @@ func (f *Factory) readOwn(source document.Source, spec adapter.Spec, node *yaml.
 				result.published = jetstream.ReadProducerConfig(fields, place)
 			}
 		case spec.Type == typeSQL:
-			place := database.Place{Path: spec.Path, Dir: f.options.Dir, Logger: f.options.Logger, Updates: &f.updates}
+			place := sql.Place{Path: spec.Path, Dir: f.options.Dir, Logger: f.options.Logger, Updates: &f.updates}
 			switch spec.Kind {
 			case profiler.KindConsumer:
-				result.rows = database.ReadConsumerConfig(fields, place)
+				result.rows = sql.ReadConsumerConfig(fields, place)
 			case profiler.KindService:
-				result.filled = database.ReadServiceConfig(fields, place)
+				result.filled = sql.ReadServiceConfig(fields, place)
 			default:
-				result.written = database.ReadProducerConfig(fields, place)
+				result.written = sql.ReadProducerConfig(fields, place)
 			}
 		case spec.Kind == profiler.KindConsumer:
-			result.consumer = folder.ReadConsumerConfig(fields, f.options.Dir)
+			result.consumer = fs.ReadConsumerConfig(fields, f.options.Dir)
 			result.consumer.Path, result.consumer.Logger, result.consumer.Claims = spec.Path, f.options.Logger, f.claims
 			result.consumer.Memory, result.consumer.MaxMirrored = f.options.Memory, f.maxContent()
 		default:
-			result.producer = folder.ReadProducerConfig(fields, f.options.Dir)
+			result.producer = fs.ReadProducerConfig(fields, f.options.Dir)
 			result.producer.Path, result.producer.Logger = spec.Path, f.options.Logger
 		}
 		faults = append(faults, fields.Faults()...)
@@ -403,13 +403,13 @@ func (f *Factory) consumer(spec adapter.Spec) (adapter.Consumer, error) {
 	}
 	switch spec.Type {
 	case typeFS:
-		return folder.NewConsumer(config.consumer), nil
+		return fs.NewConsumer(config.consumer), nil
 	case typeCron:
-		return schedule.NewConsumer(config.cron), nil
+		return cron.NewConsumer(config.cron), nil
 	case typeJetStream:
 		return jetstream.NewConsumer(config.fetched), nil
 	case typeSQL:
-		return database.NewConsumer(config.rows), nil
+		return sql.NewConsumer(config.rows), nil
 	}
 	consumer, err := f.input(spec, config.node)
 	if err != nil {
@@ -439,7 +439,7 @@ func (f *Factory) Service(spec adapter.Spec) (adapter.Service, error) {
 	}
 	var made adapter.Service
 	if spec.Type == typeSQL {
-		made, err = database.NewService(config.filled)
+		made, err = sql.NewService(config.filled)
 	} else {
 		made, err = benthos.NewService(f.runtime, spec.Path, config.node)
 	}
@@ -469,11 +469,11 @@ func (f *Factory) producer(spec adapter.Spec) (adapter.Producer, error) {
 	}
 	switch spec.Type {
 	case typeFS:
-		return folder.NewProducer(config.producer), nil
+		return fs.NewProducer(config.producer), nil
 	case typeJetStream:
 		return jetstream.NewProducer(config.published), nil
 	case typeSQL:
-		return database.NewProducer(config.written), nil
+		return sql.NewProducer(config.written), nil
 	}
 	policy, node := benthos.Batching(config.node)
 	producer, err := f.output(spec, node, config.served)

@@ -13,9 +13,9 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
-	"github.com/understudy-ha/understudy/bootstrap/components/fileoutput"
-	"github.com/understudy-ha/understudy/bootstrap/components/httpclient"
-	"github.com/understudy-ha/understudy/bootstrap/components/httpserver"
+	"github.com/understudy-ha/understudy/bootstrap/components/fs/fileoutput"
+	"github.com/understudy-ha/understudy/bootstrap/components/http/httpclient"
+	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
 	"github.com/understudy-ha/understudy/bootstrap/components/processors"
 	"github.com/understudy-ha/understudy/profiler"
 )

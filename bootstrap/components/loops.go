@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
-	"github.com/understudy-ha/understudy/bootstrap/components/folder"
+	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 )
 
 // folders are the fs components of an adapter file.
@@ -14,13 +14,13 @@ type folders struct {
 }
 
 type consumes struct {
-	folder.ConsumerConfig
+	fs.ConsumerConfig
 	workflow string
 	line     int
 }
 
 type produces struct {
-	folder.ProducerConfig
+	fs.ProducerConfig
 	// of is the workflow, or, for an on-error, the channel or the adapter that it serves.
 	of     string
 	source document.Source

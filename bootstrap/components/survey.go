@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
+	iofs "io/fs"
 	"iter"
 	"net"
 	"path"
@@ -17,7 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
-	"github.com/understudy-ha/understudy/bootstrap/components/folder"
+	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -132,14 +132,14 @@ func (f *Factory) surveyFolders(source document.Source, spec adapter.Spec, node 
 	for _, value := range document.Pairs(node) {
 		fields := document.NewFields(source, fmt.Sprintf("%s %s", spec.Kind, spec.Type), value)
 		if spec.Kind == profiler.KindConsumer {
-			config := folder.ReadConsumerConfig(fields, f.options.Dir)
+			config := fs.ReadConsumerConfig(fields, f.options.Dir)
 			config.Survey(fields)
 			if advice := config.Filter.Advice(); advice != "" {
 				warnings = append(warnings, source.Fault(node.Line, "consumer fs: filter: %s", advice))
 			}
 			found.consumers = append(found.consumers, consumes{config, place, node.Line})
 		} else {
-			config := folder.ReadProducerConfig(fields, f.options.Dir)
+			config := fs.ReadProducerConfig(fields, f.options.Dir)
 			made, _ := filepath.Abs(f.options.StateDir)
 			config.Survey(fields, made)
 			found.producers = append(found.producers, produces{config, place, source, node.Line})
@@ -161,7 +161,7 @@ func (f *Factory) surveyFiles(source document.Source, node *yaml.Node) (faults [
 				dir, err = filepath.Join(f.options.Dir, path.Value), nil
 			}
 			if err == nil {
-				err = folder.Usable(filepath.Dir(dir), true)
+				err = fs.Usable(filepath.Dir(dir), true)
 			}
 			if err != nil {
 				faults = append(faults, source.Fault(path.Line, "producer file: path: %v", err))
@@ -260,7 +260,7 @@ func Listenable(address string) (fault, warning error) {
 	switch {
 	case err == nil:
 		return listener.Close(), nil
-	case errors.Is(err, fs.ErrPermission):
+	case errors.Is(err, iofs.ErrPermission):
 		return fmt.Errorf("%w: take a port above 1023, or permit it", err), nil
 	}
 	return nil, fmt.Errorf("%w: that is right if this node runs, and has it; else it could not work: end what has it, or take another address", err)

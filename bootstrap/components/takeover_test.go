@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/filename"
-	"github.com/understudy-ha/understudy/bootstrap/components/folder"
+	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -24,7 +24,7 @@ func TestTakeoverOfAFolderThatTwoWorkflowsShare(t *testing.T) {
 	in := filepath.Join(w.dir, "in")
 	must(t, os.Mkdir(in, 0o755))
 	must(t, os.WriteFile(filepath.Join(in, "a"), []byte("content"), 0o600))
-	dead := folder.NewConsumer(folder.ConsumerConfig{Directory: in, MaxSize: 100, Shared: true, Logger: slog.New(slog.DiscardHandler)})
+	dead := fs.NewConsumer(fs.ConsumerConfig{Directory: in, MaxSize: 100, Shared: true, Logger: slog.New(slog.DiscardHandler)})
 	must(t, dead.Open(t.Context()))
 	delivery, err := dead.Receive(within(t))
 	must(t, err)

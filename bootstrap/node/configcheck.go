@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"path/filepath"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/folder"
+	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/management"
 	"github.com/understudy-ha/understudy/cachesync/peer"
@@ -116,7 +116,7 @@ func (s *setup) checkManagement() error {
 
 // checkDataDir looks at the node's own folder.
 func (s *setup) checkDataDir() error {
-	if err := folder.Usable(s.cfg.DataDir, true); err != nil {
+	if err := fs.Usable(s.cfg.DataDir, true); err != nil {
 		return s.placed("data.dir: " + err.Error())
 	}
 	if err := management.CheckSocketPath(ControlSocket(s.cfg.DataDir)); err != nil {

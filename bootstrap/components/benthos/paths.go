@@ -7,7 +7,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
-	"github.com/understudy-ha/understudy/bootstrap/components/httpserver"
+	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
 )
 
 // Path is a path on the shared HTTP server that a component wants.

@@ -28,7 +28,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats"
 	"github.com/understudy-ha/understudy/bootstrap/components/guard"
-	"github.com/understudy-ha/understudy/bootstrap/components/httpserver"
+	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
 )
 
 // componentsField is the option of our input in which processors are built.

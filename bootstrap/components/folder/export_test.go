@@ -1,4 +1,0 @@
-package folder
-
-// KnowsWriters says whether the system tells if files like this one are open for writing.
-func KnowsWriters(path string) bool { return findWriter(path) != writerUnknown }

@@ -1,5 +1,0 @@
-//go:build !linux
-
-package folder
-
-func findWriter(string) writer { return writerUnknown }

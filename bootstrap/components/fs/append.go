@@ -1,0 +1,145 @@
+package fs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/understudy-ha/understudy/internal/durable"
+)
+
+// appendTo writes to the end of a file. What could not be written whole is taken back, as long as this process lives. An old master is
+// kept out by a look at its staging folder just before; a master that is frozen between the look and the write is not.
+func (p *Producer) appendTo(ctx context.Context, w write, staging string) error {
+	p.appending.Lock()
+	defer p.appending.Unlock()
+	if _, err := os.Lstat(staging); err != nil {
+		return err
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	path := filepath.Join(p.config.Directory, filepath.FromSlash(w.name))
+	if err := p.makeFolders(path); err != nil {
+		return err
+	}
+	file, isNew, err := p.openAppend(path)
+	if err != nil {
+		return err
+	}
+	content := slices.Concat(w.content, []byte(p.config.Separator))
+	if path != p.whole && torn(file, path, p.config.Separator) {
+		p.config.Logger.Warn("file ends within a message, whose writer has died: the next one begins after a separator", "path", path)
+		content = append([]byte(p.config.Separator), content...)
+	}
+	p.whole = ""
+	err = p.appendContent(file, content)
+	if err = errors.Join(err, file.Close()); err != nil {
+		return err
+	}
+	p.whole = path
+	p.note(w, path)
+	if isNew {
+		return p.syncFolder(path)
+	}
+	return nil
+}
+
+// torn says whether a file, which is open for appending, does not end with a separator. What it cannot find out it takes for
+// whole.
+func torn(appending *os.File, path, separator string) bool {
+	info, err := appending.Stat()
+	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 || separator == "" {
+		return false
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	tail := make([]byte, min(int64(len(separator)), info.Size()))
+	_, err = file.ReadAt(tail, info.Size()-int64(len(tail)))
+	return err == nil && string(tail) != separator
+}
+
+func (p *Producer) openAppend(path string) (file *os.File, isNew bool, err error) {
+	const flags = os.O_WRONLY | os.O_APPEND
+	file, err = os.OpenFile(path, flags, 0)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return file, false, err
+	}
+	if file, err = os.OpenFile(path, flags|os.O_CREATE, p.creationMode()); err != nil {
+		return nil, false, fmt.Errorf("make file: %w", withoutNotExist(err))
+	}
+	if p.config.Permissions != 0 {
+		if err := file.Chmod(p.config.Permissions); err != nil {
+			return nil, false, errors.Join(err, file.Close())
+		}
+	}
+	return file, true, nil
+}
+
+// withoutNotExist keeps a missing folder from being taken for a missing staging folder.
+func withoutNotExist(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return errors.New(err.Error())
+	}
+	return err
+}
+
+// appendContent writes in a single call, so that lines of several processes do not mix.
+func (p *Producer) appendContent(file *os.File, content []byte) error {
+	written, err := file.Write(content)
+	if err == nil && p.config.Sync {
+		err = file.Sync()
+	}
+	if err != nil {
+		err = errors.Join(err, durable.TakeBack(file, int64(written)))
+	}
+	return err
+}
+
+// makeFolders makes the folders that are in a name.
+func (p *Producer) makeFolders(path string) error {
+	dir := filepath.Dir(path)
+	if !p.config.Subfolders || dir == p.config.Directory {
+		return nil
+	}
+	if info, err := os.Stat(dir); err == nil && info.IsDir() {
+		return nil
+	}
+	if err := p.makeFolder(dir); err != nil {
+		return fmt.Errorf("make sub-folder: %w", withoutNotExist(err))
+	}
+	return nil
+}
+
+// makeFolder makes dir and those above it, up to the producer's own, each with its permissions and made durable.
+func (p *Producer) makeFolder(dir string) error {
+	if dir == p.config.Directory {
+		return nil
+	}
+	parent := filepath.Dir(dir)
+	if err := p.makeFolder(parent); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o777); err != nil {
+		if info, failed := os.Stat(dir); errors.Is(err, fs.ErrExist) && failed == nil && info.IsDir() {
+			return nil
+		}
+		return err
+	}
+	if p.config.FolderPermissions != 0 {
+		if err := os.Chmod(dir, p.config.FolderPermissions); err != nil {
+			return err
+		}
+	}
+	if p.config.Sync {
+		return durable.SyncFolder(parent)
+	}
+	return nil
+}

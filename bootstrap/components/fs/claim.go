@@ -1,0 +1,58 @@
+package fs
+
+import (
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+)
+
+// claimSuffix ends the names of claimed files: of those that are in work, or were when their node ended.
+const claimSuffix = ".wip"
+
+// markSize is the length of the mark in the name of a claimed file.
+const markSize = len("_wip") + 12
+
+var mark = regexp.MustCompile(`_wip[0-9a-f]{12}`)
+
+// isClaimed reports whether a path below the folder is that of a claimed file.
+func isClaimed(entry string) bool { return strings.HasSuffix(entry, claimSuffix) }
+
+// originalName is the name under which the file of an entry was put into the folder.
+func originalName(entry string) string {
+	name := strings.TrimSuffix(entry, claimSuffix)
+	if !strings.Contains(name, "_wip") { // says no faster than the expression
+		return name
+	}
+	dir, base := filepath.Split(name)
+	if at := mark.FindStringIndex(base); at != nil {
+		base = base[:at[0]] + base[at[1]:]
+	}
+	return dir + base
+}
+
+// claimedName is the name that a file gets when it is claimed. number has 12 hexadecimal digits that no file had before. The mark goes
+// where the filter still takes the name, so that a node of an older build, which compares the name with the mark in it, takes the file
+// up. A name without room for a mark gets none; nor does a name that the filter leaves no place for, while such nodes are there.
+func claimedName(name, number string, filter *Filter, forms adapter.Forms) string {
+	dir, base := filepath.Split(name)
+	if len(base)+markSize+len(claimSuffix) > maxName {
+		return name + claimSuffix
+	}
+	stem, rest := base, ""
+	if dot := strings.IndexByte(base, '.'); dot > 0 {
+		stem, rest = base[:dot], base[dot:]
+	}
+	insert := "_wip" + number
+	places := []string{dir + stem + insert + rest, dir + insert + base, dir + base + insert}
+	for _, place := range places {
+		if filter.matches(place) {
+			return place + claimSuffix
+		}
+	}
+	if forms < adapter.PartForms {
+		return name + claimSuffix
+	}
+	return places[0] + claimSuffix
+}

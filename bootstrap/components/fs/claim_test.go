@@ -1,0 +1,48 @@
+package fs
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+)
+
+// Nodes of builds since 0.1.0 take a claimed file up if their filter takes its name with the mark in it. What was the name is known
+// wherever the mark stands.
+func TestClaimedNames(t *testing.T) {
+	const number = "0123456789ab"
+	for name, test := range map[string]struct{ filter, want string }{
+		"orders.csv":                    {"*.csv", "orders_wip0123456789ab.csv.wip"},
+		"backup.tar.gz":                 {"*.tar.gz", "backup_wip0123456789ab.tar.gz.wip"},
+		"sub/orders.csv":                {"sub/*.csv", "sub/orders_wip0123456789ab.csv.wip"},
+		"my orders.csv":                 {"*orders.csv", "_wip0123456789abmy orders.csv.wip"},
+		"orders":                        {"", "orders_wip0123456789ab.wip"},
+		"orders.2026":                   {"regexp:^orders\\.[0-9]{4}", "orders.2026_wip0123456789ab.wip"},
+		"exact.csv":                     {"exact.csv", "exact_wip0123456789ab.csv.wip"},
+		strings.Repeat("n", 251):        {"", strings.Repeat("n", 251) + ".wip"},
+		"x/" + strings.Repeat("n", 235): {"", "x/" + strings.Repeat("n", 235) + "_wip0123456789ab.wip"},
+	} {
+		var filter Filter
+		if pattern, ok := ParsePattern(test.filter); ok {
+			filter.Include = []Pattern{pattern}
+		}
+		got := claimedName(name, number, &filter, adapter.NewestForms)
+		if got != test.want {
+			t.Errorf("%s is claimed as %s, want %s", name, got, test.want)
+		}
+		want := test.want
+		if name == "exact.csv" { // no place for a mark that a node of version 0.1.0 would accept
+			want = "exact.csv.wip"
+		}
+		if got := claimedName(name, number, &filter, adapter.ReleasedForms); got != want {
+			t.Errorf("%s is claimed as %s while older nodes are there, want %s", name, got, want)
+		}
+		if back := originalName(got); back != name {
+			t.Errorf("%s was %s, not %s", got, name, back)
+		}
+	}
+	if !regexp.MustCompile("^_wip[0-9a-f]{12}$").MatchString("_wip" + randomName()[:12]) {
+		t.Error("marks that are drawn are not found again")
+	}
+}

@@ -1,0 +1,4 @@
+package fs
+
+// KnowsWriters says whether the system tells if files like this one are open for writing.
+func KnowsWriters(path string) bool { return findWriter(path) != writerUnknown }

@@ -1,0 +1,31 @@
+package fileoutput_test
+
+import (
+	"context"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
+	"github.com/understudy-ha/understudy/bootstrap/components/fs/fileoutput"
+)
+
+// A named pipe that nobody reads holds up a produce no longer than its time.
+func TestPipeThatNobodyReads(t *testing.T) {
+	dir := t.TempDir()
+	if err := syscall.Mkfifo(filepath.Join(dir, "pipe"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	p, err := fileoutput.NewProducer("a/b/c/out", "{path: pipe}", benthos.Files(dir))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close(context.Background())
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	defer cancel()
+	if err := p.Produce(ctx, batch(strings.Repeat("x", 1<<20))); err == nil { // more than a pipe holds
+		t.Error("produced, though nobody has read it")
+	}
+}

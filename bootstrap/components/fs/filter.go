@@ -1,0 +1,139 @@
+package fs
+
+import (
+	"fmt"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/bmatcuk/doublestar/v4"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/document"
+)
+
+// Filter says which files are taken: those that one of Include matches, if there is any, and none of Exclude.
+type Filter struct {
+	Include, Exclude []Pattern
+}
+
+// Pattern is a pattern for file names, or, if there is a / in it, for paths below the folder.
+type Pattern struct {
+	glob   string
+	regexp *regexp.Regexp
+	path   bool
+	// instead is the text that this was understood from; "" if it says so itself.
+	instead string
+}
+
+// regexpPrefix is before a pattern that is a regular expression.
+const regexpPrefix = "regexp:"
+
+// ParsePattern reads a pattern: *, ?, [a-z], {a,b}, and ** for any number of folders; or regexp: and a regular
+// expression of Go, which has to match somewhere.
+func ParsePattern(text string) (Pattern, bool) {
+	if expression, found := strings.CutPrefix(text, regexpPrefix); found {
+		compiled, err := regexp.Compile(expression)
+		return Pattern{regexp: compiled, path: strings.Contains(expression, "/")}, err == nil
+	}
+	return Pattern{glob: text, path: strings.Contains(text, "/")}, text != "" && doublestar.ValidatePattern(text)
+}
+
+// readPatterns reads the patterns of an option. What people type for a list or for a regular expression of another program counts as
+// such, beside what it means as a pattern.
+func readPatterns(fields *document.Fields, key string) []Pattern {
+	var patterns []Pattern
+	for _, text := range fields.Texts(key) {
+		pattern, ok := ParsePattern(text)
+		if !ok {
+			fields.Fault(key, "%q: want a pattern for file names, say *.json, or a regular expression, say regexp:^a[0-9]+$", text)
+		}
+		patterns = append(patterns, pattern)
+		for _, meant := range meantPatterns(text) {
+			if pattern, ok := ParsePattern(meant); ok {
+				pattern.instead = text
+				patterns = append(patterns, pattern)
+			}
+		}
+	}
+	return patterns
+}
+
+var quotes = strings.NewReplacer("“", "", "”", "", "„", "", "«", "", "»", "", "‘", "", "’", "", "‚", "")
+
+// javaRegexp is in expressions that Interlok's file filters take, and in no sensible pattern for names.
+var javaRegexp = regexp.MustCompile(`^\.[*+]|^\^|\$$|\\[.dwsDWS]|\.\+`)
+
+// meantPatterns are what a text plainly means if it is not what it says: "*.xml, *.json", ".*\.xml", or a pattern in typographic quotes.
+func meantPatterns(text string) []string {
+	plain := strings.TrimSpace(quotes.Replace(text))
+	if strings.HasPrefix(plain, regexpPrefix) {
+		return nil
+	}
+	if javaRegexp.MatchString(plain) {
+		return []string{regexpPrefix + "^(?:" + plain + ")$"}
+	}
+	if strings.ContainsAny(plain, ",;") && !strings.ContainsAny(plain, "{}") {
+		var list []string
+		for part := range strings.FieldsFuncSeq(plain, func(r rune) bool { return r == ',' || r == ';' }) {
+			part = strings.TrimSpace(part)
+			if !strings.ContainsAny(part, "*?.") {
+				return nil // a name with a comma in it
+			}
+			list = append(list, part)
+		}
+		return list
+	}
+	if plain != text {
+		return []string{plain}
+	}
+	return nil
+}
+
+// Advice says how patterns that were not written as such were understood; "" if there are none.
+func (f Filter) Advice() string {
+	for _, p := range slices.Concat(f.Include, f.Exclude) {
+		if p.instead != "" {
+			return fmt.Sprintf("%q is taken for a list or an expression; write it so that older nodes understand it, too: ['*.xml', '*.json'], or regexp:^a[0-9]+$",
+				p.instead)
+		}
+	}
+	return ""
+}
+
+func (f Filter) byPath() bool {
+	return slices.ContainsFunc(slices.Concat(f.Include, f.Exclude), func(p Pattern) bool { return p.path })
+}
+
+// matches takes a path below the folder, as it was before the claim.
+func (f Filter) matches(name string) bool {
+	name = filepath.ToSlash(name)
+	return (len(f.Include) == 0 || anyMatches(f.Include, name)) && !anyMatches(f.Exclude, name)
+}
+
+func (f Filter) excludes(name string) bool { return anyMatches(f.Exclude, filepath.ToSlash(name)) }
+
+// matchesFolded is matches without regard to letter case.
+func (f Filter) matchesFolded(name string) bool {
+	name = strings.ToLower(filepath.ToSlash(name))
+	return slices.ContainsFunc(f.Include, func(p Pattern) bool {
+		p.glob = strings.ToLower(p.glob)
+		return p.matches(name)
+	})
+}
+
+func anyMatches(patterns []Pattern, name string) bool {
+	return slices.ContainsFunc(patterns, func(p Pattern) bool { return p.matches(name) })
+}
+
+func (p Pattern) matches(name string) bool {
+	if !p.path {
+		name = path.Base(name)
+	}
+	if p.regexp != nil {
+		return p.regexp.MatchString(name)
+	}
+	matched, err := doublestar.Match(p.glob, name)
+	return err == nil && matched
+}

@@ -1,0 +1,57 @@
+package fs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+)
+
+// A master of version 0.1.0 gives its claimed files their names back when it loses its role, while the next master is at work already.
+// Such a file looks new, but its message is in flight or done. This file keeps it from becoming a second message.
+
+// inheritedPasses is the number of passes that may find a file which was given back. The first can miss a file that is renamed while the
+// folder is listed. A file that is given back later has been taken up as a claimed file by then.
+const inheritedPasses = 2
+
+// inherit notes an unclaimed file that a master of version 0.1.0 may have claimed before. The mirror is asked about no other files: a file
+// that comes later is a new message, even if it looks like one that is done.
+func (s *scan) inherit(entry string) {
+	if s.afterReleased && s.pass <= inheritedPasses { // only this goroutine changes pass
+		s.inherited[entry] = struct{}{}
+	}
+}
+
+// keepsID reports whether an unclaimed file has to be claimed under the id that it has as it lies there, because an earlier master has
+// begun or finished its message under that id.
+func (s *scan) keepsID(ctx context.Context, entry string, found info) (bool, error) {
+	id := found.messageID(s.path(entry))
+	if s.history.Undelivered(id) {
+		return true, nil
+	}
+	if _, inherited := s.inherited[entry]; !inherited {
+		return false, nil
+	}
+	finished, err := s.history.Finished(ctx, id)
+	if err != nil {
+		return false, fmt.Errorf("ask the mirror whether the previous master has finished it: %w", err)
+	}
+	return finished, nil
+}
+
+// removeDone deletes a claimed file whose message is done, also if it was given its name back while the message was in flight here.
+func removeDone(path string, found info) error {
+	err := removeUnchanged(path, found)
+	if errors.Is(err, fs.ErrNotExist) && removeUnchanged(strings.TrimSuffix(path, claimSuffix), found) == nil {
+		return nil
+	}
+	return err
+}
+
+// followsReleased reports whether the master before the one that opens a consumer with ctx may have had version 0.1.0.
+func followsReleased(ctx context.Context) bool {
+	return adapter.FormsIn(ctx)() == adapter.ReleasedForms
+}

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package fs
+
+func findWriter(string) writer { return writerUnknown }

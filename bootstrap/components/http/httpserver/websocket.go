@@ -1,0 +1,133 @@
+package httpserver
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/gorilla/websocket"
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/http/httpbody"
+)
+
+// serveSocket takes each text of a websocket as a message. A message that fails is tried again until it has come to its end, or the
+// connection is gone.
+func (e *Endpoint) serveSocket(w http.ResponseWriter, request *http.Request) {
+	if !e.enter() {
+		comeAgain(w, sayClosing)
+		return
+	}
+	defer e.serving.Done()
+	if !e.admits(request) {
+		e.askForLogin(w)
+		return
+	}
+	e.forgetLogin(request)
+	upgrader := websocket.Upgrader{}
+	socket, err := upgrader.Upgrade(w, request, nil)
+	if err != nil {
+		return // the sender has been told
+	}
+	socket.SetReadLimit(e.maxSize)
+	var once sync.Once
+	shut := func() { once.Do(func() { _ = socket.Close() }) }
+	defer shut()
+	defer context.AfterFunc(e.closing, shut)() //nolint:contextcheck // the endpoint may close before the sender goes
+	if e.wsWelcome != "" {
+		_ = socket.WriteMessage(websocket.BinaryMessage, []byte(e.wsWelcome)) // the next read shows what is wrong
+	}
+	meta, memory := describe(request), e.memory.Empty()
+	defer memory.Release()
+	for {
+		memory.Release()
+		content, err := e.readSocket(socket, memory) //nolint:contextcheck // the close of the endpoint closes the socket
+		if err != nil {
+			return
+		}
+		if !e.socketMayPass(request.Context(), socket) {
+			continue
+		}
+		if !e.exchangeSocket(socket, meta, content, memory) {
+			return
+		}
+	}
+}
+
+// readSocket returns the next message, which it reserves as it reads it. A sender waits for memory as long as it would for a worker.
+func (e *Endpoint) readSocket(socket *websocket.Conn, memory *budget.Reservation) ([]byte, error) {
+	if err := socket.SetReadDeadline(time.Time{}); err != nil { // a socket may be idle between messages
+		return nil, err
+	}
+	_, reader, err := socket.NextReader()
+	if err != nil {
+		return nil, err
+	}
+	reader = &body{Reader: reader, setDeadline: socket.SetReadDeadline, pause: e.readTimeout}
+	content, err := httpbody.Read(reader, -1, e.maxSize, func(bytes int64) error { return e.reserve(memory, bytes, e.timeout) })
+	if errors.Is(err, errNoMemory) {
+		notice := websocket.FormatCloseMessage(websocket.CloseTryAgainLater, sayNoMemory)
+		_ = socket.WriteControl(websocket.CloseMessage, notice, time.Now().Add(closingTimeout)) // the socket is closed anyway
+	}
+	return content, err
+}
+
+func (e *Endpoint) socketMayPass(ctx context.Context, socket *websocket.Conn) bool {
+	if e.access == nil {
+		return true
+	}
+	pause, err := e.access(ctx)
+	if err == nil && pause <= 0 {
+		return true
+	}
+	if e.wsRateLimited != "" {
+		_ = socket.WriteMessage(websocket.BinaryMessage, []byte(e.wsRateLimited)) // the next read shows what is wrong
+	}
+	return false
+}
+
+// exchangeSocket returns false if the endpoint closes.
+func (e *Endpoint) exchangeSocket(socket *websocket.Conn, meta *metadata, content []byte, memory *budget.Reservation) bool {
+	for pause := 100 * time.Millisecond; ; pause = min(2*pause, 5*time.Second) {
+		part := meta.message(httpbody.Part{Content: content})
+		x := &exchange{memory: memory, settled: make(chan error, 1)}
+		memory = nil // the engine reserves a repeat
+		x.messages, x.answers = service.MessageBatch{part}.WithSyncResponseStore()
+		select {
+		case e.queue <- x:
+		case <-e.closing.Done():
+			return false
+		}
+		select {
+		case failure := <-x.settled:
+			if failure == nil {
+				return e.writeSocket(socket, x)
+			}
+		case <-e.closing.Done():
+			return false
+		}
+		select {
+		case <-time.After(pause):
+		case <-e.closing.Done():
+			return false
+		}
+	}
+}
+
+func (e *Endpoint) writeSocket(socket *websocket.Conn, x *exchange) bool {
+	for _, answer := range x.answers.Read() {
+		for _, part := range answer {
+			content, err := part.AsBytes()
+			if err == nil {
+				err = socket.WriteMessage(websocket.TextMessage, content)
+			}
+			if err != nil {
+				return false
+			}
+		}
+	}
+	return true
+}

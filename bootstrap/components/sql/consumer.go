@@ -1,0 +1,139 @@
+package sql
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components/message"
+)
+
+// Consumer takes the rows of a table as messages, and marks each when its message is done. It is safe for concurrent use.
+type Consumer struct {
+	config ConsumerConfig
+
+	mu   sync.Mutex
+	open *poller // guarded by mu; nil when not open
+}
+
+var (
+	_ adapter.Consumer  = (*Consumer)(nil)
+	_ adapter.Rescanner = (*Consumer)(nil)
+	_ adapter.Connector = (*Consumer)(nil)
+)
+
+// NewConsumer connects to nothing yet.
+func NewConsumer(config ConsumerConfig) *Consumer { return &Consumer{config: config} }
+
+// Open connects. It fails if the server refuses the login; if the server is not available, Receive tries again.
+func (c *Consumer) Open(ctx context.Context) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.open != nil {
+		return fmt.Errorf("%s: already open", c.config.Path)
+	}
+	connected, err := connect(ctx, c.config.connectionConfig)
+	if err != nil {
+		return err
+	}
+	c.open = &poller{
+		connection: connected, config: &c.config, want: c.config.prefetch,
+		namer: namer{path: c.config.Path, log: c.config.Logger, history: adapter.HistoryIn(ctx), forms: adapter.FormsIn(ctx)},
+		rows:  map[string]*rowState{}, settled: map[string]bool{}, scanned: make(chan struct{}),
+	}
+	if len(c.config.compare) == 0 && c.config.Updates.has(&c.config.connectionConfig, c.config.table) {
+		c.open.namer.byKey = true
+		c.config.Logger.Warn("the workflow updates its own table, so only the key identifies a row, and a new row under a reused key can be "+
+			"marked without being sent: list columns that never change in compare", "component", c.config.Path, "table", c.config.table)
+	}
+	return nil
+}
+
+func (c *Consumer) poller() *poller {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.open
+}
+
+// Receive waits for the next row.
+func (c *Consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
+	p := c.poller()
+	if p == nil {
+		return nil, fmt.Errorf("%s: receive: %w", c.config.Path, errNotOpen)
+	}
+	for len(p.next) == 0 {
+		if p.all {
+			p.rescan.Do(func() { close(p.scanned) })
+		}
+		if err := p.poll(ctx); err != nil {
+			return nil, fmt.Errorf("%s: receive: %w", c.config.Path, err)
+		}
+		if len(p.next) > 0 {
+			break
+		}
+		if p.all {
+			p.rescan.Do(func() { close(p.scanned) })
+		}
+		select {
+		case <-time.After(c.config.poll):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	next := p.next[0]
+	named, err := p.name(ctx, next)
+	if err != nil {
+		return nil, fmt.Errorf("%s: receive: %w", c.config.Path, err)
+	}
+	p.next[0], p.next = nil, p.next[1:]
+	part := service.NewMessage(next.content)
+	part.MetaSetMut("sql_table", c.config.table)
+	part.MetaSetMut(metaKey, next.key)
+	delivery := &adapter.Delivery{
+		MessageID: named.id,
+		Batch:     message.NewBatch(service.MessageBatch{part}),
+		Settle:    func(ctx context.Context, failure error) error { return p.settle(ctx, next, failure) },
+	}
+	if named.short && !p.namer.byKey {
+		delivery.Digest = named.digest
+	}
+	if named.fault != nil {
+		delivery.Fault = &adapter.ContentError{Err: named.fault}
+	}
+	return delivery, nil
+}
+
+// Rescanned is closed when all rows were offered that were there at the opening.
+func (c *Consumer) Rescanned() <-chan struct{} {
+	if p := c.poller(); p != nil {
+		return p.scanned
+	}
+	return nil
+}
+
+// Close disconnects.
+func (c *Consumer) Close(context.Context) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := c.open
+	c.open = nil
+	if p == nil {
+		return nil
+	}
+	return p.close()
+}
+
+// Unconnected returns why the table or one of its rows cannot be read or marked; nil if the consumer works.
+func (c *Consumer) Unconnected() error {
+	if p := c.poller(); p != nil {
+		return p.problem()
+	}
+	return nil
+}
+
+// Redelivers is true: a row that is not marked comes again, with the same key.
+func (c *Consumer) Redelivers() bool { return true }

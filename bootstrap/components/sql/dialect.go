@@ -1,0 +1,118 @@
+package sql
+
+import (
+	"context"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// dialect is what differs between databases, beside their sessions.
+type dialect struct {
+	// dialer checks the URL, and does not connect.
+	dialer func(c connectionConfig) (dialFunc, error)
+	// placeholder is the i-th of a statement, from 1; placeholders counts them.
+	placeholder  func(i int) string
+	placeholders func(statement string) int
+	// idle is how long a session may be idle: less than the server allows.
+	idle time.Duration
+	// readOnly returns a row if the server accepts no writes.
+	readOnly string
+	// forUpdate ends a query whose rows the same txRepeatable transaction will change.
+	forUpdate string
+	// tables creates understudy_fence and understudy_done.
+	tables []string
+	// readTerm keeps the term as it is until the transaction ends; holdTerm locks it against all other transactions.
+	readTerm, holdTerm, addTerm, setTerm string
+	// limitWait limits the wait for locks in a transaction. evict ends the transactions of older terms. Both may be empty.
+	limitWait, evict string
+	// unlessKnown ends an insert into understudy_done, so that it skips the ids that are there.
+	unlessKnown string
+	// keep stores the result of a statement with its id; forget deletes old ids.
+	keep, forget string
+}
+
+// dialFunc opens a session. writes says that it has to be one that can write, if the URL names several servers.
+type dialFunc func(ctx context.Context, writes bool) (session, error)
+
+var dialects = map[string]*dialect{"postgres": &postgres, "postgresql": &postgres, "mysql": &mysqlDialect, "mariadb": &mysqlDialect}
+
+// forgetAtOnce is how many ids are deleted in one transaction.
+const forgetAtOnce = 5000
+
+// termLock is the key of an advisory lock that identifies the transactions of the term in the row f of understudy_fence. The server's
+// timeout for idle transactions does not apply while it waits for the rest of a batch, so the next master has to find and end those.
+const termLock = "hashtext(f.tableoid::text || ' ' || f.adapter || ' ' || f.number::text || ' ' || f.node) & 2147483647"
+
+// termLockClass is the first half of that key; an arbitrary number.
+const termLockClass = "1970500724"
+
+var postgres = dialect{
+	dialer:      postgresDialer,
+	placeholder: func(i int) string { return "$" + strconv.Itoa(i) },
+	placeholders: func(statement string) (most int) {
+		for _, match := range numbered.FindAllStringSubmatch(postgresTexts.ReplaceAllString(statement, " "), -1) {
+			n, _ := strconv.Atoi(match[1])
+			most = max(most, n)
+		}
+		return most
+	},
+	idle:     lifetime,
+	readOnly: "select 1 where current_setting('transaction_read_only')::boolean",
+	tables: []string{
+		"create table if not exists understudy_fence (adapter text primary key, number bigint not null, node text not null)",
+		"create table if not exists understudy_done (id char(64) primary key, at timestamptz not null default now(), result text)",
+		"create index if not exists understudy_done_at on understudy_done (at)",
+	},
+	readTerm: "select number, node, pg_try_advisory_xact_lock_shared(" + termLockClass + ", " + termLock + ") " +
+		"from understudy_fence f where adapter = $1 for share",
+	holdTerm:  "select number, node from understudy_fence where adapter = $1 for update",
+	addTerm:   "insert into understudy_fence (number, node, adapter) values ($1, $2, $3) on conflict do nothing",
+	setTerm:   "update understudy_fence set number = $1, node = $2 where adapter = $3",
+	limitWait: "set local lock_timeout = " + strconv.FormatInt(silence.Milliseconds(), 10),
+	evict: "select pg_terminate_backend(l.pid) from understudy_fence f, pg_locks l, pg_database d " +
+		`where (f.number, f.node collate "C") < ($1::bigint, $2::text) and f.adapter = $3 and d.datname = current_database() and l.database = d.oid ` +
+		"and l.locktype = 'advisory' and l.objsubid = 2 and l.classid = " + termLockClass + " and l.objid = (" + termLock + ")::oid",
+	unlessKnown: " on conflict do nothing",
+	keep:        "update understudy_done set result = $1 where id = $2",
+	forget: "delete from understudy_done where id in (select id from understudy_done where at < now() - make_interval(secs => $1) limit " +
+		strconv.Itoa(forgetAtOnce) + ")",
+}
+
+var mysqlDialect = dialect{
+	dialer:       mysqlDialer,
+	placeholder:  func(int) string { return "?" },
+	placeholders: func(statement string) int { return strings.Count(maskMySQL(statement), "?") },
+	idle:         silence / 2,
+	readOnly:     "select 1 from dual where concat(@@global.read_only) not in ('0', 'OFF')",
+	forUpdate:    " for update",
+	tables: []string{
+		"create table if not exists understudy_fence (adapter varchar(255) character set utf8mb4 collate utf8mb4_bin primary key, " +
+			"number bigint not null, node varchar(255) character set utf8mb4 collate utf8mb4_bin not null) engine=InnoDB",
+		"create table if not exists understudy_done (id char(64) character set ascii collate ascii_bin primary key, " +
+			"at timestamp not null default current_timestamp, result longtext character set utf8mb4, index (at)) engine=InnoDB",
+	},
+	readTerm:    "select number, node from understudy_fence where adapter = ? lock in share mode",
+	holdTerm:    "select number, node from understudy_fence where adapter = ? for update",
+	addTerm:     "insert into understudy_fence (number, node, adapter) values (?, ?, ?) on duplicate key update adapter = adapter",
+	setTerm:     "update understudy_fence set number = ?, node = ? where adapter = ?",
+	unlessKnown: " on duplicate key update id = id",
+	keep:        "update understudy_done set result = ? where id = ?",
+	forget:      "delete from understudy_done where at < current_timestamp - interval ? second limit " + strconv.Itoa(forgetAtOnce),
+}
+
+// list returns n placeholders with a separator between them.
+func (d *dialect) list(n int, separator string) string {
+	all := make([]string, n)
+	for i := range all {
+		all[i] = d.placeholder(i + 1)
+	}
+	return strings.Join(all, separator)
+}
+
+var (
+	numbered = regexp.MustCompile(`\$(\d+)`)
+	// postgresTexts matches what is in quotes or in a comment.
+	postgresTexts = regexp.MustCompile(`'(?:[^']|'')*'|"[^"]*"|--[^\n]*|(?s:/\*.*?\*/)`)
+)

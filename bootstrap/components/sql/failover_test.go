@@ -1,0 +1,144 @@
+package sql_test
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"net/url"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+)
+
+// another starts a second server of the same kind.
+func (s *server) another(t *testing.T) *server {
+	t.Helper()
+	other := &server{driver: s.driver, signal: s.signal}
+	t.Cleanup(other.end)
+	var err error
+	other.dir, err = os.MkdirTemp("", "sql") //nolint:usetesting // the path of MariaDB's socket must be short
+	must(t, err)
+	other.argv, err = s.make(other, other.dir)
+	must(t, err)
+	must(t, other.start())
+	return other
+}
+
+// The primary becomes read-only and keeps its connections, and later the address leads to a new primary. All components follow, and report
+// meanwhile that they do not work.
+func TestFailover(t *testing.T) {
+	skipIfShort(t)
+	each(t, func(t *testing.T, next *server, query func(string) string) {
+		old := next.another(t)
+		const schema = "drop table if exists events, site; create table events (id int primary key, done_at timestamp null); create table site (name varchar(9)); "
+		old.ask(t, schema+"insert into site values ('old')")
+		next.ask(t, schema+"insert into site values ('new')")
+		if !old.isPostgres() { // read_only does not apply to root
+			for _, s := range []*server{old, next} {
+				s.ask(t, "create or replace user app@'127.0.0.1'; grant select, insert, update, delete, create on mysql.* to app@'127.0.0.1'")
+			}
+		}
+		link := newRelay(t, strings.Replace(old.url, "root@", "app@", 1))
+		options := []string{"url: " + link.url, "timeout: 1m"}
+		p := producer(t, append(options, old.statement("insert into events (id) values ($1)"), "values: [this]")...)
+		writing := lookup(t, append(options, old.statement("insert into events (id) values ($1) returning id"), "values: [this]")...)
+		reading := lookup(t, append(options, "statement: select name from site")...)
+		c := consumer(t.Context(), t, append(options, "table: events")...)
+		write := func(id string) error {
+			_, err := writing.Process(adapter.Attempt{MessageID: id, Term: "7:a"}.In(t.Context()), batch(id, "", id))
+			return err
+		}
+		must(t, p.Produce(t.Context(), batch("1", "7:a", "1")))
+		must(t, write("2"))
+		must(t, receive(t, c).Settle(t.Context(), nil))
+		must(t, receive(t, c).Settle(t.Context(), nil))
+		site := func() string { return process(t, reading, "x")[0] }
+		if got := site(); !strings.Contains(got, "old") {
+			t.Error(got)
+		}
+
+		if old.isPostgres() {
+			old.ask(t, "alter system set default_transaction_read_only = on")
+			old.ask(t, "select pg_reload_conf()")
+		} else {
+			old.ask(t, "set global read_only = 1")
+		}
+		if _, err := c.Receive(t.Context()); !strings.Contains(fmt.Sprint(err), "read-only") || c.Unconnected() == nil {
+			t.Errorf("the consumer on a standby: %v, %v", err, c.Unconnected())
+		}
+		written := make(chan error, 2)
+		go func() { written <- p.Produce(t.Context(), batch("3", "7:a", "3")) }()
+		eventually(t, "the producer reports the standby", func() bool { return strings.Contains(fmt.Sprint(p.Unconnected()), "read-only") })
+		if got := site(); !strings.Contains(got, "old") {
+			t.Errorf("a query on a standby: %s", got)
+		}
+
+		// A standby has the tables of its primary.
+		producer(t, "url: "+next.url, "statement: select 1")
+		link.pointTo(t, next.url)
+		must(t, write("4"))
+		must(t, <-written)
+		must(t, receive(t, c).Settle(t.Context(), nil))
+		must(t, receive(t, c).Settle(t.Context(), nil))
+		eventually(t, "the query reaches the new primary", func() bool { return strings.Contains(site(), "new") })
+		if got := query("select id from events where done_at is not null order by id"); got != "3\n4" || c.Unconnected() != nil || p.Unconnected() != nil {
+			t.Errorf("%q, %v, %v", got, c.Unconnected(), p.Unconnected())
+		}
+
+		if old.isPostgres() { // a URL with both servers
+			both := strings.Replace(next.url, "@", "@"+host(t, old)+",", 1)
+			must(t, producer(t, "url: "+both, "statement: insert into events (id) values (5)").Produce(t.Context(), batch("5", "7:a", "")))
+		}
+	})
+}
+
+func host(t *testing.T, s *server) string {
+	t.Helper()
+	address, err := url.Parse(s.url)
+	must(t, err)
+	return address.Host
+}
+
+// A consumer whose table is missing reports that, until the table is there.
+func TestConsumerReportsMissingTable(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		query("drop table if exists outbox")
+		c := consumer(t.Context(), t, "url: "+s.url, "table: outbox")
+		if _, err := c.Receive(t.Context()); err == nil || c.Unconnected() == nil {
+			t.Errorf("%v, %v", err, c.Unconnected())
+		}
+		newOutbox(query)
+		query("insert into outbox (id) values (1)")
+		receive(t, c)
+		must(t, c.Unconnected())
+	})
+}
+
+// PostgreSQL's timeout for idle transactions does not end one that is in the middle of a batch. The next master does, and no other.
+func TestNextMasterEndsStalledTransaction(t *testing.T) {
+	skipIfShort(t)
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		if !s.isPostgres() {
+			return // net_read_timeout ends it
+		}
+		db, err := sql.Open(s.driver, s.source)
+		must(t, err)
+		defer func() { must(t, db.Close()) }()
+		bystander, err := db.BeginTx(t.Context(), nil)
+		must(t, err)
+		options := []string{"url: " + s.url, "statement: select pg_sleep($1)", "values: [this]", "timeout: 10m"}
+		old := producer(t, options...)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		stalled := make(chan error, 1)
+		go func() { stalled <- old.Produce(ctx, batch("stalled", "7:a", "600")) }()
+		eventually(t, "the old master is in its statement", func() bool { return query("select 1 from pg_stat_activity where wait_event = 'PgSleep'") != "" })
+		must(t, producer(t, options...).Produce(t.Context(), batch("stalled", "8:b", "0")))
+		must(t, bystander.Commit())
+		if err := <-stalled; err == nil {
+			t.Error("the old master has committed")
+		}
+	})
+}

@@ -1,0 +1,135 @@
+package sql_test
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+)
+
+func newOutbox(query func(string) string) {
+	query("drop table if exists outbox")
+	query("create table outbox (id int, item varchar(20), reference varchar(20), done_at timestamp null)")
+}
+
+// The same row has the same id, and a different row under its key has another.
+func TestReusedKey(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		newOutbox(query)
+		c := consumer(t.Context(), t, "url: "+s.url, "table: outbox", "when-done: delete")
+		send := func(item string) string {
+			query("insert into outbox (id, item) values (1, '" + item + "')")
+			d := receive(t, c)
+			must(t, d.Fault)
+			must(t, d.Settle(t.Context(), nil))
+			return d.MessageID
+		}
+		first, other := send("old"), send("new")
+		query("alter table outbox add column later int")
+		// The digest is in the mirror and at receivers, so it must stay the same in later versions.
+		if again := send("old"); first != "shop/files/work/it@1-03be11b54a956901" || again != first || other == first {
+			t.Errorf("%s, %s, %s", first, other, again)
+		}
+	})
+}
+
+// A row that takes the place of one in flight is not marked or deleted with it.
+func TestRowChangesInFlight(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		for _, test := range []struct {
+			option, change string
+			fails          bool
+		}{
+			{"when-done: delete", "update outbox set item = 'new'", true},
+			{"when-done: mark", "update outbox set item = null", true},
+			{"when-done: mark", "update outbox set reference = 'filled in'", false},
+			{"compare: [ID]", "update outbox set item = 'new'", false},
+			{"when-done: mark", "insert into outbox (id, item, done_at) values (1, 'earlier', '2020-01-01')", false},
+		} {
+			newOutbox(query)
+			query("insert into outbox (id, item) values (1, 'old')")
+			c := consumer(t.Context(), t, "url: "+s.url, "table: outbox", test.option)
+			first := receive(t, c)
+			query(test.change)
+			must(t, first.Settle(t.Context(), nil))
+			if test.fails {
+				second := receive(t, c)
+				if !adapter.IsContent(second.Fault) || second.MessageID == first.MessageID {
+					t.Errorf("%v: %s, %v", test, second.MessageID, second.Fault)
+				}
+				must(t, second.Settle(t.Context(), nil))
+			}
+			if left := query("select item from outbox where done_at is null or item = 'earlier' and done_at > '2021-01-01'"); left != "" {
+				t.Errorf("%v: %s is left or was marked again", test, left)
+			}
+		}
+
+		newOutbox(query)
+		query("insert into outbox (id, item) values (1, 'x')")
+		c := consumer(t.Context(), t, "url: "+s.url, "table: outbox")
+		for _, want := range []string{"<nil>", "keeps changing"} {
+			d := receive(t, c)
+			query("update outbox set item = concat(item, 'x')")
+			if err := d.Settle(t.Context(), nil); !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("a row that changes each time: %v, want %s", err, want)
+			}
+		}
+
+		newOutbox(query)
+		query("insert into outbox (id, item) values (1, 'one'), (1, 'another')")
+		c = consumer(t.Context(), t, "url: "+s.url, "table: outbox", "when-done: delete")
+		if err := receive(t, c).Settle(t.Context(), nil); !strings.Contains(fmt.Sprint(err), "unique") || c.Unconnected() == nil || query("select count(*) from outbox") != "2" {
+			t.Errorf("a key that is not unique: %v", err)
+		}
+	})
+}
+
+// history knows that the message of key 1 is in flight, and that those of the keys 2 and 5 are done, under the ids of version 0.2.0.
+type history struct{}
+
+func (history) Undelivered(id string) bool { return strings.HasSuffix(id, "@1") }
+func (history) Finished(_ context.Context, id string) (bool, error) {
+	return strings.HasSuffix(id, "@2") || strings.HasSuffix(id, "@5"), nil
+}
+
+// A message keeps the id that it began with, and beside version 0.2.0 a new one gets the id that it has there.
+func TestIDsAcrossUpgrade(t *testing.T) {
+	each(t, func(t *testing.T, s *server, query func(string) string) {
+		for forms, want := range map[adapter.Forms]string{
+			adapter.PartForms: "1 2 3 4 5+digest",
+			adapter.RowForms:  "1 2+digest(fails) 3+digest 4+digest 5+digest",
+		} {
+			newOutbox(query)
+			query("insert into outbox (id) values (1), (2), (3)")
+			ctx := adapter.WithHistory(adapter.WithForms(t.Context(), func() adapter.Forms { return forms }), history{})
+			c := consumer(ctx, t, "url: "+s.url, "table: outbox")
+			var ids []string
+			for i := range 5 {
+				if i == 3 {
+					query("insert into outbox (id) values (4), (5)")
+				}
+				d := receive(t, c)
+				_, id, _ := strings.Cut(regexp.MustCompile(`-[0-9a-f]{16}$`).ReplaceAllString(d.MessageID, "+digest"), "@")
+				if d.Fault != nil {
+					id += "(fails)"
+				}
+				ids = append(ids, id)
+				must(t, d.Settle(t.Context(), nil))
+			}
+			if forms == adapter.PartForms { // the mirror has another digest for the short id
+				query("insert into outbox (id) values (6)")
+				first := receive(t, c)
+				must(t, first.Settle(t.Context(), adapter.ErrIDReused))
+				if second := receive(t, c); second.MessageID != first.MessageID+"-"+first.Digest {
+					t.Errorf("%s, then %s", first.MessageID, second.MessageID)
+				}
+			}
+			if got := strings.Join(ids, " "); got != want {
+				t.Errorf("forms %d: %s, want %s", forms, got, want)
+			}
+		}
+	})
+}

@@ -1,0 +1,201 @@
+package sql
+
+import (
+	"context"
+	"database/sql/driver"
+	"encoding/json"
+	"fmt"
+	"math"
+	"math/big"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// mysqlCell converts a value of the driver to a cell.
+func mysqlCell(value driver.Value) []byte {
+	switch value := value.(type) {
+	case nil:
+		return nil
+	case []byte:
+		if value == nil {
+			return []byte{}
+		}
+		return value
+	}
+	return fmt.Append(nil, value) // an integer, or a float with the digits that identify it
+}
+
+func (s *mysqlSession) columns(rows driver.Rows) (columns []column, hasTimestamp bool) {
+	types, _ := rows.(driver.RowsColumnTypeDatabaseTypeName)
+	names := rows.Columns()
+	columns = make([]column, len(names))
+	for i, name := range names {
+		c := column{name: name, form: textForm, parameter: func(cell []byte) any { return literal(cell) }}
+		switch typ := types.ColumnTypeDatabaseTypeName(i); {
+		case strings.HasSuffix(typ, "INT"), typ == "YEAR":
+			c.form, c.parameter = numberForm, func(cell []byte) any { return integer(string(cell)) }
+		case typ == "BIT":
+			number := func(cell []byte) string { return new(big.Int).SetBytes(cell).String() }
+			c.form = func(cell []byte) (any, error) { return json.Number(number(cell)), nil }
+			c.parameter = func(cell []byte) any { return integer(number(cell)) }
+		case typ == "DECIMAL":
+			c.form = numberForm
+		case typ == "FLOAT", typ == "DOUBLE":
+			c.form, c.parameter = floatForm, func(cell []byte) any {
+				value, _ := strconv.ParseFloat(string(cell), map[string]int{"FLOAT": 32, "DOUBLE": 64}[typ])
+				return value
+			}
+		case typ == "JSON":
+			c.form = jsonForm
+		case typ == "DATETIME":
+			c.form = s.timeForm
+		case typ == "TIMESTAMP":
+			c.form, hasTimestamp = s.timestampForm, true
+		case strings.HasSuffix(typ, "BLOB"), strings.HasSuffix(typ, "BINARY"), typ == "GEOMETRY", typ == "VECTOR":
+			c.form = func(cell []byte) (any, error) { return cell, nil }
+		}
+		columns[i] = c
+	}
+	return columns, hasTimestamp
+}
+
+// integer returns the digits as an int64 or a uint64, or nil if they are neither.
+func integer(digits string) any {
+	if signed, err := strconv.ParseInt(digits, 10, 64); err == nil {
+		return signed
+	}
+	if unsigned, err := strconv.ParseUint(digits, 10, 64); err == nil {
+		return unsigned
+	}
+	return nil
+}
+
+// timeForm works on the text, because the server also has dates that do not exist, such as 0000-00-00.
+func (s *mysqlSession) timeForm(cell []byte) (any, error) {
+	text := strings.Replace(string(cell), " ", "T", 1)
+	if strings.Contains(text, ".") {
+		text = strings.TrimSuffix(strings.TrimRight(text, "0"), ".")
+	}
+	if !s.zones.pinned {
+		text += "Z"
+	}
+	return text, nil
+}
+
+const mysqlTime = "2006-01-02 15:04:05.999999"
+
+func (s *mysqlSession) timestampForm(cell []byte) (any, error) {
+	if at, err := time.ParseInLocation(mysqlTime, string(cell), s.zones.location()); err == nil {
+		cell = at.UTC().AppendFormat(nil, mysqlTime)
+	}
+	return s.timeForm(cell)
+}
+
+func (s *mysqlSession) encode(ctx context.Context, statement *mysqlStatement, values []any) ([]driver.NamedValue, error) {
+	encoded := make([]driver.NamedValue, len(values))
+	for i, value := range values {
+		var typ string
+		var err error
+		switch value.(type) {
+		case string, json.Number, float64, time.Time:
+			if typ, err = s.target(ctx, statement, i); err != nil {
+				return nil, err
+			}
+		}
+		if encoded[i].Value, err = s.argument(value, typ); err != nil {
+			return nil, fmt.Errorf("value %d: %w", i+1, err)
+		}
+	}
+	return encoded, nil
+}
+
+// target returns the type of the column that a placeholder is for, without its length, or "" if that is not known.
+func (s *mysqlSession) target(ctx context.Context, statement *mysqlStatement, i int) (string, error) {
+	if i >= len(statement.targets) || statement.targets[i] == (target{}) {
+		return "", nil
+	}
+	if statement.columns == nil {
+		rows, err := s.query(ctx, "show columns from "+statement.table)
+		if isRefusal(err) {
+			return "", nil // the statement will fail for the same reason
+		} else if err != nil {
+			return "", err
+		}
+		statement.columns = map[target]string{}
+		position := 0
+		for _, row := range rows { // Field, Type, Null, Key, Default, Extra
+			typ, _, _ := strings.Cut(strings.ReplaceAll(row[1], "(", " "), " ")
+			statement.columns[target{name: strings.ToLower(row[0])}] = typ
+			if !strings.Contains(row[len(row)-1], "INVISIBLE") {
+				position++
+				statement.columns[target{position: position}] = typ
+			}
+		}
+	}
+	return statement.columns[statement.targets[i]], nil
+}
+
+// argument converts a value for a column of a type, and refuses what the server would change without an error.
+func (s *mysqlSession) argument(value any, typ string) (driver.Value, error) {
+	isInteger := strings.HasSuffix(typ, "int") && !strings.HasSuffix(typ, "point") || typ == "bit"
+	switch value := value.(type) {
+	case literal:
+		return string(value), nil
+	case jsonValue:
+		return value.text, nil
+	case time.Time:
+		if s.zones.pinned {
+			return nil, contentFault("the url sets time_zone, so a time must be text in that zone: use ts_format with the zone")
+		}
+		if typ == "timestamp" {
+			return value.In(s.zones.location()).Format(mysqlTime), nil
+		}
+		return value.UTC().Format(mysqlTime), nil
+	case float64:
+		if math.IsNaN(value) || math.IsInf(value, 0) {
+			return nil, contentFault("MySQL and MariaDB cannot store NaN or infinity")
+		}
+		if isInteger && value != math.Trunc(value) {
+			return nil, errFraction
+		}
+	case json.Number:
+		if number := integer(value.String()); number != nil && typ == "bit" {
+			return number, nil
+		}
+		return s.argument(value.String(), typ) // as text it keeps all digits
+	case string:
+		switch {
+		case typ == "bit" && (value == "0" || value == "1"):
+			return integer(value), nil
+		case typ == "bit": // the server would store the codes of the characters
+			return nil, contentFault("a BIT column takes a whole number, a boolean or bytes")
+		case isInteger && hasFraction(value):
+			return nil, errFraction
+		case typ == "datetime", typ == "timestamp":
+			if at, zoned := parseZoned(value); zoned {
+				return s.argument(at, typ)
+			}
+		}
+	}
+	return value, nil
+}
+
+var (
+	errFraction = contentFault("the number has a fraction, and its column is an integer")
+	decimalText = regexp.MustCompile(`^\s*[+-]?(\d*)(?:\.(\d*))?(?:[eE]([+-]?\d+))?\s*$`)
+)
+
+func hasFraction(text string) bool {
+	if !strings.ContainsAny(text, ".eE") {
+		return false
+	}
+	m := decimalText.FindStringSubmatch(text)
+	if m == nil {
+		return false
+	}
+	exponent, _ := strconv.ParseInt(m[3], 10, 32) // 0 if it is missing, and the nearest limit if it is too large
+	digits := strings.TrimRight(m[1]+m[2], "0")
+	return digits != "" && int64(len(digits)) > int64(len(m[1]))+exponent
+}

@@ -1,0 +1,127 @@
+package sql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components/message"
+)
+
+// Producer writes each message in one transaction. It is safe for concurrent use.
+type Producer struct {
+	config ProducerConfig
+
+	mu   sync.RWMutex // locked for reading by each produce
+	open *writer      // guarded by mu; nil when not open
+}
+
+var (
+	_ adapter.Producer  = (*Producer)(nil)
+	_ adapter.Connector = (*Producer)(nil)
+)
+
+// NewProducer connects to nothing yet.
+func NewProducer(config ProducerConfig) *Producer { return &Producer{config: config} }
+
+// Open connects. It fails if the server says that it cannot work; if there is none to be reached, each produce tries again.
+func (p *Producer) Open(ctx context.Context) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.open != nil {
+		return fmt.Errorf("%s: already open", p.config.Path)
+	}
+	connected, err := connect(ctx, p.config.connectionConfig)
+	if err != nil {
+		return err
+	}
+	w := newWriter(ctx, connected, p.config.WriterConfig, p.config.statement, keepNothing)
+	if connected.unconnected() == nil {
+		if err := w.use(ctx, func(l *link) error { return w.done.prepare(ctx, l) }); isRefusal(err) {
+			w.end()
+			return errors.Join(fmt.Errorf("%s: open: %w", p.config.Path, err), connected.close())
+		}
+	}
+	p.open = w
+	return nil
+}
+
+// Produce returns when the message is committed, with what each of its parts writes.
+func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if p.open == nil {
+		return fmt.Errorf("%s: produce: %w", p.config.Path, errNotOpen)
+	}
+	parts, term, err := p.parts(batch)
+	if err == nil {
+		err = p.open.write(ctx, parts, term)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: produce: %w", p.config.Path, err)
+	}
+	return nil
+}
+
+// metaKey is the metadata by which expressions find the name of a part, another one for each part of each message.
+const metaKey = "sql_key"
+
+func (p *Producer) parts(batch adapter.Batch) (parts []*part, term string, err error) {
+	messages, err := message.Lend(batch, message.WritesInside) // copies, because expressions may write to what they read
+	if err != nil {
+		return nil, "", err
+	}
+	seen := make(map[string]int, len(messages))
+	for i, m := range messages {
+		id := message.PartID(messages, i, adapter.NewestForms)
+		m.MetaSetMut(metaKey, id)
+		made := &part{number: i + 1}
+		if made.values, err = p.config.values.of(m); err != nil {
+			return nil, "", inPart(err, i, len(messages))
+		}
+		if seen[id]++; id != "" && seen[id] == 1 {
+			made.key = p.open.partKey(id)
+		} else if id != "" { // parts with the same id are no repeats of each other
+			made.key = p.open.partKey(id, strconv.Itoa(seen[id]))
+		}
+		parts, term = append(parts, made), message.MetaText(m, adapter.MetaTerm)
+	}
+	return parts, term, nil
+}
+
+// inPart names the i-th part in an error, if the message has several.
+func inPart(err error, i, parts int) error {
+	if parts == 1 {
+		return err
+	}
+	return fmt.Errorf("part %d: %w", i+1, err)
+}
+
+// Close waits for the produces under way, and disconnects.
+func (p *Producer) Close(context.Context) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	w := p.open
+	p.open = nil
+	if w == nil {
+		return nil
+	}
+	w.end()
+	return w.close()
+}
+
+// Unconnected returns why the database cannot be reached, nil if it can.
+func (p *Producer) Unconnected() error {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if p.open == nil {
+		return nil
+	}
+	return p.open.unconnected()
+}
+
+// Idempotent is true: the database knows what it has.
+func (p *Producer) Idempotent() bool { return true }

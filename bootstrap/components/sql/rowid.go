@@ -1,0 +1,150 @@
+package sql
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components/message"
+)
+
+// A key is used again after a restore, a failover to a standby that lagged, or a restart of a sequence. So the id of a message is the key
+// and a digest of the row. Versions up to 0.2.0 use the key alone, the short id.
+
+// identity has a digest of each column that is compared and not NULL, so adding a column to the table does not change it.
+type identity map[string][sha256.Size]byte
+
+// identityOf returns the identity of a row. compare are the columns that count; all if it is empty.
+func identityOf(fields object, columns []column, compare []string) identity {
+	names := slices.Collect(maps.Keys(fields))
+	if len(compare) > 0 {
+		names = nil
+		for _, name := range compare {
+			if i := findColumn(columns, name); i >= 0 {
+				names = append(names, columns[i].name)
+			}
+		}
+	}
+	id := make(identity, len(names))
+	for _, name := range names {
+		if string(fields[name]) != "null" {
+			id[name] = sha256.Sum256(fields[name])
+		}
+	}
+	return id
+}
+
+// digest is a part of message ids, and must stay the same in later versions.
+func (id identity) digest() string {
+	all := sha256.New()
+	for _, name := range slices.Sorted(maps.Keys(id)) {
+		sum := id[name]
+		all.Write([]byte(name + "\x00"))
+		all.Write(sum[:])
+	}
+	return hex.EncodeToString(all.Sum(nil)[:8])
+}
+
+// within reports whether later has every value of id. A workflow may fill in columns of its own row, such as the receiver's reference.
+func (id identity) within(later identity) bool {
+	for name, sum := range id {
+		if later[name] != sum {
+			return false
+		}
+	}
+	return true
+}
+
+// keyText is the key of a row in a message id and in metadata, as version 0.2.0 writes it.
+func keyText(value any) string {
+	switch value := value.(type) {
+	case instant:
+		if at, err := time.Parse(time.RFC3339Nano, string(value)); err == nil {
+			return at.Local().Format(time.RFC3339Nano)
+		}
+	case []byte:
+		return string(value)
+	case json.RawMessage:
+		return string(value)
+	}
+	return fmt.Sprint(value)
+}
+
+// The faults of rows that may be new messages or repeats.
+var (
+	errChanged = errors.New("the row was changed or replaced while its message was in flight, and its earlier content was sent: " +
+		"retry this message to send the new content too. If such changes are normal, list the columns that identify a row in compare")
+	errMaybeSent = errors.New("a row with this key was sent before the upgrade from version 0.2.0, which does not record the content: " +
+		"retry this message if it is another row, and drop it if it is the same")
+)
+
+// naming is how a row was delivered.
+type naming struct {
+	id, digest string
+	fault      error
+	// short says that id is the short id.
+	short bool
+	// changed says that the table had another row under the key when the message was done. reused says that the engine has refused the short
+	// id, because it belongs to another row.
+	changed, reused bool
+}
+
+// namer chooses the ids of messages.
+type namer struct {
+	path    string
+	log     *slog.Logger
+	history adapter.History
+	forms   func() adapter.Forms
+	// byKey says that the workflow updates its rows, and no columns are known to stay the same. A row that has changed is the same row then.
+	byKey bool
+}
+
+// name returns the naming of a row. before is that of the last delivery of its key, if the key has not been marked since.
+func (n *namer) name(ctx context.Context, r *row, before naming) (naming, error) {
+	named := naming{digest: r.identity.digest()}
+	short := n.path + "@" + message.SourceID(r.key)
+	named.id = short + "-" + named.digest
+	// An earlier master may have begun or finished only a row that was in the table when this one took over.
+	inherited := r.inherited && before.id == ""
+	current := n.forms() >= adapter.RowForms && !n.byKey
+	switch {
+	case before.reused:
+		return named, nil
+	case before.digest == named.digest, n.byKey && before.id != "":
+		before.changed = false
+		return before, nil
+	case before.changed:
+		named.fault = errChanged
+		return named, nil
+	case current && !inherited, n.history.Undelivered(named.id):
+		return named, nil
+	case n.history.Undelivered(short):
+		if inherited {
+			named.id, named.short = short, true
+		}
+		return named, nil
+	}
+	used, err := n.history.Finished(ctx, short)
+	switch {
+	case err != nil:
+		return named, fmt.Errorf("ask the mirror whether the key was used before: %w", err)
+	case used && inherited && current:
+		named.fault = errMaybeSent
+	case used && inherited: // the usual state after a crash of the master
+		n.log.Warn("a row has the key of a finished message; unless the content of that is recorded and differs, the row is marked without being sent",
+			"message-id", short)
+		named.id, named.short = short, true
+	case !used && !current:
+		// If the short id is used, the long one is safe beside older nodes, too: they replay it from the mirror, and only mark the row.
+		named.id, named.short = short, true
+	}
+	return named, nil
+}
