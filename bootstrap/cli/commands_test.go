@@ -44,8 +44,8 @@ type fakeNode struct {
 
 func (n *fakeNode) Starting() string { return "" }
 
-func (n *fakeNode) Status(context.Context, *controlv1.StatusRequest) *controlv1.StatusResponse {
-	return n.status
+func (n *fakeNode) Status(context.Context, *controlv1.StatusRequest) (*controlv1.StatusResponse, error) {
+	return n.status, nil
 }
 
 func (n *fakeNode) Handover(_ context.Context, r *controlv1.HandoverRequest) (*controlv1.HandoverResponse, error) {

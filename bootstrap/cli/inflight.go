@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/control"
 	"github.com/understudy-ha/understudy/bootstrap/node"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
@@ -117,7 +118,7 @@ func inflightSource(list *controlv1.ListInflightResponse) string {
 // inflightState is where a message stands.
 func inflightState(m *controlv1.InflightMessage) string {
 	switch {
-	case m.State != node.MessageReceived:
+	case m.State != control.MessageReceived:
 		return m.State
 	case m.At != "":
 		return "at step " + m.At
@@ -159,7 +160,7 @@ func newInflightShowCommand(dataDir func() (string, error)) *cobra.Command {
 		},
 	}
 	output.add(cmd)
-	cmd.Flags().BoolVar(&whole, "payload", false, fmt.Sprintf("the whole content, not only its first %d bytes", node.ShownBeginning))
+	cmd.Flags().BoolVar(&whole, "payload", false, fmt.Sprintf("the whole content, not only its first %d bytes", control.ShownBeginning))
 	return cmd
 }
 
@@ -224,8 +225,8 @@ func newInflightReleaseCommand(dataDir func() (string, error)) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return eachMessage(cmd, ids, node.ReleaseTimeout+time.Duration(wait)+askTimeout, func(id string) error {
-				r, err := ask(cmd.Context(), dataDir, node.ReleaseTimeout+time.Duration(wait)+askTimeout,
+			return eachMessage(cmd, ids, control.ReleaseTimeout+time.Duration(wait)+askTimeout, func(id string) error {
+				r, err := ask(cmd.Context(), dataDir, control.ReleaseTimeout+time.Duration(wait)+askTimeout,
 					func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.ReleaseInflightResponse, error) {
 						return c.ReleaseInflight(ctx, &controlv1.ReleaseInflightRequest{MessageId: id, WaitNanos: int64(wait), Who: whoAmI()})
 					})
@@ -254,7 +255,7 @@ func heldIDs(dataDir func() (string, error)) func(context.Context) ([]string, er
 		}
 		var ids []string
 		for _, m := range list.Messages {
-			if m.State == node.MessageHeld && m.Activity == "" { // else it has been released, and waits for a worker
+			if m.State == control.MessageHeld && m.Activity == "" { // else it has been released, and waits for a worker
 				ids = append(ids, m.MessageId)
 			}
 		}

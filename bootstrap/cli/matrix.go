@@ -7,6 +7,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/understudy-ha/understudy/bootstrap/control"
 	"github.com/understudy-ha/understudy/bootstrap/node"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
@@ -24,7 +25,7 @@ func hearingOf(s *controlv1.StatusResponse) hearing {
 	// The pings of an Interlok cluster do not say which nodes their sender hears. Elsewhere an empty row is that of a deaf node.
 	silent := strings.HasPrefix(s.GetElection().GetTransport(), interlokTransport)
 	for _, p := range s.GetElection().GetPeers() {
-		if !node.Hears(p, s.PatienceNanos) {
+		if !control.Hears(p, s.PatienceNanos) {
 			h[p.NodeId] = nil // it cannot say what it hears now
 			continue
 		}
@@ -36,7 +37,7 @@ func hearingOf(s *controlv1.StatusResponse) hearing {
 		row := map[string]int64{}
 		for _, heard := range p.Hears {
 			// Whether it heard the other counts at the time when it said so: a node that has just died is not deaf.
-			if node.HeardLately(heard.AgeNanos, s.PatienceNanos) {
+			if control.HeardLately(heard.AgeNanos, s.PatienceNanos) {
 				row[heard.NodeId] = heard.AgeNanos + p.AgeNanos
 			}
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/understudy-ha/understudy/bootstrap/control"
 	"github.com/understudy-ha/understudy/bootstrap/node"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	failoverv1 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
@@ -130,7 +131,7 @@ func printMembers(w io.Writer, s *controlv1.StatusResponse) error {
 		}
 		if p := peers[id]; p != nil {
 			role, heard = peerRole(p), node.Age(p.AgeNanos)+" ago"
-			if !node.Hears(p, s.PatienceNanos) {
+			if !control.Hears(p, s.PatienceNanos) {
 				role = notHeard + role
 			}
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/understudy-ha/understudy/bootstrap/control"
 	"github.com/understudy-ha/understudy/bootstrap/node"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	failoverv1 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
@@ -87,7 +88,7 @@ func unconfirmed(r *controlv1.PauseResponse, patience int64) error {
 }
 
 func lastHeard(heard *failoverv1.HeardAge, patience int64) string {
-	if node.HeardLately(heard.AgeNanos, patience) {
+	if control.HeardLately(heard.AgeNanos, patience) {
 		return "last heard " + node.Age(heard.AgeNanos) + " ago"
 	}
 	return "not heard for " + node.Age(heard.AgeNanos)

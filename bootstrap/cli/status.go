@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/understudy-ha/understudy/bootstrap/control"
 	"github.com/understudy-ha/understudy/bootstrap/node"
 	cachesyncv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
 	clusterv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cluster/v1"
@@ -420,7 +421,7 @@ func peerMirrors(s *controlv1.StatusResponse) map[string]string {
 	mirrors := map[string]string{}
 	for _, p := range s.GetElection().GetPeers() {
 		switch {
-		case !node.Hears(p, s.PatienceNanos):
+		case !control.Hears(p, s.PatienceNanos):
 		case p.Role == failoverv1.Role_ROLE_MASTER && p.NodeId == s.GetMirror().GetMasterId():
 			mirrors[p.NodeId] = "leads" // A mirror on servers has no peers of its own.
 		case p.MirrorInSync:
@@ -442,7 +443,7 @@ func printPeers(w io.Writer, s *controlv1.StatusResponse, verbose bool) {
 		printPeerTable(w, s)
 	}
 	for _, p := range s.GetElection().GetPeers() {
-		if cannotLead(p) && p.Obstacle != "" && node.Hears(p, s.PatienceNanos) {
+		if cannotLead(p) && p.Obstacle != "" && control.Hears(p, s.PatienceNanos) {
 			fmt.Fprintf(w, "%s cannot lead: %s\n", p.NodeId, p.Obstacle)
 		}
 	}
@@ -467,7 +468,7 @@ func printPeerTable(w io.Writer, s *controlv1.StatusResponse) {
 		if p := heard[id]; p != nil {
 			role, ago, priority = peerRole(p), node.Age(p.AgeNanos)+" ago", strconv.Itoa(int(p.Priority))
 			switch {
-			case !node.Hears(p, s.PatienceNanos): // what it was then says nothing about now
+			case !control.Hears(p, s.PatienceNanos): // what it was then says nothing about now
 				role = notHeard + role
 			case p.Replaced:
 				role = "was " + role

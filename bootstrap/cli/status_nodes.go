@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/control"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/bootstrap/node"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
@@ -79,7 +80,7 @@ func ownRow(s *controlv1.StatusResponse, now time.Time) nodeRow {
 // rowRole is the role of another node. That of a silent one is over: another node may lead by now.
 func rowRole(p *failoverv1.PeerStatus, patience int64) string {
 	role := glanceRole(p.Role, p.Witness)
-	if p.Replaced || !p.Witness && !node.HeardLately(p.AgeNanos, patience) {
+	if p.Replaced || !p.Witness && !control.HeardLately(p.AgeNanos, patience) {
 		return "was " + role
 	}
 	return role
@@ -119,7 +120,7 @@ func peerHealth(p *failoverv1.PeerStatus, s *controlv1.StatusResponse) string {
 	switch {
 	case p.Left:
 		return "stopped"
-	case !node.HeardLately(p.AgeNanos, s.PatienceNanos):
+	case !control.HeardLately(p.AgeNanos, s.PatienceNanos):
 		return "NOT HEARD for " + node.Age(p.AgeNanos)
 	case p.Replaced, p.Role == failoverv1.Role_ROLE_MASTER && s.PatienceNanos > 0 && p.AgeNanos > max(s.PatienceNanos/2, 2*s.DelayNanos):
 		return silent + node.Age(p.AgeNanos)

@@ -30,7 +30,7 @@ type answer func(ctx context.Context, ofCluster bool) (proto.Message, error)
 func serveAnswers(mux *http.ServeMux, source HTTPSource, operators *login) (changed func()) {
 	answers := map[string]answer{
 		"/status": func(ctx context.Context, ofCluster bool) (proto.Message, error) {
-			return source.Status(ctx, &controlv1.StatusRequest{OfCluster: ofCluster}), nil
+			return source.Status(ctx, &controlv1.StatusRequest{OfCluster: ofCluster})
 		},
 		"/failed": func(ctx context.Context, ofCluster bool) (proto.Message, error) {
 			return source.ListFailed(ctx, &controlv1.ListFailedRequest{OfMaster: ofCluster, Most: mostFailed})

@@ -26,41 +26,12 @@ const maxSocketPath = 103
 // maxAnswer is for the list of a failed-message store that is full, and for the largest message.
 const maxAnswer = 256 << 20
 
-// Source answers the questions. All methods may be called at any time, from several goroutines. Their errors reach the
-// caller as they are: a Source that wants a code gives them one (google.golang.org/grpc/status).
+// Source runs the commands; package control implements it. All methods are safe for concurrent use. Errors reach the caller unchanged, with
+// their gRPC status code if they have one.
 type Source interface {
-	// Starting says what a node waits for that is not up yet, and is empty when it is: before that only its Status is asked.
+	controlv1.ControlServiceServer
+	// Starting returns what the node is waiting for, or "" when it is up. Until then only Status is called.
 	Starting() string
-	// Status returns soon even if a plugin hangs.
-	Status(ctx context.Context, request *controlv1.StatusRequest) *controlv1.StatusResponse
-	// Handover takes as long as finishing what is under way does. ctx ends when the caller has gone.
-	Handover(ctx context.Context, request *controlv1.HandoverRequest) (*controlv1.HandoverResponse, error)
-	Pause(ctx context.Context, request *controlv1.PauseRequest) (*controlv1.PauseResponse, error)
-	ChangeMembers(ctx context.Context, request *controlv1.ChangeMembersRequest) (*controlv1.ChangeMembersResponse, error)
-	// RestartPlugin takes as long as a plugin's start and its end do, and goes on when the caller has gone.
-	RestartPlugin(ctx context.Context, request *controlv1.RestartPluginRequest) (*controlv1.RestartPluginResponse, error)
-	// Aspects asks nobody else.
-	Aspects(ctx context.Context, request *controlv1.AspectsRequest) (*controlv1.AspectsResponse, error)
-	Engine
-}
-
-// Engine answers the questions about an adapter. A node that has none refuses them.
-type Engine interface {
-	ListFailed(ctx context.Context, request *controlv1.ListFailedRequest) (*controlv1.ListFailedResponse, error)
-	ShowFailed(ctx context.Context, request *controlv1.ShowFailedRequest) (*controlv1.ShowFailedResponse, error)
-	// RetryFailed waits for the end of the message, as long as the request says.
-	RetryFailed(ctx context.Context, request *controlv1.RetryFailedRequest) (*controlv1.RetryFailedResponse, error)
-	DropFailed(ctx context.Context, request *controlv1.DropFailedRequest) (*controlv1.DropFailedResponse, error)
-	// ListInflight and ShowInflight are answered by every node that has an adapter, out of its mirror where it does not work.
-	ListInflight(ctx context.Context, request *controlv1.ListInflightRequest) (*controlv1.ListInflightResponse, error)
-	ShowInflight(ctx context.Context, request *controlv1.ShowInflightRequest) (*controlv1.ShowInflightResponse, error)
-	// ReleaseInflight waits for a worker, and for the end of the message as long as the request says.
-	ReleaseInflight(ctx context.Context, request *controlv1.ReleaseInflightRequest) (*controlv1.ReleaseInflightResponse, error)
-	// DropInflight waits for the worker that has the message as long as the request says.
-	DropInflight(ctx context.Context, request *controlv1.DropInflightRequest) (*controlv1.DropInflightResponse, error)
-	// ControlWorkflows and Reload take as long as finishing what is under way does, and go on when the caller has gone.
-	ControlWorkflows(ctx context.Context, request *controlv1.ControlWorkflowsRequest) (*controlv1.ControlWorkflowsResponse, error)
-	Reload(ctx context.Context, request *controlv1.ReloadRequest) (*controlv1.ReloadResponse, error)
 }
 
 // Control is a control socket that is being served.
@@ -95,7 +66,7 @@ func Listen(path string, source Source) (*Control, error) {
 		return nil, errors.Join(fmt.Errorf("control socket: %w", err), listener.Close())
 	}
 	c := &Control{server: grpc.NewServer(grpc.UnaryInterceptor(whenUp(source))), path: path, served: make(chan error, 1)}
-	controlv1.RegisterControlServiceServer(c.server, service{Source: source})
+	controlv1.RegisterControlServiceServer(c.server, source)
 	go func() { c.served <- c.server.Serve(listener) }()
 	return c, nil
 }
@@ -117,16 +88,6 @@ func (c *Control) Close() error {
 		return err
 	}
 	return nil
-}
-
-// service is a Source as the generated code wants it. A question that Source does not know does not compile.
-type service struct {
-	controlv1.UnsafeControlServiceServer
-	Source
-}
-
-func (s service) Status(ctx context.Context, request *controlv1.StatusRequest) (*controlv1.StatusResponse, error) {
-	return s.Source.Status(ctx, request), nil
 }
 
 // whyAbsent says why nobody could be reached at path, and what to do.

@@ -26,8 +26,8 @@ type source struct {
 
 func (s source) Starting() string { return s.starting }
 
-func (source) Status(context.Context, *controlv1.StatusRequest) *controlv1.StatusResponse {
-	return &controlv1.StatusResponse{NodeId: "a"}
+func (source) Status(context.Context, *controlv1.StatusRequest) (*controlv1.StatusResponse, error) {
+	return &controlv1.StatusResponse{NodeId: "a"}, nil
 }
 
 func (source) Handover(_ context.Context, r *controlv1.HandoverRequest) (*controlv1.HandoverResponse, error) {

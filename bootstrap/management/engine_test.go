@@ -13,7 +13,9 @@ import (
 )
 
 // engine is the part of a source that is about an adapter.
-type engine struct{}
+type engine struct {
+	controlv1.UnsafeControlServiceServer
+}
 
 func (engine) ListFailed(context.Context, *controlv1.ListFailedRequest) (*controlv1.ListFailedResponse, error) {
 	return &controlv1.ListFailedResponse{NodeId: "a"}, nil

@@ -22,11 +22,11 @@ const quotingError = `POST http://shop/Smith: dial tcp 10.0.0.7:80: connect: con
 
 func (quoting) Probe() Probe { return Probe{Active: true} }
 
-func (quoting) Status(context.Context, *controlv1.StatusRequest) *controlv1.StatusResponse {
+func (quoting) Status(context.Context, *controlv1.StatusRequest) (*controlv1.StatusResponse, error) {
 	workflows := func() []*controlv1.WorkflowStatus {
 		return []*controlv1.WorkflowStatus{{LastError: "producer: " + quotingError}}
 	}
-	return &controlv1.StatusResponse{Workflows: workflows(), Others: []*controlv1.NodeStatus{{}, {Status: &controlv1.StatusResponse{Workflows: workflows()}}}}
+	return &controlv1.StatusResponse{Workflows: workflows(), Others: []*controlv1.NodeStatus{{}, {Status: &controlv1.StatusResponse{Workflows: workflows()}}}}, nil
 }
 
 func (quoting) ListFailed(context.Context, *controlv1.ListFailedRequest) (*controlv1.ListFailedResponse, error) {

@@ -30,9 +30,9 @@ type probed struct {
 
 func (p *probed) Probe() management.Probe { return p.probe }
 
-func (p *probed) Status(_ context.Context, r *controlv1.StatusRequest) *controlv1.StatusResponse {
+func (p *probed) Status(_ context.Context, r *controlv1.StatusRequest) (*controlv1.StatusResponse, error) {
 	p.note("status", 0, r.OfCluster)
-	return &controlv1.StatusResponse{NodeId: p.probe.Node}
+	return &controlv1.StatusResponse{NodeId: p.probe.Node}, nil
 }
 
 func (p *probed) ListFailed(_ context.Context, r *controlv1.ListFailedRequest) (*controlv1.ListFailedResponse, error) {

@@ -8,7 +8,7 @@ import (
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
-// Aspects implements management.Source.
+// Aspects implements control.Node.
 func (r *runner) Aspects(context.Context, *controlv1.AspectsRequest) (*controlv1.AspectsResponse, error) {
 	out := &controlv1.AspectsResponse{WeaveFile: r.setup.weaveFile(), Aspects: r.setup.weave.Aspects()}
 	out.Included, out.Excluded = r.setup.weave.Narrowed()
@@ -37,7 +37,7 @@ func (r *runner) components() []adapter.Component {
 		id := programID(program)
 		return []adapter.Component{{Kind: profiler.KindAdapter, ID: id, Type: "adapter", Path: id}}
 	}
-	if cfg := r.adapterConfig(); cfg != nil {
+	if cfg := r.engine.Config(); cfg != nil {
 		return cfg.Components()
 	}
 	return nil

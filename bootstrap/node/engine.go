@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,7 +18,9 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
+	"github.com/understudy-ha/understudy/bootstrap/control"
 	"github.com/understudy-ha/understudy/bootstrap/host"
+	"github.com/understudy-ha/understudy/profiler"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
@@ -26,6 +29,12 @@ const failedFolder = "failed"
 
 // engine is the adapter of the current mastership, and what is kept from one mastership to the next.
 type engine struct {
+	setup  *setup
+	nodeID string
+	log    *slog.Logger
+	// host returns the host, which exists before the first adapter is built.
+	host func() *host.Node
+
 	adapter atomic.Pointer[adapter.Adapter]
 	// first is the factory that adapter was built with; nil before.
 	first atomic.Pointer[components.Factory]
@@ -46,57 +55,57 @@ type engine struct {
 	comparisonFault atomic.Pointer[string]
 }
 
-// errNoAdapter is the answer of a node whose workload is a program, or that is a witness.
-var errNoAdapter = status.Error(codes.FailedPrecondition, "this node has no adapter, so neither workflows nor messages")
-
-// adapterConfig returns the adapter file as it was read last; nil if the node has no adapter.
-func (r *runner) adapterConfig() *adapter.Config {
-	if cfg := r.engine.config.Load(); cfg != nil {
+// Config returns the adapter file as it was read last; nil if the node has no adapter.
+func (e *engine) Config() *adapter.Config {
+	if cfg := e.config.Load(); cfg != nil {
 		return cfg
 	}
-	return r.setup.adapter
+	return e.setup.adapter
 }
 
-// failedStore returns the store of this node, which is opened once.
-func (r *runner) failedStore() (*failedstore.Store, error) {
-	cfg := r.adapterConfig()
+// Adapter implements control.Engine.
+func (e *engine) Adapter() *adapter.Adapter { return e.adapter.Load() }
+
+// FailedStore returns the store of this node, which is opened once.
+func (e *engine) FailedStore() (*failedstore.Store, error) {
+	cfg := e.Config()
 	if cfg == nil {
-		return nil, errNoAdapter
+		return nil, control.ErrNoAdapter
 	}
-	r.engine.mu.Lock()
-	defer r.engine.mu.Unlock()
-	limits := failedstore.Limits{MaxMessages: cfg.Failed.MaxMessages, MaxBytes: r.setup.failedBytes(cfg.Failed)}
-	if r.engine.failed != nil {
-		r.engine.failed.SetLimits(limits)
-		return r.engine.failed, nil
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	limits := failedstore.Limits{MaxMessages: cfg.Failed.MaxMessages, MaxBytes: e.setup.failedBytes(cfg.Failed)}
+	if e.failed != nil {
+		e.failed.SetLimits(limits)
+		return e.failed, nil
 	}
-	store, err := failedstore.Open(filepath.Join(r.setup.cfg.DataDir, failedFolder), limits)
-	r.engine.failed = store
+	store, err := failedstore.Open(filepath.Join(e.setup.cfg.DataDir, failedFolder), limits)
+	e.failed = store
 	return store, err
 }
 
 // buildAdapter makes the adapter of one mastership, with components of its own.
-func (r *runner) buildAdapter() (host.Workload, error) {
-	r.engine.changing.Lock()
-	defer r.engine.changing.Unlock()
-	cfg := r.adapterConfig()
-	store, err := r.failedStore()
+func (e *engine) buildAdapter(weaver *profiler.Weaver) (host.Workload, error) {
+	e.changing.Lock()
+	defer e.changing.Unlock()
+	cfg := e.Config()
+	store, err := e.FailedStore()
 	if err != nil {
 		return nil, err
 	}
-	factory, err := r.setup.factory(cfg, r.log, nil)
+	factory, err := e.setup.factory(cfg, e.log, nil)
 	if err != nil {
 		return nil, err
 	}
-	options := adapter.Options{Failed: store, RemoveFinished: r.removeFinished, Memory: r.setup.budget, MaxMirrored: r.setup.maxMirrored()}
-	a, err := adapter.New(cfg, r.node.Load().Guard(factory), r.weaver, r.log, options)
+	options := adapter.Options{Failed: store, RemoveFinished: e.removeFinished, Memory: e.setup.budget, MaxMirrored: e.setup.maxMirrored()}
+	a, err := adapter.New(cfg, e.host().Guard(factory), weaver, e.log, options)
 	if err != nil {
 		return nil, errors.Join(err, factory.Close(context.Background()))
 	}
 	w := &workload{Adapter: a, factory: factory}
-	r.engine.first.Store(factory)
-	r.engine.workload = w
-	r.engine.adapter.Store(a)
+	e.first.Store(factory)
+	e.workload = w
+	e.adapter.Store(a)
 	return w, nil
 }
 
@@ -156,24 +165,24 @@ func (w *workload) changeOver(ctx context.Context, cfg *adapter.Config, fresh *c
 	return change, faults, err
 }
 
-// Reload implements management.Engine. If something is wrong with the file that is the error, and nothing is changed.
-func (r *runner) Reload(ctx context.Context, request *controlv1.ReloadRequest) (*controlv1.ReloadResponse, error) {
-	old := r.adapterConfig()
+// Reload implements control.Engine. If something is wrong with the file that is the error, and nothing is changed.
+func (e *engine) Reload(ctx context.Context, request *controlv1.ReloadRequest) (*controlv1.ReloadResponse, error) {
+	old := e.Config()
 	if old == nil {
-		return nil, errNoAdapter
+		return nil, control.ErrNoAdapter
 	}
-	r.engine.changing.Lock()
-	defer r.engine.changing.Unlock()
-	w := r.engine.workload
+	e.changing.Lock()
+	defer e.changing.Unlock()
+	w := e.workload
 	var before *components.Factory
 	if w != nil {
 		before = w.current()
 	}
-	cfg, fresh, err := r.readAdapter(ctx, old.File, before)
+	cfg, fresh, err := e.readAdapter(ctx, old.File, before)
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, "nothing was changed:\n"+err.Error())
 	}
-	if err := r.surveyReload(request.DryRun, old, cfg, fresh); err != nil { //nolint:contextcheck // what it builds ends with the factory
+	if err := e.surveyReload(request.DryRun, old, cfg, fresh); err != nil { //nolint:contextcheck // what it builds ends with the factory
 		return nil, status.Error(codes.FailedPrecondition, "nothing was changed:\n"+errors.Join(err, fresh.Close(ctx)).Error())
 	}
 	if request.DryRun || w == nil { // it is not built otherwise now
@@ -185,31 +194,31 @@ func (r *runner) Reload(ctx context.Context, request *controlv1.ReloadRequest) (
 			change = w.Compare(cfg, fresh)
 		}
 		if !request.DryRun {
-			r.useConfig(cfg)
+			e.useConfig(cfg)
 		}
 		return reloadProto(change, cfg, nil), fresh.Close(ctx)
 	}
 	// What has begun goes on when the caller has gone.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ReloadTimeout(len(w.Status().Workflows), r.setup.cfg.StopTimeout))
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ReloadTimeout(len(w.Status().Workflows), e.setup.cfg.StopTimeout))
 	defer cancel()
-	change, faults, err := w.changeOver(ctx, cfg, fresh, r.node.Load().Guard)
+	change, faults, err := w.changeOver(ctx, cfg, fresh, e.host().Guard)
 	if err != nil && !errors.Is(err, adapter.ErrStopping) { // the next mastership's is built by the new file
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
-	r.useConfig(cfg)
-	if _, err := r.failedStore(); err != nil { // it has new limits now
+	e.useConfig(cfg)
+	if _, err := e.FailedStore(); err != nil { // it has new limits now
 		faults = append(faults, err)
 	}
-	r.log.Warn("the adapter file was reloaded", "changed", change.Changed, "added", change.Added, "removed", change.Removed,
+	e.log.Warn("the adapter file was reloaded", "changed", change.Changed, "added", change.Added, "removed", change.Removed,
 		"digest", cfg.Digest, "faults", errors.Join(faults...))
 	return reloadProto(change, cfg, faults), nil
 }
 
 // surveyReload looks at what the new file needs on this machine. As at a start a standby only warns: it may get its folders later, and
 // the ports may be those of the master.
-func (r *runner) surveyReload(dryRun bool, old, cfg *adapter.Config, fresh *components.Factory) error {
+func (e *engine) surveyReload(dryRun bool, old, cfg *adapter.Config, fresh *components.Factory) error {
 	switch {
-	case r.node.Load().Status().Phase == host.PhaseRunning:
+	case e.host().Status().Phase == host.PhaseRunning:
 		return errors.Join(fresh.SurveyReload(old, cfg)...)
 	case dryRun:
 		return nil
@@ -217,16 +226,16 @@ func (r *runner) surveyReload(dryRun bool, old, cfg *adapter.Config, fresh *comp
 	faults, warnings := fresh.Survey(cfg.Specs)
 	missing := texts(faults)
 	for _, warning := range slices.Concat(missing, texts(warnings)) {
-		r.log.Warn(warning)
+		e.log.Warn(warning)
 	}
-	r.engine.missing.Store(&missing)
+	e.missing.Store(&missing)
 	return nil
 }
 
 // useConfig makes another file the one that counts, and says so to the others.
-func (r *runner) useConfig(cfg *adapter.Config) {
-	r.engine.config.Store(cfg)
-	r.node.Load().Reloaded(cfg.Digest)
+func (e *engine) useConfig(cfg *adapter.Config) {
+	e.config.Store(cfg)
+	e.host().Reloaded(cfg.Digest)
 }
 
 // ReloadTimeout is what all workflows together may take to be stopped, and what is new to be started.
@@ -235,12 +244,12 @@ func ReloadTimeout(workflows int, stop time.Duration) time.Duration {
 }
 
 // readAdapter reads and checks an adapter file, and makes a factory for it. before is the factory in use, nil if there is none.
-func (r *runner) readAdapter(ctx context.Context, file string, before *components.Factory) (*adapter.Config, *components.Factory, error) {
+func (e *engine) readAdapter(ctx context.Context, file string, before *components.Factory) (*adapter.Config, *components.Factory, error) {
 	cfg, err := adapter.Load(file)
 	if cfg == nil {
 		return nil, nil, err
 	}
-	factory, broken := r.setup.factory(cfg, r.log, before)
+	factory, broken := e.setup.factory(cfg, e.log, before)
 	if err = errors.Join(err, broken, adapter.Check(cfg, factory)); err != nil {
 		return nil, nil, errors.Join(err, factory.Close(ctx))
 	}
@@ -252,21 +261,21 @@ func reloadProto(change adapter.Change, cfg *adapter.Config, faults []error) *co
 		Unchanged: change.Unchanged, Changed: change.Changed, Added: change.Added, Removed: change.Removed, Digest: cfg.Digest,
 	}
 	for _, err := range faults {
-		out.Faults = append(out.Faults, text(err.Error()))
+		out.Faults = append(out.Faults, control.Text(err.Error()))
 	}
 	return out
 }
 
 // reloadAt reloads the adapter file at each hangup, until stop is called.
-func (r *runner) reloadAt(ctx context.Context, hangups <-chan os.Signal) (stop func()) {
+func (e *engine) reloadAt(ctx context.Context, hangups <-chan os.Signal) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		for {
 			select {
 			case <-hangups:
-				if _, err := r.Reload(ctx, &controlv1.ReloadRequest{}); err != nil {
-					r.log.Error("the adapter file was not reloaded", "error", status.Convert(err).Message())
+				if _, err := e.Reload(ctx, &controlv1.ReloadRequest{}); err != nil {
+					e.log.Error("the adapter file was not reloaded", "error", status.Convert(err).Message())
 				}
 			case <-ctx.Done():
 				return

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/understudy-ha/understudy/bootstrap/control"
 	cachesyncv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
 	clusterv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cluster/v1"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
@@ -33,7 +34,7 @@ func completeMirror(s *controlv1.StatusResponse) {
 	}
 	for _, p := range m.Peers {
 		if h := heard[p.NodeId]; h != nil {
-			p.Acknowledged, p.InSync = h.Mirror, h.MirrorInSync && Hears(h, s.PatienceNanos)
+			p.Acknowledged, p.InSync = h.Mirror, h.MirrorInSync && control.Hears(h, s.PatienceNanos)
 			p.LagEntries, _ = entriesBehind(master, h.Mirror)
 		}
 	}
@@ -60,7 +61,7 @@ func lostMirrors(s *controlv1.StatusResponse) (warnings []string) {
 	var lost []string
 	for _, p := range s.GetElection().GetPeers() {
 		found := slices.ContainsFunc(m.Peers, func(known *cachesyncv1.PeerStatus) bool { return known.NodeId == p.NodeId })
-		if !found && !p.Witness && !p.Observer && Hears(p, s.PatienceNanos) {
+		if !found && !p.Witness && !p.Observer && control.Hears(p, s.PatienceNanos) {
 			lost = append(lost, p.NodeId)
 		}
 	}

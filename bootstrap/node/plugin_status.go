@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/understudy-ha/understudy/bootstrap/control"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
@@ -42,7 +43,7 @@ func (p *pluginProcess) status() *controlv1.PluginStatus {
 		out.RssBytes, out.Services, out.Replaced = s.Running.ResidentBytes(), s.Running.Services(), s.Running.Replaced()
 	}
 	if s.LastError != nil {
-		out.LastError = text(s.LastError.Error()) // with what it wrote last
+		out.LastError = control.Text(s.LastError.Error()) // with what it wrote last
 	}
 	return out
 }
@@ -78,7 +79,7 @@ func (p *pluginProcess) checkResponse(ctx context.Context, node *host.Node, out 
 	out.State, out.StateNanos = PluginSilent, min(out.StateNanos, int64(time.Since(first)))
 }
 
-// RestartPlugin implements management.Source.
+// RestartPlugin implements control.Node.
 func (r *runner) RestartPlugin(ctx context.Context, request *controlv1.RestartPluginRequest) (*controlv1.RestartPluginResponse, error) {
 	i := slices.IndexFunc(r.plugins.list, func(p *pluginProcess) bool { return p.name == request.Name })
 	if i < 0 {

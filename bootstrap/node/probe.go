@@ -18,7 +18,7 @@ func (r *runner) listenHTTP() (closer func() error, err error) {
 	if options.Listen == "" {
 		return func() error { return nil }, nil
 	}
-	h, err := management.ListenHTTP(options, r, r.log)
+	h, err := management.ListenHTTP(options, r.commands, r.log)
 	if err != nil {
 		return nil, err
 	}
@@ -29,7 +29,7 @@ func (r *runner) listenHTTP() (closer func() error, err error) {
 	return h.Close, nil
 }
 
-// Probe implements management.HTTPSource.
+// Probe implements control.Node.
 func (r *runner) Probe() management.Probe { return probe(r.nodeStatus(), !r.gated) }
 
 // nodeStatus is what the node knows of itself. That an observer never leads only its election knows, and its properties.

@@ -1,8 +1,8 @@
 // Package node puts one node together from its configuration, and runs it: plugins, the host with its gate, the workload behind that, the log,
-// and the control socket, on which it answers the subcommands of package cli.
+// and the control socket, on which package control serves the subcommands of package cli.
 //
-// configure.go reads and checks all that users have written, run.go starts and ends the parts in their order, and control.go and the files
-// named after a subcommand answer that.
+// configure.go reads and checks all that users have written, run.go starts and ends the parts in their order, engine.go builds and reloads
+// the adapter, and status.go collects the status.
 package node
 
 import (
@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/config"
+	"github.com/understudy-ha/understudy/bootstrap/control"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/bootstrap/management"
 	"github.com/understudy-ha/understudy/failover"
@@ -73,6 +74,8 @@ func Run(ctx context.Context, options Options) (err error) {
 		r.log.Warn(warning)
 	}
 	s.limitMemory(r.log)
+	r.engine = &engine{setup: s, nodeID: nodeID, log: r.log, host: r.Host}
+	r.commands = control.New(nodeID, s.cfg, r, r.engine, r.log)
 	r.engine.missing.Store(&s.missing)
 	return s.secrets.Error(r.run(ctx, dir))
 }
@@ -96,8 +99,16 @@ type runner struct {
 	// node is nil until the plugins have been introduced.
 	node atomic.Pointer[host.Node]
 	// engine is the adapter of this mastership, and the store of failed messages.
-	engine engine
+	engine *engine
+	// commands runs the commands of operators and of other nodes.
+	commands *control.Service
 }
+
+// Host implements control.Node.
+func (r *runner) Host() *host.Node { return r.node.Load() }
+
+// HasElection implements control.Node.
+func (r *runner) HasElection() bool { return r.gated }
 
 // attrs returns the attributes that each line of the log has.
 func (r *runner) attrs() []slog.Attr {
@@ -121,11 +132,11 @@ func (r *runner) run(ctx context.Context, dir *DataDir) (err error) {
 	defer signal.Stop(hangups)
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 
-	control, err := management.Listen(dir.socket(), r)
+	socket, err := management.Listen(dir.socket(), r.commands)
 	if err != nil {
 		return err
 	}
-	closeControl := sync.OnceValue(control.Close)
+	closeControl := sync.OnceValue(socket.Close)
 	defer func() { err = errors.Join(err, closeControl()) }()
 	premain := r.premain()
 	var growing sync.WaitGroup
@@ -163,7 +174,7 @@ func (r *runner) run(ctx context.Context, dir *DataDir) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, closeHTTP()) }()
-	defer r.reloadAt(ctx, hangups)()
+	defer r.engine.reloadAt(ctx, hangups)()
 	supervised, over := context.WithCancel(ctx)
 	defer notifySystemd(supervised, func() { node.Role() }, r.log)()
 	defer over()
@@ -227,7 +238,7 @@ func (r *runner) live(ctx context.Context, node *host.Node) error {
 	defer giveUp(nil)
 	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	wait := r.plugins.watch(watching, func(err error) { giveUp(pluginGivenUp{err}) })
-	endComparing := r.compareFailed(watching)
+	endComparing := r.engine.compareFailed(watching)
 	err := node.Run(ctx)
 	endComparing()
 	cancel()
@@ -266,7 +277,7 @@ func (r *runner) newNode(reports Takeovers) *host.Node {
 				r.log.Warn("a takeover report could not be written", "error", err)
 			}
 		},
-		Answer: r.serveNode, Log: r.log, Clock: boottime.Now, Now: time.Now,
+		Answer: r.commands.ServeNode, Log: r.log, Clock: boottime.Now, Now: time.Now,
 	}
 	if id := opt.Workload.ID; id != "" {
 		opt.Election.Hook, opt.Workload.Hook = profiler.Apart(r.weaver.Lifecycle(profiler.KindAdapter, id, "adapter"))
@@ -359,5 +370,5 @@ func (r *runner) build() (host.Workload, error) {
 	if program, ok := r.setup.programConfig(); ok {
 		return r.buildProgram(program)
 	}
-	return r.buildAdapter()
+	return r.engine.buildAdapter(r.weaver)
 }

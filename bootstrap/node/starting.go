@@ -57,7 +57,7 @@ func (s *startup) text() string {
 	return fmt.Sprintf("it waits for the plugins %s to %s", strings.Join(s.plugins, ", "), s.step)
 }
 
-// Starting implements management.Source.
+// Starting implements control.Node.
 func (r *runner) Starting() string { return r.startup.text() }
 
 // startingStatus is the status of a node that is not up yet.

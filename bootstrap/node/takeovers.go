@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/control"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/internal/durable"
 )
@@ -22,7 +23,7 @@ import (
 // takeoversFolder is where the reports of changes of role are kept, in the data folder; keptTakeovers is how many.
 const (
 	takeoversFolder = "takeovers"
-	keptTakeovers   = 200
+	keptTakeovers   = control.KeptTakeovers
 	// maxTakeoverFile is far above any report.
 	maxTakeoverFile = 1 << 20
 )
@@ -135,4 +136,10 @@ func readTakeover(path string) (c host.Change, err error) {
 		return c, errors.New("is not a takeover report")
 	}
 	return c, nil
+}
+
+// RoleChanges implements control.Node.
+func (r *runner) RoleChanges(most int) ([]host.Change, error) {
+	changes, _, err := TakeoversOf(r.setup.cfg.DataDir).newest(most)
+	return changes, err
 }

@@ -213,7 +213,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/cli"},
 		ours: []string{
-			"bootstrap/node", "bootstrap/config", "bootstrap/management", "bootstrap/scaffold", "bootstrap/components/pipelinetest", "bootstrap/supervisor",
+			"bootstrap/node", "bootstrap/config", "bootstrap/control", "bootstrap/management", "bootstrap/scaffold", "bootstrap/components/pipelinetest", "bootstrap/supervisor",
 			"bootstrap/adapter", "bootstrap/host", "failover", "plugins/contract/...", "proto/gen/...", "internal/kubeapi", "internal/property",
 		},
 		anyThird: true,
@@ -223,7 +223,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/node"},
 		ours: []string{
-			"bootstrap/config", "bootstrap/host", "bootstrap/loader", "bootstrap/management", "bootstrap/adapter", "bootstrap/supervisor",
+			"bootstrap/config", "bootstrap/control", "bootstrap/host", "bootstrap/loader", "bootstrap/management", "bootstrap/adapter", "bootstrap/supervisor",
 			"bootstrap/budget", "bootstrap/components/...", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
 			"proto/gen/...", "internal/boottime", "internal/durable", "internal/property",
 		},
@@ -242,6 +242,15 @@ var importRules = []importRule{
 		ours:     []string{"bootstrap/config/...", "profiler", "internal/property", "internal/textfile"},
 		third:    []string{"github.com/magiconair/properties", "github.com/google/uuid", "gopkg.in/yaml.v3", "github.com/agnivade/levenshtein"},
 		why:      "reading the configuration starts nothing and needs nobody",
+	},
+	{
+		packages: []string{"bootstrap/control"},
+		ours: []string{
+			"bootstrap/adapter", "bootstrap/components/failedstore", "bootstrap/config", "bootstrap/host", "bootstrap/management", "plugins/contract",
+			"proto/gen/...",
+		},
+		third: []string{"google.golang.org/...", "golang.org/x/sync/errgroup"},
+		why:   "the commands reach the node through interfaces of their own",
 	},
 	{
 		packages: []string{"bootstrap/gate"},

@@ -1,4 +1,4 @@
-package node
+package control
 
 import (
 	"context"
@@ -9,14 +9,14 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/profiler"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
-func workflowProto(w adapter.WorkflowStatus) *controlv1.WorkflowStatus {
+// WorkflowProto converts the status of a workflow to its protobuf message.
+func WorkflowProto(w adapter.WorkflowStatus) *controlv1.WorkflowStatus {
 	out := &controlv1.WorkflowStatus{
 		Id: w.ID, Channel: w.Channel, State: w.State.String(), Received: w.Received, Produced: w.Produced, Failed: w.Failed,
-		Duplicates: w.Duplicates, InFlight: w.InFlight, Held: w.Held, LastError: text(w.LastError), Stored: w.Stored, Restarts: w.Restarts,
+		Duplicates: w.Duplicates, InFlight: w.InFlight, Held: w.Held, LastError: Text(w.LastError), Stored: w.Stored, Restarts: w.Restarts,
 		LastHour: w.LastHour,
 	}
 	a := w.Account
@@ -25,7 +25,7 @@ func workflowProto(w adapter.WorkflowStatus) *controlv1.WorkflowStatus {
 		OnError: a.OnError, Stored: a.Stored, Dropped: a.Dropped, Returned: a.Returned, InFlight: a.InFlight,
 	}
 	if u := w.Unconnected; u != nil {
-		out.Unconnected = &controlv1.Unconnected{Step: text(u.Step), SinceUnixNano: u.Since.UnixNano(), Error: text(u.Error)}
+		out.Unconnected = &controlv1.Unconnected{Step: Text(u.Step), SinceUnixNano: u.Since.UnixNano(), Error: Text(u.Error)}
 	}
 	if !w.Ended.IsZero() {
 		out.EndedUnixNano = w.Ended.UnixNano()
@@ -39,33 +39,23 @@ func workflowProto(w adapter.WorkflowStatus) *controlv1.WorkflowStatus {
 	return out
 }
 
-func stepTotals(components []profiler.StepTotals) []*controlv1.StepTotals {
-	var out []*controlv1.StepTotals
-	for _, c := range components {
-		totals := &controlv1.StepTotals{
-			StepName: text(c.StepName), StepInstanceId: text(c.StepInstanceID), WorkflowId: text(c.WorkflowID), StepType: c.StepType.String(),
-			Count: c.Count, Failed: c.Failed, TotalNanos: int64(c.Took), RecentAverageNanos: int64(c.RecentAverage),
-		}
-		for _, b := range c.Buckets {
-			totals.Buckets = append(totals.Buckets, &controlv1.StepBucket{MostNanos: int64(b.Most), Count: b.Count})
-		}
-		out = append(out, totals)
-	}
-	return out
+// ControlWorkflows implements management.Source.
+func (s *Service) ControlWorkflows(ctx context.Context, request *controlv1.ControlWorkflowsRequest) (*controlv1.ControlWorkflowsResponse, error) {
+	return runOnMaster(ctx, s, workflowCommand(request), request, s.controlWorkflows)
 }
 
 // controlWorkflows starts or stops workflows, if this node is the master.
-func (r *runner) controlWorkflows(ctx context.Context, request *controlv1.ControlWorkflowsRequest) (*controlv1.ControlWorkflowsResponse, error) {
-	a, err := r.workingAdapter()
+func (s *Service) controlWorkflows(ctx context.Context, request *controlv1.ControlWorkflowsRequest) (*controlv1.ControlWorkflowsResponse, error) {
+	a, err := s.workingAdapter()
 	if err != nil {
 		return nil, err
 	}
-	r.noteOrder(request.Who, workflowCommand(request))
-	timeout := r.setup.cfg.StopTimeout
+	s.logCommand(request.Who, workflowCommand(request))
+	timeout := s.cfg.StopTimeout
 	if request.TimeoutNanos > 0 {
 		timeout = time.Duration(request.TimeoutNanos)
 	}
-	// What has begun goes on when the caller has gone.
+	// The change continues if the caller disconnects.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 	change := a.StartWorkflows
@@ -83,7 +73,7 @@ func (r *runner) controlWorkflows(ctx context.Context, request *controlv1.Contro
 	}
 	out := &controlv1.ControlWorkflowsResponse{}
 	for _, w := range list {
-		out.Workflows = append(out.Workflows, workflowProto(w))
+		out.Workflows = append(out.Workflows, WorkflowProto(w))
 	}
 	return out, nil
 }
@@ -91,7 +81,7 @@ func (r *runner) controlWorkflows(ctx context.Context, request *controlv1.Contro
 // workflowCommand is the command line that does the same.
 func workflowCommand(request *controlv1.ControlWorkflowsRequest) string {
 	if request.Stop {
-		return "workflow stop " + shellWord(request.Id)
+		return "workflow stop " + ShellWord(request.Id)
 	}
-	return "workflow start " + shellWord(request.Id)
+	return "workflow start " + ShellWord(request.Id)
 }

@@ -31,35 +31,6 @@ func (soundMirror) Status(ctx context.Context) (contract.MirrorStatus, error) {
 	return contract.MirrorStatus{Entries: 3}, ctx.Err()
 }
 
-// toldElection has told the other node of a pause, and hears that it knows after a while.
-type toldElection struct {
-	contract.Failover
-	from time.Time
-}
-
-func (e toldElection) Status(context.Context) (contract.ElectionStatus, error) {
-	if time.Now().Before(e.from) {
-		return contract.ElectionStatus{Paused: true, Unconfirmed: []contract.HeardAge{{NodeID: "b"}}}, nil
-	}
-	return contract.ElectionStatus{Paused: true}, nil
-}
-
-// Who pauses the cluster waits for the confirmation of all, but not for one that is not heard.
-func TestPauseIsConfirmed(t *testing.T) {
-	for after, want := range map[time.Duration]int{0: 0, 300 * time.Millisecond: 0, time.Hour: 1} {
-		synctest.Test(t, func(t *testing.T) {
-			began := time.Now()
-			s, err := waitUntilConfirmed(t.Context(), toldElection{from: began.Add(after)}, time.Second)
-			if err != nil || !s.Paused || len(s.Unconfirmed) != want {
-				t.Errorf("confirmed after %v: %+v, %v", after, s, err)
-			}
-			if took, most := time.Since(began), min(after, 2*time.Second); took != most {
-				t.Errorf("confirmed after %v: it has waited %v, want %v", after, took, most)
-			}
-		})
-	}
-}
-
 // A plugin that hangs is the only one that is blamed for it.
 func TestStatusWhileOnePluginHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -83,9 +54,10 @@ func TestStatusWhileOnePluginHangs(t *testing.T) {
 func TestStatusOfWhatWasMissing(t *testing.T) {
 	r := &runner{setup: &setup{cfg: &config.Config{}}, plugins: &plugins{}, weaver: &profiler.Weaver{}, log: slog.New(slog.DiscardHandler)}
 	r.node.Store(host.New(host.Options{Log: r.log, Clock: func() time.Duration { return 0 }}))
+	r.engine = &engine{setup: r.setup}
 	r.startup.end()
 	r.engine.missing.Store(&[]string{"adapter.yaml:8: no folder"})
-	if w := r.Status(t.Context(), &controlv1.StatusRequest{}).Warnings; !slices.Contains(w, "when the adapter file was read: adapter.yaml:8: no folder") {
+	if w := r.OwnStatus(t.Context()).Warnings; !slices.Contains(w, "when the adapter file was read: adapter.yaml:8: no folder") {
 		t.Errorf("%q", w)
 	}
 }

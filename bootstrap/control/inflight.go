@@ -1,4 +1,4 @@
-package node
+package control
 
 import (
 	"cmp"
@@ -39,10 +39,13 @@ const ShownBeginning = 4 << 10
 // mirrorListTimeout is how long the master waits for the list of its mirror before it answers without that.
 const mirrorListTimeout = 10 * time.Second
 
-// ReleaseTimeout is how long a release may take until the message is worked on; a worker may just have it. The time for that work is added.
+// lookupTimeout is how long a drop waits for the mirror to look up the message.
+const lookupTimeout = time.Second
+
+// ReleaseTimeout is how long a release may wait for a worker. The time for processing the message is added to it.
 const ReleaseTimeout = 20 * time.Second
 
-// inflightView is what this node knows of the messages in flight, from its engine and from its mirror.
+// inflightView combines the messages in flight in this node's engine and in its mirror.
 type inflightView struct {
 	// master reports whether this node works. flights is what its engine does with each message, by id; it is empty on a standby.
 	master   bool
@@ -55,13 +58,12 @@ type inflightView struct {
 	fault string
 }
 
-// inflight asks the mirror and the engine about one message, or about all if id is empty. A standby without a mirror knows of no messages: that
-// is an error.
-func (r *runner) inflight(ctx context.Context, id string) (*inflightView, error) {
-	if r.adapterConfig() == nil {
-		return nil, errNoAdapter
+// inflight queries the mirror and the engine for one message, or for all if id is empty. It fails on a standby without a mirror.
+func (s *Service) inflight(ctx context.Context, id string) (*inflightView, error) {
+	if s.engine.Config() == nil {
+		return nil, ErrNoAdapter
 	}
-	node := r.node.Load()
+	node := s.node.Host()
 	v := &inflightView{master: node.Status().Phase == host.PhaseRunning}
 	if role := node.Role(); role.Role != contract.RoleMaster {
 		v.masterID = role.MasterID
@@ -81,16 +83,16 @@ func (r *runner) inflight(ctx context.Context, id string) (*inflightView, error)
 	case !errors.Is(err, host.ErrNoMirror):
 		v.fault = "only what the engine knows: " + err.Error()
 	}
-	// A master that finishes its work has still messages in hand, and its engine knows more of them than the mirror.
-	if a := r.engine.adapter.Load(); a != nil && (v.master || node.Status().Phase == host.PhaseStopping) {
+	// A master that is draining still has messages, and its engine has newer state than the mirror.
+	if a := s.engine.Adapter(); a != nil && (v.master || node.Status().Phase == host.PhaseStopping) {
 		v.flights = a.Flights()
 	}
 	return v, nil
 }
 
 // messages returns the messages of the view, the oldest first.
-func (v *inflightView) messages(r *runner) []*controlv1.InflightMessage {
-	channels := r.channels()
+func (v *inflightView) messages(s *Service) []*controlv1.InflightMessage {
+	channels := s.channels()
 	var out []*controlv1.InflightMessage
 	seen := map[string]bool{}
 	for i := range v.table.Entries {
@@ -101,17 +103,17 @@ func (v *inflightView) messages(r *runner) []*controlv1.InflightMessage {
 		seen[e.MessageID] = true
 		m := mirroredMessage(e)
 		if f, known := v.flights[e.MessageID]; known {
-			addFlight(m, f, r.nodeID)
+			addFlight(m, f, s.nodeID)
 		}
 		out = append(out, m)
 	}
 	for _, id := range slices.Sorted(maps.Keys(v.flights)) {
 		if f := v.flights[id]; !seen[id] && f.Activity != adapter.ActivityFailed { // those are in the failed-message store
 			m := &controlv1.InflightMessage{
-				MessageId: text(id), Workflow: text(f.Workflow), State: MessageReceived, NodeId: r.nodeID, Bytes: f.Bytes,
+				MessageId: Text(id), Workflow: Text(f.Workflow), State: MessageReceived, NodeId: s.nodeID, Bytes: f.Bytes,
 				ReceivedUnixNano: unixNano(f.Received), PossibleDuplicate: f.PossibleDuplicate,
 			}
-			addFlight(m, f, r.nodeID)
+			addFlight(m, f, s.nodeID)
 			out = append(out, m)
 		}
 	}
@@ -123,9 +125,9 @@ func (v *inflightView) messages(r *runner) []*controlv1.InflightMessage {
 }
 
 // channels returns the channel of each workflow of the adapter file.
-func (r *runner) channels() map[string]string {
+func (s *Service) channels() map[string]string {
 	channels := map[string]string{}
-	for _, c := range r.adapterConfig().Channels {
+	for _, c := range s.engine.Config().Channels {
 		for i := range c.Workflows {
 			channels[c.Workflows[i].ID] = c.ID
 		}
@@ -136,7 +138,7 @@ func (r *runner) channels() map[string]string {
 // mirroredMessage describes an entry of the mirror.
 func mirroredMessage(e *contract.ListedEntry) *controlv1.InflightMessage {
 	m := &controlv1.InflightMessage{
-		MessageId: text(e.MessageID), Workflow: text(e.WorkflowID), State: MessageReceived, Step: text(e.Step), Reason: text(e.Reason),
+		MessageId: Text(e.MessageID), Workflow: Text(e.WorkflowID), State: MessageReceived, Step: Text(e.Step), Reason: Text(e.Reason),
 		ReceivedUnixNano: unixNano(e.Received), ChangedUnixNano: unixNano(e.Changed), Bytes: int64(e.PayloadBytes),
 		Term: e.Position.Term.String(), NodeId: e.Position.Term.Node, PossibleDuplicate: e.PossibleDuplicate, Mirrored: true,
 	}
@@ -146,7 +148,7 @@ func mirroredMessage(e *contract.ListedEntry) *controlv1.InflightMessage {
 	case contract.EntryHeld:
 		m.State = MessageHeld
 		if step, why, failed := adapter.FailedReason(e.Reason); failed {
-			m.State, m.Reason = MessageFailed, text(step+": "+why)
+			m.State, m.Reason = MessageFailed, Text(step+": "+why)
 		}
 	}
 	return m
@@ -156,11 +158,11 @@ func mirroredMessage(e *contract.ListedEntry) *controlv1.InflightMessage {
 func addFlight(m *controlv1.InflightMessage, f adapter.Flight, nodeID string) {
 	switch f.Activity {
 	case adapter.ActivityWorking:
-		m.State, m.Activity, m.At, m.Reason, m.NodeId = MessageReceived, activityWorking, text(f.At), text(f.Reason), nodeID
+		m.State, m.Activity, m.At, m.Reason, m.NodeId = MessageReceived, activityWorking, Text(f.At), Text(f.Reason), nodeID
 		if f.Producing {
 			m.State = MessageProducing
 		}
-		m.Step = text(f.Step)
+		m.Step = Text(f.Step)
 	case adapter.ActivityQueued:
 		m.Activity, m.Reason = activityWaiting, "waits for a free worker"
 	case adapter.ActivityAwaited:
@@ -168,24 +170,35 @@ func addFlight(m *controlv1.InflightMessage, f adapter.Flight, nodeID string) {
 	case adapter.ActivityStopped:
 		m.Activity, m.Reason = activityWaiting, "waits for the start of its workflow"
 	case adapter.ActivityHeld:
-		m.State, m.Reason = MessageHeld, text(f.Reason)
+		m.State, m.Reason = MessageHeld, Text(f.Reason)
 	case adapter.ActivityFailed:
 		m.State = MessageFailed
 		if step, why, failed := adapter.FailedReason(f.Reason); failed {
-			m.Reason = text(step + ": " + why)
+			m.Reason = Text(step + ": " + why)
 		}
 	}
 }
 
-// listInflight returns the messages in flight that this node knows, at most so many as ListInflightRequest.most says.
-func (r *runner) listInflight(ctx context.Context, most uint32) (*controlv1.ListInflightResponse, error) {
-	v, err := r.inflight(ctx, "")
+// ListInflight implements management.Source.
+func (s *Service) ListInflight(ctx context.Context, request *controlv1.ListInflightRequest) (*controlv1.ListInflightResponse, error) {
+	own, err := s.listInflight(ctx, request.Most)
+	if err != nil || !request.OfMaster {
+		return own, err
+	}
+	return listOfMaster(ctx, s.nodeID, own, func(ctx context.Context, master string) (*controlv1.ListInflightResponse, error) {
+		return askNode[*controlv1.ListInflightResponse](ctx, s, master, request)
+	}), nil
+}
+
+// listInflight returns the messages in flight on this node: the oldest most, or all if most is 0.
+func (s *Service) listInflight(ctx context.Context, most uint32) (*controlv1.ListInflightResponse, error) {
+	v, err := s.inflight(ctx, "")
 	if err != nil {
 		return nil, err
 	}
-	out := &controlv1.ListInflightResponse{NodeId: r.nodeID, Master: v.master, Mirror: v.mirrored, Messages: v.messages(r)}
+	out := &controlv1.ListInflightResponse{NodeId: s.nodeID, Master: v.master, Mirror: v.mirrored, Messages: v.messages(s)}
 	if !v.master {
-		out.MasterId = r.masterID()
+		out.MasterId = s.masterID()
 	}
 	if most > 0 && len(out.Messages) > int(most) {
 		out.LeftOut = uint64(len(out.Messages) - int(most))
@@ -193,7 +206,7 @@ func (r *runner) listInflight(ctx context.Context, most uint32) (*controlv1.List
 	}
 	for _, m := range out.Messages {
 		if len(m.Reason) > maxListedError {
-			m.Reason = text(m.Reason[:maxListedError]) + "..."
+			m.Reason = Text(m.Reason[:maxListedError]) + "..."
 		}
 	}
 	if v.mirrored {
@@ -205,30 +218,40 @@ func (r *runner) listInflight(ctx context.Context, most uint32) (*controlv1.List
 	return out, nil
 }
 
-// showInflight returns what this node knows of a message in flight.
-func (r *runner) showInflight(ctx context.Context, request *controlv1.ShowInflightRequest) (*controlv1.ShowInflightResponse, error) {
+// ShowInflight implements management.Source.
+func (s *Service) ShowInflight(ctx context.Context, request *controlv1.ShowInflightRequest) (*controlv1.ShowInflightResponse, error) {
+	if request.OfMaster {
+		if theirs, ok := askMaster[*controlv1.ShowInflightResponse](ctx, s, request); ok {
+			return theirs, nil
+		}
+	}
+	return s.showInflight(ctx, request)
+}
+
+// showInflight returns this node's state of a message in flight.
+func (s *Service) showInflight(ctx context.Context, request *controlv1.ShowInflightRequest) (*controlv1.ShowInflightResponse, error) {
 	if request.MessageId == "" {
 		return nil, status.Error(codes.InvalidArgument, "name a message")
 	}
-	v, err := r.inflight(ctx, request.MessageId)
+	v, err := s.inflight(ctx, request.MessageId)
 	if err != nil {
 		return nil, err
 	}
 	// The engine has them all, the mirror was asked for one.
 	maps.DeleteFunc(v.flights, func(id string, _ adapter.Flight) bool { return id != request.MessageId })
-	messages := v.messages(r)
+	messages := v.messages(s)
 	if len(messages) == 0 {
 		return nil, inflightError(fmt.Errorf("%w: %q", adapter.ErrNoSuchInFlight, request.MessageId))
 	}
-	out := &controlv1.ShowInflightResponse{NodeId: r.nodeID, Master: v.master, MasterId: v.masterID, Message: messages[0]}
-	r.steps(out)
+	out := &controlv1.ShowInflightResponse{NodeId: s.nodeID, Master: v.master, MasterId: v.masterID, Message: messages[0]}
+	s.steps(out)
 	if !out.Message.Mirrored {
 		out.Fault = cmp.Or(v.fault, "no mirror has it: only its worker knows its content")
 		return out, nil
 	}
 	parts, err := failedstore.Parts(v.table.Entries[0].Payload)
 	if err != nil {
-		out.Fault = "its content cannot be read: " + text(err.Error())
+		out.Fault = "its content cannot be read: " + Text(err.Error())
 		return out, nil
 	}
 	room := ShownBeginning
@@ -244,7 +267,7 @@ func shownParts(parts []failedstore.Part, room int) (out []*controlv1.MessagePar
 	for _, p := range parts {
 		part := &controlv1.MessagePart{Content: p.Content, Metadata: map[string]string{}}
 		for key, value := range p.Metadata {
-			part.Metadata[text(key)] = text(value)
+			part.Metadata[Text(key)] = Text(value)
 		}
 		if len(part.Content) > room {
 			part.Content, truncated = part.Content[:room], true
@@ -256,16 +279,16 @@ func shownParts(parts []failedstore.Part, room int) (out []*controlv1.MessagePar
 }
 
 // steps adds the services of the workflow, and which of them are done with the message.
-func (r *runner) steps(out *controlv1.ShowInflightResponse) {
+func (s *Service) steps(out *controlv1.ShowInflightResponse) {
 	m := out.Message
-	for _, c := range r.adapterConfig().Channels {
+	for _, c := range s.engine.Config().Channels {
 		for i := range c.Workflows {
 			if w := &c.Workflows[i]; w.ID == m.Workflow {
 				out.Steps = serviceSteps(w, m)
 			}
 		}
 	}
-	if m.Step != "" && !slices.ContainsFunc(out.Steps, func(s *controlv1.InflightStep) bool { return s.Id == m.Step }) {
+	if m.Step != "" && !slices.ContainsFunc(out.Steps, func(step *controlv1.InflightStep) bool { return step.Id == m.Step }) {
 		out.Steps = append([]*controlv1.InflightStep{{Id: m.Step, Type: "unknown to the adapter file of this node", State: stepDone}}, out.Steps...)
 	}
 }
@@ -279,12 +302,12 @@ const (
 func serviceSteps(w *adapter.WorkflowConfig, m *controlv1.InflightMessage) []*controlv1.InflightStep {
 	last := slices.IndexFunc(w.Services, func(s adapter.ServiceConfig) bool { return s.ID == m.Step })
 	var steps []*controlv1.InflightStep
-	for i, s := range w.Services {
-		step := &controlv1.InflightStep{Id: s.ID, Type: s.Type}
+	for i, service := range w.Services {
+		step := &controlv1.InflightStep{Id: service.ID, Type: service.Type}
 		switch {
 		case i <= last:
 			step.State = stepDone
-		case s.ID == m.At:
+		case service.ID == m.At:
 			step.State = stepWorking
 		}
 		steps = append(steps, step)
@@ -296,47 +319,61 @@ func serviceSteps(w *adapter.WorkflowConfig, m *controlv1.InflightMessage) []*co
 	return append(steps, producer)
 }
 
+// ReleaseInflight implements management.Source.
+func (s *Service) ReleaseInflight(ctx context.Context, request *controlv1.ReleaseInflightRequest) (*controlv1.ReleaseInflightResponse, error) {
+	return runOnMaster(ctx, s, "inflight release "+ShellWord(request.MessageId), request, s.releaseInflight)
+}
+
 // releaseInflight has a held message processed, if this node is the master.
-func (r *runner) releaseInflight(ctx context.Context, request *controlv1.ReleaseInflightRequest) (*controlv1.ReleaseInflightResponse, error) {
-	a, wait, err := r.changeInflight(request.MessageId, request.WaitNanos)
+func (s *Service) releaseInflight(ctx context.Context, request *controlv1.ReleaseInflightRequest) (*controlv1.ReleaseInflightResponse, error) {
+	a, wait, err := s.changeInflight(request.MessageId, request.WaitNanos)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, ReleaseTimeout+wait)
 	defer cancel()
-	outcome, err := a.Release(ctx, request.MessageId, wait, text(request.Who))
+	outcome, err := a.Release(ctx, request.MessageId, wait, Text(request.Who))
 	if err != nil {
 		return nil, inflightError(err)
 	}
-	return &controlv1.ReleaseInflightResponse{MessageId: request.MessageId, Outcome: string(outcome.State), Error: text(outcome.Error)}, nil
+	return &controlv1.ReleaseInflightResponse{MessageId: request.MessageId, Outcome: string(outcome.State), Error: Text(outcome.Error)}, nil
+}
+
+// DropInflight implements management.Source.
+func (s *Service) DropInflight(ctx context.Context, request *controlv1.DropInflightRequest) (*controlv1.DropInflightResponse, error) {
+	command := "inflight drop "
+	if request.Force {
+		command += "--force "
+	}
+	return runOnMaster(ctx, s, command+ShellWord(request.MessageId), request, s.dropInflight)
 }
 
 // dropInflight removes a message in flight, if this node is the master.
-func (r *runner) dropInflight(ctx context.Context, request *controlv1.DropInflightRequest) (*controlv1.DropInflightResponse, error) {
-	a, wait, err := r.changeInflight(request.MessageId, request.WaitNanos)
+func (s *Service) dropInflight(ctx context.Context, request *controlv1.DropInflightRequest) (*controlv1.DropInflightResponse, error) {
+	a, wait, err := s.changeInflight(request.MessageId, request.WaitNanos)
 	if err != nil {
 		return nil, err
 	}
-	// Only what the engine does not know depends on the answer.
-	asking, stop := context.WithTimeout(ctx, pluginStatusTimeout)
+	// The result matters only for a message that the engine does not have.
+	asking, stop := context.WithTimeout(ctx, lookupTimeout)
 	defer stop()
-	table, err := r.node.Load().InFlight(asking, request.MessageId)
+	table, err := s.node.Host().InFlight(asking, request.MessageId)
 	mirrored := err == nil && len(table.Entries) > 0
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	dropped, err := a.Drop(ctx, request.MessageId, adapter.DropOrder{
-		Force: request.Force, Mirrored: mirrored, Who: text(request.Who), Why: text(request.Reason),
+		Force: request.Force, Mirrored: mirrored, Who: Text(request.Who), Why: Text(request.Reason),
 	})
 	if err != nil {
 		return nil, inflightError(err)
 	}
 	return &controlv1.DropInflightResponse{
-		MessageId: request.MessageId, Dropped: !dropped.Pending, PossibleDuplicate: dropped.PossibleDuplicate, Workflow: text(dropped.Workflow),
+		MessageId: request.MessageId, Dropped: !dropped.Pending, PossibleDuplicate: dropped.PossibleDuplicate, Workflow: Text(dropped.Workflow),
 	}, nil
 }
 
 // changeInflight checks a request to change a message, and returns the adapter that has it.
-func (r *runner) changeInflight(id string, waitNanos int64) (*adapter.Adapter, time.Duration, error) {
+func (s *Service) changeInflight(id string, waitNanos int64) (*adapter.Adapter, time.Duration, error) {
 	if id == "" || waitNanos < 0 {
 		return nil, 0, status.Error(codes.InvalidArgument, "name a message, and a time that is not negative")
 	}
@@ -346,11 +383,11 @@ func (r *runner) changeInflight(id string, waitNanos int64) (*adapter.Adapter, t
 	if adapter.IsMark(id) {
 		return nil, 0, status.Errorf(codes.InvalidArgument, "%q is no message", id)
 	}
-	a, err := r.workingAdapter()
+	a, err := s.workingAdapter()
 	return a, time.Duration(waitNanos), err
 }
 
-// inflightError makes a gRPC status of an error of the engine.
+// inflightError converts an error of the engine to a gRPC status.
 func inflightError(err error) error {
 	switch {
 	case errors.Is(err, adapter.ErrNoSuchInFlight):

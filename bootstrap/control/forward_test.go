@@ -1,10 +1,12 @@
-package node
+package control
 
 import (
 	"context"
 	"errors"
 	"testing"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
@@ -60,5 +62,34 @@ func TestForwardedMessagesKeepTheirType(t *testing.T) {
 	}
 	if got := unwrap(&controlv1.ForwardedResponse{}); got != nil {
 		t.Errorf("an empty envelope had a %T", got)
+	}
+}
+
+// Every request that another node can send has a handler.
+func TestForwardedRequestsHaveHandlers(t *testing.T) {
+	fields := (&controlv1.ForwardedRequest{}).ProtoReflect().Descriptor().Oneofs().Get(0).Fields()
+	for i := range fields.Len() {
+		if name := fields.Get(i).Message().FullName(); handlers[name] == nil {
+			t.Errorf("no handler for %s", name)
+		}
+	}
+	if _, err := new(Service).serveForwarded(t.Context(), "b", nil); status.Code(err) != codes.Unimplemented {
+		t.Errorf("a request of a newer node: %v", err)
+	}
+}
+
+// Two nodes that take each other for the master must not pass a request back and forth.
+func TestForwardedRequestIsNotForwardedAgain(t *testing.T) {
+	ctx := context.WithValue(t.Context(), forwardedKey{}, true)
+	refusal := &notMasterError{"c"}
+	_, err := runOnMaster(ctx, new(Service), "failed drop m", &controlv1.DropFailedRequest{},
+		func(context.Context, *controlv1.DropFailedRequest) (*controlv1.DropFailedResponse, error) {
+			return nil, refusal
+		})
+	if !errors.Is(err, refusal) {
+		t.Errorf("got %v, want the refusal", err)
+	}
+	if _, err := new(Service).forward(ctx, "c", &controlv1.StatusRequest{}); err == nil {
+		t.Error("the request was forwarded again")
 	}
 }

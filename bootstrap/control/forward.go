@@ -1,0 +1,147 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+)
+
+// Only the master can run some commands. A standby forwards them over the connection between the mirrors, which is authenticated by the
+// cluster's keys. Without keys, the error tells the operator which command to run on which node.
+
+// notMasterError reports that another node is the master.
+type notMasterError struct{ master string }
+
+func (e *notMasterError) Error() string {
+	return "only the master can do this, and that is " + e.master + "; ask there"
+}
+
+// GRPCStatus converts the error for gRPC.
+func (e *notMasterError) GRPCStatus() *status.Status {
+	return status.New(codes.FailedPrecondition, e.Error())
+}
+
+// runOnMaster calls do, or forwards the request if another node is the master. command is what an operator would run on the master, for the
+// error message.
+func runOnMaster[Q, A proto.Message](ctx context.Context, s *Service, command string, request Q, do func(context.Context, Q) (A, error)) (A, error) {
+	answer, err := do(ctx, request)
+	var notMaster *notMasterError
+	if !errors.As(err, &notMaster) || isForwarded(ctx) {
+		return answer, err
+	}
+	var none A
+	response, err := s.forward(ctx, notMaster.master, request)
+	if err == nil && codes.Code(response.Code) == codes.Unimplemented { // an older build
+		err = errors.New(response.Error)
+	}
+	switch {
+	case ctx.Err() != nil:
+		return none, status.FromContextError(ctx.Err()).Err()
+	case err != nil:
+		return none, status.Errorf(codes.FailedPrecondition, "only the master can do this, and that is %s; run there: bootstrap %s (it cannot be asked from here: %v)",
+			notMaster.master, command, err)
+	case response.Code != 0:
+		return none, status.Errorf(codes.Code(response.Code), "%s, the master, says: %s", notMaster.master, response.Error)
+	}
+	answer, _ = unwrap(response).(A)
+	return answer, nil
+}
+
+// askNode sends a request to another node. The answer is nil if its type is not the expected one.
+func askNode[A proto.Message](ctx context.Context, s *Service, node string, request proto.Message) (answer A, err error) {
+	response, err := s.forward(ctx, node, request)
+	switch {
+	case err != nil:
+		return answer, err
+	case response.Code != 0:
+		return answer, status.Error(codes.Code(response.Code), response.Error)
+	}
+	answer, _ = unwrap(response).(A)
+	return answer, nil
+}
+
+// askMaster sends a request to the master. ok is false if no other node is the master, or if the request fails.
+func askMaster[A proto.Message](ctx context.Context, s *Service, request proto.Message) (answer A, ok bool) {
+	master := s.otherMaster()
+	if master == "" {
+		return answer, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
+	defer cancel()
+	answer, err := askNode[A](ctx, s, master, request)
+	return answer, err == nil
+}
+
+// forward sends a request to another node and returns its answer.
+func (s *Service) forward(ctx context.Context, node string, request proto.Message) (*controlv1.ForwardedResponse, error) {
+	if isForwarded(ctx) {
+		return nil, errors.New("a forwarded request is not forwarded again")
+	}
+	forwarded := &controlv1.ForwardedRequest{}
+	wrap(forwarded, request)
+	question, err := proto.Marshal(forwarded)
+	if err != nil {
+		return nil, err
+	}
+	reply, err := s.node.Host().Ask(ctx, node, question)
+	if err != nil {
+		return nil, err
+	}
+	response := &controlv1.ForwardedResponse{}
+	return response, proto.Unmarshal(reply, response)
+}
+
+// wrap puts a message into an envelope, which has one field for each type of message that it can carry.
+func wrap(envelope, content proto.Message) {
+	e, c := envelope.ProtoReflect(), content.ProtoReflect()
+	fields := e.Descriptor().Oneofs().Get(0).Fields()
+	for i := range fields.Len() {
+		if field := fields.Get(i); field.Message().FullName() == c.Descriptor().FullName() {
+			e.Set(field, protoreflect.ValueOfMessage(c))
+			return
+		}
+	}
+}
+
+// unwrap returns the message in an envelope; nil if this build does not know its type.
+func unwrap(envelope proto.Message) proto.Message {
+	e := envelope.ProtoReflect()
+	field := e.WhichOneof(e.Descriptor().Oneofs().Get(0))
+	if field == nil {
+		return nil
+	}
+	return e.Get(field).Message().Interface()
+}
+
+// forwardTimeout is how long a node waits for the master's list before it answers with its own.
+const forwardTimeout = 3 * time.Second
+
+// list is a list of messages. It is complete only if it comes from a running master.
+type list interface {
+	comparable
+	GetMaster() bool
+	GetMasterId() string
+}
+
+// listOfMaster returns the master's list in place of that of the node id, if another node is the master and answers.
+func listOfMaster[L list](ctx context.Context, id string, own L, ask func(ctx context.Context, master string) (L, error)) L {
+	master := own.GetMasterId()
+	if own.GetMaster() || master == "" || master == id {
+		return own
+	}
+	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
+	defer cancel()
+	var none L
+	theirs, err := ask(ctx, master)
+	if err != nil || theirs == none || !theirs.GetMaster() && theirs.GetMasterId() != master { // the last: it begins or ends its work
+		return own
+	}
+	return theirs
+}

@@ -1,0 +1,83 @@
+package control
+
+import (
+	"context"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+)
+
+// handler serves one type of request.
+type handler func(ctx context.Context, s *Service, request proto.Message) (proto.Message, error)
+
+// handlers maps each type of request to the method of Service that serves it. A forwarded request thus runs the same method as a local
+// one. Another node can send only the types that controlv1.ForwardedRequest has a field for.
+var handlers = func() map[protoreflect.FullName]handler {
+	table := map[protoreflect.FullName]handler{
+		// Only the HTTP endpoint has this call.
+		proto.MessageName(&controlv1.TakeoversRequest{}): func(ctx context.Context, s *Service, request proto.Message) (proto.Message, error) {
+			return s.Takeovers(ctx, request.(*controlv1.TakeoversRequest))
+		},
+	}
+	methods := controlv1.File_understudy_control_v1_control_proto.Services().ByName("ControlService").Methods()
+	for _, method := range controlv1.ControlService_ServiceDesc.Methods {
+		input := methods.ByName(protoreflect.Name(method.MethodName)).Input().FullName()
+		table[input] = func(ctx context.Context, s *Service, request proto.Message) (proto.Message, error) {
+			decode := func(into any) error {
+				proto.Merge(into.(proto.Message), request)
+				return nil
+			}
+			response, err := method.Handler(s, ctx, decode, nil)
+			if err != nil {
+				return nil, err
+			}
+			return response.(proto.Message), nil
+		}
+	}
+	return table
+}()
+
+// forwardedKey marks the context of a request that came from another node.
+type forwardedKey struct{}
+
+func isForwarded(ctx context.Context) bool { return ctx.Value(forwardedKey{}) != nil }
+
+// ServeNode answers a request that another node has forwarded. It is never forwarded again.
+func (s *Service) ServeNode(ctx context.Context, node string, question []byte) []byte {
+	request, response := &controlv1.ForwardedRequest{}, &controlv1.ForwardedResponse{}
+	err := proto.Unmarshal(question, request)
+	if err == nil {
+		var answer proto.Message
+		if answer, err = s.serveForwarded(ctx, node, unwrap(request)); err == nil {
+			wrap(response, answer)
+		}
+	}
+	if err != nil {
+		failure := status.Convert(err)
+		response = &controlv1.ForwardedResponse{Code: int32(failure.Code()), Error: Text(failure.Message())}
+	}
+	answer, err := proto.Marshal(response)
+	if err != nil {
+		s.log.Error("another node's question could not be answered", "node", node, "error", err)
+		return nil
+	}
+	return answer
+}
+
+// serveForwarded serves a request of another node. If the request names an operator, the name of that node is added for the log.
+func (s *Service) serveForwarded(ctx context.Context, node string, request proto.Message) (proto.Message, error) {
+	serve, known := handlers[proto.MessageName(request)]
+	if !known {
+		return nil, status.Error(codes.Unimplemented, "this build does not know the request; upgrade it")
+	}
+	m := request.ProtoReflect()
+	if who := m.Descriptor().Fields().ByName("who"); who != nil {
+		m.Set(who, protoreflect.ValueOfString(strings.TrimSpace(m.Get(who).String()+" on node "+node)))
+	}
+	return serve(context.WithValue(ctx, forwardedKey{}, true), s, request)
+}

@@ -1,0 +1,47 @@
+package control
+
+import (
+	"errors"
+	"regexp"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/understudy-ha/understudy/bootstrap/host"
+)
+
+// Text replaces invalid UTF-8, which protobuf rejects in a string.
+func Text(s string) string {
+	if utf8.ValidString(s) {
+		return s
+	}
+	return strings.ToValidUTF8(s, "\uFFFD")
+}
+
+func unixNano(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return t.UnixNano()
+}
+
+// grpcError converts an error of the host to a gRPC status. A refusal is a failed precondition.
+func grpcError(err error) error {
+	if text, ok := strings.CutPrefix(err.Error(), host.ErrRefused.Error()+": "); ok && errors.Is(err, host.ErrRefused) {
+		return status.Error(codes.FailedPrecondition, text)
+	}
+	return status.Error(codes.Unknown, err.Error())
+}
+
+var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+// ShellWord quotes text for a POSIX shell, if necessary.
+func ShellWord(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

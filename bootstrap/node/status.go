@@ -1,0 +1,186 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/control"
+	"github.com/understudy-ha/understudy/bootstrap/host"
+	"github.com/understudy-ha/understudy/internal/redact"
+	"github.com/understudy-ha/understudy/plugins/contract"
+	"github.com/understudy-ha/understudy/profiler"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+)
+
+// pluginStatusTimeout is how long a status waits for a plugin's part of it.
+const pluginStatusTimeout = time.Second
+
+// OwnStatus implements control.Node. It contains the state of the host, and that of each plugin that responds in time.
+func (r *runner) OwnStatus(ctx context.Context) *controlv1.StatusResponse {
+	if waits := r.Starting(); waits != "" {
+		return r.startingStatus(waits)
+	}
+	node := r.node.Load()
+	s := r.nodeStatus()
+	out := &controlv1.StatusResponse{
+		NodeId: s.NodeID, Cluster: s.Cluster, Version: r.setup.options.Version, Pid: int32(os.Getpid()),
+		UptimeNanos: int64(time.Since(r.started)), Phase: string(s.Phase),
+		Role: s.Role.Role.Proto(), Term: s.Role.Term.Proto(), MasterId: s.Role.MasterID, Reason: s.Role.Reason,
+		RoleSinceNanos: int64(s.RoleSince), GateOpen: s.GateOpen, GateValidNanos: int64(s.GateValid),
+		GateLapsed: s.GateLapsed, Stalls: s.Stalls, CanLead: s.CanLead, CannotLead: control.Text(s.CannotLead),
+		DelayNanos:    int64(r.setup.cfg.FailoverDelay),
+		PatienceNanos: int64(r.setup.cfg.FailoverPatience()),
+		Alone:         !r.gated, StopTimeoutNanos: int64(r.setup.cfg.StopTimeout),
+		AdapterId: s.AdapterID, AdapterState: "Closed", Warnings: slices.Clone(r.setup.warnings),
+	}
+	if missing := r.engine.missing.Load(); missing != nil && s.Phase != host.PhaseRunning { // where it runs, all was there
+		for _, what := range *missing {
+			out.Warnings = append(out.Warnings, "when the adapter file was read: "+what)
+		}
+	}
+	if s.Fault != "" {
+		out.Reason = control.Text(s.Fault)
+	}
+	if s.Setback != "" {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("this node gave the role up %s ago: %s", Age(int64(s.SetbackAge)), control.Text(s.Setback)))
+	}
+	if cfg := r.engine.Config(); cfg != nil {
+		out.AdapterDigest = cfg.Digest
+	}
+	if s.Adapter != nil {
+		out.AdapterState = s.Adapter.State.String()
+		for _, w := range s.Adapter.Workflows {
+			out.Workflows = append(out.Workflows, control.WorkflowProto(w))
+		}
+	}
+	out.Steps = stepTotals(r.weaver.Totals())
+	out.Figures = memoryFigures(r.setup.budget)
+	if factory := r.engine.first.Load(); factory != nil {
+		for _, f := range factory.Figures() {
+			labels := map[string]string{}
+			for key, value := range f.Labels {
+				labels[control.Text(key)] = control.Text(redact.Shorten(value, redact.MaxName))
+			}
+			out.Figures = append(out.Figures, &controlv1.Figure{Name: control.Text(f.Name), Kind: f.Kind, Labels: labels, Value: f.Value, Count: f.Count})
+		}
+	}
+	r.programStatus(out)
+	r.pluginStatus(out)
+	r.askPlugins(ctx, node, out)
+	if r.setup.cfg.Interlok == nil { // its members have no mirrors of ours
+		out.Warnings = append(out.Warnings, lostMirrors(out)...)
+	}
+	r.setup.hideInStatus(out)
+	return out
+}
+
+// askPlugins asks all at once: a plugin that hangs does not delay the others.
+func (r *runner) askPlugins(ctx context.Context, node *host.Node, out *controlv1.StatusResponse) {
+	ctx, cancel := context.WithTimeout(ctx, pluginStatusTimeout)
+	defer cancel()
+	failover, hasElection := node.Failover()
+	mirror, hasMirror := node.MirrorPlugin()
+	var (
+		asking                  sync.WaitGroup
+		mirrored                contract.MirrorStatus
+		elected                 contract.ElectionStatus
+		mirroredErr, electedErr error
+	)
+	for i, status := range out.Plugins {
+		asking.Go(func() { r.plugins.list[i].checkResponse(ctx, node, status) })
+	}
+	if hasMirror {
+		asking.Go(func() { mirrored, mirroredErr = mirror.Status(ctx) })
+	}
+	if hasElection {
+		elected, electedErr = failover.Status(ctx)
+	}
+	asking.Wait()
+	switch {
+	case !hasElection:
+	case electedErr == nil:
+		out.Election = elected.Proto()
+		out.Warnings = append(append(out.Warnings, otherSettings(out)...), otherAdapters(out)...)
+	default:
+		out.Warnings = append(out.Warnings, "the election plugin did not answer: "+control.Text(electedErr.Error()))
+	}
+	switch {
+	case !hasMirror:
+	case mirroredErr == nil:
+		out.Mirror = mirrored.Proto()
+	default:
+		out.Warnings = append(out.Warnings, "the "+r.plugins.mirrorName()+" plugin did not answer: "+control.Text(mirroredErr.Error()))
+	}
+	completeMirror(out)
+}
+
+// otherSettings names the nodes that take part in the election by other rules. Nodes that have gone do not count.
+func otherSettings(s *controlv1.StatusResponse) (warnings []string) {
+	for _, p := range s.GetElection().GetPeers() {
+		if len(p.Differences) == 0 || !control.Hears(p, s.PatienceNanos) {
+			continue
+		}
+		var settings []string
+		for _, d := range p.Differences {
+			settings = append(settings, fmt.Sprintf("%s=%s (here %s)", d.Setting, d.There, d.Here))
+		}
+		warnings = append(warnings, p.NodeId+" has "+strings.Join(settings, ", ")+": set the same on all nodes, and restart them one after the other")
+	}
+	return warnings
+}
+
+// otherAdapters names the nodes that work by another adapter file, before that costs a message.
+func otherAdapters(s *controlv1.StatusResponse) (warnings []string) {
+	for _, p := range s.GetElection().GetPeers() {
+		if p.AdapterDigest == "" || s.AdapterDigest == "" || p.AdapterDigest == s.AdapterDigest || p.Witness {
+			continue
+		}
+		warnings = append(warnings, fmt.Sprintf("%s has another adapter file (digest %.8s, this node's is %.8s): what is in flight may be held for an operator "+
+			"at a takeover; make the files equal, and run bootstrap reload on each node", p.NodeId, p.AdapterDigest, s.AdapterDigest))
+	}
+	return warnings
+}
+
+func (r *runner) pluginStatus(out *controlv1.StatusResponse) {
+	for _, p := range r.plugins.list {
+		out.Plugins = append(out.Plugins, p.status())
+		if p.exporter != nil {
+			stats := p.exporter.Stats()
+			out.StepEvents += stats.Exported
+			out.StepEventsDropped += stats.Dropped
+		}
+	}
+}
+
+func stepTotals(components []profiler.StepTotals) []*controlv1.StepTotals {
+	var out []*controlv1.StepTotals
+	for _, c := range components {
+		totals := &controlv1.StepTotals{
+			StepName: control.Text(c.StepName), StepInstanceId: control.Text(c.StepInstanceID), WorkflowId: control.Text(c.WorkflowID), StepType: c.StepType.String(),
+			Count: c.Count, Failed: c.Failed, TotalNanos: int64(c.Took), RecentAverageNanos: int64(c.RecentAverage),
+		}
+		for _, b := range c.Buckets {
+			totals.Buckets = append(totals.Buckets, &controlv1.StepBucket{MostNanos: int64(b.Most), Count: b.Count})
+		}
+		out = append(out, totals)
+	}
+	return out
+}
+
+// Age formats a time in nanoseconds for people, rounded.
+func Age(nanos int64) string {
+	d := time.Duration(nanos)
+	switch {
+	case d >= time.Minute:
+		return d.Round(time.Second).String()
+	case d >= time.Second:
+		return d.Round(100 * time.Millisecond).String()
+	default:
+		return d.Round(time.Millisecond).String()
+	}
+}
