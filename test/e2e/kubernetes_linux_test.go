@@ -1,10 +1,12 @@
 package e2e_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -112,7 +114,7 @@ func TestKubernetes(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
-	nodes := map[string]*exec.Cmd{}
+	nodes, probes := map[string]*exec.Cmd{}, map[string]string{}
 	for _, name := range []string{"orders-0", "orders-1"} {
 		// The pod that the StatefulSet would make.
 		pod, err := json.Marshal(map[string]any{
@@ -123,6 +125,11 @@ func TestKubernetes(t *testing.T) {
 			"spec": map[string]any{"serviceAccountName": "orders", "containers": []any{map[string]string{"name": "understudy", "image": "understudy"}}},
 		})
 		dir, args := p.folder(t, name)
+		for _, arg := range args {
+			if address, found := strings.CutPrefix(arg, "-Dmanagement.listen="); found {
+				probes[name] = "http://" + address + "/readyz"
+			}
+		}
 		if err = errors.Join(err, os.WriteFile(filepath.Join(dir, "pod.json"), pod, 0o600)); err != nil {
 			t.Fatal(err)
 		}
@@ -153,11 +160,32 @@ func TestKubernetes(t *testing.T) {
 		return name
 	}
 	first := leads("")
-	// As Kubernetes does when a pod is deleted or its machine drained.
+	// Kubernetes evicts a pod only while the other one is ready. A standby that was never in sync may not lead.
+	for name, url := range probes {
+		eventually(t, name+" is ready", func() error { return probe(t.Context(), url) })
+	}
 	if err := childOf(t, nodes[first].Process.Pid).Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
 	leads(first)
+}
+
+// probe returns nil if a GET of the URL is answered with status 200.
+func probe(ctx context.Context, url string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
+	if err != nil {
+		return err
+	}
+	request.Close = true
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if body, _ := io.ReadAll(response.Body); response.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", response.Status, body)
+	}
+	return nil
 }
 
 // childOf returns the process that another one has started.
