@@ -48,6 +48,7 @@ type link struct {
 	progress logProgress
 	pulse    pulse
 	underway underway
+	stalls   largeStalls
 	snapshot *ledger.Snapshot // nil unless a snapshot has yet to be sent
 }
 
@@ -195,6 +196,7 @@ func (k *link) beginStreamLocked(position cluster.Position) {
 	k.stream, k.snapshot, k.underway = &lane{}, nil, underway{}
 	k.set.beginStream()
 	k.pulse.beginStream()
+	k.stalls.beginStream()
 	if k.progress.beginStream(position, position == g.positionAt(position.Index), &g.log, k.r.config.Backlog) {
 		return
 	}
@@ -257,6 +259,7 @@ func (k *link) detach() {
 	k.r.mu.Lock()
 	defer k.r.mu.Unlock()
 	k.pulse.endStream(time.Now(), k.followsLocked())
+	k.stalls.endStream(k.underway.bytes)
 	k.set.cancelJoin()
 	k.stream, k.snapshot = nil, nil
 	if k.r.reign == k.reign {

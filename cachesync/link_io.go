@@ -269,6 +269,7 @@ func (k *link) acknowledgeLocked(position cluster.Position) error {
 	}
 	now, config := time.Now(), &k.r.config
 	answered := k.underway.acknowledge()
+	k.stalls.acknowledge(answered.bytes)
 	k.pulse.acknowledge(k.underway.sentAt, now, config.LagTimeout)
 	if !k.underway.idle() {
 		k.pulse.awaitAnswer(now)

@@ -38,6 +38,8 @@ type PeerStatus struct {
 	// long the oldest message under way to it has been waited for, or for how long it has not followed.
 	LagEntries uint64
 	Lag        time.Duration
+	// LargeMessagesStall reports that the standby answers small messages while large ones stall repeatedly.
+	LargeMessagesStall bool
 }
 
 // Status returns how the mirror is now.
@@ -72,6 +74,7 @@ func (r *Replicator) Status() Status {
 	}
 	for _, k := range g.links {
 		p := PeerStatus{ID: k.peer, Connected: k.stream != nil, InSync: k.countedOnLocked(time.Now()), Acknowledged: k.progress.position}
+		p.LargeMessagesStall = !p.InSync && k.stalls.suspected()
 		p.LagEntries = g.log.last() - min(g.log.last(), r.table.Log().Shared(k.progress.position))
 		switch {
 		case p.LagEntries == 0:

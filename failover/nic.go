@@ -9,6 +9,9 @@ import (
 	"strings"
 )
 
+// IPv6Remedy is the advice for a node that is configured for multicast on a network without IPv4.
+const IPv6Remedy = "multicast needs IPv4, so on an IPv6 network set failover.socket.mode=tcp and failover.tcp.peers, as bootstrap init does"
+
 // NIC is a network interface and the one of its addresses that this node uses.
 type NIC struct {
 	Index int
@@ -39,6 +42,9 @@ func NICTowards(to netip.Addr) (NIC, error) {
 	// Connecting a UDP socket sends nothing: it asks for the route, and tells the address that it starts from.
 	probe, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, 9)))
 	if err != nil {
+		if to.Is4() && to.IsMulticast() && OnlyIPv6() {
+			return NIC{}, fmt.Errorf("this machine has only IPv6 addresses; %s", IPv6Remedy)
+		}
 		return NIC{}, fmt.Errorf("the system has no route to %v: %w; name an interface", to, err)
 	}
 	ip := probe.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap().WithZone("")
@@ -46,6 +52,13 @@ func NICTowards(to netip.Addr) (NIC, error) {
 	nic, err := ChooseNIC(ip.String(), false)
 	nic.Reason = "the system's route to " + to.String()
 	return nic, err
+}
+
+// OnlyIPv6 reports whether other machines can reach this one over IPv6 and not over IPv4.
+func OnlyIPv6() bool {
+	all, _ := ListNICs() // Without a list the answer is false.
+	all = slices.DeleteFunc(all, func(n NIC) bool { return !n.Address.IsGlobalUnicast() })
+	return len(all) > 0 && !slices.ContainsFunc(all, func(n NIC) bool { return n.Address.Is4() })
 }
 
 // ListNICs returns each address of each interface that is up, in the system's order.
@@ -97,7 +110,7 @@ func FindNICs(all []NIC, spec string, only4 bool) ([]NIC, error) {
 		slices.SortStableFunc(found, func(a, b NIC) int { return rank(a.Address) - rank(b.Address) })
 		return found, nil
 	case named:
-		return nil, fmt.Errorf("the interface that %q means has no IPv4 address; this machine has: %s", spec, words(all))
+		return nil, fmt.Errorf("the interface that %q means has no IPv4 address; this machine has: %s; %s", spec, words(all), IPv6Remedy)
 	case isDown(spec):
 		return nil, fmt.Errorf("the interface %s is down, or has no address; bring it up or name another one; this machine has: %s", spec, words(all))
 	}

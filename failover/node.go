@@ -81,6 +81,7 @@ type Node struct {
 	mirrors      string // as in State
 	traffic      traffic
 	quiet        Quiet
+	addresses    addressBook
 	pauseUnsaved error // of the last SavePause
 }
 
@@ -149,6 +150,7 @@ func (n *Node) Run(ctx context.Context) error {
 		return err
 	}
 	n.saved.Boot = boot
+	n.loadAddresses()
 	now := n.clock()
 	n.reportedAt = now
 	n.machine = election.New(election.Config{
@@ -235,6 +237,7 @@ func (n *Node) receive(ctx context.Context, packet Packet) bool {
 	}
 	n.step(election.Received{At: n.clock() - max(time.Since(packet.Received), 0), Message: &msg})
 	if msg.From != n.cfg.NodeID {
+		n.recordAddresses(&msg, datagram.GetAbsentNodes()) // after the step, because it may wait for the disk
 		n.noteMirror(msg.About.MirrorAddress)
 	}
 	return true

@@ -37,7 +37,12 @@ func (n *Node) learn(about election.About) {
 // send sends a message to all nodes, or to one.
 func (n *Node) send(s election.Send) {
 	s.Message.About.Address = n.unicastAddress() // It changes with the address of the interface.
-	data, err := n.codec.Encode(toDatagram(n.cfg.Cluster, *s.Message))
+	datagram := toDatagram(n.cfg.Cluster, *s.Message)
+	switch s.Message.Body.(type) {
+	case election.Heartbeat, election.Presence:
+		datagram.AbsentNodes = n.addresses.absent(s.Message.About.Hears)
+	}
+	data, err := n.codec.Encode(datagram)
 	if err == nil {
 		err = n.deliver(s.To, data)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -42,6 +43,8 @@ type remote struct {
 	word              cachesync.Word // what it said last
 	asked             time.Time      // when it was asked for that
 	ready             bool           // the connection stands
+	// stalledHandshakes counts the TLS handshakes in a row that have timed out on an established connection.
+	stalledHandshakes atomic.Int32
 }
 
 func newDirectory(dial func(address string) (*grpc.ClientConn, error)) *directory {

@@ -72,8 +72,7 @@ type Hub struct {
 	log       *slog.Logger
 	datagrams Datagrams
 	visits    *visits // the datagrams where there is no multicast; else nil
-	listener  net.Listener
-	address   string
+	listener  *movableListener
 	peers     *directory
 	identity  *identity // nil without keys
 	// turnedAway: the first peer without the key is logged, the others are counted.
@@ -116,8 +115,7 @@ func Listen(config Config, datagrams Datagrams, log *slog.Logger) (*Hub, error) 
 		log:        log,
 		datagrams:  datagrams,
 		visits:     visits,
-		listener:   listener,
-		address:    listener.Addr().String(),
+		listener:   &movableListener{current: listener, advertised: listener.Addr().String()},
 		identity:   identity,
 		asked:      make(map[uint64]time.Time),
 		questions:  make(map[string]uint64),
@@ -132,23 +130,32 @@ func Listen(config Config, datagrams Datagrams, log *slog.Logger) (*Hub, error) 
 		visits.dial = connect
 	}
 	if config.Advertise != "" {
-		_, port, err := net.SplitHostPort(h.address)
+		_, port, err := net.SplitHostPort(h.Address())
 		if err != nil {
 			return nil, errors.Join(err, h.Close())
 		}
-		h.address = net.JoinHostPort(config.Advertise, port)
+		h.listener.advertised = net.JoinHostPort(config.Advertise, port)
 	}
 	return h, nil
 }
-
-// Address is host:port where peers reach this node.
-func (h *Hub) Address() string { return h.address }
 
 // Learn says where all other nodes can be reached, if this one was given no datagrams to find them by.
 func (h *Hub) Learn(addresses []string) {
 	if h.visits != nil {
 		h.visits.learn(addresses)
 	}
+}
+
+// HandshakesStall reports whether a peer's small announcements arrive and it accepts connections, while its TLS handshakes, which need
+// full-size packets, time out repeatedly.
+func (h *Hub) HandshakesStall(peer string) bool {
+	r, err := h.peers.find(peer)
+	if err != nil {
+		return false
+	}
+	h.peers.mu.Lock()
+	defer h.peers.mu.Unlock()
+	return r.stalledHandshakes.Load() >= 2 && time.Since(r.heard) < 2*h.config.Interval
 }
 
 // Dropped counts the datagrams and streams of strangers by the cause of their refusal.
@@ -190,7 +197,7 @@ func (h *Hub) Run(ctx context.Context, replica Replica) error {
 		err = nil
 	}
 	if err != nil {
-		err = fmt.Errorf("serve the mirror's peers on %s: %w", h.address, err)
+		err = fmt.Errorf("serve the mirror's peers on %s: %w", h.Address(), err)
 	}
 	return errors.Join(err, h.Close())
 }
@@ -246,7 +253,7 @@ func (h *Hub) announce(ask, leaving bool) {
 	h.sequence++
 	message := &mirrorv1.Announcement{
 		Magic: magic, Version: version, MinVersion: minVersion,
-		Cluster: h.config.Cluster, NodeId: h.config.NodeID, BootId: h.config.BootID, Address: h.address,
+		Cluster: h.config.Cluster, NodeId: h.config.NodeID, BootId: h.config.BootID, Address: h.Address(),
 		Ask: ask, Leaving: leaving,
 		SetTerm: h.said.Term.Proto(), SetVersion: h.said.Version, Attached: h.said.Attached, Sequence: h.sequence,
 		Lines: true, // a master of version 0.1.0 uses gRPC for a node that does not say so

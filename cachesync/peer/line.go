@@ -40,11 +40,14 @@ func (h *Hub) openLine(ctx context.Context, r *remote, hello cachesync.Hello) (c
 		secured := tls.Client(raw, h.identity.config())
 		if err := secured.HandshakeContext(ctx); err != nil {
 			_ = raw.Close()
-			if ctx.Err() == nil && !cutOff(err) {
+			if ctx.Err() != nil {
+				r.stalledHandshakes.Add(1)
+			} else if !cutOff(err) {
 				h.turnAway(h.identity.strangerError(raw, err))
 			}
 			return nil, cachesync.Answer{}, fmt.Errorf("replicate to %s: %w", r.id, err)
 		}
+		r.stalledHandshakes.Store(0)
 		conn = secured
 	}
 	s := &stream{peer: r.id, call: &lineCall{frames: newFrames(conn), first: linePreface}}

@@ -14,11 +14,11 @@ import (
 
 // accept takes the connections that others dial, until the listener is closed. A system that has no more of something is
 // asked again later.
-func (t *Transport) accept() {
+func (t *Transport) accept(listener net.Listener) {
 	pause := backoff.NewExponentialBackOff()
 	pause.InitialInterval, pause.MaxInterval = 5*time.Millisecond, time.Second
 	for {
-		raw, err := t.listener.Accept()
+		raw, err := listener.Accept()
 		if err != nil {
 			if errors.Is(err, net.ErrClosed) {
 				return

@@ -5,7 +5,7 @@
 // knows: those of failover.tcp.peers, and those that it has learned of. It sends over the connections that it has dialled
 // itself, because there it has chosen the peer; only while that is down does it answer over connections that a
 // peer has dialled. It receives over all. So either side alone can dial, both may at once, and nothing is lost for it.
-// Names of peers are looked up anew at each attempt, never while something is sent.
+// The listener moves when the machine gets a new address. Names of peers are looked up anew at each attempt, never while something is sent.
 //
 // A connection begins with a hello of each side:
 //
@@ -18,7 +18,7 @@
 // Nothing here is authenticated; the datagrams are, by package wire. A stranger who connects gets a hello, costs a
 // few kilobytes and at most one frame of MaxDatagram, and is closed when it is silent for three seconds, takes as
 // long for a frame, or does not read what it is sent. There are at most 256 connections that others have dialled, 32 from
-// one host. Nodes learned are at most 64; one that does not answer for long is forgotten.
+// one host. Nodes learned are at most 64; one that does not answer for long is forgotten, unless Remember names it.
 //
 // What a packet that is lost carried, and all that comes later, is heard when the system has sent it again, often after
 // 200 ms, and after twice as long each time that fails: when a cable was cut for a second the nodes hear each other 0.4 to

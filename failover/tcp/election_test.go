@@ -30,12 +30,18 @@ func (m *member) leads() bool {
 // enter starts a node on a fabric, with a host that could lead at any time.
 func enter(t *testing.T, f *fabric, address string, quorum int, peers ...string) *member {
 	t.Helper()
+	return enterWith(t, f, t.TempDir(), address, quorum, peers...)
+}
+
+// enterWith is enter for a node whose files are in dir.
+func enterWith(t *testing.T, f *fabric, dir, address string, quorum int, peers ...string) *member {
+	t.Helper()
 	transport := start(t, f, address, peers...)
 	cfg := failover.DefaultConfig()
 	cfg.NodeID, cfg.Cluster, cfg.Delay, cfg.Retries = "node-"+address, "orders", delay, 4
 	cfg.Evidence, cfg.Members = false, quorum
 	cfg.SocketMode, cfg.TCPPeers = failover.TCP, "see the transport"
-	store, err := failover.OpenFileStore(t.TempDir())
+	store, err := failover.OpenFileStore(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,6 +37,8 @@ func (m Machine) dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) 
 
 func (m Machine) addresses() ([]failover.NIC, error) { return m.NICs, nil }
 
+func (m Machine) has(ip netip.Addr) bool { return isOwn(m.NICs, ip) }
+
 func (m Machine) towards(to netip.Addr) netip.Addr {
 	if m.Towards == nil {
 		return netip.Addr{}

@@ -18,6 +18,8 @@ type network interface {
 	dial(ctx context.Context, to netip.AddrPort) (net.Conn, error)
 	// addresses are those of this machine.
 	addresses() ([]failover.NIC, error)
+	// has reports whether this machine has an address, even on an interface that is down.
+	has(ip netip.Addr) bool
 	// towards is the address of this machine from which it would send to another one; invalid if there is no route.
 	towards(to netip.Addr) netip.Addr
 }
@@ -44,6 +46,8 @@ func (system) dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
 }
 
 func (system) addresses() ([]failover.NIC, error) { return failover.ListNICs() }
+
+func (system) has(ip netip.Addr) bool { return failover.HasAddress(ip) }
 
 func (system) towards(to netip.Addr) netip.Addr {
 	nic, _ := failover.NICTowards(to)

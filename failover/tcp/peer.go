@@ -183,7 +183,7 @@ func (t *Transport) locate(p *peer, at []netip.AddrPort) bool {
 // isOwn reports whether an address is that of this node: the one that it tells, or one that a machine's own name often has, which
 // no other node could reach.
 func (t *Transport) isOwn(at netip.AddrPort) bool {
-	return at == t.own || at.Port() == t.own.Port() && at.Addr().IsLoopback() && !t.own.Addr().IsLoopback()
+	return at == t.own() || at.Port() == t.own().Port() && at.Addr().IsLoopback() && !t.own().Addr().IsLoopback()
 }
 
 // placeLocked notes one address of a peer. Of two peers with one address the configured one counts, and takes over what
@@ -263,13 +263,7 @@ func (t *Transport) absent(p *peer, err error) bool {
 		}
 		return false
 	}
-	now := time.Now()
-	patience := t.timing.unanswered
-	if !p.met.IsZero() {
-		patience = t.timing.gone
-	}
-	heard := now.Sub(time.Unix(0, p.learned.Load()))
-	if heard > t.timing.unanswered && now.Sub(p.since) > patience || p.self {
+	if t.overdueLocked(p) && !t.rememberedLocked(p) || p.self {
 		t.options.Log.Info("peer forgotten: it has not answered for long", "peer", p.name, "error", err)
 		t.dropLocked(p)
 		return true
@@ -278,6 +272,19 @@ func (t *Transport) absent(p *peer, err error) bool {
 		t.sayLocked(p, slog.LevelInfo, "learned peer not available, it is tried again", "error", err)
 	}
 	return false
+}
+
+// overdueLocked reports whether a learned peer has been unreachable for so long that it is no longer expected.
+func (t *Transport) overdueLocked(p *peer) bool {
+	patience := t.timing.unanswered
+	if !p.met.IsZero() {
+		patience = t.timing.gone
+	}
+	return p.link == nil && time.Since(time.Unix(0, p.learned.Load())) > t.timing.unanswered && time.Since(p.since) > patience
+}
+
+func (t *Transport) rememberedLocked(p *peer) bool {
+	return slices.ContainsFunc(p.addresses, func(at netip.AddrPort) bool { return slices.Contains(t.remembered, at) })
 }
 
 // sayLocked logs the coming or going of a peer; of one that comes and goes all the time only at level debug.
@@ -295,12 +302,12 @@ func (t *Transport) sayLocked(p *peer, level slog.Level, text string, about ...a
 func (t *Transport) unknown(p *peer) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return !p.configured && p.met.IsZero() || p.self || p.twin != nil
+	return !p.configured && p.met.IsZero() && !t.rememberedLocked(p) || p.self || p.twin != nil
 }
 
 // learn returns the peer at an address, a new one if need be; nil if that makes no sense, or there are too many.
 func (t *Transport) learn(at netip.AddrPort) *peer {
-	if at == t.own || at.Addr().IsLoopback() && !t.own.Addr().IsLoopback() {
+	if at == t.own() || at.Addr().IsLoopback() && !t.own().Addr().IsLoopback() {
 		return nil
 	}
 	t.mu.RLock()
@@ -331,7 +338,7 @@ func (t *Transport) newcomerLocked(at netip.AddrPort) *peer {
 			continue
 		}
 		count++
-		if p.link == nil && (oldest == nil || p.learned.Load() < oldest.learned.Load()) {
+		if p.link == nil && !t.rememberedLocked(p) && (oldest == nil || p.learned.Load() < oldest.learned.Load()) {
 			oldest = p
 		}
 	}

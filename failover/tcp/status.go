@@ -25,12 +25,15 @@ type Peer struct {
 	Dropped uint64
 }
 
-// Peers returns what is known of the other nodes.
+// Peers returns what is known of the other nodes. It omits remembered nodes that have been down for long: they may have been retired.
 func (t *Transport) Peers() []Peer {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	peers := make([]Peer, 0, len(t.peers))
 	for _, p := range t.peers {
+		if !p.configured && t.rememberedLocked(p) && t.overdueLocked(p) {
+			continue
+		}
 		peer := Peer{
 			Name: p.name, Configured: p.configured, Self: p.self, Connected: p.link != nil,
 			For: time.Since(p.since), Fault: p.fault, Dropped: p.out.droppedSoFar(),

@@ -9,7 +9,9 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/understudy-ha/understudy/failover"
@@ -18,11 +20,10 @@ import (
 // Transport keeps connections to the other nodes. It does not hear what it sends itself.
 type Transport struct {
 	site
-	instance instance
-	place    Place
-	own      netip.AddrPort // the advertised address
-	listener net.Listener
-	packets  chan failover.Packet
+	instance   instance
+	place      Place // as it was chosen at the start
+	advertised atomic.Pointer[netip.AddrPort]
+	packets    chan failover.Packet
 
 	// draining is closed when Close begins: nothing new is begun, and what waits is sent.
 	draining chan struct{}
@@ -36,9 +37,12 @@ type Transport struct {
 	refusalsMutex sync.Mutex // guards refusals
 	refusals      map[string]uint64
 
-	mu     sync.RWMutex // guards the rest, and the marked fields of the peers
-	closed bool
-	peers  []*peer // in the order in which they came to be known
+	mu       sync.RWMutex // guards the rest, and the marked fields of the peers
+	closed   bool
+	listener net.Listener
+	// remembered are the addresses of learned peers that are never forgotten.
+	remembered []netip.AddrPort
+	peers      []*peer // in the order in which they came to be known
 	// byAddress finds the peers by where they are known to be.
 	byAddress map[netip.AddrPort]*peer
 	// accepted are the connections that others have dialled, by the address that they claim.
@@ -49,9 +53,10 @@ type Transport struct {
 }
 
 var (
-	_ failover.Transport = (*Transport)(nil)
-	_ failover.Unicaster = (*Transport)(nil)
-	_ failover.Learner   = (*Transport)(nil)
+	_ failover.Transport  = (*Transport)(nil)
+	_ failover.Unicaster  = (*Transport)(nil)
+	_ failover.Learner    = (*Transport)(nil)
+	_ failover.Rememberer = (*Transport)(nil)
 )
 
 var errClosed = errors.New("tcp: the transport is closed")
@@ -81,7 +86,9 @@ func open(o Options, n network, times timing) (*Transport, error) {
 	t.life, t.endLife = context.WithCancel(context.Background())
 	t.dialling, t.endDialling = context.WithCancel(t.life)
 	t.close = sync.OnceValue(t.shut)
-	t.running.Go(t.accept)
+	listener := t.listener
+	t.running.Go(func() { t.accept(listener) })
+	t.running.Go(t.follow)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, name := range o.Peers {
@@ -104,19 +111,23 @@ func (t *Transport) listen() error {
 	if err != nil {
 		return errors.Join(err, t.listener.Close())
 	}
-	t.own = netip.AddrPortFrom(t.place.Advertised, port)
+	own := netip.AddrPortFrom(t.place.Advertised, port)
+	t.advertised.Store(&own)
 	return nil
 }
 
-func (t *Transport) hello() hello { return hello{instance: t.instance, address: t.own} }
+// own is the address that this node advertises.
+func (t *Transport) own() netip.AddrPort { return *t.advertised.Load() }
+
+func (t *Transport) hello() hello { return hello{instance: t.instance, address: t.own()} }
 
 // Description says for people where this node listens, and why there.
 func (t *Transport) Description() string {
-	return fmt.Sprintf("tcp %v (%s), %d peers", t.own, t.place.Reason, len(t.options.Peers))
+	return fmt.Sprintf("tcp %v (%s), %d peers", t.own(), t.place.Reason, len(t.options.Peers))
 }
 
 // Address implements failover.Unicaster.
-func (t *Transport) Address() string { return t.own.String() }
+func (t *Transport) Address() string { return t.own().String() }
 
 // Packets implements failover.Transport.
 func (t *Transport) Packets() <-chan failover.Packet { return t.packets }
@@ -160,10 +171,10 @@ func (t *Transport) SendTo(address string, datagram []byte) error {
 	switch {
 	case t.closed:
 		return errClosed
-	case to == t.own:
+	case to == t.own():
 		return nil
 	case p == nil:
-		return fmt.Errorf("tcp: the node at %v cannot be sent to: it cannot be reached from %v, or there are %d learned nodes already", to, t.own.Addr(), maxLearned)
+		return fmt.Errorf("tcp: the node at %v cannot be sent to: it cannot be reached from %v, or there are %d learned nodes already", to, t.own().Addr(), maxLearned)
 	}
 	if p.twin != nil {
 		p = p.twin
@@ -200,16 +211,41 @@ func (t *Transport) Learn(address string) {
 	}
 }
 
+// Remember implements failover.Rememberer.
+func (t *Transport) Remember(addresses []string) {
+	var remembered []netip.AddrPort
+	for _, address := range addresses {
+		if at, err := failover.ParseAddress(address); err == nil {
+			remembered = append(remembered, at)
+		}
+	}
+	t.mu.Lock()
+	before := t.remembered
+	t.remembered = remembered
+	for _, at := range before { // A node that has moved is not looked for at its old address.
+		if p := t.byAddress[at]; p != nil && !p.configured && p.link == nil && !slices.Contains(remembered, at) {
+			t.dropLocked(p)
+		}
+	}
+	t.mu.Unlock()
+	for _, at := range remembered {
+		if !slices.Contains(before, at) {
+			t.learn(at)
+		}
+	}
+}
+
 // Close implements failover.Transport. It waits a quarter of a second at most for what was sent before.
 func (t *Transport) Close() error { return t.close() }
 
 func (t *Transport) shut() error {
 	t.mu.Lock()
 	t.closed = true
+	listener := t.listener
 	t.mu.Unlock()
 	close(t.draining)
 	t.endDialling()
-	err := t.listener.Close()
+	err := listener.Close()
 	ended := make(chan struct{})
 	go func() {
 		t.running.Wait()

@@ -359,6 +359,8 @@ type MirrorPeer struct {
 	Acknowledged      Position
 	LagEntries        uint64
 	Lag               time.Duration
+	// LargeMessagesStall reports that small messages reach the node and large ones do not, which suggests a wrong MTU.
+	LargeMessagesStall bool
 }
 
 // MirrorConfig is what the cachesync plugin learns first.

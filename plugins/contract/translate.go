@@ -202,6 +202,7 @@ func toMirrorStatus(s MirrorStatus) *cachesyncv1.StatusResponse {
 		out.Peers = append(out.Peers, &cachesyncv1.PeerStatus{
 			NodeId: p.NodeID, Address: p.Address, Connected: p.Connected, InSync: p.InSync,
 			Acknowledged: p.Acknowledged.Proto(), LagEntries: p.LagEntries, LagNanos: int64(p.Lag),
+			LargeMessagesStall: p.LargeMessagesStall,
 		})
 	}
 	return out
@@ -219,7 +220,7 @@ func fromMirrorStatus(s *cachesyncv1.StatusResponse) MirrorStatus {
 		out.Peers = append(out.Peers, MirrorPeer{
 			NodeID: p.GetNodeId(), Address: p.GetAddress(), Connected: p.GetConnected(), InSync: p.GetInSync(),
 			Acknowledged: clusterproto.ToPosition(p.GetAcknowledged()), LagEntries: p.GetLagEntries(),
-			Lag: time.Duration(p.GetLagNanos()),
+			Lag: time.Duration(p.GetLagNanos()), LargeMessagesStall: p.GetLargeMessagesStall(),
 		})
 	}
 	return out

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/understudy-ha/understudy/cachesync"
@@ -39,8 +40,10 @@ type running struct {
 	nodeID string
 	// group is the multicast address and port by which the peers are found, or the election; ehcache the file that was read.
 	group, ehcache string
-	// advertised is where the others reach this node, if the election has to pass that on.
-	advertised string
+	// introduced is set if the election has to pass this node's address on to the others.
+	introduced bool
+	// moved is closed and replaced when that address changes.
+	moved atomic.Pointer[chan struct{}]
 
 	hub        *peer.Hub
 	replicator *cachesync.Replicator
@@ -164,19 +167,21 @@ func start(config Config, log *slog.Logger) (_ *running, err error) {
 		return nil, err
 	}
 	if config.Unicast != nil {
-		r.group, r.advertised = "the election", r.hub.Address()
+		r.group, r.introduced = "the election", true
 	}
 	parts.Peers = r.hub
 	if r.replicator, err = cachesync.New(config.Mirror, parts); err != nil {
 		return nil, errors.Join(err, r.hub.Close())
 	}
-	r.run(log)
+	moved := make(chan struct{})
+	r.moved.Store(&moved)
+	r.run(config, peerConfig.Advertise, log)
 	return r, nil
 }
 
 // run sets everything going. What cannot go on ends the process: a new one is better than one that is cut off from
 // the others or from its disk.
-func (r *running) run(log *slog.Logger) {
+func (r *running) run(config Config, advertised string, log *slog.Logger) {
 	var replicating, serving context.Context
 	replicating, r.endReplicator = context.WithCancel(context.Background())
 	serving, r.endHub = context.WithCancel(context.Background())
@@ -193,12 +198,15 @@ func (r *running) run(log *slog.Logger) {
 		bounding.Wait()
 		r.replicatorEnded <- err
 	}()
+	var following sync.WaitGroup
+	following.Go(func() { r.followAddress(serving, config, advertised, log) })
 	go func() {
 		err := r.hub.Run(serving, r.replicator)
 		if serving.Err() == nil {
 			log.Error("the mirror has lost its line to the peers and ends", "error", err)
 			os.Exit(1)
 		}
+		following.Wait()
 		r.hubEnded <- err
 	}()
 }
@@ -239,11 +247,13 @@ func (m *mirror) Watch(ctx context.Context, changed func(contract.MirrorState)) 
 	if err != nil {
 		return err
 	}
-	return r.replicator.Watch(ctx, func(s cluster.MirrorState) { changed(r.state(s)) })
+	return r.watch(ctx, changed)
 }
 
 func (r *running) state(s cluster.MirrorState) contract.MirrorState {
-	s.Address = r.advertised
+	if r.introduced {
+		s.Address = r.hub.Address()
+	}
 	return s
 }
 
@@ -294,6 +304,7 @@ func (m *mirror) Status(context.Context) (contract.MirrorStatus, error) {
 		status.Peers = append(status.Peers, contract.MirrorPeer{
 			NodeID: known.ID, Address: known.Address, Connected: p.Connected || known.Connected, InSync: p.InSync,
 			Acknowledged: p.Acknowledged, LagEntries: p.LagEntries, Lag: p.Lag,
+			LargeMessagesStall: p.LargeMessagesStall || r.hub.HandshakesStall(known.ID),
 		})
 		delete(standbys, known.ID)
 	}

@@ -1929,9 +1929,11 @@ type PeerStatus struct {
 	LagEntries uint64 `protobuf:"varint,6,opt,name=lag_entries,json=lagEntries,proto3" json:"lag_entries,omitempty"`
 	// Since when it has lacked something: how long the oldest entry under way to it has been waited for, or how long it has not
 	// followed. On a standby 0.
-	LagNanos      int64 `protobuf:"varint,7,opt,name=lag_nanos,json=lagNanos,proto3" json:"lag_nanos,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LagNanos int64 `protobuf:"varint,7,opt,name=lag_nanos,json=lagNanos,proto3" json:"lag_nanos,omitempty"`
+	// Small messages reach it and large ones do not, which suggests a wrong MTU.
+	LargeMessagesStall bool `protobuf:"varint,8,opt,name=large_messages_stall,json=largeMessagesStall,proto3" json:"large_messages_stall,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *PeerStatus) Reset() {
@@ -2011,6 +2013,13 @@ func (x *PeerStatus) GetLagNanos() int64 {
 		return x.LagNanos
 	}
 	return 0
+}
+
+func (x *PeerStatus) GetLargeMessagesStall() bool {
+	if x != nil {
+		return x.LargeMessagesStall
+	}
+	return false
 }
 
 type StatusResponse struct {
@@ -2397,7 +2406,7 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\astalled\x18\x10 \x01(\bR\astalled\"K\n" +
 	"\rWatchResponse\x12:\n" +
 	"\x05state\x18\x01 \x01(\v2$.understudy.cachesync.v1.MirrorStateR\x05state\"\x0f\n" +
-	"\rStatusRequest\"\xf9\x01\n" +
+	"\rStatusRequest\"\xab\x02\n" +
 	"\n" +
 	"PeerStatus\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
@@ -2407,7 +2416,8 @@ const file_understudy_cachesync_v1_cachesync_proto_rawDesc = "" +
 	"\facknowledged\x18\x05 \x01(\v2\x1f.understudy.cluster.v1.PositionR\facknowledged\x12\x1f\n" +
 	"\vlag_entries\x18\x06 \x01(\x04R\n" +
 	"lagEntries\x12\x1b\n" +
-	"\tlag_nanos\x18\a \x01(\x03R\blagNanos\"\xdc\x05\n" +
+	"\tlag_nanos\x18\a \x01(\x03R\blagNanos\x120\n" +
+	"\x14large_messages_stall\x18\b \x01(\bR\x12largeMessagesStall\"\xdc\x05\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12:\n" +

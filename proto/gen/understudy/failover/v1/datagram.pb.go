@@ -92,6 +92,8 @@ type Datagram struct {
 	// Grows with every datagram of one boot.
 	Sequence uint64 `protobuf:"varint,4,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	About    *About `protobuf:"bytes,5,opt,name=about,proto3" json:"about,omitempty"`
+	// The last known addresses of nodes that the sender does not hear. Only where nodes are introduced to each other.
+	AbsentNodes []*NodeAddress `protobuf:"bytes,8,rep,name=absent_nodes,json=absentNodes,proto3" json:"absent_nodes,omitempty"`
 	// Types that are valid to be assigned to Body:
 	//
 	//	*Datagram_Heartbeat
@@ -166,6 +168,13 @@ func (x *Datagram) GetSequence() uint64 {
 func (x *Datagram) GetAbout() *About {
 	if x != nil {
 		return x.About
+	}
+	return nil
+}
+
+func (x *Datagram) GetAbsentNodes() []*NodeAddress {
+	if x != nil {
+		return x.AbsentNodes
 	}
 	return nil
 }
@@ -271,6 +280,59 @@ func (*Datagram_Resign) isDatagram_Body() {}
 
 func (*Datagram_Ack) isDatagram_Body() {}
 
+// NodeAddress is where a node can be reached: an IP address and a port.
+type NodeAddress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	NodeId        string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeAddress) Reset() {
+	*x = NodeAddress{}
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeAddress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeAddress) ProtoMessage() {}
+
+func (x *NodeAddress) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeAddress.ProtoReflect.Descriptor instead.
+func (*NodeAddress) Descriptor() ([]byte, []int) {
+	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *NodeAddress) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *NodeAddress) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
 // Standing is what decides who leads next: a mirror in sync before one that is not, then (if neither is) the
 // further one, then the higher priority, then the greater node id.
 type Standing struct {
@@ -284,7 +346,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[1]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -296,7 +358,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[1]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -309,7 +371,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{1}
+	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Standing) GetInSync() bool {
@@ -347,7 +409,7 @@ type Heard struct {
 
 func (x *Heard) Reset() {
 	*x = Heard{}
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[2]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -359,7 +421,7 @@ func (x *Heard) String() string {
 func (*Heard) ProtoMessage() {}
 
 func (x *Heard) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[2]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -372,7 +434,7 @@ func (x *Heard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heard.ProtoReflect.Descriptor instead.
 func (*Heard) Descriptor() ([]byte, []int) {
-	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{2}
+	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Heard) GetTerm() *v1.Term {
@@ -462,7 +524,7 @@ type About struct {
 
 func (x *About) Reset() {
 	*x = About{}
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[3]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -474,7 +536,7 @@ func (x *About) String() string {
 func (*About) ProtoMessage() {}
 
 func (x *About) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[3]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -487,7 +549,7 @@ func (x *About) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use About.ProtoReflect.Descriptor instead.
 func (*About) Descriptor() ([]byte, []int) {
-	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{3}
+	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *About) GetRole() Role {
@@ -734,7 +796,7 @@ type Unheard struct {
 
 func (x *Unheard) Reset() {
 	*x = Unheard{}
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[4]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -746,7 +808,7 @@ func (x *Unheard) String() string {
 func (*Unheard) ProtoMessage() {}
 
 func (x *Unheard) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[4]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -759,7 +821,7 @@ func (x *Unheard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unheard.ProtoReflect.Descriptor instead.
 func (*Unheard) Descriptor() ([]byte, []int) {
-	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{4}
+	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Unheard) GetNodeId() string {
@@ -798,7 +860,7 @@ type Safety struct {
 
 func (x *Safety) Reset() {
 	*x = Safety{}
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[5]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -810,7 +872,7 @@ func (x *Safety) String() string {
 func (*Safety) ProtoMessage() {}
 
 func (x *Safety) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[5]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -823,7 +885,7 @@ func (x *Safety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safety.ProtoReflect.Descriptor instead.
 func (*Safety) Descriptor() ([]byte, []int) {
-	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{5}
+	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Safety) GetEvidence() bool {
@@ -860,7 +922,7 @@ type Pause struct {
 
 func (x *Pause) Reset() {
 	*x = Pause{}
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[6]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -872,7 +934,7 @@ func (x *Pause) String() string {
 func (*Pause) ProtoMessage() {}
 
 func (x *Pause) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[6]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -885,7 +947,7 @@ func (x *Pause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pause.ProtoReflect.Descriptor instead.
 func (*Pause) Descriptor() ([]byte, []int) {
-	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{6}
+	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Pause) GetCounter() uint64 {
@@ -920,7 +982,7 @@ type Stamp struct {
 
 func (x *Stamp) Reset() {
 	*x = Stamp{}
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[7]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -932,7 +994,7 @@ func (x *Stamp) String() string {
 func (*Stamp) ProtoMessage() {}
 
 func (x *Stamp) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[7]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -945,7 +1007,7 @@ func (x *Stamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stamp.ProtoReflect.Descriptor instead.
 func (*Stamp) Descriptor() ([]byte, []int) {
-	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{7}
+	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Stamp) GetTermNumber() uint64 {
@@ -977,7 +1039,7 @@ type Voters struct {
 
 func (x *Voters) Reset() {
 	*x = Voters{}
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[8]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -989,7 +1051,7 @@ func (x *Voters) String() string {
 func (*Voters) ProtoMessage() {}
 
 func (x *Voters) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[8]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1002,7 +1064,7 @@ func (x *Voters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voters.ProtoReflect.Descriptor instead.
 func (*Voters) Descriptor() ([]byte, []int) {
-	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{8}
+	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Voters) GetStamp() *Stamp {
@@ -1051,7 +1113,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[9]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1063,7 +1125,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[9]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1076,7 +1138,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{9}
+	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Heartbeat) GetTerm() *v1.Term {
@@ -1127,7 +1189,7 @@ type Presence struct {
 
 func (x *Presence) Reset() {
 	*x = Presence{}
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[10]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1139,7 +1201,7 @@ func (x *Presence) String() string {
 func (*Presence) ProtoMessage() {}
 
 func (x *Presence) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[10]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1152,7 +1214,7 @@ func (x *Presence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Presence.ProtoReflect.Descriptor instead.
 func (*Presence) Descriptor() ([]byte, []int) {
-	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{10}
+	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Presence) GetAsks() bool {
@@ -1191,7 +1253,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[11]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1203,7 +1265,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[11]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1216,7 +1278,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{11}
+	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Claim) GetTerm() *v1.Term {
@@ -1294,7 +1356,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[12]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1306,7 +1368,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[12]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1319,7 +1381,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{12}
+	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Answer) GetClaim() *v1.Term {
@@ -1380,7 +1442,7 @@ type Resign struct {
 
 func (x *Resign) Reset() {
 	*x = Resign{}
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[13]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1392,7 +1454,7 @@ func (x *Resign) String() string {
 func (*Resign) ProtoMessage() {}
 
 func (x *Resign) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[13]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1405,7 +1467,7 @@ func (x *Resign) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resign.ProtoReflect.Descriptor instead.
 func (*Resign) Descriptor() ([]byte, []int) {
-	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{13}
+	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Resign) GetTerm() *v1.Term {
@@ -1449,7 +1511,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[14]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1461,7 +1523,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[14]
+	mi := &file_understudy_failover_v1_datagram_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1474,7 +1536,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{14}
+	return file_understudy_failover_v1_datagram_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Ack) GetTerm() *v1.Term {
@@ -1502,20 +1564,24 @@ var File_understudy_failover_v1_datagram_proto protoreflect.FileDescriptor
 
 const file_understudy_failover_v1_datagram_proto_rawDesc = "" +
 	"\n" +
-	"%understudy/failover/v1/datagram.proto\x12\x16understudy.failover.v1\x1a#understudy/cluster/v1/cluster.proto\x1a%understudy/failover/v1/failover.proto\x1a%understudy/failover/v1/liveness.proto\"\x8e\x04\n" +
+	"%understudy/failover/v1/datagram.proto\x12\x16understudy.failover.v1\x1a#understudy/cluster/v1/cluster.proto\x1a%understudy/failover/v1/failover.proto\x1a%understudy/failover/v1/liveness.proto\"\xd6\x04\n" +
 	"\bDatagram\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x17\n" +
 	"\aboot_id\x18\x03 \x01(\x04R\x06bootId\x12\x1a\n" +
 	"\bsequence\x18\x04 \x01(\x04R\bsequence\x123\n" +
-	"\x05about\x18\x05 \x01(\v2\x1d.understudy.failover.v1.AboutR\x05about\x12A\n" +
+	"\x05about\x18\x05 \x01(\v2\x1d.understudy.failover.v1.AboutR\x05about\x12F\n" +
+	"\fabsent_nodes\x18\b \x03(\v2#.understudy.failover.v1.NodeAddressR\vabsentNodes\x12A\n" +
 	"\theartbeat\x18\x10 \x01(\v2!.understudy.failover.v1.HeartbeatH\x00R\theartbeat\x12>\n" +
 	"\bpresence\x18\x11 \x01(\v2 .understudy.failover.v1.PresenceH\x00R\bpresence\x125\n" +
 	"\x05claim\x18\x12 \x01(\v2\x1d.understudy.failover.v1.ClaimH\x00R\x05claim\x128\n" +
 	"\x06answer\x18\x13 \x01(\v2\x1e.understudy.failover.v1.AnswerH\x00R\x06answer\x128\n" +
 	"\x06resign\x18\x14 \x01(\v2\x1e.understudy.failover.v1.ResignH\x00R\x06resign\x12/\n" +
 	"\x03ack\x18\x15 \x01(\v2\x1b.understudy.failover.v1.AckH\x00R\x03ackB\x06\n" +
-	"\x04body\"x\n" +
+	"\x04body\"@\n" +
+	"\vNodeAddress\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\"x\n" +
 	"\bStanding\x12\x17\n" +
 	"\ain_sync\x18\x01 \x01(\bR\x06inSync\x127\n" +
 	"\x06mirror\x18\x02 \x01(\v2\x1f.understudy.cluster.v1.PositionR\x06mirror\x12\x1a\n" +
@@ -1639,70 +1705,72 @@ func file_understudy_failover_v1_datagram_proto_rawDescGZIP() []byte {
 }
 
 var file_understudy_failover_v1_datagram_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_understudy_failover_v1_datagram_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_understudy_failover_v1_datagram_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_understudy_failover_v1_datagram_proto_goTypes = []any{
 	(Verdict)(0),         // 0: understudy.failover.v1.Verdict
 	(*Datagram)(nil),     // 1: understudy.failover.v1.Datagram
-	(*Standing)(nil),     // 2: understudy.failover.v1.Standing
-	(*Heard)(nil),        // 3: understudy.failover.v1.Heard
-	(*About)(nil),        // 4: understudy.failover.v1.About
-	(*Unheard)(nil),      // 5: understudy.failover.v1.Unheard
-	(*Safety)(nil),       // 6: understudy.failover.v1.Safety
-	(*Pause)(nil),        // 7: understudy.failover.v1.Pause
-	(*Stamp)(nil),        // 8: understudy.failover.v1.Stamp
-	(*Voters)(nil),       // 9: understudy.failover.v1.Voters
-	(*Heartbeat)(nil),    // 10: understudy.failover.v1.Heartbeat
-	(*Presence)(nil),     // 11: understudy.failover.v1.Presence
-	(*Claim)(nil),        // 12: understudy.failover.v1.Claim
-	(*Answer)(nil),       // 13: understudy.failover.v1.Answer
-	(*Resign)(nil),       // 14: understudy.failover.v1.Resign
-	(*Ack)(nil),          // 15: understudy.failover.v1.Ack
-	(*v1.Position)(nil),  // 16: understudy.cluster.v1.Position
-	(*v1.Term)(nil),      // 17: understudy.cluster.v1.Term
-	(Role)(0),            // 18: understudy.failover.v1.Role
-	(*Liveness)(nil),     // 19: understudy.failover.v1.Liveness
-	(*v1.InSyncSet)(nil), // 20: understudy.cluster.v1.InSyncSet
+	(*NodeAddress)(nil),  // 2: understudy.failover.v1.NodeAddress
+	(*Standing)(nil),     // 3: understudy.failover.v1.Standing
+	(*Heard)(nil),        // 4: understudy.failover.v1.Heard
+	(*About)(nil),        // 5: understudy.failover.v1.About
+	(*Unheard)(nil),      // 6: understudy.failover.v1.Unheard
+	(*Safety)(nil),       // 7: understudy.failover.v1.Safety
+	(*Pause)(nil),        // 8: understudy.failover.v1.Pause
+	(*Stamp)(nil),        // 9: understudy.failover.v1.Stamp
+	(*Voters)(nil),       // 10: understudy.failover.v1.Voters
+	(*Heartbeat)(nil),    // 11: understudy.failover.v1.Heartbeat
+	(*Presence)(nil),     // 12: understudy.failover.v1.Presence
+	(*Claim)(nil),        // 13: understudy.failover.v1.Claim
+	(*Answer)(nil),       // 14: understudy.failover.v1.Answer
+	(*Resign)(nil),       // 15: understudy.failover.v1.Resign
+	(*Ack)(nil),          // 16: understudy.failover.v1.Ack
+	(*v1.Position)(nil),  // 17: understudy.cluster.v1.Position
+	(*v1.Term)(nil),      // 18: understudy.cluster.v1.Term
+	(Role)(0),            // 19: understudy.failover.v1.Role
+	(*Liveness)(nil),     // 20: understudy.failover.v1.Liveness
+	(*v1.InSyncSet)(nil), // 21: understudy.cluster.v1.InSyncSet
 }
 var file_understudy_failover_v1_datagram_proto_depIdxs = []int32{
-	4,  // 0: understudy.failover.v1.Datagram.about:type_name -> understudy.failover.v1.About
-	10, // 1: understudy.failover.v1.Datagram.heartbeat:type_name -> understudy.failover.v1.Heartbeat
-	11, // 2: understudy.failover.v1.Datagram.presence:type_name -> understudy.failover.v1.Presence
-	12, // 3: understudy.failover.v1.Datagram.claim:type_name -> understudy.failover.v1.Claim
-	13, // 4: understudy.failover.v1.Datagram.answer:type_name -> understudy.failover.v1.Answer
-	14, // 5: understudy.failover.v1.Datagram.resign:type_name -> understudy.failover.v1.Resign
-	15, // 6: understudy.failover.v1.Datagram.ack:type_name -> understudy.failover.v1.Ack
-	16, // 7: understudy.failover.v1.Standing.mirror:type_name -> understudy.cluster.v1.Position
-	17, // 8: understudy.failover.v1.Heard.term:type_name -> understudy.cluster.v1.Term
-	18, // 9: understudy.failover.v1.About.role:type_name -> understudy.failover.v1.Role
-	2,  // 10: understudy.failover.v1.About.standing:type_name -> understudy.failover.v1.Standing
-	3,  // 11: understudy.failover.v1.About.heard:type_name -> understudy.failover.v1.Heard
-	7,  // 12: understudy.failover.v1.About.pause:type_name -> understudy.failover.v1.Pause
-	9,  // 13: understudy.failover.v1.About.voters:type_name -> understudy.failover.v1.Voters
-	17, // 14: understudy.failover.v1.About.set_term:type_name -> understudy.cluster.v1.Term
-	6,  // 15: understudy.failover.v1.About.safety:type_name -> understudy.failover.v1.Safety
-	5,  // 16: understudy.failover.v1.About.unheard:type_name -> understudy.failover.v1.Unheard
-	17, // 17: understudy.failover.v1.About.lacks_term:type_name -> understudy.cluster.v1.Term
-	8,  // 18: understudy.failover.v1.Voters.stamp:type_name -> understudy.failover.v1.Stamp
-	17, // 19: understudy.failover.v1.Heartbeat.term:type_name -> understudy.cluster.v1.Term
-	19, // 20: understudy.failover.v1.Heartbeat.liveness:type_name -> understudy.failover.v1.Liveness
-	20, // 21: understudy.failover.v1.Heartbeat.in_sync_set:type_name -> understudy.cluster.v1.InSyncSet
-	17, // 22: understudy.failover.v1.Claim.term:type_name -> understudy.cluster.v1.Term
-	2,  // 23: understudy.failover.v1.Claim.standing:type_name -> understudy.failover.v1.Standing
-	17, // 24: understudy.failover.v1.Claim.heard_term:type_name -> understudy.cluster.v1.Term
-	8,  // 25: understudy.failover.v1.Claim.voters:type_name -> understudy.failover.v1.Stamp
-	17, // 26: understudy.failover.v1.Claim.set_term:type_name -> understudy.cluster.v1.Term
-	17, // 27: understudy.failover.v1.Answer.claim:type_name -> understudy.cluster.v1.Term
-	0,  // 28: understudy.failover.v1.Answer.verdict:type_name -> understudy.failover.v1.Verdict
-	20, // 29: understudy.failover.v1.Answer.in_sync_set:type_name -> understudy.cluster.v1.InSyncSet
-	17, // 30: understudy.failover.v1.Resign.term:type_name -> understudy.cluster.v1.Term
-	17, // 31: understudy.failover.v1.Resign.superseded_by:type_name -> understudy.cluster.v1.Term
-	17, // 32: understudy.failover.v1.Ack.term:type_name -> understudy.cluster.v1.Term
-	8,  // 33: understudy.failover.v1.Ack.voters:type_name -> understudy.failover.v1.Stamp
-	34, // [34:34] is the sub-list for method output_type
-	34, // [34:34] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	5,  // 0: understudy.failover.v1.Datagram.about:type_name -> understudy.failover.v1.About
+	2,  // 1: understudy.failover.v1.Datagram.absent_nodes:type_name -> understudy.failover.v1.NodeAddress
+	11, // 2: understudy.failover.v1.Datagram.heartbeat:type_name -> understudy.failover.v1.Heartbeat
+	12, // 3: understudy.failover.v1.Datagram.presence:type_name -> understudy.failover.v1.Presence
+	13, // 4: understudy.failover.v1.Datagram.claim:type_name -> understudy.failover.v1.Claim
+	14, // 5: understudy.failover.v1.Datagram.answer:type_name -> understudy.failover.v1.Answer
+	15, // 6: understudy.failover.v1.Datagram.resign:type_name -> understudy.failover.v1.Resign
+	16, // 7: understudy.failover.v1.Datagram.ack:type_name -> understudy.failover.v1.Ack
+	17, // 8: understudy.failover.v1.Standing.mirror:type_name -> understudy.cluster.v1.Position
+	18, // 9: understudy.failover.v1.Heard.term:type_name -> understudy.cluster.v1.Term
+	19, // 10: understudy.failover.v1.About.role:type_name -> understudy.failover.v1.Role
+	3,  // 11: understudy.failover.v1.About.standing:type_name -> understudy.failover.v1.Standing
+	4,  // 12: understudy.failover.v1.About.heard:type_name -> understudy.failover.v1.Heard
+	8,  // 13: understudy.failover.v1.About.pause:type_name -> understudy.failover.v1.Pause
+	10, // 14: understudy.failover.v1.About.voters:type_name -> understudy.failover.v1.Voters
+	18, // 15: understudy.failover.v1.About.set_term:type_name -> understudy.cluster.v1.Term
+	7,  // 16: understudy.failover.v1.About.safety:type_name -> understudy.failover.v1.Safety
+	6,  // 17: understudy.failover.v1.About.unheard:type_name -> understudy.failover.v1.Unheard
+	18, // 18: understudy.failover.v1.About.lacks_term:type_name -> understudy.cluster.v1.Term
+	9,  // 19: understudy.failover.v1.Voters.stamp:type_name -> understudy.failover.v1.Stamp
+	18, // 20: understudy.failover.v1.Heartbeat.term:type_name -> understudy.cluster.v1.Term
+	20, // 21: understudy.failover.v1.Heartbeat.liveness:type_name -> understudy.failover.v1.Liveness
+	21, // 22: understudy.failover.v1.Heartbeat.in_sync_set:type_name -> understudy.cluster.v1.InSyncSet
+	18, // 23: understudy.failover.v1.Claim.term:type_name -> understudy.cluster.v1.Term
+	3,  // 24: understudy.failover.v1.Claim.standing:type_name -> understudy.failover.v1.Standing
+	18, // 25: understudy.failover.v1.Claim.heard_term:type_name -> understudy.cluster.v1.Term
+	9,  // 26: understudy.failover.v1.Claim.voters:type_name -> understudy.failover.v1.Stamp
+	18, // 27: understudy.failover.v1.Claim.set_term:type_name -> understudy.cluster.v1.Term
+	18, // 28: understudy.failover.v1.Answer.claim:type_name -> understudy.cluster.v1.Term
+	0,  // 29: understudy.failover.v1.Answer.verdict:type_name -> understudy.failover.v1.Verdict
+	21, // 30: understudy.failover.v1.Answer.in_sync_set:type_name -> understudy.cluster.v1.InSyncSet
+	18, // 31: understudy.failover.v1.Resign.term:type_name -> understudy.cluster.v1.Term
+	18, // 32: understudy.failover.v1.Resign.superseded_by:type_name -> understudy.cluster.v1.Term
+	18, // 33: understudy.failover.v1.Ack.term:type_name -> understudy.cluster.v1.Term
+	9,  // 34: understudy.failover.v1.Ack.voters:type_name -> understudy.failover.v1.Stamp
+	35, // [35:35] is the sub-list for method output_type
+	35, // [35:35] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_understudy_failover_v1_datagram_proto_init() }
@@ -1726,7 +1794,7 @@ func file_understudy_failover_v1_datagram_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_failover_v1_datagram_proto_rawDesc), len(file_understudy_failover_v1_datagram_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,80 @@
+package failover
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// followInterval is the time between two checks of a listener's address.
+const followInterval = time.Second
+
+// AddressFollower keeps a listener at an address of this machine when the machine is renumbered.
+type AddressFollower struct {
+	// Address is the address that the listener advertises at first.
+	Address netip.Addr
+	// Locate chooses the address as a start of the node would now.
+	Locate func() (netip.Addr, error)
+	// Move moves the listener. After an error the listener must be unchanged; Move is called again later.
+	Move func(to netip.Addr) error
+	// Has reports whether this machine has an address; nil is HasAddress.
+	Has func(netip.Addr) bool
+	// Log has an attribute that names the listener.
+	Log *slog.Logger
+}
+
+// Run follows the address until ctx ends. The listener moves when the machine has lost its address and has another suitable one, and
+// moves back when the first address returns. An additional address never moves it.
+//
+// Run returns at once for a loopback address, and for one that the machine does not have, which is translated to it.
+func (f AddressFollower) Run(ctx context.Context) {
+	has := f.Has
+	if has == nil {
+		has = HasAddress
+	}
+	if f.Address.IsLoopback() || !has(f.Address) {
+		return
+	}
+	ticker := time.NewTicker(followInterval)
+	defer ticker.Stop()
+	for current, warned := f.Address, false; ; {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+		if has(current) && (current == f.Address || !has(f.Address)) {
+			warned = false
+			continue
+		}
+		next, err := f.Locate()
+		if err == nil {
+			if next == current || !has(next) { // a name that still resolves to an earlier address
+				continue
+			}
+			err = f.Move(next)
+		}
+		switch {
+		case err == nil:
+			f.Log.Warn("the address of this machine has changed, and the listener has moved", "from", current.String(), "to", next.String())
+			current, warned = next, false
+		case !warned:
+			f.Log.Warn("the address of this machine has changed, and the listener cannot move yet; if failover.interface is an address, "+
+				"set it to the name of the interface and restart the node", "from", current.String(), "error", err)
+			warned = true
+		}
+	}
+}
+
+// HasAddress reports whether this machine has an address. Interfaces that are down count, because they usually return with their
+// address. It returns true if the system cannot list its addresses.
+func HasAddress(ip netip.Addr) bool {
+	all, err := net.InterfaceAddrs()
+	return err != nil || slices.ContainsFunc(all, func(a net.Addr) bool {
+		prefix, err := netip.ParsePrefix(a.String())
+		return err == nil && prefix.Addr().Unmap() == ip
+	})
+}
