@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/wait"
 )
 
 // The pause between two attempts to connect doubles from redialFirst to redialLast.
@@ -108,7 +109,7 @@ func (k *link) run() {
 		if k.progress.keepExhausted && errors.Is(err, errOutrun) {
 			// Another attempt would fail, too, while so much is written. Pausing for as long as this one took leaves half of the
 			// bandwidth to others, and still lets the standby join soon after the load has fallen.
-			if !sleep(k.reign.ctx, min(time.Since(begun), longestRest)) {
+			if !wait.Sleep(k.reign.ctx, min(time.Since(begun), longestRest)) {
 				return
 			}
 			continue
@@ -118,7 +119,7 @@ func (k *link) run() {
 			redialledAtOnce = true
 			continue
 		}
-		if redialledAtOnce = false; !sleep(k.reign.ctx, pause) {
+		if redialledAtOnce = false; !wait.Sleep(k.reign.ctx, pause) {
 			return
 		}
 		pause = min(2*pause, redialLast)

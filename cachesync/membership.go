@@ -1,7 +1,6 @@
 package cachesync
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"time"
@@ -151,18 +150,6 @@ func (r *Replicator) proposeLocked(g *reign, members []string) {
 		k.wakeUp()
 	}
 	r.publishLocked()
-}
-
-// sleep waits, and reports whether ctx lasted.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // takeEffectLocked makes the proposed record the effective one, if it may.

@@ -1,6 +1,10 @@
 package cachesync
 
-import "context"
+import (
+	"context"
+
+	"github.com/understudy-ha/understudy/internal/wait"
+)
 
 // quorumRecorder has the in-sync sets of one reign recorded by a quorum, one at a time, the last one next.
 type quorumRecorder struct {
@@ -60,7 +64,7 @@ func (q *quorumRecorder) record(record Record) {
 		if err == nil {
 			break
 		}
-		if !sleep(ctx, pause) {
+		if !wait.Sleep(ctx, pause) {
 			return
 		}
 		q.r.log.Warn("mirror: the in-sync set is not recorded by a quorum yet", "set", record.String(), "error", err)

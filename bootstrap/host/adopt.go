@@ -3,9 +3,9 @@ package host
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -47,12 +47,10 @@ func (n *Node) askAgain(ctx context.Context, what string, ask func() error) {
 		if errors.Is(err, contract.ErrNotServed) {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, n.opt.Election.Delay) {
 			return
-		case <-time.After(n.opt.Election.Delay):
-			n.log.Debug("the mirror no longer says "+what+"; it is asked again", "error", err)
 		}
+		n.log.Debug("the mirror no longer says "+what+"; it is asked again", "error", err)
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/understudy-ha/understudy/internal/wait"
 )
 
 // CheckConfig is a node's own check of its health.
@@ -106,7 +108,7 @@ func (c *checker) rounds(ctx context.Context, first time.Duration) {
 		v.known, v.good = true, true
 	}
 	for pause := first; ; pause = c.cfg.Interval {
-		if !wait(ctx, pause) {
+		if !wait.Sleep(ctx, pause) {
 			return
 		}
 		err := c.once(ctx)
@@ -125,20 +127,6 @@ func (c *checker) rounds(ctx context.Context, first time.Duration) {
 			continue
 		}
 		c.changed(fmt.Sprintf("its check fails: %v", err))
-	}
-}
-
-func wait(ctx context.Context, d time.Duration) bool {
-	if d <= 0 {
-		return ctx.Err() == nil
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+
+	"github.com/understudy-ha/understudy/internal/certs"
 )
 
 // Certificates are PEM files of a node's own, in place of what the cluster's keys make: all three, or none.
@@ -62,12 +64,12 @@ func (c Certificates) load() (*trust, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &trust{roots: x509.NewCertPool()}
+	t := &trust{}
 	if t.certificate, err = tls.X509KeyPair(certificate, private); err != nil {
 		return nil, fmt.Errorf("cachesync.tls.cert %s and cachesync.tls.key %s: %w: want a certificate and its private key, both as PEM", c.Certificate, c.Key, err)
 	}
-	if !t.roots.AppendCertsFromPEM(authority) {
-		return nil, fmt.Errorf("cachesync.tls.ca: %s: there is no certificate in it: want those of who has signed the nodes' ones, as PEM", c.Authority)
+	if t.roots, err = certs.ParsePool(c.Authority, authority); err != nil {
+		return nil, fmt.Errorf("cachesync.tls.ca: %w", err)
 	}
 	chain := make([]*x509.Certificate, len(t.certificate.Certificate))
 	for i, der := range t.certificate.Certificate {

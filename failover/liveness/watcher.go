@@ -18,6 +18,7 @@ import (
 
 	"github.com/understudy-ha/understudy/failover/election"
 	"github.com/understudy-ha/understudy/failover/wire"
+	"github.com/understudy-ha/understudy/internal/wait"
 )
 
 // Dialer opens a TCP connection to an IP address and port. An error that is syscall.ECONNREFUSED means that a
@@ -255,7 +256,7 @@ func (w *Watcher) watch(ctx context.Context, target election.Watch) {
 		if w.looks > 0 && w.looks < allLooks {
 			pause = max(pause, secondLook<<(allLooks-1-w.looks))
 		}
-		if !rest(ctx, pause) {
+		if !wait.Sleep(ctx, pause) {
 			return
 		}
 		conn, _, got := w.meet(ctx, target)
@@ -282,17 +283,6 @@ func (w *Watcher) watch(ctx context.Context, target election.Watch) {
 		}
 		pause = min(max(2*pause, firstPause), w.Delay)
 	}
-}
-
-// rest waits, and reports whether ctx goes on.
-func rest(ctx context.Context, pause time.Duration) bool {
-	if pause > 0 {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
-	}
-	return ctx.Err() == nil
 }
 
 // meet connects to a process and listens to its hello. Both are given if it is alive.

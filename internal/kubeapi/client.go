@@ -11,7 +11,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,7 +23,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/understudy-ha/understudy/internal/certs"
 	"github.com/understudy-ha/understudy/internal/redact"
+	"github.com/understudy-ha/understudy/internal/wait"
 )
 
 // Client asks an API server. It is safe for concurrent use.
@@ -90,12 +91,7 @@ func pause(ctx context.Context, d time.Duration) bool {
 	if end, ends := ctx.Deadline(); d == 0 || ends && time.Until(end) < d {
 		return false
 	}
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return wait.Sleep(ctx, d)
 }
 
 // Event is a change of an object that is watched.
@@ -195,10 +191,11 @@ func (c *Client) connection() (*http.Transport, string, error) {
 	}
 	settings := &tls.Config{ServerName: c.access.ServerName, MinVersion: tls.VersionTLS12}
 	if now.authority != "" {
-		settings.RootCAs = x509.NewCertPool()
-		if !settings.RootCAs.AppendCertsFromPEM([]byte(now.authority)) {
-			return nil, "", fmt.Errorf("%s: there is no certificate in it", cmp.Or(c.access.Authority.File, "certificate-authority-data"))
+		pool, err := certs.ParsePool(cmp.Or(c.access.Authority.File, "certificate-authority-data"), []byte(now.authority))
+		if err != nil {
+			return nil, "", err
 		}
+		settings.RootCAs = pool
 	}
 	if now.certificate != "" {
 		pair, err := tls.X509KeyPair([]byte(now.certificate), []byte(now.key))

@@ -10,7 +10,6 @@ import (
 	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"math/big"
 	"os"
@@ -19,6 +18,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-plugin"
+
+	"github.com/understudy-ha/understudy/internal/certs"
 )
 
 // EnvHostCertificate tells a plugin which certificate the host will show, in PEM. The name is go-plugin's.
@@ -56,9 +57,9 @@ func identify(config *plugin.ServeConfig) error {
 	if host == "" {
 		return nil
 	}
-	trusted := x509.NewCertPool()
-	if !trusted.AppendCertsFromPEM([]byte(host)) {
-		return errors.New(EnvHostCertificate + " has no certificate in PEM")
+	trusted, err := certs.ParsePool(EnvHostCertificate, []byte(host))
+	if err != nil {
+		return err
 	}
 	identity, _, err := NewIdentity()
 	if err != nil {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +12,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/understudy-ha/understudy/internal/certs"
 	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
@@ -83,11 +83,8 @@ func (c config) options() (clientv3.Config, error) {
 	}
 	o.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
 	if c.ca != "" {
-		text, err := os.ReadFile(c.ca)
-		if o.TLS.RootCAs = x509.NewCertPool(); err == nil && !o.TLS.RootCAs.AppendCertsFromPEM(text) {
-			err = fmt.Errorf("%s: there is no certificate in PEM form in it", c.ca)
-		}
-		if err != nil {
+		var err error
+		if o.TLS.RootCAs, err = certs.LoadPool(c.ca); err != nil {
 			faults = append(faults, fmt.Errorf("etcd.ca.file: %w", err))
 		}
 	}

@@ -62,6 +62,11 @@ var importRules = []importRule{
 		why:      "it has the words that all parts share, so it knows none of them",
 	},
 	{
+		packages: []string{"internal/certs", "internal/wait", "internal/yamltree", "internal/natscreds"},
+		third:    []string{"gopkg.in/yaml.v3", "github.com/nats-io/nats.go"},
+		why:      "a shared helper depends on no part of the product",
+	},
+	{
 		packages: []string{"internal/clusterproto"},
 		ours:     []string{"proto/gen/..."},
 		why:      "it turns these words into messages, and knows no part either",
@@ -438,6 +443,8 @@ func (r importRule) allows(imported string) bool {
 		return false
 	case imported == module+"/internal/cluster":
 		return true // the words that all parts share
+	case matches([]string{"internal/certs", "internal/wait", "internal/yamltree", "internal/natscreds"}, relative(imported)):
+		return len(r.std) == 0 // shared helpers, for every package that is not a pure core
 	case imported == module+"/internal/redact":
 		return true // every part that reports errors must keep secrets out of them
 	case imported == module || strings.HasPrefix(imported, module+"/"):

@@ -7,6 +7,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/internal/yamltree"
 )
 
 // maxNodes bounds what aliases may expand to.
@@ -28,15 +29,28 @@ func (s Source) Fault(line int, format string, args ...any) *Fault {
 // Resolve returns a copy of node in which aliases and merge keys are expanded and environment variables
 // replaced. The copy's lines are those of the original. The copy is usable even if there are faults.
 func (s Source) Resolve(node *yaml.Node) (*yaml.Node, []error) {
-	r := resolver{source: s, following: map[*yaml.Node]bool{}}
-	return r.copy(node), r.faults
+	r := resolver{source: s}
+	expanded, problems := yamltree.Expand(node, maxNodes)
+	for _, p := range problems {
+		switch p.Kind {
+		case yamltree.TooLarge:
+			r.fault(p.Node.Line, "the aliases here expand to more than %d values", maxNodes)
+		case yamltree.Cycle:
+			r.fault(p.Node.Line, "alias *%s contains itself", p.Node.Value)
+		case yamltree.DuplicateKey:
+			r.fault(p.Node.Line, "key %q is there twice", p.Node.Value)
+		case yamltree.BadMerge:
+			r.fault(p.Node.Line, "<< wants a mapping")
+		}
+	}
+	resolved := r.copy(expanded)
+	return resolved, r.faults
 }
 
+// resolver replaces the environment variables in a tree without aliases.
 type resolver struct {
-	source    Source
-	following map[*yaml.Node]bool
-	nodes     int
-	faults    []error
+	source Source
+	faults []error
 }
 
 func (r *resolver) fault(line int, format string, args ...any) {
@@ -44,28 +58,18 @@ func (r *resolver) fault(line int, format string, args ...any) {
 }
 
 func (r *resolver) copy(node *yaml.Node) *yaml.Node {
-	if r.nodes++; r.nodes >= maxNodes {
-		if r.nodes == maxNodes {
-			r.fault(node.Line, "the aliases here expand to more than %d values", maxNodes)
-		}
-		return empty(node)
-	}
 	switch node.Kind {
 	case yaml.DocumentNode:
 		if len(node.Content) != 1 {
-			return empty(node)
+			return yamltree.Null(node)
 		}
 		return r.copy(node.Content[0])
-	case yaml.AliasNode:
-		if node.Alias == nil || r.following[node.Alias] {
-			r.fault(node.Line, "alias *%s contains itself", node.Value)
-			return empty(node)
-		}
-		r.following[node.Alias] = true
-		defer delete(r.following, node.Alias)
-		return r.copy(node.Alias)
 	case yaml.MappingNode:
-		return r.mapping(node)
+		result := &yaml.Node{Kind: yaml.MappingNode, Tag: node.Tag, Line: node.Line, Column: node.Column}
+		for _, child := range node.Content {
+			result.Content = append(result.Content, r.copy(child))
+		}
+		return result
 	case yaml.SequenceNode:
 		result := &yaml.Node{Kind: yaml.SequenceNode, Tag: node.Tag, Line: node.Line, Column: node.Column}
 		for _, child := range node.Content {
@@ -75,42 +79,6 @@ func (r *resolver) copy(node *yaml.Node) *yaml.Node {
 	default:
 		return r.scalar(node)
 	}
-}
-
-// mapping copies a mapping; keys that come in by << give way to those that stand there, as YAML has it.
-func (r *resolver) mapping(node *yaml.Node) *yaml.Node {
-	result := &yaml.Node{Kind: yaml.MappingNode, Tag: node.Tag, Line: node.Line, Column: node.Column}
-	own := map[string]bool{}
-	var merged []*yaml.Node
-	for key, value := range Pairs(node) {
-		if key.Tag == "!!merge" || (key.Value == "<<" && key.Style == 0 && value.Kind != yaml.ScalarNode) {
-			from := r.copy(value)
-			if from.Kind == yaml.SequenceNode {
-				merged = append(merged, from.Content...)
-			} else {
-				merged = append(merged, from)
-			}
-			continue
-		}
-		if own[key.Value] {
-			r.fault(key.Line, "key %q is there twice", key.Value)
-		}
-		own[key.Value] = true
-		result.Content = append(result.Content, r.copy(key), r.copy(value))
-	}
-	for _, from := range merged {
-		if from.Kind != yaml.MappingNode {
-			r.fault(from.Line, "<< wants a mapping")
-			continue
-		}
-		for key, value := range Pairs(from) {
-			if !own[key.Value] {
-				own[key.Value] = true
-				result.Content = append(result.Content, key, value)
-			}
-		}
-	}
-	return result
 }
 
 // items copies an item of a list. Within [ ] a variable without quotes may hold several items, with commas between them.
@@ -169,10 +137,6 @@ func (r *resolver) scalar(node *yaml.Node) *yaml.Node {
 		result.Tag, result.Style = "!!str", yaml.DoubleQuotedStyle
 	}
 	return result
-}
-
-func empty(node *yaml.Node) *yaml.Node {
-	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null", Value: "null", Line: node.Line, Column: node.Column}
 }
 
 // Pairs iterates over the keys and values of a mapping, in order; over nothing if node is no mapping.

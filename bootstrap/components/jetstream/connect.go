@@ -3,12 +3,10 @@ package jetstream
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net/url"
-	"os"
 	"strings"
 	"sync"
 	"time"
@@ -18,6 +16,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/internal/certs"
+	"github.com/understudy-ha/understudy/internal/natscreds"
 	"github.com/understudy-ha/understudy/internal/redact"
 )
 
@@ -89,7 +89,7 @@ func checkConnection(fields *document.Fields, config ConnectionConfig) {
 		fields.Fault("domain", "%q: a domain has no spaces and none of . * > in it", config.Domain)
 	}
 	if config.CredentialsFile != "" {
-		if err := checkCredentials(config.CredentialsFile); err != nil {
+		if err := natscreds.Check(config.CredentialsFile); err != nil {
 			fields.Fault("credentials-file", "%v", err)
 		}
 	}
@@ -99,7 +99,7 @@ func checkConnection(fields *document.Fields, config ConnectionConfig) {
 		}
 	}
 	if config.CAFile != "" {
-		if err := checkAuthorities(config.CAFile); err != nil {
+		if _, err := certs.LoadPool(config.CAFile); err != nil {
 			fields.Fault("ca-file", "%v", err)
 		}
 	}
@@ -111,33 +111,6 @@ func checkConnection(fields *document.Fields, config ConnectionConfig) {
 			fields.Fault("cert-file", "%v", err)
 		}
 	}
-}
-
-// checkCredentials lets the client's own reader look at the file, by asking it to sign something.
-func checkCredentials(file string) error {
-	var options nats.Options
-	if err := nats.UserCredentials(file)(&options); err != nil {
-		return fmt.Errorf("%s: %w", file, err)
-	}
-	_, err := options.UserJWT()
-	if err == nil {
-		_, err = options.SignatureCB([]byte("nonce"))
-	}
-	if err != nil {
-		return fmt.Errorf("%s: want a credentials file as nsc makes it: %w", file, err)
-	}
-	return nil
-}
-
-func checkAuthorities(file string) error {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	if !x509.NewCertPool().AppendCertsFromPEM(text) {
-		return fmt.Errorf("%s: there is no certificate in PEM form in it", file)
-	}
-	return nil
 }
 
 // readURLs reads one or several URLs; one text may have several with commas, as the client takes them.

@@ -2,11 +2,8 @@ package sql
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
-	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -14,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/internal/certs"
 )
 
 // Place is a component's place in the adapter, and what it has of the process.
@@ -129,12 +127,9 @@ func (c *connectionConfig) tls() (*tls.Config, error) {
 	}
 	result := &tls.Config{MinVersion: tls.VersionTLS12}
 	if c.caFile != "" {
-		text, err := os.ReadFile(c.caFile)
-		if err != nil {
+		var err error
+		if result.RootCAs, err = certs.LoadPool(c.caFile); err != nil {
 			return nil, err
-		}
-		if result.RootCAs = x509.NewCertPool(); !result.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("%s: no certificate in it", c.caFile)
 		}
 	}
 	if c.certFile != "" && c.keyFile != "" {

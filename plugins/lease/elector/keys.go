@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/lease"
 )
 
@@ -42,7 +43,7 @@ func (c *campaign) watchKeys(ctx context.Context) {
 			c.log.Debug("the watch of the bucket has ended, and begins again", "error", err)
 			c.warnIfRepeated(&failures, !sawChange, "this node does not hear the others, nor do the mirrors: it cannot follow the keys", err)
 		}
-		sleep(ctx, beat/4)
+		wait.Sleep(ctx, beat/4)
 	}
 }
 

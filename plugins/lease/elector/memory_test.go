@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	"github.com/understudy-ha/understudy/plugins/contract/contracttest"
 )
@@ -113,7 +114,7 @@ func (l *link) ask(ctx context.Context, question func(*memory) error) error {
 	l.memory.mu.Lock()
 	delay := l.delay
 	l.memory.mu.Unlock()
-	sleep(ctx, delay)
+	wait.Sleep(ctx, delay)
 	l.memory.mu.Lock()
 	restarted := l.memory.restarted
 	if l.cut || l.memory.away {
@@ -124,7 +125,7 @@ func (l *link) ask(ctx context.Context, question func(*memory) error) error {
 	err := question(l.memory)
 	deaf := l.dropsAnswers
 	l.memory.mu.Unlock()
-	if sleep(ctx, delay); deaf {
+	if wait.Sleep(ctx, delay); deaf {
 		return waitInVain(ctx, restarted)
 	}
 	if ctx.Err() != nil {

@@ -1,17 +1,17 @@
 package connection
 
 import (
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/understudy-ha/understudy/internal/certs"
+	"github.com/understudy-ha/understudy/internal/natscreds"
 	"github.com/understudy-ha/understudy/internal/property"
 	"github.com/understudy-ha/understudy/internal/redact"
 )
@@ -34,12 +34,12 @@ func Read(v property.Values) (Config, error) {
 		c.URLs = append(c.URLs, text)
 	}
 	if c.Credentials != "" {
-		if err := checkCredentials(c.Credentials); err != nil {
+		if err := natscreds.Check(c.Credentials); err != nil {
 			faults = append(faults, fmt.Errorf("nats.credentials.file: %w", err))
 		}
 	}
 	if c.Authorities != "" {
-		if err := checkAuthorities(c.Authorities); err != nil {
+		if _, err := certs.LoadPool(c.Authorities); err != nil {
 			faults = append(faults, fmt.Errorf("nats.ca.file: %w", err))
 		}
 	}
@@ -56,33 +56,6 @@ func checkURL(text string) error {
 		return errors.New("nats.url: a login contains /, ? or #; write these as %2F, %3F and %23")
 	case parsed.Scheme != "nats" && parsed.Scheme != "tls" || parsed.Hostname() == "":
 		return fmt.Errorf("nats.url: %q: %s", redact.URL(text), want)
-	}
-	return nil
-}
-
-// checkCredentials lets the client's own reader look at the file, by asking it to sign something.
-func checkCredentials(file string) error {
-	var options nats.Options
-	err := nats.UserCredentials(file)(&options)
-	if err == nil {
-		_, err = options.UserJWT()
-	}
-	if err == nil {
-		_, err = options.SignatureCB([]byte("nonce"))
-	}
-	if err != nil {
-		return fmt.Errorf("%s: want a credentials file as nsc makes it: %w", file, err)
-	}
-	return nil
-}
-
-func checkAuthorities(file string) error {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	if !x509.NewCertPool().AppendCertsFromPEM(text) {
-		return fmt.Errorf("%s: there is no certificate in PEM form in it", file)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/nats/streamlog"
 )
 
@@ -49,7 +50,7 @@ func (r *replica) lead(ctx context.Context, term cluster.Term) (cluster.Lead, er
 		r.mu.Lock()
 		r.setFaultLocked(err)
 		r.mu.Unlock()
-		sleep(ctx, 2*retryFirst)
+		wait.Sleep(ctx, 2*retryFirst)
 	}
 }
 

@@ -85,13 +85,6 @@ func wake(c chan<- struct{}) {
 	}
 }
 
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-}
-
 // notifyProgressLocked wakes the goroutines that wait for any change.
 func (r *replica) notifyProgressLocked() {
 	if r.progressed != nil {

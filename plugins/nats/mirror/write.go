@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/nats/streamlog"
 )
 
@@ -69,7 +70,7 @@ func (r *replica) write() {
 		}
 		for resynced := false; !resynced; failures++ {
 			if failures > 0 {
-				sleep(r.life, min(retryFirst<<min(failures, 10), retryMax))
+				wait.Sleep(r.life, min(retryFirst<<min(failures, 10), retryMax))
 			}
 			resynced = r.resync(writer, failures)
 		}

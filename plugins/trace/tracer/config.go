@@ -3,7 +3,6 @@ package tracer
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/url"
@@ -12,6 +11,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
+	"github.com/understudy-ha/understudy/internal/certs"
 	"github.com/understudy-ha/understudy/internal/property"
 	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -116,13 +116,9 @@ func tlsConfig(file string) (*tls.Config, error) {
 	if file == "" {
 		return cfg, nil
 	}
-	pem, err := os.ReadFile(file)
-	if err != nil {
+	var err error
+	if cfg.RootCAs, err = certs.LoadPool(file); err != nil {
 		return nil, fmt.Errorf("ca.file: %w", err)
-	}
-	cfg.RootCAs = x509.NewCertPool()
-	if !cfg.RootCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("ca.file: %s has no certificate in PEM form", file)
 	}
 	return cfg, nil
 }

@@ -376,7 +376,7 @@ func TestFaultsOfTheConfiguration(t *testing.T) {
 		"sample=2":                                 `trace.sample: "2" is not allowed; want a number from 0 to 1`,
 		"sample=NaN":                               `trace.sample: "NaN" is not allowed; want a number from 0 to 1`,
 		"endpoint=https://h:1,ca.file=/none":       "ca.file: open /none",
-		"endpoint=https://h:1,ca.file=config.go":   "ca.file: config.go has no certificate in PEM form",
+		"endpoint=https://h:1,ca.file=config.go":   "ca.file: config.go: there is no certificate in it",
 		"headers.file=/none":                       "headers.file: open /none",
 		"headers.file=main.go":                     "headers.file: main.go:1: want Name: value",
 		"endpoint=http://name:secret@h:1,sample=x": `trace.sample: "x" is not`,

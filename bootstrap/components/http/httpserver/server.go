@@ -6,18 +6,17 @@ package httpserver
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
 	"path/filepath"
 	"sync"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/internal/certs"
 )
 
 // Config is what a Server is made from.
@@ -79,14 +78,10 @@ func (c *Config) tls() (*tls.Config, error) {
 	if c.ClientCAFile == "" {
 		return result, nil
 	}
-	text, err := os.ReadFile(c.ClientCAFile)
-	if err != nil {
+	if result.ClientCAs, err = certs.LoadPool(c.ClientCAFile); err != nil {
 		return nil, err
 	}
-	result.ClientCAs, result.ClientAuth = x509.NewCertPool(), tls.RequireAndVerifyClientCert
-	if !result.ClientCAs.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s: no certificate in it", c.ClientCAFile)
-	}
+	result.ClientAuth = tls.RequireAndVerifyClientCert
 	return result, nil
 }
 
