@@ -21,9 +21,10 @@ type server struct {
 	node   elector.Node
 	conn   *connection.Conn
 
-	mu sync.Mutex // guards kv
-	// kv is nil until the bucket was found or made.
-	kv jetstream.KeyValue
+	mu sync.Mutex // guards the fields below
+	// kv is nil until the bucket was found or made. It works only over the connection by which it was found.
+	kv      jetstream.KeyValue
+	foundBy *nats.Conn
 }
 
 // connect begins to connect. That no server answers is no error.
@@ -41,27 +42,28 @@ func connect(c config, node elector.Node) (elector.Bucket, error) {
 // request runs a request on the bucket, which it finds or makes first.
 func (s *server) request(ctx context.Context, do func(context.Context, jetstream.KeyValue) error) error {
 	return s.conn.Do(ctx, func(ctx context.Context) (err error) {
+		nc := s.conn.NATS()
 		s.mu.Lock()
-		kv := s.kv
+		kv, foundBy := s.kv, s.foundBy
 		s.mu.Unlock()
-		if kv == nil {
+		if kv == nil || foundBy != nc {
 			if kv, err = s.find(ctx); err != nil {
 				return err
 			}
-			s.remember(kv)
+			s.remember(kv, nc)
 		}
 		err = do(ctx, kv)
 		if errors.Is(err, jetstream.ErrStreamNotFound) || errors.Is(err, jetstream.ErrNoStreamResponse) || errors.Is(err, nats.ErrNoResponders) {
-			s.remember(nil) // The bucket may have been deleted.
+			s.remember(nil, nil) // The bucket may have been deleted.
 		}
 		return err
 	})
 }
 
-func (s *server) remember(kv jetstream.KeyValue) {
+func (s *server) remember(kv jetstream.KeyValue, by *nats.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.kv = kv
+	s.kv, s.foundBy = kv, by
 }
 
 // The codes of the servers' errors when a bucket is to be kept on more servers than there are: from a single server, and from a cluster.
@@ -72,13 +74,13 @@ const (
 
 // find returns the bucket, and makes it if it is not there.
 func (s *server) find(ctx context.Context) (jetstream.KeyValue, error) {
-	kv, err := s.conn.JetStream.KeyValue(ctx, s.config.bucket)
+	kv, err := s.conn.JetStream().KeyValue(ctx, s.config.bucket)
 	if errors.Is(err, jetstream.ErrBucketNotFound) {
-		kv, err = s.conn.JetStream.CreateKeyValue(ctx, jetstream.KeyValueConfig{
+		kv, err = s.conn.JetStream().CreateKeyValue(ctx, jetstream.KeyValueConfig{
 			Bucket: s.config.bucket, Description: "who leads in clusters of Understudy", Replicas: s.config.replicas, Storage: jetstream.FileStorage,
 		})
 		if errors.Is(err, jetstream.ErrBucketExists) { // another node was quicker
-			kv, err = s.conn.JetStream.KeyValue(ctx, s.config.bucket)
+			kv, err = s.conn.JetStream().KeyValue(ctx, s.config.bucket)
 		}
 	}
 	var refusal *jetstream.APIError
@@ -194,10 +196,10 @@ func (s *server) Watch(ctx context.Context, prefix string, quiet time.Duration, 
 }
 
 func (s *server) About() elector.About {
-	stats := s.conn.NATS.Stats()
-	a := elector.About{Login: s.conn.NATS.AuthRequired(), Sent: stats.OutMsgs, Received: stats.InMsgs}
-	if a.Where = "NATS, not connected"; s.conn.NATS.IsConnected() {
-		a.Where = "NATS at " + redact.URL(s.conn.NATS.ConnectedUrl())
+	stats := s.conn.NATS().Stats()
+	a := elector.About{Login: s.conn.NATS().AuthRequired(), Sent: stats.OutMsgs, Received: stats.InMsgs}
+	if a.Where = "NATS, not connected"; s.conn.NATS().IsConnected() {
+		a.Where = "NATS at " + redact.URL(s.conn.NATS().ConnectedUrl())
 	}
 	a.Where += ", bucket " + s.config.bucket
 	return a

@@ -49,7 +49,7 @@ func (s *server) asking(node string) string { return s.config.questions + "." + 
 func (s *server) ask(ctx context.Context, node string, question []byte) ([]byte, error) {
 	var answer *nats.Msg
 	err := s.conn.Do(ctx, func(ctx context.Context) (err error) {
-		answer, err = s.conn.NATS.RequestMsgWithContext(ctx, &nats.Msg{Subject: s.asking(node), Header: nats.Header{askerHeader: {s.config.node}}, Data: question})
+		answer, err = s.conn.NATS().RequestMsgWithContext(ctx, &nats.Msg{Subject: s.asking(node), Header: nats.Header{askerHeader: {s.config.node}}, Data: question})
 		return err
 	})
 	switch {
@@ -65,10 +65,11 @@ func (s *server) ask(ctx context.Context, node string, question []byte) ([]byte,
 
 // questions implements stream. What a node may be told to do is for nodes of its cluster only, and they are known by their login.
 func (s *server) questions(ctx context.Context, answer contract.Answer) error {
-	subscription, err := s.conn.NATS.Subscribe(s.asking(s.config.node), func(m *nats.Msg) {
+	defer s.answering.Wait()
+	return s.conn.Subscribe(ctx, s.asking(s.config.node), func(m *nats.Msg) {
 		s.answering.Go(func() {
 			reply := nats.NewMsg(m.Reply)
-			if !s.conn.NATS.AuthRequired() {
+			if !s.conn.NATS().AuthRequired() {
 				reply.Header.Set(refusalHeader, "it takes no orders from other nodes, because without a login for the NATS servers anybody could give them")
 			} else if reply.Data = answer(ctx, m.Header.Get(askerHeader), m.Data); reply.Data == nil {
 				reply.Header.Set(refusalHeader, "its host did not answer")
@@ -81,11 +82,4 @@ func (s *server) questions(ctx context.Context, answer contract.Answer) error {
 			}
 		})
 	})
-	if err != nil {
-		return err
-	}
-	<-ctx.Done()
-	err = subscription.Unsubscribe()
-	s.answering.Wait()
-	return err
 }

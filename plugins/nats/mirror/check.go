@@ -52,7 +52,7 @@ func (m *Mirror) Check(ctx context.Context, from contract.MirrorConfig) error {
 // checkRights sends invalid requests to the subjects by which the stream is read and purged. They change nothing, and some get no answer. But
 // the complaint about a missing right arrives before the answer to a flush.
 func (s *server) checkRights(ctx context.Context) error {
-	nc, name := s.conn.NATS, s.config.stream
+	nc, name := s.conn.NATS(), s.config.stream
 	for _, probe := range []struct{ what, subject, body string }{
 		{"read", "CONSUMER.CREATE." + name + ".check", `{"stream_name":"another"}`},
 		{"read", "CONSUMER.MSG.NEXT." + name + ".check", `{"batch":1,"no_wait":true}`},

@@ -148,6 +148,8 @@ func (l line) discard(_ context.Context, before uint64) error {
 	return nil
 }
 
+func (line) remove(context.Context, uint64) error { return errDenied }
+
 func (l line) limits() (frame int, room int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -94,6 +94,9 @@ func (r *replica) claim(ctx context.Context, term cluster.Term, fenced *bool) (c
 		storing, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 		if err := r.stream.store(storing, fence); err != nil {
+			if errors.Is(err, errFull) {
+				r.makeRoomForFence(found, err)
+			}
 			return cluster.Lead{}, err // It may be there all the same; the next attempt finds it then.
 		}
 		found.Sequence = fence.Sequence()

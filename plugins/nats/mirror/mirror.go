@@ -26,6 +26,8 @@ type stream interface {
 	read(ctx context.Context, after uint64, seen func(sequence uint64, f *streamlog.Frame)) error
 	// discard drops the messages before a sequence.
 	discard(ctx context.Context, before uint64) error
+	// remove deletes one message. It is no error if that is not there; the error wraps errDenied if the stream or the login forbids it.
+	remove(ctx context.Context, sequence uint64) error
 	// limits are how large the body of a frame may be, and how large the stream, in bytes; 0: it has no limit, or that is not known yet.
 	limits() (frame int, room int64)
 	about() about
@@ -39,10 +41,15 @@ type stream interface {
 type end struct {
 	streamlog.Place
 	created time.Time
+	// bytes is the size of the stream on one server.
+	bytes int64
 }
 
 // errFull: the servers have no room for more.
 var errFull = errors.New("there is no room")
+
+// errDenied: single messages of the stream may not be deleted.
+var errDenied = errors.New("its messages may not be deleted")
 
 // about describes the servers for the status.
 type about struct {

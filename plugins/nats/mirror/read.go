@@ -78,7 +78,13 @@ func (r *replica) readOnce() error {
 			cancel()
 			return
 		}
-		switch err := reader.Take(sequence, f); {
+		before := reader.Table()
+		err := reader.Take(sequence, f)
+		if after := reader.Table(); after != before && after.Position().Index == 1 && before.Len() > before.Notes() {
+			r.log.Warn("a master has started with an empty stream, so the messages in flight that this node still had are discarded",
+				"stream", r.config.stream, "master", f.Term.Node, "messages", before.Len()-before.Notes())
+		}
+		switch {
 		case err == nil:
 		case resumes || r.ready: // The servers may have gone back, and another master has written since.
 			r.log.Warn("the mirror's stream does not go on from what this node has read, and is read anew", "stream", r.config.stream, "error", err)

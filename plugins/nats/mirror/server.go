@@ -45,6 +45,8 @@ type server struct {
 	replicas   int
 	room       int64
 	maxMessage int
+	// accountRoom is the last result of quota.
+	accountRoom int64
 }
 
 // connect begins to connect. That no server answers is no error.
@@ -73,14 +75,14 @@ const (
 // find returns the stream with its present state, and makes it if it is not there.
 func (s *server) find(ctx context.Context) (jetstream.Stream, error) {
 	name := s.config.stream
-	found, err := s.conn.JetStream.Stream(ctx, name)
+	found, err := s.conn.JetStream().Stream(ctx, name)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
-		found, err = s.conn.JetStream.CreateStream(ctx, jetstream.StreamConfig{
+		found, err = s.conn.JetStream().CreateStream(ctx, jetstream.StreamConfig{
 			Name: name, Subjects: []string{s.config.subject}, Description: "messages in flight of a cluster of Understudy",
-			Storage: jetstream.FileStorage, Replicas: s.config.replicas, Discard: jetstream.DiscardNew, DenyDelete: true,
+			Storage: jetstream.FileStorage, Replicas: s.config.replicas, Discard: jetstream.DiscardNew,
 		})
 		if errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) { // another node was quicker
-			found, err = s.conn.JetStream.Stream(ctx, name)
+			found, err = s.conn.JetStream().Stream(ctx, name)
 		}
 	}
 	if err != nil {
@@ -90,9 +92,13 @@ func (s *server) find(ctx context.Context) (jetstream.Stream, error) {
 	if err := checkStream(config); err != nil {
 		return nil, err
 	}
+	room := max(0, config.MaxBytes)
+	if quota := s.quota(ctx, found.CachedInfo()); quota > 0 && (room == 0 || quota < room) {
+		room = quota
+	}
 	s.mu.Lock()
 	known := s.replicas
-	s.replicas, s.room, s.maxMessage = config.Replicas, max(0, config.MaxBytes), max(0, int(config.MaxMsgSize))
+	s.replicas, s.room, s.maxMessage = config.Replicas, room, max(0, int(config.MaxMsgSize))
 	s.mu.Unlock()
 	if known == 0 && config.Replicas < s.config.replicas {
 		s.log.Warn("the mirror's stream has fewer replicas than nats.replicas says; nats stream edit "+name+" --replicas changes that",
@@ -136,7 +142,10 @@ func (s *server) end(ctx context.Context) (place end, err error) {
 			return fmt.Errorf("stream %s: %w", s.config.stream, err)
 		}
 		info := found.CachedInfo()
-		place = end{created: info.Created, Place: streamlog.Place{First: info.State.FirstSeq, Sequence: info.State.LastSeq}}
+		place = end{
+			Place: streamlog.Place{First: info.State.FirstSeq, Sequence: info.State.LastSeq}, created: info.Created,
+			bytes: int64(info.State.Bytes), //nolint:gosec // no stream is that large
+		}
 		last, err := found.GetLastMsgForSubject(ctx, s.config.subject)
 		if errors.Is(err, jetstream.ErrMsgNotFound) {
 			return nil
@@ -183,7 +192,7 @@ func (s *server) message(f *streamlog.Frame) *nats.Msg {
 // store implements stream.
 func (s *server) store(ctx context.Context, f *streamlog.Frame) error {
 	return s.conn.Do(ctx, func(ctx context.Context) error {
-		ack, err := s.conn.JetStream.PublishMsg(ctx, s.message(f), jetstream.WithRetryAttempts(0))
+		ack, err := s.conn.JetStream().PublishMsg(ctx, s.message(f), jetstream.WithRetryAttempts(0))
 		var refusal *jetstream.APIError
 		switch {
 		case errors.As(err, &refusal) && isFull(refusal):
@@ -217,7 +226,7 @@ func (s *server) read(ctx context.Context, after uint64, seen func(uint64, *stre
 }
 
 func (s *server) consume(ctx context.Context, after uint64, seen func(uint64, *streamlog.Frame)) error {
-	consumer, err := s.conn.JetStream.CreateConsumer(ctx, s.config.stream, jetstream.ConsumerConfig{
+	consumer, err := s.conn.JetStream().CreateConsumer(ctx, s.config.stream, jetstream.ConsumerConfig{
 		DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: after + 1, AckPolicy: jetstream.AckNonePolicy,
 		MemoryStorage: true, Replicas: 1, InactiveThreshold: time.Minute,
 	})
@@ -227,7 +236,7 @@ func (s *server) consume(ctx context.Context, after uint64, seen func(uint64, *s
 	defer func() {
 		leaving, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
-		_ = s.conn.JetStream.DeleteConsumer(leaving, s.config.stream, consumer.CachedInfo().Name) // It goes by itself, too.
+		_ = s.conn.JetStream().DeleteConsumer(leaving, s.config.stream, consumer.CachedInfo().Name) // It goes by itself, too.
 	}()
 	messages, err := consumer.Messages(jetstream.PullMaxMessages(100), jetstream.PullExpiry(10*time.Second), jetstream.PullHeartbeat(quiet/2),
 		jetstream.WithMessagesErrOnMissingHeartbeat(true))
@@ -261,7 +270,7 @@ func (s *server) consume(ctx context.Context, after uint64, seen func(uint64, *s
 // discard implements stream.
 func (s *server) discard(ctx context.Context, before uint64) error {
 	return s.conn.Do(ctx, func(ctx context.Context) error {
-		found, err := s.conn.JetStream.Stream(ctx, s.config.stream)
+		found, err := s.conn.JetStream().Stream(ctx, s.config.stream)
 		if err != nil {
 			return err
 		}
@@ -269,12 +278,35 @@ func (s *server) discard(ctx context.Context, before uint64) error {
 	})
 }
 
+// remove implements stream.
+func (s *server) remove(ctx context.Context, sequence uint64) error {
+	err := s.conn.Do(ctx, func(ctx context.Context) error {
+		found, err := s.conn.JetStream().Stream(ctx, s.config.stream)
+		if err != nil {
+			return err
+		}
+		if found.CachedInfo().Config.DenyDelete {
+			return errDenied
+		}
+		if err = found.DeleteMsg(ctx, sequence); errors.Is(err, jetstream.ErrMsgDeleteUnsuccessful) {
+			if _, missing := found.GetMsg(ctx, sequence); errors.Is(missing, jetstream.ErrMsgNotFound) {
+				return nil
+			}
+		}
+		return err
+	})
+	if errors.Is(err, nats.ErrPermissionViolation) {
+		return fmt.Errorf("%w: %w", errDenied, err)
+	}
+	return err
+}
+
 // limits implements stream.
 func (s *server) limits() (frame int, room int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	frame = frameLimit
-	for _, limit := range []int{int(s.conn.NATS.MaxPayload()), s.maxMessage} {
+	for _, limit := range []int{int(s.conn.NATS().MaxPayload()), s.maxMessage} {
 		if limit > 0 {
 			frame = min(frame, limit)
 		}
@@ -286,7 +318,7 @@ func (s *server) limits() (frame int, room int64) {
 func (s *server) about() about {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	a := about{address: s.conn.NATS.ConnectedAddr(), replicas: s.replicas}
+	a := about{address: s.conn.NATS().ConnectedAddr(), replicas: s.replicas}
 	if a.address == "" {
 		a.address = s.config.connection.Host()
 	}

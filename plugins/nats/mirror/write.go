@@ -137,14 +137,17 @@ func (r *replica) resync(writer *streamlog.Writer, failures int) bool {
 		writer.Restart(found.Sequence)
 		r.created = found.created
 	})
+	r.makeRoom(writer, found)
 	return true
 }
 
-// discard drops what a checkpoint has replaced. After a failure resync finds the messages still there, and has them dropped again.
-func (r *replica) discard(before uint64) {
+// discard purges the messages before a sequence, and reports whether that has succeeded. After a failure resync finds them, and tries again.
+func (r *replica) discard(before uint64) bool {
 	ctx, cancel := context.WithTimeout(r.life, requestTimeout)
 	defer cancel()
-	if err := r.stream.discard(ctx, before); err != nil && r.life.Err() == nil {
+	err := r.stream.discard(ctx, before)
+	if err != nil && r.life.Err() == nil {
 		r.log.Warn("old messages of the mirror's stream could not be purged; it grows until a later attempt succeeds", "stream", r.config.stream, "before", before, "error", err)
 	}
+	return err == nil
 }

@@ -3,6 +3,7 @@ package streamlog
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/cachesync/translate"
@@ -30,6 +31,8 @@ type Reader struct {
 	// checkpoint is being read; nil between checkpoints.
 	checkpoint *checkpoint
 	extent     extent
+	// unfinished are the sequences of the frames since the last complete checkpoint that belong to no complete record of changes, ascending.
+	unfinished []uint64
 }
 
 // fallback is a table that takes the place of the stream's when the servers have lost data.
@@ -80,6 +83,9 @@ func (r *Reader) Complete() bool {
 // master has to write a checkpoint first.
 func (r *Reader) Whole(first uint64) bool { return r.whole && r.fallback == nil && first <= r.from }
 
+// Needed is the sequence of the first frame that a new reader needs. A complete checkpoint has replaced those before it.
+func (r *Reader) Needed() uint64 { return r.from }
+
 // Rewind begins to read from the start, because the stream was deleted or restored. The table is kept until the stream has caught up with it.
 func (r *Reader) Rewind() {
 	kept := r.fallback
@@ -105,6 +111,7 @@ func (r *Reader) Take(sequence uint64, f *Frame) error {
 	if !f.Rest {
 		r.begun = sequence
 	}
+	r.unfinished = append(r.unfinished, sequence)
 	if !f.Rest || f.Term != r.partTerm {
 		r.part = nil // If there is one, its writer has not lived to end the record.
 	}
@@ -127,6 +134,8 @@ func (r *Reader) Take(sequence uint64, f *Frame) error {
 	switch record := record.Body.(type) {
 	case *mirrorv1.ReplicateRequest_Batch:
 		r.extent.changes += frameCost + len(body)
+		start, _ := slices.BinarySearch(r.unfinished, r.begun)
+		r.unfinished = r.unfinished[:start]
 		err = r.change(translate.ToEntries(record.Batch, f.Term))
 	case *mirrorv1.ReplicateRequest_Snapshot:
 		err = r.restore(record.Snapshot, f.Term, len(body))
@@ -214,6 +223,6 @@ func (r *Reader) restore(part *mirrorv1.SnapshotChunk, term cluster.Term, size i
 	if !part.Last {
 		return nil
 	}
-	r.checkpoint, r.whole, r.from = nil, true, c.from
+	r.checkpoint, r.whole, r.from, r.unfinished = nil, true, c.from, nil
 	return r.change(c.later)
 }

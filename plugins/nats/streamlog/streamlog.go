@@ -11,6 +11,9 @@
 //   - A new master has read the whole stream when it writes the first entry of its term, the fence. From then on all that an older master sends
 //     is refused. What was confirmed to the older master stands ahead of the fence, and was read.
 //   - A fence is written only by a node that has found no later term in the stream.
+//
+// A writer that dies can leave an unfinished checkpoint or record behind. No reader needs those frames, and once a fence follows them they cannot
+// be finished any more. They are abandoned: the next writer may delete them, the last one first, when it needs their room.
 package streamlog
 
 import (

@@ -45,6 +45,12 @@ type Writer struct {
 	first, obsolete uint64
 	// needed is the sequence from which on the stream has to be there.
 	needed uint64
+	// abandoned are the sequences of the frames that earlier writers have left unfinished, ascending.
+	abandoned []uint64
+	// overdue: a checkpoint comes next, because abandoned frames have made the extent inexact.
+	overdue bool
+	// filled is the size at which the servers have refused more although room allowed it; 0 if they have not.
+	filled int64
 	extent extent
 	limits ledger.Limits
 }
@@ -59,7 +65,9 @@ func NewWriter(r *Reader, first uint64, limit int, room int64) *Writer {
 	}
 	if !r.Whole(first) {
 		w.Restart(r.last)
+		return w
 	}
+	w.abandoned, w.overdue = r.unfinished, len(r.unfinished) > 0
 	return w
 }
 
@@ -110,7 +118,7 @@ func (w *Writer) Next() *Frame {
 
 // record makes frames of what is next.
 func (w *Writer) record() {
-	if len(w.parts) == 0 && w.extent.changes >= w.checkpointAfter() {
+	if len(w.parts) == 0 && (w.overdue || w.extent.changes >= w.checkpointAfter()) {
 		for len(w.gathered) > 0 {
 			w.recordChanges() // A node that has all of them need not read the checkpoint.
 		}
@@ -133,10 +141,14 @@ func (w *Writer) partFirst() bool {
 // checkpointAfter is after how many bytes of changes the next checkpoint begins. In a stream of limited size it must find room beside what
 // it replaces.
 func (w *Writer) checkpointAfter() int {
+	after := int64(max(checkpointAfter, 4*w.extent.checkpoint))
 	if w.room > 0 {
-		return int(min(checkpointAfter, w.room/8))
+		after = min(after, w.room/8)
 	}
-	return max(checkpointAfter, 4*w.extent.checkpoint)
+	if w.filled > int64(w.extent.checkpoint) { // A larger checkpoint proves that there is more room now.
+		after = min(after, w.filled/8)
+	}
+	return int(after)
 }
 
 // SetLimits takes other bounds than those of NewWriter. It returns false if a frame is there that may be too large now, so that only Restart helps.
@@ -162,6 +174,7 @@ func (w *Writer) Behind() bool {
 // beginCheckpoint begins a checkpoint.
 func (w *Writer) beginCheckpoint() {
 	w.parts, w.from, w.extent = slices.Collect(w.table.Snapshot().Chunks(w.limit)), w.last+1, extent{}
+	w.overdue = false
 }
 
 func (w *Writer) recordPart() {
@@ -219,7 +232,9 @@ func (w *Writer) Stored(sequence uint64) {
 	f := w.frames[0]
 	w.frames[0], w.frames = nil, w.frames[1:]
 	w.stored, w.committed, w.obsolete = sequence, max(w.committed, f.commits), max(w.obsolete, f.replaces)
-	w.needed = max(w.needed, f.replaces)
+	if f.replaces > 0 {
+		w.needed, w.abandoned = max(w.needed, f.replaces), nil
+	}
 	w.frameBytes -= len(f.Body)
 	w.underWay = false
 }
@@ -259,15 +274,27 @@ func (w *Writer) Restart(after uint64) {
 	w.frames, w.frameBytes, w.underWay = nil, 0, false
 	w.gathered, w.gatheredBytes = nil, 0
 	w.last, w.stored, w.needed, w.rewriting = after, after, after+1, true
-	w.first, w.obsolete = 0, 0
+	w.first, w.obsolete, w.abandoned = 0, 0, nil
 	w.restarts++ // What was sent before may still come to the servers, or be on some of them.
 	w.beginCheckpoint()
 }
 
-// End returns a reader that goes on where the writer has ended. If the fate of a change is unknown it begins to read anew, and keeps the
+// Needed is the sequence of the first frame that a new reader needs.
+func (w *Writer) Needed() uint64 { return w.needed }
+
+// Abandoned returns the sequences of the frames that earlier writers have left unfinished, ascending. They may be deleted, the last one first.
+func (w *Writer) Abandoned() []uint64 { return w.abandoned }
+
+// ForgetAbandoned records that those frames were deleted, or cannot be.
+func (w *Writer) ForgetAbandoned() { w.abandoned = nil }
+
+// Filled records that the servers refused more when the stream had a size. Checkpoints then follow each other closely enough to stay below it.
+func (w *Writer) Filled(size int64) { w.filled = size }
+
+// End returns a reader that goes on where the writer has ended. If anything is unfinished it reads the stream from its start, and keeps the
 // table in case the servers have lost what they had confirmed.
 func (w *Writer) End() *Reader {
-	if w.Pending() == 0 && !w.rewriting {
+	if w.Pending() == 0 && len(w.parts) == 0 && len(w.abandoned) == 0 && !w.rewriting {
 		return &Reader{limits: w.limits, table: w.table, last: w.stored, whole: true, from: w.needed, extent: w.extent}
 	}
 	r := NewReader(w.limits)
