@@ -1,10 +1,12 @@
 package elector
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/understudy-ha/understudy/failover/election/insync"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
 // seenSet is the last in-sync set in the role's key, and when this node first saw it.
@@ -48,6 +50,10 @@ func (c *campaign) vetoLocked() string {
 	if c.yieldsLocked() {
 		return twinAdvice
 	}
+	if ahead := c.aheadLocked(); ahead != "" && !c.unclean {
+		return fmt.Sprintf("node %s has messages in flight that this node has not received from %s, and should lead; to lead without them, set failover.unclean=true",
+			ahead, c.servers)
+	}
 	last := c.machine.InSyncSet()
 	// A mirror that is in sync and knows no set is kept by the servers, so that every node has all of it.
 	if r := &c.host.report; c.unclean || last.IsZero() || r.MirrorInSync && r.Set.IsZero() {
@@ -56,6 +62,30 @@ func (c *campaign) vetoLocked() string {
 	own := c.mirrorLocked()
 	sets := insync.Sets{Last: last, Own: own, Others: c.peers.mirrorStates(c.clock(), c.peerTimeout())}
 	return sets.Explain(sets.Lacks(own), own)
+}
+
+// aheadLocked returns a running node whose mirror is kept by the servers and has more than this node's; empty if there is none. That happens when
+// the servers have lost data: the nodes that had read it still have it, and a new node finds nothing.
+//
+// A mirror that merely lags must not count. So unless this node's mirror is empty, the other position counts only if this node has still not
+// reached it a beat later, and only that of a standby: a master's includes changes that are not stored yet. The node with the greatest position
+// is never held back.
+func (c *campaign) aheadLocked() string {
+	h, now := &c.host, c.clock()
+	if r := &h.report; r.NoMirror || !r.Set.IsZero() || c.machine.State(now).Term != 0 {
+		return ""
+	}
+	own := h.report.Mirror
+	for _, p := range c.peers.ranked() {
+		// A mirror that is in sync and knows no set is kept by the servers.
+		if !p.recent(now, c.peerTimeout()) || !p.InSync || p.Holds != (cluster.SetStamp{}) || !own.Less(p.Mirror) {
+			continue
+		}
+		if own.Index == 0 || p.Role != contract.RoleMaster && h.reportedAt >= p.mirrorSince+c.timing.Beat {
+			return p.Node
+		}
+	}
+	return ""
 }
 
 // mayLackLocked reports whether this node, just promoted, may lack messages of the last master.

@@ -72,6 +72,8 @@ type peer struct {
 	// updated is when its key changed last. active: the key has changed while this node watched, so it is not the remains of an earlier run.
 	updated time.Duration
 	active  bool
+	// mirrorSince is when its key first showed the current position of its mirror.
+	mirrorSince time.Duration
 }
 
 // recent reports whether the peer has written its key within a time.
@@ -91,7 +93,11 @@ func (d directory) update(now time.Duration, e Entry) error {
 	if e.Revision == before.revision || e.Revision < before.revision && !e.Initial {
 		return nil
 	}
-	d[m.Node] = peer{member: m, revision: e.Revision, updated: now, active: !e.Initial || known}
+	next := peer{member: m, revision: e.Revision, updated: now, active: !e.Initial || known, mirrorSince: now}
+	if known && m.Mirror == before.Mirror {
+		next.mirrorSince = before.mirrorSince
+	}
+	d[m.Node] = next
 	return nil
 }
 
