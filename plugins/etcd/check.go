@@ -23,8 +23,13 @@ const checkTimeout = 3 * time.Second
 
 // probeResult is what one of the servers is like, seen over a connection to it alone.
 type probeResult struct {
-	url    string
-	status *clientv3.StatusResponse
+	url string
+	// cluster is the id of its cluster, and revision the number of its writes.
+	cluster  uint64
+	revision int64
+	// version and alarms are empty if the user may not ask for them.
+	version string
+	alarms  []string
 	// uncompacted: it has all of its history, which is long.
 	uncompacted bool
 	err         error
@@ -61,13 +66,13 @@ func (s *store) Check(ctx context.Context) (warnings []string, err error) {
 			first = &servers[i]
 		}
 		uncompacted = uncompacted || f.uncompacted
-		if older(f.status.Version) {
-			faults = append(faults, fmt.Errorf("etcd.endpoints: %s has version %s; the election needs %s or a later one", f.url, f.status.Version, oldest))
+		if older(f.version) {
+			faults = append(faults, fmt.Errorf("etcd.endpoints: %s has version %s; the election needs %s or a later one", f.url, f.version, oldest))
 		}
-		if f.status.Header.ClusterId != first.status.Header.ClusterId {
+		if f.cluster != first.cluster {
 			faults = append(faults, fmt.Errorf("etcd.endpoints: %s and %s are not of one etcd cluster: each would have a master of its own", first.url, f.url))
 		}
-		for _, alarm := range f.status.Errors {
+		for _, alarm := range f.alarms {
 			warnings = append(warnings, fmt.Sprintf("etcd.endpoints: %s says: %s; etcdctl alarm list", f.url, strings.TrimSpace(alarm)))
 		}
 	}
@@ -80,7 +85,7 @@ func (s *store) Check(ctx context.Context) (warnings []string, err error) {
 	}
 	if uncompacted {
 		warnings = append(warnings, fmt.Sprintf("etcd.endpoints: the servers have never compacted their history of %d writes, and will run out of space: start them with "+
-			"--auto-compaction-retention=1h", first.status.Header.Revision))
+			"--auto-compaction-retention=1h", first.revision))
 	}
 	return warnings, errors.Join(faults...)
 }
@@ -101,12 +106,35 @@ func (s *store) probe(ctx context.Context, url string) probeResult {
 		f.err = s.explain(url, c.user, past)
 		return f
 	}
-	if f.status, err = c.Status(c.requestContext(ctx), url); err != nil {
-		f.err = s.explain(url, c.user, err)
-		return f
+	f.err = f.describe(c.requestContext(ctx), c, s.config.prefix)
+	if f.err != nil {
+		f.err = s.explain(url, c.user, f.err)
 	}
-	f.uncompacted = past == nil && f.status.Header.Revision > longHistory
+	f.uncompacted = past == nil && f.revision > longHistory
 	return f
+}
+
+// describer is the part of a client by which a server is described.
+type describer interface {
+	Status(ctx context.Context, endpoint string) (*clientv3.StatusResponse, error)
+	Get(ctx context.Context, key string, options ...clientv3.OpOption) (*clientv3.GetResponse, error)
+}
+
+// describe asks the server for its status. etcd 3.6 gives that to root only; the header of any read names the cluster and the revision, too.
+func (f *probeResult) describe(ctx context.Context, server describer, key string) error {
+	status, err := server.Status(ctx, f.url)
+	if err == nil {
+		f.cluster, f.revision, f.version, f.alarms = status.Header.ClusterId, status.Header.Revision, status.Version, status.Errors
+		return nil
+	}
+	if !errors.Is(rpctypes.Error(err), rpctypes.ErrPermissionDenied) {
+		return err
+	}
+	read, err := server.Get(ctx, key)
+	if err == nil {
+		f.cluster, f.revision = read.Header.ClusterId, read.Header.Revision
+	}
+	return err
 }
 
 // older reports whether a server's version is below the oldest that will do.

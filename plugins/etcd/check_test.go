@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/understudy-ha/understudy/failover"
 	"github.com/understudy-ha/understudy/internal/freeport"
 	"github.com/understudy-ha/understudy/internal/testserver"
@@ -94,5 +97,27 @@ func TestReason(t *testing.T) {
 		if got := reason(text); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
+	}
+}
+
+// rootOnly is a server that refuses its status, as etcd 3.6 does for all users but root.
+type rootOnly struct{ describer }
+
+func (rootOnly) Status(context.Context, string) (*clientv3.StatusResponse, error) {
+	return nil, rpctypes.ErrPermissionDenied
+}
+
+// TestStatusRefused: the check still finds the cluster and the revision of such a server.
+func TestStatusRefused(t *testing.T) {
+	url := testserver.StartEtcd(t, 1).Members[0].URL
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{url}, DialTimeout: patience})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	want, got := probeResult{url: url}, probeResult{url: url}
+	err = errors.Join(want.describe(t.Context(), client, "/a"), got.describe(t.Context(), rootOnly{client}, "/a"))
+	if err != nil || got.cluster == 0 || got.cluster != want.cluster || got.revision != want.revision {
+		t.Errorf("%+v, %v; want %+v", got, err, want)
 	}
 }

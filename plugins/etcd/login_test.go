@@ -66,6 +66,9 @@ func TestLogin(t *testing.T) {
 	write("node:secret")
 	refused(s, "has another password") // The servers are not asked again at once.
 	within(t, "the new password counts", func() error { return s.Put(ctx, "a", []byte("1")) })
+	if warnings, err := s.Check(ctx); len(warnings) > 0 || err != nil {
+		t.Errorf("the check of a working user: %q, %v", warnings, err)
+	}
 	refused(open(t, config{members: e.URLs(), prefix: "/other/", login: login}), "etcdctl role grant-permission")
 
 	e.Members[0].Kill() // which forgets who is logged in
