@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"runtime"
 	"strings"
 	"unicode"
 
@@ -46,8 +45,9 @@ func readOperators(path string) ([]operator, error) {
 		return nil, fmt.Errorf("token file: %w", err)
 	case !info.Mode().IsRegular() || info.Size() > maxTokenFile:
 		return nil, fmt.Errorf("token file %s: it is no small regular file", path)
-	case runtime.GOOS != "windows" && info.Mode().Perm()&0o077 != 0:
-		return nil, fmt.Errorf("token file %s: it may be read or changed by others than its owner (mode %04o): chmod 600 %s", path, info.Mode().Perm(), path)
+	}
+	if err := textfile.CheckPrivate(info, path); err != nil {
+		return nil, fmt.Errorf("token file %s: %w", path, err)
 	}
 	text, err := io.ReadAll(io.LimitReader(file, maxTokenFile))
 	if err == nil {

@@ -7,7 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
+
+	"github.com/understudy-ha/understudy/internal/textfile"
 )
 
 // maxFile is the greatest size of a key file in bytes. Two keys and their comments need 300.
@@ -43,23 +44,10 @@ func Load(path string) (Ring, error) {
 
 // usable reports why a file cannot be a key file.
 func usable(info fs.FileInfo, path string) error {
-	switch {
-	case !info.Mode().IsRegular() || info.Size() > maxFile:
+	if !info.Mode().IsRegular() || info.Size() > maxFile {
 		return errors.New("it is no small regular file")
-	case runtime.GOOS != "windows" && tooOpen(info.Mode(), ownerOf(info), os.Geteuid()):
-		return fmt.Errorf("it may be read or changed by others than its owner (mode %04o): chmod 600 %s", info.Mode().Perm(), path)
 	}
-	return nil
-}
-
-// tooOpen reports whether others than the node may read or change a key file. A file of root may be given to the node by its group: that is
-// how Kubernetes mounts secrets.
-func tooOpen(mode fs.FileMode, owner, user int) bool {
-	forbidden := fs.FileMode(0o077)
-	if owner == 0 && user != 0 {
-		forbidden = 0o037
-	}
-	return mode.Perm()&forbidden != 0
+	return textfile.CheckPrivate(info, path)
 }
 
 // explain says what to do about a key file that cannot be read.

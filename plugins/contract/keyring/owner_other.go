@@ -6,5 +6,3 @@ import "io/fs"
 
 // giveTo does nothing where files have no owner that counts here.
 func giveTo(string, fs.FileInfo) error { return nil }
-
-func ownerOf(fs.FileInfo) int { return -1 }

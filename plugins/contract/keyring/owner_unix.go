@@ -21,11 +21,3 @@ func giveTo(path string, old fs.FileInfo) error {
 	}
 	return nil
 }
-
-// ownerOf returns the id of a file's owner, -1 if it is not known.
-func ownerOf(info fs.FileInfo) int {
-	if owner, ok := info.Sys().(*syscall.Stat_t); ok {
-		return int(owner.Uid)
-	}
-	return -1
-}

@@ -1,11 +1,11 @@
-package keyring
+package textfile
 
 import (
 	"io/fs"
 	"testing"
 )
 
-// Who may read a key file, by its mode, its owner and the user of the node.
+// Who may read a file with secrets, by its mode, its owner and the user of the node.
 func TestTooOpen(t *testing.T) {
 	for _, test := range []struct {
 		mode        fs.FileMode
