@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime"
+	"runtime/debug"
 	"strings"
 	"syscall"
 	"time"
@@ -28,6 +30,11 @@ func main() {
 	version := cmp.Or(version, cli.BuildVersion())
 	if builtin.Main(os.Args[1:], version) {
 		return
+	}
+	if runtime.GOOS != "windows" {
+		// Go ends a crash with exit code 2, which here means a wrong configuration, so that systemd would not restart the node. With this level a
+		// panic, a fatal error and the watchdog's SIGABRT end the process by SIGABRT instead.
+		debug.SetTraceback("crash")
 	}
 	signalled, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	ctx, cancel := context.WithCancelCause(context.Background())
