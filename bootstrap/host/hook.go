@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strconv"
@@ -17,6 +18,9 @@ type HookConfig struct {
 	// Run does it; see CommandHook. ctx ends at the timeout.
 	Run     func(ctx context.Context, event HookEvent) error
 	Timeout time.Duration
+	// Reconcile is for a hook that only sets the current role somewhere else, where it may be lost or overwritten. The hook then runs again at this
+	// interval, and a new role cancels the runs of earlier ones. 0 runs the hook once for each change.
+	Reconcile time.Duration
 }
 
 // HookEvent is a change of role as a hook sees it.
@@ -62,6 +66,8 @@ type hooks struct {
 	queue []HookEvent // guarded by mu
 	last  HookEvent   // guarded by mu; what was queued last
 	ended bool        // guarded by mu
+	// supersede cancels the current run of a reconciling hook; nil before the first. Guarded by mu.
+	supersede context.CancelCauseFunc
 }
 
 func newHooks(cfg *HookConfig, log *slog.Logger) *hooks {
@@ -93,6 +99,10 @@ func (h *hooks) queueLocked(e HookEvent) {
 	}
 	e.Number = h.last.Number + 1
 	h.last = e
+	if h.supersede != nil {
+		h.supersede(errSuperseded)
+		h.queue = nil
+	}
 	if len(h.queue) >= maxHookQueue {
 		h.log.Warn("a role hook was left out, because the ones before it take too long", "event", h.queue[0].Number)
 		h.queue = h.queue[1:]
@@ -141,6 +151,10 @@ func (h *hooks) end(reason string) {
 
 // run runs what is queued until the end has been queued and run.
 func (h *hooks) run(ctx context.Context) {
+	if h.cfg.Reconcile > 0 {
+		h.reconcile(ctx)
+		return
+	}
 	for {
 		next, ok, ended := h.next()
 		switch {
@@ -178,7 +192,9 @@ func (h *hooks) exec(ctx context.Context, e HookEvent) {
 		if ctx.Err() != nil {
 			err = context.Cause(ctx)
 		}
-		h.log.Warn("the role hook failed; the node goes on", "event", e.Number, "hook_role", string(e.Role), "error", err)
+		if !errors.Is(err, errSuperseded) {
+			h.log.Warn("the role hook failed; the node goes on", "event", e.Number, "hook_role", string(e.Role), "error", err)
+		}
 		return
 	}
 	h.log.Debug("the role hook was run", "event", e.Number, "hook_role", string(e.Role), "took", time.Since(began).String())

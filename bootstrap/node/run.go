@@ -360,10 +360,17 @@ func (r *runner) hook() *host.HookConfig {
 	if len(words) == 0 {
 		return nil
 	}
-	return &host.HookConfig{
+	hook := &host.HookConfig{
 		Run: host.CommandHook(words, r.nodeID, r.setup.cluster(), r.log), Timeout: r.setup.cfg.HookTimeout,
 	}
+	if len(words) == 2 && words[1] == "pod-label" {
+		hook.Reconcile = labelInterval
+	}
+	return hook
 }
+
+// labelInterval is how often the hook pod-label runs again. A wrong label sends the Service's requests to a standby.
+const labelInterval = 10 * time.Second
 
 // build makes the workload of one mastership: a program, or the adapter with components of its own.
 func (r *runner) build() (host.Workload, error) {
