@@ -50,9 +50,10 @@ func Handshake() plugin.HandshakeConfig {
 func VersionedPlugins(name string) map[int]plugin.PluginSet {
 	return map[int]plugin.PluginSet{
 		ProtocolVersion: {
-			ServiceAgent:     &agentPlugin{name: name},
-			ServiceFailover:  &failoverPlugin{name: name},
-			ServiceCacheSync: &cacheSyncPlugin{name: name},
+			ServiceAgent:      &agentPlugin{name: name},
+			ServiceFailover:   &failoverPlugin{name: name},
+			ServiceCacheSync:  &cacheSyncPlugin{name: name},
+			ServiceComponents: &componentsPlugin{},
 		},
 	}
 }
@@ -85,6 +86,7 @@ type Plugin struct {
 	Agent         Agent
 	Failover      Failover
 	CacheSync     CacheSync
+	Components    ComponentsServer
 }
 
 // Set is what p serves, by protocol version; for tests that serve p in their own process.
@@ -98,6 +100,9 @@ func (p Plugin) Set() (map[int]plugin.PluginSet, error) {
 	}
 	if p.CacheSync != nil {
 		set[ServiceCacheSync] = &cacheSyncPlugin{name: p.Name, impl: p.CacheSync}
+	}
+	if p.Components != nil {
+		set[ServiceComponents] = &componentsPlugin{impl: p.Components}
 	}
 	if len(set) == 0 {
 		return nil, fmt.Errorf("plugin %q serves nothing: set Agent, Failover or CacheSync", p.Name)

@@ -63,6 +63,9 @@ const warmAfter = 500 * time.Millisecond
 
 // byHand is printed when a plugin is started from a shell.
 func byHand(p Plugin) string {
+	if p.Components != nil && p.Agent == nil {
+		return componentsByHand(p)
+	}
 	return fmt.Sprintf(`%[1]s %[2]s is a plugin of Understudy (protocol version %[3]d). It cannot be started by hand.
 
 Put it into the lib folder of a node and name it:

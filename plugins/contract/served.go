@@ -13,7 +13,7 @@ import (
 	profilerv1 "github.com/understudy-ha/understudy/proto/gen/understudy/profiler/v1"
 )
 
-// Served asks a plugin which of our services it has: some of ServiceAgent, ServiceFailover, ServiceCacheSync.
+// Served asks a plugin which of our services it has: some of ServiceAgent, ServiceFailover, ServiceCacheSync, ServiceComponents.
 // It asks gRPC's own server reflection, which go-plugin turns on and which every gRPC implementation has.
 func Served(ctx context.Context, conn grpc.ClientConnInterface, plugin string) ([]string, error) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -26,6 +26,7 @@ func Served(ctx context.Context, conn grpc.ClientConnInterface, plugin string) (
 		profilerv1.AgentService_ServiceDesc.ServiceName:      ServiceAgent,
 		failoverv1.FailoverService_ServiceDesc.ServiceName:   ServiceFailover,
 		cachesyncv1.CacheSyncService_ServiceDesc.ServiceName: ServiceCacheSync,
+		componentsServiceName:                                ServiceComponents,
 	}
 	var served []string
 	for _, service := range answer.GetService() {
