@@ -131,6 +131,8 @@ func ask[T any](ctx context.Context, dataDir func() (string, error), timeout tim
 		return none, lateError{timeout}
 	case status.Code(err) == codes.Unavailable: // gRPC says so, no node does
 		return none, fmt.Errorf("the node has gone before it answered (%s); bootstrap status says whether it runs", status.Convert(err).Message())
+	case status.Code(err) == codes.NotFound:
+		return none, notFoundError{errors.New(status.Convert(err).Message())}
 	}
 	return none, errors.New(status.Convert(err).Message())
 }

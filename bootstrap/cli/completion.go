@@ -157,12 +157,12 @@ func workflowNames(ctx context.Context, dataDir func() (string, error)) ([]strin
 
 func failedNames(ctx context.Context, dataDir func() (string, error)) ([]string, error) {
 	l, err := listFailed(ctx, dataDir, true)
-	return each(l.GetMessages(), func(m *controlv1.FailedMessage) string { return shownID(m.MessageId) }), err
+	return each(l.GetMessages(), func(m *controlv1.FailedMessage) string { return safeID(m.MessageId) }), err
 }
 
 func inflightNames(ctx context.Context, dataDir func() (string, error)) ([]string, error) {
 	l, err := listInflight(ctx, dataDir, true)
-	return each(l.GetMessages(), func(m *controlv1.InflightMessage) string { return shownID(m.MessageId) }), err
+	return each(l.GetMessages(), func(m *controlv1.InflightMessage) string { return safeID(m.MessageId) }), err
 }
 
 func each[T any](rows []T, name func(T) string) []string {

@@ -147,14 +147,16 @@ func newFailedShowCommand(dataDir func() (string, error)) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "show ID", Short: "one message with its metadata and its content", Args: argsExactly(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			m, err := ask(cmd.Context(), dataDir, retryTimeout,
-				func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.ShowFailedResponse, error) {
-					return c.ShowFailed(ctx, &controlv1.ShowFailedRequest{MessageId: adapter.UnescapeID(args[0]), OfMaster: !output.json()})
-				})
-			if err != nil {
-				return err
-			}
-			return show(cmd.OutOrStdout(), output, m, printFailedMessage)
+			return failedResolver(dataDir, output).wrap(cmd.Context(), func(id string) error {
+				m, err := ask(cmd.Context(), dataDir, retryTimeout,
+					func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.ShowFailedResponse, error) {
+						return c.ShowFailed(ctx, &controlv1.ShowFailedRequest{MessageId: id, OfMaster: !output.json()})
+					})
+				if err != nil {
+					return err
+				}
+				return show(cmd.OutOrStdout(), output, m, printFailedMessage)
+			})(adapter.UnescapeID(args[0]))
 		},
 	}
 	output.add(cmd)
@@ -201,7 +203,9 @@ func newFailedRetryCommand(dataDir func() (string, error)) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return eachMessage(cmd, ids, time.Duration(timeout)+askTimeout, func(id string) error {
+			resolve := failedResolver(dataDir, output)
+			resolve.exact = resolve.exact || all
+			return eachMessage(cmd, ids, time.Duration(timeout)+askTimeout, resolve.wrap(cmd.Context(), func(id string) error {
 				r, err := ask(cmd.Context(), dataDir, time.Duration(timeout)+askTimeout,
 					func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.RetryFailedResponse, error) {
 						return c.RetryFailed(ctx, &controlv1.RetryFailedRequest{MessageId: id, TimeoutNanos: int64(timeout), Who: whoAmI()})
@@ -210,7 +214,7 @@ func newFailedRetryCommand(dataDir func() (string, error)) *cobra.Command {
 					return err
 				}
 				return printRetry(cmd.OutOrStdout(), output, id, r)
-			})
+			}))
 		},
 	}
 	output.add(cmd)
@@ -250,7 +254,9 @@ func newFailedDropCommand(dataDir func() (string, error)) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return eachMessage(cmd, ids, askTimeout, func(id string) error {
+			resolve := failedResolver(dataDir, output).forDrop()
+			resolve.exact = resolve.exact || all
+			return eachMessage(cmd, ids, askTimeout, resolve.wrap(cmd.Context(), func(id string) error {
 				r, err := ask(cmd.Context(), dataDir, askTimeout,
 					func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.DropFailedResponse, error) {
 						return c.DropFailed(ctx, &controlv1.DropFailedRequest{MessageId: id, Who: whoAmI()})
@@ -262,7 +268,7 @@ func newFailedDropCommand(dataDir func() (string, error)) *cobra.Command {
 					_, err := fmt.Fprintf(w, "message %s: dropped\n", shownID(id))
 					return err
 				})
-			})
+			}))
 		},
 	}
 	output.add(cmd)

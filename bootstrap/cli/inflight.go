@@ -149,14 +149,16 @@ func newInflightShowCommand(dataDir func() (string, error)) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "show ID", Short: "one message with its steps, its metadata and its content", Args: argsExactly(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			m, err := ask(cmd.Context(), dataDir, listTimeout,
-				func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.ShowInflightResponse, error) {
-					return c.ShowInflight(ctx, &controlv1.ShowInflightRequest{MessageId: adapter.UnescapeID(args[0]), Whole: whole, OfMaster: !output.json()})
-				})
-			if err != nil {
-				return err
-			}
-			return show(cmd.OutOrStdout(), output, m, printInflightMessage)
+			return inflightResolver(dataDir, output).wrap(cmd.Context(), func(id string) error {
+				m, err := ask(cmd.Context(), dataDir, listTimeout,
+					func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.ShowInflightResponse, error) {
+						return c.ShowInflight(ctx, &controlv1.ShowInflightRequest{MessageId: id, Whole: whole, OfMaster: !output.json()})
+					})
+				if err != nil {
+					return err
+				}
+				return show(cmd.OutOrStdout(), output, m, printInflightMessage)
+			})(adapter.UnescapeID(args[0]))
 		},
 	}
 	output.add(cmd)
@@ -225,7 +227,9 @@ func newInflightReleaseCommand(dataDir func() (string, error)) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return eachMessage(cmd, ids, control.ReleaseTimeout+time.Duration(wait)+askTimeout, func(id string) error {
+			resolve := inflightResolver(dataDir, output)
+			resolve.exact = resolve.exact || all
+			return eachMessage(cmd, ids, control.ReleaseTimeout+time.Duration(wait)+askTimeout, resolve.wrap(cmd.Context(), func(id string) error {
 				r, err := ask(cmd.Context(), dataDir, control.ReleaseTimeout+time.Duration(wait)+askTimeout,
 					func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.ReleaseInflightResponse, error) {
 						return c.ReleaseInflight(ctx, &controlv1.ReleaseInflightRequest{MessageId: id, WaitNanos: int64(wait), Who: whoAmI()})
@@ -234,7 +238,7 @@ func newInflightReleaseCommand(dataDir func() (string, error)) *cobra.Command {
 					return err
 				}
 				return printRelease(cmd.OutOrStdout(), output, id, r, wait > 0)
-			})
+			}))
 		},
 	}
 	output.add(cmd)
@@ -303,7 +307,8 @@ func newInflightDropCommand(dataDir func() (string, error)) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return eachMessage(cmd, ids, time.Duration(timeout)+askTimeout, func(id string) error {
+			resolve := inflightResolver(dataDir, output).forDrop()
+			return eachMessage(cmd, ids, time.Duration(timeout)+askTimeout, resolve.wrap(cmd.Context(), func(id string) error {
 				r, err := ask(cmd.Context(), dataDir, time.Duration(timeout)+askTimeout,
 					func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.DropInflightResponse, error) {
 						return c.DropInflight(ctx, &controlv1.DropInflightRequest{
@@ -314,7 +319,7 @@ func newInflightDropCommand(dataDir func() (string, error)) *cobra.Command {
 					return err
 				}
 				return printDrop(cmd.OutOrStdout(), output, id, r)
-			})
+			}))
 		},
 	}
 	output.add(cmd)

@@ -81,6 +81,11 @@ func printStatus(w io.Writer, s *controlv1.StatusResponse, verbose bool) error {
 	for _, warning := range s.Warnings {
 		t.row("warning", "%s", warning)
 	}
+	for _, other := range s.Others {
+		if warning := other.GetStatus().GetStrandedFailed(); warning != "" {
+			t.row("warning", "%s", warning)
+		}
+	}
 	t.write(w)
 	if err := printWork(w, s); err != nil {
 		return err

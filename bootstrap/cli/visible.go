@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/control"
 )
 
 // Senders choose much of what a command shows: ids, names of files, headers, and what an error quotes of them. On a terminal such text
@@ -99,10 +100,18 @@ func shownValue(field protoreflect.FieldDescriptor, value protoreflect.Value) (p
 	return value, false
 }
 
-// shownID is an id as a command can be given it again: one that would break a line, steer a terminal or lose a space is escaped.
+// shownID returns an id as one word that can be pasted into a shell.
 func shownID(id string) string {
-	strange := func(r rune) bool { return !unicode.IsPrint(r) }
-	if strings.ContainsFunc(id, strange) || !utf8.ValidString(id) || id != strings.TrimSpace(id) || adapter.IsEscapedID(id) {
+	if id == "" {
+		return ""
+	}
+	return control.ShellWord(safeID(id))
+}
+
+// safeID escapes an id that would break a line, control a terminal, lose a space, end a quotation or be parsed as a flag.
+func safeID(id string) string {
+	unsafe := func(r rune) bool { return !unicode.IsPrint(r) || r == '\'' }
+	if strings.ContainsFunc(id, unsafe) || !utf8.ValidString(id) || id != strings.TrimSpace(id) || strings.HasPrefix(id, "-") || adapter.IsEscapedID(id) {
 		return adapter.EscapeID(id)
 	}
 	return id

@@ -28,12 +28,20 @@ const maxShown = 1 << 20
 // ListFailed implements management.Source.
 func (s *Service) ListFailed(ctx context.Context, request *controlv1.ListFailedRequest) (*controlv1.ListFailedResponse, error) {
 	own, err := s.listFailed(ctx, request.Most)
-	if err != nil || !request.OfMaster {
+	if err != nil || isForwarded(ctx) {
 		return own, err
 	}
-	return listOfMaster(ctx, s.nodeID, own, func(ctx context.Context, master string) (*controlv1.ListFailedResponse, error) {
+	if !request.OfMaster {
+		if warning := s.StrandedWarning(); warning != "" {
+			own.Faults = append(own.Faults, warning)
+		}
+		return own, nil
+	}
+	list := listOfMaster(ctx, s.nodeID, own, func(ctx context.Context, master string) (*controlv1.ListFailedResponse, error) {
 		return askNode[*controlv1.ListFailedResponse](ctx, s, master, request)
-	}), nil
+	})
+	list.Faults = append(list.Faults, s.strandedWarnings(ctx)...)
+	return list, nil
 }
 
 // listFailed returns the failed messages of this node: the newest most, or all if most is 0.
@@ -58,6 +66,9 @@ func (s *Service) listFailed(ctx context.Context, most uint32) (*controlv1.ListF
 	}
 	if err != nil {
 		out.Faults = strings.Split(err.Error(), "\n")
+	}
+	if warning := s.adoptions.warning(list); warning != "" {
+		out.Faults = append(out.Faults, warning)
 	}
 	return out, nil
 }

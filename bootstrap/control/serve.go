@@ -19,10 +19,9 @@ type handler func(ctx context.Context, s *Service, request proto.Message) (proto
 // one. Another node can send only the types that controlv1.ForwardedRequest has a field for.
 var handlers = func() map[protoreflect.FullName]handler {
 	table := map[protoreflect.FullName]handler{
-		// Only the HTTP endpoint has this call.
-		proto.MessageName(&controlv1.TakeoversRequest{}): func(ctx context.Context, s *Service, request proto.Message) (proto.Message, error) {
-			return s.Takeovers(ctx, request.(*controlv1.TakeoversRequest))
-		},
+		// These two are not rpcs of the control socket.
+		proto.MessageName(&controlv1.TakeoversRequest{}):   handle((*Service).Takeovers),
+		proto.MessageName(&controlv1.AdoptFailedRequest{}): handle((*Service).adoptFailed),
 	}
 	methods := controlv1.File_understudy_control_v1_control_proto.Services().ByName("ControlService").Methods()
 	for _, method := range controlv1.ControlService_ServiceDesc.Methods {
@@ -41,6 +40,12 @@ var handlers = func() map[protoreflect.FullName]handler {
 	}
 	return table
 }()
+
+func handle[Q, A proto.Message](method func(*Service, context.Context, Q) (A, error)) handler {
+	return func(ctx context.Context, s *Service, request proto.Message) (proto.Message, error) {
+		return method(s, ctx, request.(Q))
+	}
+}
 
 // forwardedKey marks the context of a request that came from another node.
 type forwardedKey struct{}

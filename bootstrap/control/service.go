@@ -62,6 +62,9 @@ type Service struct {
 	node   Node
 	engine Engine
 	log    *slog.Logger
+
+	offers    offers
+	adoptions adoptions
 }
 
 var _ management.HTTPSource = (*Service)(nil)

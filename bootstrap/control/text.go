@@ -28,6 +28,13 @@ func unixNano(t time.Time) int64 {
 	return t.UnixNano()
 }
 
+func fromUnixNano(nanos int64) time.Time {
+	if nanos == 0 {
+		return time.Time{}
+	}
+	return time.Unix(0, nanos)
+}
+
 // grpcError converts an error of the host to a gRPC status. A refusal is a failed precondition.
 func grpcError(err error) error {
 	if text, ok := strings.CutPrefix(err.Error(), host.ErrRefused.Error()+": "); ok && errors.Is(err, host.ErrRefused) {

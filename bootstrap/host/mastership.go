@@ -69,6 +69,8 @@ func (n *Node) work(leading, stop context.Context, m *mastership, healthy func()
 	}
 	healthy()
 	m.runs = n.opt.Clock()
+	n.serving.Store(m)
+	defer n.serving.Store(nil)
 	n.setPhase(PhaseRunning, "")
 	if n.opt.Part != Alone {
 		n.report(report)

@@ -144,6 +144,8 @@ type Node struct {
 	reloaded chan struct{}
 	// changes are reports on their way to Options.Changed.
 	changes chan Change
+	// serving is the term whose workload is running; nil while none is, or while it drains.
+	serving atomic.Pointer[mastership]
 	// running are the goroutines of the node, which end with life.
 	running sync.WaitGroup
 	life    context.Context

@@ -238,7 +238,7 @@ func (r *runner) live(ctx context.Context, node *host.Node) error {
 	defer giveUp(nil)
 	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	wait := r.plugins.watch(watching, func(err error) { giveUp(pluginGivenUp{err}) })
-	endComparing := r.engine.compareFailed(watching)
+	endComparing := r.engine.compareFailed(watching, r.commands)
 	err := node.Run(ctx)
 	endComparing()
 	cancel()

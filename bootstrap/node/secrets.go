@@ -41,7 +41,7 @@ func (s *setup) hideAll(texts []string) (hidden []string) {
 // hideInStatus hides them in the free texts of a status. Ids stay as they are, even if a password happens to be the same word.
 func (s *setup) hideInStatus(status *controlv1.StatusResponse) {
 	status.Reason, status.CannotLead = s.secrets.Hide(status.Reason), s.secrets.Hide(status.CannotLead)
-	status.Warnings = s.hideAll(status.Warnings)
+	status.Warnings, status.StrandedFailed = s.hideAll(status.Warnings), s.secrets.Hide(status.StrandedFailed)
 	for _, plugin := range status.Plugins {
 		plugin.LastError = s.secrets.Hide(plugin.LastError)
 	}

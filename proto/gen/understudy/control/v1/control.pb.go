@@ -43,6 +43,7 @@ type ForwardedRequest struct {
 	//	*ForwardedRequest_ShowInflight
 	//	*ForwardedRequest_Handover
 	//	*ForwardedRequest_ControlWorkflows
+	//	*ForwardedRequest_AdoptFailed
 	Request       isForwardedRequest_Request `protobuf_oneof:"request"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -193,6 +194,15 @@ func (x *ForwardedRequest) GetControlWorkflows() *ControlWorkflowsRequest {
 	return nil
 }
 
+func (x *ForwardedRequest) GetAdoptFailed() *AdoptFailedRequest {
+	if x != nil {
+		if x, ok := x.Request.(*ForwardedRequest_AdoptFailed); ok {
+			return x.AdoptFailed
+		}
+	}
+	return nil
+}
+
 type isForwardedRequest_Request interface {
 	isForwardedRequest_Request()
 }
@@ -245,6 +255,10 @@ type ForwardedRequest_ControlWorkflows struct {
 	ControlWorkflows *ControlWorkflowsRequest `protobuf:"bytes,12,opt,name=control_workflows,json=controlWorkflows,proto3,oneof"`
 }
 
+type ForwardedRequest_AdoptFailed struct {
+	AdoptFailed *AdoptFailedRequest `protobuf:"bytes,13,opt,name=adopt_failed,json=adoptFailed,proto3,oneof"`
+}
+
 func (*ForwardedRequest_ReleaseInflight) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_DropInflight) isForwardedRequest_Request() {}
@@ -269,6 +283,8 @@ func (*ForwardedRequest_Handover) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_ControlWorkflows) isForwardedRequest_Request() {}
 
+func (*ForwardedRequest_AdoptFailed) isForwardedRequest_Request() {}
+
 // ForwardedResponse is that node's answer: an error with its code, or one of the others.
 type ForwardedResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -288,6 +304,7 @@ type ForwardedResponse struct {
 	//	*ForwardedResponse_ShowInflight
 	//	*ForwardedResponse_Handover
 	//	*ForwardedResponse_ControlWorkflows
+	//	*ForwardedResponse_AdoptFailed
 	Response      isForwardedResponse_Response `protobuf_oneof:"response"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -452,6 +469,15 @@ func (x *ForwardedResponse) GetControlWorkflows() *ControlWorkflowsResponse {
 	return nil
 }
 
+func (x *ForwardedResponse) GetAdoptFailed() *AdoptFailedResponse {
+	if x != nil {
+		if x, ok := x.Response.(*ForwardedResponse_AdoptFailed); ok {
+			return x.AdoptFailed
+		}
+	}
+	return nil
+}
+
 type isForwardedResponse_Response interface {
 	isForwardedResponse_Response()
 }
@@ -504,6 +530,10 @@ type ForwardedResponse_ControlWorkflows struct {
 	ControlWorkflows *ControlWorkflowsResponse `protobuf:"bytes,14,opt,name=control_workflows,json=controlWorkflows,proto3,oneof"`
 }
 
+type ForwardedResponse_AdoptFailed struct {
+	AdoptFailed *AdoptFailedResponse `protobuf:"bytes,15,opt,name=adopt_failed,json=adoptFailed,proto3,oneof"`
+}
+
 func (*ForwardedResponse_ReleaseInflight) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_DropInflight) isForwardedResponse_Response() {}
@@ -527,6 +557,8 @@ func (*ForwardedResponse_ShowInflight) isForwardedResponse_Response() {}
 func (*ForwardedResponse_Handover) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_ControlWorkflows) isForwardedResponse_Response() {}
+
+func (*ForwardedResponse_AdoptFailed) isForwardedResponse_Response() {}
 
 // A message that waits for an operator.
 type FailedMessage struct {
@@ -1229,6 +1261,105 @@ func (*DropFailedResponse) Descriptor() ([]byte, []int) {
 	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{11}
 }
 
+// A standby offers the master a failed message that is on its disk but not in the mirror. Only nodes send this request.
+type AdoptFailedRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Message *FailedMessage         `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
+	// The encoded message and its receipt, as the mirror stores them.
+	Payload       []byte `protobuf:"bytes,2,opt,name=payload,proto3" json:"payload,omitempty"`
+	Receipt       []byte `protobuf:"bytes,3,opt,name=receipt,proto3" json:"receipt,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdoptFailedRequest) Reset() {
+	*x = AdoptFailedRequest{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdoptFailedRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdoptFailedRequest) ProtoMessage() {}
+
+func (x *AdoptFailedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdoptFailedRequest.ProtoReflect.Descriptor instead.
+func (*AdoptFailedRequest) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *AdoptFailedRequest) GetMessage() *FailedMessage {
+	if x != nil {
+		return x.Message
+	}
+	return nil
+}
+
+func (x *AdoptFailedRequest) GetPayload() []byte {
+	if x != nil {
+		return x.Payload
+	}
+	return nil
+}
+
+func (x *AdoptFailedRequest) GetReceipt() []byte {
+	if x != nil {
+		return x.Receipt
+	}
+	return nil
+}
+
+// The master has the message, or the message is done.
+type AdoptFailedResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdoptFailedResponse) Reset() {
+	*x = AdoptFailedResponse{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdoptFailedResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdoptFailedResponse) ProtoMessage() {}
+
+func (x *AdoptFailedResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdoptFailedResponse.ProtoReflect.Descriptor instead.
+func (*AdoptFailedResponse) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{13}
+}
+
 // A message in flight.
 type InflightMessage struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -1265,7 +1396,7 @@ type InflightMessage struct {
 
 func (x *InflightMessage) Reset() {
 	*x = InflightMessage{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[12]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1277,7 +1408,7 @@ func (x *InflightMessage) String() string {
 func (*InflightMessage) ProtoMessage() {}
 
 func (x *InflightMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[12]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1290,7 +1421,7 @@ func (x *InflightMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InflightMessage.ProtoReflect.Descriptor instead.
 func (*InflightMessage) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{12}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *InflightMessage) GetMessageId() string {
@@ -1410,7 +1541,7 @@ type ListInflightRequest struct {
 
 func (x *ListInflightRequest) Reset() {
 	*x = ListInflightRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[13]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1422,7 +1553,7 @@ func (x *ListInflightRequest) String() string {
 func (*ListInflightRequest) ProtoMessage() {}
 
 func (x *ListInflightRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[13]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1435,7 +1566,7 @@ func (x *ListInflightRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInflightRequest.ProtoReflect.Descriptor instead.
 func (*ListInflightRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{13}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListInflightRequest) GetOfMaster() bool {
@@ -1475,7 +1606,7 @@ type ListInflightResponse struct {
 
 func (x *ListInflightResponse) Reset() {
 	*x = ListInflightResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[14]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1487,7 +1618,7 @@ func (x *ListInflightResponse) String() string {
 func (*ListInflightResponse) ProtoMessage() {}
 
 func (x *ListInflightResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[14]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1500,7 +1631,7 @@ func (x *ListInflightResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInflightResponse.ProtoReflect.Descriptor instead.
 func (*ListInflightResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{14}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListInflightResponse) GetNodeId() string {
@@ -1579,7 +1710,7 @@ type ShowInflightRequest struct {
 
 func (x *ShowInflightRequest) Reset() {
 	*x = ShowInflightRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[15]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1591,7 +1722,7 @@ func (x *ShowInflightRequest) String() string {
 func (*ShowInflightRequest) ProtoMessage() {}
 
 func (x *ShowInflightRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[15]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1604,7 +1735,7 @@ func (x *ShowInflightRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowInflightRequest.ProtoReflect.Descriptor instead.
 func (*ShowInflightRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{15}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ShowInflightRequest) GetMessageId() string {
@@ -1641,7 +1772,7 @@ type InflightStep struct {
 
 func (x *InflightStep) Reset() {
 	*x = InflightStep{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[16]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1653,7 +1784,7 @@ func (x *InflightStep) String() string {
 func (*InflightStep) ProtoMessage() {}
 
 func (x *InflightStep) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[16]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1666,7 +1797,7 @@ func (x *InflightStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InflightStep.ProtoReflect.Descriptor instead.
 func (*InflightStep) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{16}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *InflightStep) GetId() string {
@@ -1708,7 +1839,7 @@ type ShowInflightResponse struct {
 
 func (x *ShowInflightResponse) Reset() {
 	*x = ShowInflightResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[17]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1720,7 +1851,7 @@ func (x *ShowInflightResponse) String() string {
 func (*ShowInflightResponse) ProtoMessage() {}
 
 func (x *ShowInflightResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[17]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1733,7 +1864,7 @@ func (x *ShowInflightResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowInflightResponse.ProtoReflect.Descriptor instead.
 func (*ShowInflightResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{17}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ShowInflightResponse) GetNodeId() string {
@@ -1805,7 +1936,7 @@ type ReleaseInflightRequest struct {
 
 func (x *ReleaseInflightRequest) Reset() {
 	*x = ReleaseInflightRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[18]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1817,7 +1948,7 @@ func (x *ReleaseInflightRequest) String() string {
 func (*ReleaseInflightRequest) ProtoMessage() {}
 
 func (x *ReleaseInflightRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[18]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1830,7 +1961,7 @@ func (x *ReleaseInflightRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseInflightRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseInflightRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{18}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReleaseInflightRequest) GetMessageId() string {
@@ -1866,7 +1997,7 @@ type ReleaseInflightResponse struct {
 
 func (x *ReleaseInflightResponse) Reset() {
 	*x = ReleaseInflightResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[19]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1878,7 +2009,7 @@ func (x *ReleaseInflightResponse) String() string {
 func (*ReleaseInflightResponse) ProtoMessage() {}
 
 func (x *ReleaseInflightResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[19]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1891,7 +2022,7 @@ func (x *ReleaseInflightResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseInflightResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseInflightResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{19}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReleaseInflightResponse) GetOutcome() string {
@@ -1931,7 +2062,7 @@ type DropInflightRequest struct {
 
 func (x *DropInflightRequest) Reset() {
 	*x = DropInflightRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[20]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1943,7 +2074,7 @@ func (x *DropInflightRequest) String() string {
 func (*DropInflightRequest) ProtoMessage() {}
 
 func (x *DropInflightRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[20]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1956,7 +2087,7 @@ func (x *DropInflightRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropInflightRequest.ProtoReflect.Descriptor instead.
 func (*DropInflightRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{20}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DropInflightRequest) GetMessageId() string {
@@ -2008,7 +2139,7 @@ type DropInflightResponse struct {
 
 func (x *DropInflightResponse) Reset() {
 	*x = DropInflightResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[21]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2020,7 +2151,7 @@ func (x *DropInflightResponse) String() string {
 func (*DropInflightResponse) ProtoMessage() {}
 
 func (x *DropInflightResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[21]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2033,7 +2164,7 @@ func (x *DropInflightResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropInflightResponse.ProtoReflect.Descriptor instead.
 func (*DropInflightResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{21}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DropInflightResponse) GetDropped() bool {
@@ -2080,7 +2211,7 @@ type ControlWorkflowsRequest struct {
 
 func (x *ControlWorkflowsRequest) Reset() {
 	*x = ControlWorkflowsRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[22]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2092,7 +2223,7 @@ func (x *ControlWorkflowsRequest) String() string {
 func (*ControlWorkflowsRequest) ProtoMessage() {}
 
 func (x *ControlWorkflowsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[22]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2105,7 +2236,7 @@ func (x *ControlWorkflowsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlWorkflowsRequest.ProtoReflect.Descriptor instead.
 func (*ControlWorkflowsRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{22}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ControlWorkflowsRequest) GetId() string {
@@ -2145,7 +2276,7 @@ type ControlWorkflowsResponse struct {
 
 func (x *ControlWorkflowsResponse) Reset() {
 	*x = ControlWorkflowsResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[23]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2157,7 +2288,7 @@ func (x *ControlWorkflowsResponse) String() string {
 func (*ControlWorkflowsResponse) ProtoMessage() {}
 
 func (x *ControlWorkflowsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[23]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2170,7 +2301,7 @@ func (x *ControlWorkflowsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlWorkflowsResponse.ProtoReflect.Descriptor instead.
 func (*ControlWorkflowsResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{23}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ControlWorkflowsResponse) GetWorkflows() []*WorkflowStatus {
@@ -2190,7 +2321,7 @@ type ReloadRequest struct {
 
 func (x *ReloadRequest) Reset() {
 	*x = ReloadRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[24]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2202,7 +2333,7 @@ func (x *ReloadRequest) String() string {
 func (*ReloadRequest) ProtoMessage() {}
 
 func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[24]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2215,7 +2346,7 @@ func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadRequest.ProtoReflect.Descriptor instead.
 func (*ReloadRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{24}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ReloadRequest) GetDryRun() bool {
@@ -2242,7 +2373,7 @@ type ReloadResponse struct {
 
 func (x *ReloadResponse) Reset() {
 	*x = ReloadResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[25]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2254,7 +2385,7 @@ func (x *ReloadResponse) String() string {
 func (*ReloadResponse) ProtoMessage() {}
 
 func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[25]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2267,7 +2398,7 @@ func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadResponse.ProtoReflect.Descriptor instead.
 func (*ReloadResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{25}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReloadResponse) GetUnchanged() []string {
@@ -2328,7 +2459,7 @@ type HandoverRequest struct {
 
 func (x *HandoverRequest) Reset() {
 	*x = HandoverRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[26]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2340,7 +2471,7 @@ func (x *HandoverRequest) String() string {
 func (*HandoverRequest) ProtoMessage() {}
 
 func (x *HandoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[26]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2353,7 +2484,7 @@ func (x *HandoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverRequest.ProtoReflect.Descriptor instead.
 func (*HandoverRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{26}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *HandoverRequest) GetTo() string {
@@ -2403,7 +2534,7 @@ type HandoverResponse struct {
 
 func (x *HandoverResponse) Reset() {
 	*x = HandoverResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[27]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2415,7 +2546,7 @@ func (x *HandoverResponse) String() string {
 func (*HandoverResponse) ProtoMessage() {}
 
 func (x *HandoverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[27]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2428,7 +2559,7 @@ func (x *HandoverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverResponse.ProtoReflect.Descriptor instead.
 func (*HandoverResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{27}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *HandoverResponse) GetTerm() *v1.Term {
@@ -2498,7 +2629,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[28]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2510,7 +2641,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[28]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2523,7 +2654,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{28}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PauseRequest) GetOn() bool {
@@ -2553,7 +2684,7 @@ type PauseResponse struct {
 
 func (x *PauseResponse) Reset() {
 	*x = PauseResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[29]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2565,7 +2696,7 @@ func (x *PauseResponse) String() string {
 func (*PauseResponse) ProtoMessage() {}
 
 func (x *PauseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[29]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2578,7 +2709,7 @@ func (x *PauseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseResponse.ProtoReflect.Descriptor instead.
 func (*PauseResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{29}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *PauseResponse) GetPaused() bool {
@@ -2613,7 +2744,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[30]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2625,7 +2756,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[30]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2638,7 +2769,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{30}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ChangeMembersRequest) GetRemove() string {
@@ -2664,7 +2795,7 @@ type ChangeMembersResponse struct {
 
 func (x *ChangeMembersResponse) Reset() {
 	*x = ChangeMembersResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[31]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2676,7 +2807,7 @@ func (x *ChangeMembersResponse) String() string {
 func (*ChangeMembersResponse) ProtoMessage() {}
 
 func (x *ChangeMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[31]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2689,7 +2820,7 @@ func (x *ChangeMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersResponse.ProtoReflect.Descriptor instead.
 func (*ChangeMembersResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{31}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ChangeMembersResponse) GetVoters() []string {
@@ -2709,7 +2840,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[32]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2721,7 +2852,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[32]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2734,7 +2865,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{32}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *StatusRequest) GetOfCluster() bool {
@@ -2757,7 +2888,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[33]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2769,7 +2900,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[33]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2782,7 +2913,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{33}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *NodeStatus) GetNodeId() string {
@@ -2819,7 +2950,7 @@ type TakeoversRequest struct {
 
 func (x *TakeoversRequest) Reset() {
 	*x = TakeoversRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[34]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2831,7 +2962,7 @@ func (x *TakeoversRequest) String() string {
 func (*TakeoversRequest) ProtoMessage() {}
 
 func (x *TakeoversRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[34]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2844,7 +2975,7 @@ func (x *TakeoversRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoversRequest.ProtoReflect.Descriptor instead.
 func (*TakeoversRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{34}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *TakeoversRequest) GetMost() uint32 {
@@ -2871,7 +3002,7 @@ type TakeoversResponse struct {
 
 func (x *TakeoversResponse) Reset() {
 	*x = TakeoversResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[35]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2883,7 +3014,7 @@ func (x *TakeoversResponse) String() string {
 func (*TakeoversResponse) ProtoMessage() {}
 
 func (x *TakeoversResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[35]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2896,7 +3027,7 @@ func (x *TakeoversResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoversResponse.ProtoReflect.Descriptor instead.
 func (*TakeoversResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{35}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *TakeoversResponse) GetReports() [][]byte {
@@ -2940,7 +3071,7 @@ type WorkflowStatus struct {
 
 func (x *WorkflowStatus) Reset() {
 	*x = WorkflowStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[36]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2952,7 +3083,7 @@ func (x *WorkflowStatus) String() string {
 func (*WorkflowStatus) ProtoMessage() {}
 
 func (x *WorkflowStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[36]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2965,7 +3096,7 @@ func (x *WorkflowStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowStatus.ProtoReflect.Descriptor instead.
 func (*WorkflowStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{36}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *WorkflowStatus) GetId() string {
@@ -3114,7 +3245,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[37]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3126,7 +3257,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[37]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3139,7 +3270,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{37}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Account) GetReceived() uint64 {
@@ -3239,7 +3370,7 @@ type StepTotals struct {
 
 func (x *StepTotals) Reset() {
 	*x = StepTotals{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[38]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3251,7 +3382,7 @@ func (x *StepTotals) String() string {
 func (*StepTotals) ProtoMessage() {}
 
 func (x *StepTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[38]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3264,7 +3395,7 @@ func (x *StepTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepTotals.ProtoReflect.Descriptor instead.
 func (*StepTotals) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{38}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *StepTotals) GetStepName() string {
@@ -3341,7 +3472,7 @@ type StepBucket struct {
 
 func (x *StepBucket) Reset() {
 	*x = StepBucket{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[39]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3353,7 +3484,7 @@ func (x *StepBucket) String() string {
 func (*StepBucket) ProtoMessage() {}
 
 func (x *StepBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[39]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3366,7 +3497,7 @@ func (x *StepBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepBucket.ProtoReflect.Descriptor instead.
 func (*StepBucket) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{39}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *StepBucket) GetMostNanos() int64 {
@@ -3397,7 +3528,7 @@ type Unconnected struct {
 
 func (x *Unconnected) Reset() {
 	*x = Unconnected{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3409,7 +3540,7 @@ func (x *Unconnected) String() string {
 func (*Unconnected) ProtoMessage() {}
 
 func (x *Unconnected) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3422,7 +3553,7 @@ func (x *Unconnected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unconnected.ProtoReflect.Descriptor instead.
 func (*Unconnected) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{40}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Unconnected) GetStep() string {
@@ -3462,7 +3593,7 @@ type WorkflowSlice struct {
 
 func (x *WorkflowSlice) Reset() {
 	*x = WorkflowSlice{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3474,7 +3605,7 @@ func (x *WorkflowSlice) String() string {
 func (*WorkflowSlice) ProtoMessage() {}
 
 func (x *WorkflowSlice) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3487,7 +3618,7 @@ func (x *WorkflowSlice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowSlice.ProtoReflect.Descriptor instead.
 func (*WorkflowSlice) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{41}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *WorkflowSlice) GetStartUnixNano() int64 {
@@ -3560,7 +3691,7 @@ type PluginStatus struct {
 
 func (x *PluginStatus) Reset() {
 	*x = PluginStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3572,7 +3703,7 @@ func (x *PluginStatus) String() string {
 func (*PluginStatus) ProtoMessage() {}
 
 func (x *PluginStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3585,7 +3716,7 @@ func (x *PluginStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PluginStatus.ProtoReflect.Descriptor instead.
 func (*PluginStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{42}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PluginStatus) GetName() string {
@@ -3696,7 +3827,7 @@ type RestartPluginRequest struct {
 
 func (x *RestartPluginRequest) Reset() {
 	*x = RestartPluginRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3708,7 +3839,7 @@ func (x *RestartPluginRequest) String() string {
 func (*RestartPluginRequest) ProtoMessage() {}
 
 func (x *RestartPluginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3721,7 +3852,7 @@ func (x *RestartPluginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPluginRequest.ProtoReflect.Descriptor instead.
 func (*RestartPluginRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{43}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RestartPluginRequest) GetName() string {
@@ -3750,7 +3881,7 @@ type RestartPluginResponse struct {
 
 func (x *RestartPluginResponse) Reset() {
 	*x = RestartPluginResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3762,7 +3893,7 @@ func (x *RestartPluginResponse) String() string {
 func (*RestartPluginResponse) ProtoMessage() {}
 
 func (x *RestartPluginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3775,7 +3906,7 @@ func (x *RestartPluginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPluginResponse.ProtoReflect.Descriptor instead.
 func (*RestartPluginResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{44}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RestartPluginResponse) GetBefore() *PluginStatus {
@@ -3820,7 +3951,7 @@ type ProgramStatus struct {
 
 func (x *ProgramStatus) Reset() {
 	*x = ProgramStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3832,7 +3963,7 @@ func (x *ProgramStatus) String() string {
 func (*ProgramStatus) ProtoMessage() {}
 
 func (x *ProgramStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3845,7 +3976,7 @@ func (x *ProgramStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgramStatus.ProtoReflect.Descriptor instead.
 func (*ProgramStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{45}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ProgramStatus) GetCommand() []string {
@@ -3914,7 +4045,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3926,7 +4057,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3939,7 +4070,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{46}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Figure) GetName() string {
@@ -4025,14 +4156,16 @@ type StatusResponse struct {
 	// What the nodes that this one hears say of themselves, if the request was for the cluster.
 	Others []*NodeStatus `protobuf:"bytes,43,rep,name=others,proto3" json:"others,omitempty"`
 	// What the metric processors of this mastership have counted.
-	Figures       []*Figure `protobuf:"bytes,44,rep,name=figures,proto3" json:"figures,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Figures []*Figure `protobuf:"bytes,44,rep,name=figures,proto3" json:"figures,omitempty"`
+	// The warning about failed messages on this node's disk that the master lacks; empty if there are none. It is also in warnings.
+	StrandedFailed string `protobuf:"bytes,50,opt,name=stranded_failed,json=strandedFailed,proto3" json:"stranded_failed,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4044,7 +4177,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4057,7 +4190,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{47}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *StatusResponse) GetNodeId() string {
@@ -4305,6 +4438,13 @@ func (x *StatusResponse) GetFigures() []*Figure {
 	return nil
 }
 
+func (x *StatusResponse) GetStrandedFailed() string {
+	if x != nil {
+		return x.StrandedFailed
+	}
+	return ""
+}
+
 type AspectsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -4313,7 +4453,7 @@ type AspectsRequest struct {
 
 func (x *AspectsRequest) Reset() {
 	*x = AspectsRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4325,7 +4465,7 @@ func (x *AspectsRequest) String() string {
 func (*AspectsRequest) ProtoMessage() {}
 
 func (x *AspectsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4338,7 +4478,7 @@ func (x *AspectsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AspectsRequest.ProtoReflect.Descriptor instead.
 func (*AspectsRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{48}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{50}
 }
 
 type AspectsResponse struct {
@@ -4358,7 +4498,7 @@ type AspectsResponse struct {
 
 func (x *AspectsResponse) Reset() {
 	*x = AspectsResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4370,7 +4510,7 @@ func (x *AspectsResponse) String() string {
 func (*AspectsResponse) ProtoMessage() {}
 
 func (x *AspectsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4383,7 +4523,7 @@ func (x *AspectsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AspectsResponse.ProtoReflect.Descriptor instead.
 func (*AspectsResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{49}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *AspectsResponse) GetWeaveFile() string {
@@ -4449,7 +4589,7 @@ type WovenComponent struct {
 
 func (x *WovenComponent) Reset() {
 	*x = WovenComponent{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4461,7 +4601,7 @@ func (x *WovenComponent) String() string {
 func (*WovenComponent) ProtoMessage() {}
 
 func (x *WovenComponent) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4474,7 +4614,7 @@ func (x *WovenComponent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WovenComponent.ProtoReflect.Descriptor instead.
 func (*WovenComponent) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{50}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *WovenComponent) GetKind() string {
@@ -4548,7 +4688,7 @@ type AgentEvents struct {
 
 func (x *AgentEvents) Reset() {
 	*x = AgentEvents{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4560,7 +4700,7 @@ func (x *AgentEvents) String() string {
 func (*AgentEvents) ProtoMessage() {}
 
 func (x *AgentEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4573,7 +4713,7 @@ func (x *AgentEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentEvents.ProtoReflect.Descriptor instead.
 func (*AgentEvents) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{51}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AgentEvents) GetName() string {
@@ -4615,7 +4755,7 @@ var File_understudy_control_v1_control_proto protoreflect.FileDescriptor
 
 const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
-	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a%understudy/failover/v1/failover.proto\"\xd7\a\n" +
+	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a%understudy/failover/v1/failover.proto\"\xa7\b\n" +
 	"\x10ForwardedRequest\x12Z\n" +
 	"\x10release_inflight\x18\x01 \x01(\v2-.understudy.control.v1.ReleaseInflightRequestH\x00R\x0freleaseInflight\x12Q\n" +
 	"\rdrop_inflight\x18\x02 \x01(\v2*.understudy.control.v1.DropInflightRequestH\x00R\fdropInflight\x12N\n" +
@@ -4632,8 +4772,9 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\rshow_inflight\x18\n" +
 	" \x01(\v2*.understudy.control.v1.ShowInflightRequestH\x00R\fshowInflight\x12D\n" +
 	"\bhandover\x18\v \x01(\v2&.understudy.control.v1.HandoverRequestH\x00R\bhandover\x12]\n" +
-	"\x11control_workflows\x18\f \x01(\v2..understudy.control.v1.ControlWorkflowsRequestH\x00R\x10controlWorkflowsB\t\n" +
-	"\arequest\"\x8f\b\n" +
+	"\x11control_workflows\x18\f \x01(\v2..understudy.control.v1.ControlWorkflowsRequestH\x00R\x10controlWorkflows\x12N\n" +
+	"\fadopt_failed\x18\r \x01(\v2).understudy.control.v1.AdoptFailedRequestH\x00R\vadoptFailedB\t\n" +
+	"\arequest\"\xe0\b\n" +
 	"\x11ForwardedResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12[\n" +
@@ -4652,7 +4793,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"showFailed\x12R\n" +
 	"\rshow_inflight\x18\f \x01(\v2+.understudy.control.v1.ShowInflightResponseH\x00R\fshowInflight\x12E\n" +
 	"\bhandover\x18\r \x01(\v2'.understudy.control.v1.HandoverResponseH\x00R\bhandover\x12^\n" +
-	"\x11control_workflows\x18\x0e \x01(\v2/.understudy.control.v1.ControlWorkflowsResponseH\x00R\x10controlWorkflowsB\n" +
+	"\x11control_workflows\x18\x0e \x01(\v2/.understudy.control.v1.ControlWorkflowsResponseH\x00R\x10controlWorkflows\x12O\n" +
+	"\fadopt_failed\x18\x0f \x01(\v2*.understudy.control.v1.AdoptFailedResponseH\x00R\vadoptFailedB\n" +
 	"\n" +
 	"\bresponse\"\xda\x03\n" +
 	"\rFailedMessage\x12\x1d\n" +
@@ -4713,7 +4855,12 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\"\x14\n" +
-	"\x12DropFailedResponse\"\xbc\x03\n" +
+	"\x12DropFailedResponse\"\x88\x01\n" +
+	"\x12AdoptFailedRequest\x12>\n" +
+	"\amessage\x18\x01 \x01(\v2$.understudy.control.v1.FailedMessageR\amessage\x12\x18\n" +
+	"\apayload\x18\x02 \x01(\fR\apayload\x12\x18\n" +
+	"\areceipt\x18\x03 \x01(\fR\areceipt\"\x15\n" +
+	"\x13AdoptFailedResponse\"\xbc\x03\n" +
 	"\x0fInflightMessage\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x18\n" +
@@ -4954,7 +5101,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x05count\x18\x05 \x01(\x04R\x05count\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x80\v\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa9\v\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x18\n" +
@@ -4996,7 +5143,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x0eadapter_digest\x18) \x01(\tR\radapterDigest\x127\n" +
 	"\x05steps\x18* \x03(\v2!.understudy.control.v1.StepTotalsR\x05steps\x129\n" +
 	"\x06others\x18+ \x03(\v2!.understudy.control.v1.NodeStatusR\x06others\x127\n" +
-	"\afigures\x18, \x03(\v2\x1d.understudy.control.v1.FigureR\afigures\"\x10\n" +
+	"\afigures\x18, \x03(\v2\x1d.understudy.control.v1.FigureR\afigures\x12'\n" +
+	"\x0fstranded_failed\x182 \x01(\tR\x0estrandedFailed\"\x10\n" +
 	"\x0eAspectsRequest\"\x85\x02\n" +
 	"\x0fAspectsResponse\x12\x1d\n" +
 	"\n" +
@@ -5057,7 +5205,7 @@ func file_understudy_control_v1_control_proto_rawDescGZIP() []byte {
 	return file_understudy_control_v1_control_proto_rawDescData
 }
 
-var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
 var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*ForwardedRequest)(nil),         // 0: understudy.control.v1.ForwardedRequest
 	(*ForwardedResponse)(nil),        // 1: understudy.control.v1.ForwardedResponse
@@ -5071,150 +5219,155 @@ var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*RetryFailedResponse)(nil),      // 9: understudy.control.v1.RetryFailedResponse
 	(*DropFailedRequest)(nil),        // 10: understudy.control.v1.DropFailedRequest
 	(*DropFailedResponse)(nil),       // 11: understudy.control.v1.DropFailedResponse
-	(*InflightMessage)(nil),          // 12: understudy.control.v1.InflightMessage
-	(*ListInflightRequest)(nil),      // 13: understudy.control.v1.ListInflightRequest
-	(*ListInflightResponse)(nil),     // 14: understudy.control.v1.ListInflightResponse
-	(*ShowInflightRequest)(nil),      // 15: understudy.control.v1.ShowInflightRequest
-	(*InflightStep)(nil),             // 16: understudy.control.v1.InflightStep
-	(*ShowInflightResponse)(nil),     // 17: understudy.control.v1.ShowInflightResponse
-	(*ReleaseInflightRequest)(nil),   // 18: understudy.control.v1.ReleaseInflightRequest
-	(*ReleaseInflightResponse)(nil),  // 19: understudy.control.v1.ReleaseInflightResponse
-	(*DropInflightRequest)(nil),      // 20: understudy.control.v1.DropInflightRequest
-	(*DropInflightResponse)(nil),     // 21: understudy.control.v1.DropInflightResponse
-	(*ControlWorkflowsRequest)(nil),  // 22: understudy.control.v1.ControlWorkflowsRequest
-	(*ControlWorkflowsResponse)(nil), // 23: understudy.control.v1.ControlWorkflowsResponse
-	(*ReloadRequest)(nil),            // 24: understudy.control.v1.ReloadRequest
-	(*ReloadResponse)(nil),           // 25: understudy.control.v1.ReloadResponse
-	(*HandoverRequest)(nil),          // 26: understudy.control.v1.HandoverRequest
-	(*HandoverResponse)(nil),         // 27: understudy.control.v1.HandoverResponse
-	(*PauseRequest)(nil),             // 28: understudy.control.v1.PauseRequest
-	(*PauseResponse)(nil),            // 29: understudy.control.v1.PauseResponse
-	(*ChangeMembersRequest)(nil),     // 30: understudy.control.v1.ChangeMembersRequest
-	(*ChangeMembersResponse)(nil),    // 31: understudy.control.v1.ChangeMembersResponse
-	(*StatusRequest)(nil),            // 32: understudy.control.v1.StatusRequest
-	(*NodeStatus)(nil),               // 33: understudy.control.v1.NodeStatus
-	(*TakeoversRequest)(nil),         // 34: understudy.control.v1.TakeoversRequest
-	(*TakeoversResponse)(nil),        // 35: understudy.control.v1.TakeoversResponse
-	(*WorkflowStatus)(nil),           // 36: understudy.control.v1.WorkflowStatus
-	(*Account)(nil),                  // 37: understudy.control.v1.Account
-	(*StepTotals)(nil),               // 38: understudy.control.v1.StepTotals
-	(*StepBucket)(nil),               // 39: understudy.control.v1.StepBucket
-	(*Unconnected)(nil),              // 40: understudy.control.v1.Unconnected
-	(*WorkflowSlice)(nil),            // 41: understudy.control.v1.WorkflowSlice
-	(*PluginStatus)(nil),             // 42: understudy.control.v1.PluginStatus
-	(*RestartPluginRequest)(nil),     // 43: understudy.control.v1.RestartPluginRequest
-	(*RestartPluginResponse)(nil),    // 44: understudy.control.v1.RestartPluginResponse
-	(*ProgramStatus)(nil),            // 45: understudy.control.v1.ProgramStatus
-	(*Figure)(nil),                   // 46: understudy.control.v1.Figure
-	(*StatusResponse)(nil),           // 47: understudy.control.v1.StatusResponse
-	(*AspectsRequest)(nil),           // 48: understudy.control.v1.AspectsRequest
-	(*AspectsResponse)(nil),          // 49: understudy.control.v1.AspectsResponse
-	(*WovenComponent)(nil),           // 50: understudy.control.v1.WovenComponent
-	(*AgentEvents)(nil),              // 51: understudy.control.v1.AgentEvents
-	nil,                              // 52: understudy.control.v1.MessagePart.MetadataEntry
-	nil,                              // 53: understudy.control.v1.Figure.LabelsEntry
-	(*v1.Position)(nil),              // 54: understudy.cluster.v1.Position
-	(*v1.Term)(nil),                  // 55: understudy.cluster.v1.Term
-	(*v11.HeardAge)(nil),             // 56: understudy.failover.v1.HeardAge
-	(v11.Role)(0),                    // 57: understudy.failover.v1.Role
-	(*v11.StatusResponse)(nil),       // 58: understudy.failover.v1.StatusResponse
-	(*v12.StatusResponse)(nil),       // 59: understudy.cachesync.v1.StatusResponse
+	(*AdoptFailedRequest)(nil),       // 12: understudy.control.v1.AdoptFailedRequest
+	(*AdoptFailedResponse)(nil),      // 13: understudy.control.v1.AdoptFailedResponse
+	(*InflightMessage)(nil),          // 14: understudy.control.v1.InflightMessage
+	(*ListInflightRequest)(nil),      // 15: understudy.control.v1.ListInflightRequest
+	(*ListInflightResponse)(nil),     // 16: understudy.control.v1.ListInflightResponse
+	(*ShowInflightRequest)(nil),      // 17: understudy.control.v1.ShowInflightRequest
+	(*InflightStep)(nil),             // 18: understudy.control.v1.InflightStep
+	(*ShowInflightResponse)(nil),     // 19: understudy.control.v1.ShowInflightResponse
+	(*ReleaseInflightRequest)(nil),   // 20: understudy.control.v1.ReleaseInflightRequest
+	(*ReleaseInflightResponse)(nil),  // 21: understudy.control.v1.ReleaseInflightResponse
+	(*DropInflightRequest)(nil),      // 22: understudy.control.v1.DropInflightRequest
+	(*DropInflightResponse)(nil),     // 23: understudy.control.v1.DropInflightResponse
+	(*ControlWorkflowsRequest)(nil),  // 24: understudy.control.v1.ControlWorkflowsRequest
+	(*ControlWorkflowsResponse)(nil), // 25: understudy.control.v1.ControlWorkflowsResponse
+	(*ReloadRequest)(nil),            // 26: understudy.control.v1.ReloadRequest
+	(*ReloadResponse)(nil),           // 27: understudy.control.v1.ReloadResponse
+	(*HandoverRequest)(nil),          // 28: understudy.control.v1.HandoverRequest
+	(*HandoverResponse)(nil),         // 29: understudy.control.v1.HandoverResponse
+	(*PauseRequest)(nil),             // 30: understudy.control.v1.PauseRequest
+	(*PauseResponse)(nil),            // 31: understudy.control.v1.PauseResponse
+	(*ChangeMembersRequest)(nil),     // 32: understudy.control.v1.ChangeMembersRequest
+	(*ChangeMembersResponse)(nil),    // 33: understudy.control.v1.ChangeMembersResponse
+	(*StatusRequest)(nil),            // 34: understudy.control.v1.StatusRequest
+	(*NodeStatus)(nil),               // 35: understudy.control.v1.NodeStatus
+	(*TakeoversRequest)(nil),         // 36: understudy.control.v1.TakeoversRequest
+	(*TakeoversResponse)(nil),        // 37: understudy.control.v1.TakeoversResponse
+	(*WorkflowStatus)(nil),           // 38: understudy.control.v1.WorkflowStatus
+	(*Account)(nil),                  // 39: understudy.control.v1.Account
+	(*StepTotals)(nil),               // 40: understudy.control.v1.StepTotals
+	(*StepBucket)(nil),               // 41: understudy.control.v1.StepBucket
+	(*Unconnected)(nil),              // 42: understudy.control.v1.Unconnected
+	(*WorkflowSlice)(nil),            // 43: understudy.control.v1.WorkflowSlice
+	(*PluginStatus)(nil),             // 44: understudy.control.v1.PluginStatus
+	(*RestartPluginRequest)(nil),     // 45: understudy.control.v1.RestartPluginRequest
+	(*RestartPluginResponse)(nil),    // 46: understudy.control.v1.RestartPluginResponse
+	(*ProgramStatus)(nil),            // 47: understudy.control.v1.ProgramStatus
+	(*Figure)(nil),                   // 48: understudy.control.v1.Figure
+	(*StatusResponse)(nil),           // 49: understudy.control.v1.StatusResponse
+	(*AspectsRequest)(nil),           // 50: understudy.control.v1.AspectsRequest
+	(*AspectsResponse)(nil),          // 51: understudy.control.v1.AspectsResponse
+	(*WovenComponent)(nil),           // 52: understudy.control.v1.WovenComponent
+	(*AgentEvents)(nil),              // 53: understudy.control.v1.AgentEvents
+	nil,                              // 54: understudy.control.v1.MessagePart.MetadataEntry
+	nil,                              // 55: understudy.control.v1.Figure.LabelsEntry
+	(*v1.Position)(nil),              // 56: understudy.cluster.v1.Position
+	(*v1.Term)(nil),                  // 57: understudy.cluster.v1.Term
+	(*v11.HeardAge)(nil),             // 58: understudy.failover.v1.HeardAge
+	(v11.Role)(0),                    // 59: understudy.failover.v1.Role
+	(*v11.StatusResponse)(nil),       // 60: understudy.failover.v1.StatusResponse
+	(*v12.StatusResponse)(nil),       // 61: understudy.cachesync.v1.StatusResponse
 }
 var file_understudy_control_v1_control_proto_depIdxs = []int32{
-	18, // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
-	20, // 1: understudy.control.v1.ForwardedRequest.drop_inflight:type_name -> understudy.control.v1.DropInflightRequest
+	20, // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
+	22, // 1: understudy.control.v1.ForwardedRequest.drop_inflight:type_name -> understudy.control.v1.DropInflightRequest
 	8,  // 2: understudy.control.v1.ForwardedRequest.retry_failed:type_name -> understudy.control.v1.RetryFailedRequest
 	10, // 3: understudy.control.v1.ForwardedRequest.drop_failed:type_name -> understudy.control.v1.DropFailedRequest
 	3,  // 4: understudy.control.v1.ForwardedRequest.list_failed:type_name -> understudy.control.v1.ListFailedRequest
-	13, // 5: understudy.control.v1.ForwardedRequest.list_inflight:type_name -> understudy.control.v1.ListInflightRequest
-	32, // 6: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
-	34, // 7: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
+	15, // 5: understudy.control.v1.ForwardedRequest.list_inflight:type_name -> understudy.control.v1.ListInflightRequest
+	34, // 6: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
+	36, // 7: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
 	5,  // 8: understudy.control.v1.ForwardedRequest.show_failed:type_name -> understudy.control.v1.ShowFailedRequest
-	15, // 9: understudy.control.v1.ForwardedRequest.show_inflight:type_name -> understudy.control.v1.ShowInflightRequest
-	26, // 10: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
-	22, // 11: understudy.control.v1.ForwardedRequest.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsRequest
-	19, // 12: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
-	21, // 13: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
-	9,  // 14: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
-	11, // 15: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
-	4,  // 16: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
-	14, // 17: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
-	47, // 18: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
-	35, // 19: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
-	7,  // 20: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
-	17, // 21: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
-	27, // 22: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
-	23, // 23: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
-	2,  // 24: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
-	52, // 25: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
-	2,  // 26: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
-	6,  // 27: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
-	54, // 28: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
-	12, // 29: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
-	12, // 30: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
-	16, // 31: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
-	6,  // 32: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
-	36, // 33: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	55, // 34: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
-	55, // 35: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
-	56, // 36: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
-	47, // 37: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
-	41, // 38: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
-	40, // 39: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
-	37, // 40: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
-	39, // 41: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
-	42, // 42: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
-	42, // 43: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
-	53, // 44: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
-	57, // 45: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
-	55, // 46: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
-	36, // 47: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	42, // 48: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
-	58, // 49: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
-	59, // 50: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
-	45, // 51: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	38, // 52: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
-	33, // 53: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
-	46, // 54: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	50, // 55: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	51, // 56: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	32, // 57: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	26, // 58: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	28, // 59: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	30, // 60: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,  // 61: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	5,  // 62: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	8,  // 63: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	10, // 64: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	13, // 65: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	15, // 66: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	18, // 67: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	20, // 68: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	22, // 69: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	43, // 70: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	24, // 71: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	48, // 72: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	47, // 73: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	27, // 74: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	29, // 75: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	31, // 76: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	4,  // 77: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	7,  // 78: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	9,  // 79: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	11, // 80: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	14, // 81: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	17, // 82: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	19, // 83: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	21, // 84: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	23, // 85: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	44, // 86: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	25, // 87: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	49, // 88: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	73, // [73:89] is the sub-list for method output_type
-	57, // [57:73] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	17, // 9: understudy.control.v1.ForwardedRequest.show_inflight:type_name -> understudy.control.v1.ShowInflightRequest
+	28, // 10: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
+	24, // 11: understudy.control.v1.ForwardedRequest.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsRequest
+	12, // 12: understudy.control.v1.ForwardedRequest.adopt_failed:type_name -> understudy.control.v1.AdoptFailedRequest
+	21, // 13: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
+	23, // 14: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
+	9,  // 15: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
+	11, // 16: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
+	4,  // 17: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
+	16, // 18: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
+	49, // 19: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
+	37, // 20: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
+	7,  // 21: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
+	19, // 22: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
+	29, // 23: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
+	25, // 24: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
+	13, // 25: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
+	2,  // 26: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
+	54, // 27: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
+	2,  // 28: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
+	6,  // 29: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
+	2,  // 30: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
+	56, // 31: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
+	14, // 32: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
+	14, // 33: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
+	18, // 34: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
+	6,  // 35: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
+	38, // 36: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	57, // 37: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
+	57, // 38: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
+	58, // 39: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
+	49, // 40: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
+	43, // 41: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
+	42, // 42: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
+	39, // 43: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
+	41, // 44: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
+	44, // 45: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
+	44, // 46: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
+	55, // 47: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
+	59, // 48: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
+	57, // 49: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
+	38, // 50: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	44, // 51: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
+	60, // 52: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
+	61, // 53: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
+	47, // 54: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	40, // 55: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
+	35, // 56: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
+	48, // 57: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
+	52, // 58: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	53, // 59: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	34, // 60: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	28, // 61: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	30, // 62: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	32, // 63: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,  // 64: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	5,  // 65: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	8,  // 66: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	10, // 67: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	15, // 68: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	17, // 69: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	20, // 70: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	22, // 71: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	24, // 72: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	45, // 73: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	26, // 74: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	50, // 75: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	49, // 76: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	29, // 77: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	31, // 78: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	33, // 79: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	4,  // 80: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	7,  // 81: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	9,  // 82: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	11, // 83: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	16, // 84: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	19, // 85: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	21, // 86: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	23, // 87: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	25, // 88: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	46, // 89: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	27, // 90: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	51, // 91: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	76, // [76:92] is the sub-list for method output_type
+	60, // [60:76] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }
@@ -5235,6 +5388,7 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedRequest_ShowInflight)(nil),
 		(*ForwardedRequest_Handover)(nil),
 		(*ForwardedRequest_ControlWorkflows)(nil),
+		(*ForwardedRequest_AdoptFailed)(nil),
 	}
 	file_understudy_control_v1_control_proto_msgTypes[1].OneofWrappers = []any{
 		(*ForwardedResponse_ReleaseInflight)(nil),
@@ -5249,6 +5403,7 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedResponse_ShowInflight)(nil),
 		(*ForwardedResponse_Handover)(nil),
 		(*ForwardedResponse_ControlWorkflows)(nil),
+		(*ForwardedResponse_AdoptFailed)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -5256,7 +5411,7 @@ func file_understudy_control_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_control_v1_control_proto_rawDesc), len(file_understudy_control_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   54,
+			NumMessages:   56,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

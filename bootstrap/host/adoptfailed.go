@@ -1,0 +1,80 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/plugins/contract"
+)
+
+// AdoptFailed gives this master a failed message that only another node's disk has. The message is committed to the mirror as failed and
+// passed to the workload, which stores it. It is marked as a possible duplicate, because a master may have delivered it in a term whose
+// mirror is lost. adopted is false if the mirror already has the message or records it as done. Calls must not overlap.
+func (n *Node) AdoptFailed(ctx context.Context, failed adapter.Failed) (adopted bool, err error) {
+	m := n.serving.Load()
+	if m == nil {
+		return false, adapter.ErrNotRunning
+	}
+	taker, takes := m.workload.(Taker)
+	if !takes || m.sealed == nil {
+		return false, ErrNoMirror
+	}
+	if known, err := n.InFlight(ctx, failed.MessageID); err != nil || len(known.Entries) > 0 {
+		return false, err
+	}
+	// From here on only the end of the term interrupts: the mirror must not keep an entry that is half written or that the workload lacks.
+	term := m.gate.Context()
+	entry := failedEntry(failed)
+	if adopted, err = m.sealed.addHeld(term, entry); !adopted { //nolint:contextcheck // see above
+		return false, err
+	}
+	m.tally.adopt([]adapter.Entry{entry})
+	return true, taker.TakeUp(term, []adapter.Entry{entry}) //nolint:contextcheck // see above
+}
+
+// maxFailedReason is the limit in bytes that the engine applies to the reason of a failed message.
+const maxFailedReason = 4096
+
+// failedEntry returns the mirror entry of a failed message. Its reason has the format that adapter.FailedReason parses.
+func failedEntry(f adapter.Failed) adapter.Entry {
+	reason := "failed: " + f.ErrorStep + ": " + f.Error
+	reason = strings.ToValidUTF8(reason[:min(len(reason), maxFailedReason)], "?")
+	if f.Attempts > 1 {
+		reason += "\nattempt " + strconv.Itoa(f.Attempts)
+	}
+	return adapter.Entry{Entry: contract.Entry{
+		MessageID: f.MessageID, WorkflowID: f.Workflow, State: contract.EntryHeld, Step: f.Step, Payload: f.Payload, Receipt: f.Receipt,
+		Received: f.Received, Changed: f.Failed, Reason: reason, PossibleDuplicate: true,
+	}}
+}
+
+// addHeld writes a held entry that is a possible duplicate. The changes are sent together, so that the standbys receive them in one batch.
+// added is false without an error if the message is done.
+func (m *mirror) addHeld(ctx context.Context, e adapter.Entry) (added bool, err error) {
+	ops := []contract.Op{received(e), {Kind: contract.OpProducing, MessageID: e.MessageID}}
+	if e.Step != "" {
+		ops = append(ops, contract.Op{Kind: contract.OpStepped, MessageID: e.MessageID, Step: e.Step})
+	}
+	ops = append(ops, contract.Op{Kind: contract.OpHeld, MessageID: e.MessageID, Reason: e.Reason})
+	var commits []func(context.Context) (contract.CommitResult, error)
+	for i, op := range ops {
+		op.More = i < len(ops)-1
+		commits = append(commits, m.send(ctx, op))
+	}
+	switch result, err := commits[0](ctx); {
+	case err != nil, result == contract.DoneBefore:
+		return false, err
+	case result != contract.Committed:
+		return false, fmt.Errorf("mirror message %s: %s", e.MessageID, result)
+	}
+	for _, commit := range commits[1:] {
+		if _, err := commit(ctx); err != nil {
+			return false, errors.Join(err, m.Release(ctx, e.MessageID)) // otherwise the next master would replay it
+		}
+	}
+	return true, nil
+}
