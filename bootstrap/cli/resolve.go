@@ -80,7 +80,7 @@ func (r resolver) wrap(ctx context.Context, do func(id string) error) func(arg s
 		}
 		all, err := r.list(ctx)
 		if err != nil {
-			return errors.Join(notFound, err)
+			return notFound
 		}
 		switch id, err := r.match(arg, all); {
 		case err != nil:
