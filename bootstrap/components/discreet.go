@@ -2,6 +2,7 @@ package components
 
 import (
 	"context"
+	"errors"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
@@ -9,7 +10,7 @@ import (
 )
 
 // The errors of these have no secret of the adapter file in them. Whatever else a component can do, by an interface that the engine
-// looks for, they have to pass on. The fs components have no secrets, and are not wrapped.
+// looks for, they have to pass on.
 
 type discreetConsumer struct {
 	adapter.Consumer
@@ -22,6 +23,11 @@ func (c *discreetConsumer) Open(ctx context.Context) error {
 
 func (c *discreetConsumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
 	delivery, err := c.Consumer.Receive(ctx)
+	if delivery != nil {
+		settle := delivery.Settle
+		delivery.Fault = c.secrets.Error(delivery.Fault)
+		delivery.Settle = func(ctx context.Context, failure error) error { return c.secrets.Error(settle(ctx, failure)) }
+	}
 	return delivery, c.secrets.Error(err)
 }
 
@@ -78,7 +84,13 @@ func (p *discreetProducer) Open(ctx context.Context) error {
 }
 
 func (p *discreetProducer) Produce(ctx context.Context, batch adapter.Batch) error {
-	return p.secrets.Error(p.Producer.Produce(ctx, batch))
+	err := p.Producer.Produce(ctx, batch)
+	if parts, named := errors.AsType[*adapter.PartErrors](err); named { // the engine reports each by itself
+		for i, reason := range parts.Failed {
+			parts.Failed[i] = p.secrets.Error(reason)
+		}
+	}
+	return p.secrets.Error(err)
 }
 
 func (p *discreetProducer) Close(ctx context.Context) error {

@@ -65,7 +65,7 @@ func (f *Factory) UseMemory(memory *adapter.Memory) {
 	f.clients.UseMirror(memory)
 }
 
-// input makes a consumer that is not of our own types.
+// input makes a consumer that Benthos describes.
 func (f *Factory) input(spec adapter.Spec, node *yaml.Node) (adapter.Consumer, error) {
 	if spec.Type == typeHTTP {
 		unpack(node.Content[1])

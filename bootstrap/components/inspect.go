@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 
 	"gopkg.in/yaml.v3"
@@ -21,7 +20,9 @@ func (f *Factory) Inspect(spec adapter.Spec) adapter.Inspection {
 	node, _ := f.resolve(spec)
 	found := adapter.Inspection{Names: map[string]bool{}}
 	configurations := []*yaml.Node{node}
-	if !slices.Contains(kinds[spec.Kind].own, spec.Type) {
+	if definition, registered := f.definition(spec); registered {
+		found.SelfContained = spec.Kind == profiler.KindService && definition.Spec.Capabilities.Pure
+	} else {
 		configurations = f.runtime.Configurations(node)
 		found.SelfContained = spec.Kind == profiler.KindService && f.runtime.SelfContained(node) || spec.Type == "reject"
 	}

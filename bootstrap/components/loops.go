@@ -3,58 +3,74 @@ package components
 import (
 	"strings"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
-	"github.com/understudy-ha/understudy/bootstrap/components/fs"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// folders are the fs components of an adapter file.
-type folders struct {
-	consumers []consumes
-	producers []produces
+// loopFinder has the consumers and producers of an adapter file that can tell where they read and write.
+type loopFinder struct {
+	consumers, producers []endpoint
 }
 
-type consumes struct {
-	fs.ConsumerConfig
-	workflow string
-	line     int
-}
-
-type produces struct {
-	fs.ProducerConfig
-	// of is the workflow, or, for an on-error, the channel or the adapter that it serves.
-	of     string
+type endpoint struct {
+	*bridge.Instance
+	// owner is the workflow, or, for an on-error, the channel or the adapter that it serves.
+	owner  string
 	source document.Source
 	line   int
 }
 
-// loops warns of what comes back to the producer that has written it, whatever workflows it goes through, for ever.
-func (f *folders) loops() (warnings []error) {
+func (f *loopFinder) add(e endpoint) {
+	if _, is := e.Component.(component.Source); is && e.Spec.Kind == component.KindConsumer {
+		f.consumers = append(f.consumers, e)
+	}
+	if _, is := e.Component.(component.Destination); is && e.Spec.Kind == component.KindProducer {
+		f.producers = append(f.producers, e)
+	}
+}
+
+// feeds reports whether a consumer may take what a producer writes, and where that is.
+func feeds(producer, consumer endpoint) (place string, takes bool) {
+	source, _ := consumer.Component.(component.Source)           // add has checked it
+	destination, _ := producer.Component.(component.Destination) // as above
+	if producer.Spec.Name != consumer.Spec.Name {
+		return "", false
+	}
+	if place, _ = destination.Target(nil); !source.Reads(place, "") {
+		return "", false
+	}
+	return place, source.Reads(destination.Target(producer.Sample(source.Sample())))
+}
+
+// loops warns of each producer whose output comes back to it, through any workflows.
+func (f *loopFinder) loops() (warnings []error) {
 	for i, p := range f.producers {
 		for _, c := range f.consumers {
-			if c.Takes(p.ProducerConfig) && f.leads(c.workflow, i, map[string]bool{}) {
-				warnings = append(warnings, p.source.Fault(p.line, "producer fs: the consumer of line %d takes what this writes into %s, and it comes back here, "+
-					"for ever; unless that is meant, give one of them another folder, or that consumer a filter", c.line, p.Directory))
+			if place, takes := feeds(p, c); takes && f.leads(c.owner, i, map[string]bool{}) {
+				warnings = append(warnings, p.source.Fault(p.line, "producer %s: the consumer of line %d takes what this writes into %s, and it comes back here, "+
+					"for ever; unless that is meant, give one of them another folder, or that consumer a filter", p.Spec.Name, c.line, place))
 			}
 		}
 	}
 	return warnings
 }
 
-// leads says whether what a workflow takes may come to a producer. seen are the workflows that have been looked at.
-func (f *folders) leads(workflow string, to int, seen map[string]bool) bool {
+// leads reports whether what a workflow takes may reach a producer. seen has the workflows that were visited.
+func (f *loopFinder) leads(workflow string, to int, seen map[string]bool) bool {
 	if seen[workflow] {
 		return false
 	}
 	seen[workflow] = true
 	for i, p := range f.producers {
-		if !strings.HasPrefix(workflow+"/", p.of+"/") {
+		if !strings.HasPrefix(workflow+"/", p.owner+"/") {
 			continue
 		}
 		if i == to {
 			return true
 		}
 		for _, c := range f.consumers {
-			if c.Takes(p.ProducerConfig) && f.leads(c.workflow, to, seen) {
+			if _, takes := feeds(p, c); takes && f.leads(c.owner, to, seen) {
 				return true
 			}
 		}

@@ -7,13 +7,14 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // sizeOptions are the options of consumers that bound the size of one message.
 var sizeOptions = []string{"max-size", "max_size", "max_buffer", "max_buffer_size"}
 
 const (
-	// defaultMessageSize is the default limit of the consumers fs and http.
+	// defaultMessageSize is the default limit of the consumer http.
 	defaultMessageSize = 60 << 20
 	// metadataRoom is about what the metadata of a message needs in the mirror.
 	metadataRoom = 64 << 10
@@ -27,10 +28,15 @@ func (f *Factory) maxContent() int64 { return max(f.options.MaxMirrored-metadata
 // surveySizes warns of a consumer that accepts messages which this node cannot process.
 func (f *Factory) surveySizes(source document.Source, spec adapter.Spec, node *yaml.Node) (warnings []error) {
 	sizes := statedSizes(node)
+	definition, registered := f.definition(spec)
 	switch {
 	case len(sizes) > 0:
-	case spec.Type == typeFS:
-		sizes = []statedSize{{"max-size", defaultMessageSize, node.Line}}
+	case registered:
+		for _, option := range definition.Spec.Options {
+			if bytes, valid := component.ParseSize(option.Default); valid && slices.Contains(sizeOptions, option.Name) {
+				sizes = append(sizes, statedSize{option.Name, bytes, node.Line})
+			}
+		}
 	case typeOf(spec) == "http_server":
 		sizes = []statedSize{{"max_size", defaultMessageSize, node.Line}}
 	}

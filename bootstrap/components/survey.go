@@ -9,7 +9,6 @@ import (
 	"net"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"gopkg.in/yaml.v3"
@@ -18,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
+	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -25,9 +25,9 @@ import (
 // missing or closed to this user are faults. Warnings are about what may be meant.
 func (f *Factory) Survey(specs iter.Seq[adapter.Spec]) (faults, warnings []error) {
 	defer func() { faults, warnings = f.secrets.Errors(faults), f.secrets.Errors(warnings) }()
-	var found folders
+	var found loopFinder
 	failing := false // messages may come with a failure, which only processors inside of their consumer leave on them
-	for spec := range specs {
+	for _, spec := range f.flatten(specs) {
 		source := f.source(spec.File)
 		node, _ := f.resolve(spec)
 		if why := f.inVain(spec, node); why != "" && !failing && !spec.Marked {
@@ -41,11 +41,9 @@ func (f *Factory) Survey(specs iter.Seq[adapter.Spec]) (faults, warnings []error
 		}
 		warnings = append(warnings, surveyOpenPaths(source, node)...)
 		failing = spec.Kind == profiler.KindConsumer && f.runtime.Has(node, "processors")
-		if slices.Contains(kinds[spec.Kind].own, spec.Type) {
-			if spec.Type == typeFS {
-				wrong, odd := f.surveyFolders(source, spec, node, &found)
-				faults, warnings = append(faults, wrong...), append(warnings, odd...)
-			}
+		if definition, registered := f.definition(spec); registered {
+			wrong, odd := f.surveyRegistered(definition, spec, node, &found)
+			faults, warnings = append(faults, wrong...), append(warnings, odd...)
 			continue
 		}
 		if spec.Kind == profiler.KindProducer {
@@ -65,19 +63,19 @@ func (f *Factory) Survey(specs iter.Seq[adapter.Spec]) (faults, warnings []error
 
 // Build makes the components as a start does, and closes them again, so that what cannot be made shows before a node leads.
 func (f *Factory) Build(ctx context.Context, specs iter.Seq[adapter.Spec]) (faults []error) {
-	for spec := range specs {
-		var component interface{ Close(context.Context) error }
+	for _, spec := range f.flatten(specs) {
+		var made interface{ Close(context.Context) error }
 		var err error
 		switch spec.Kind {
 		case profiler.KindConsumer:
-			component, err = f.Consumer(spec)
+			made, err = f.Consumer(spec)
 		case profiler.KindService:
-			component, err = f.Service(spec) //nolint:contextcheck // what it starts ends with the close
+			made, err = f.Service(spec) //nolint:contextcheck // what it starts ends with the close
 		default:
-			component, err = f.Producer(spec) //nolint:contextcheck // as above
+			made, err = f.Producer(spec) //nolint:contextcheck // as above
 		}
 		if err == nil {
-			err = errors.Join(component.Close(ctx), f.rehearse(ctx, spec))
+			err = errors.Join(made.Close(ctx), f.rehearse(ctx, spec))
 		}
 		if err != nil {
 			faults = append(faults, err)
@@ -88,7 +86,7 @@ func (f *Factory) Build(ctx context.Context, specs iter.Seq[adapter.Spec]) (faul
 
 // rehearse builds an input or an output of Benthos, which a start does only when it opens them.
 func (f *Factory) rehearse(ctx context.Context, spec adapter.Spec) error {
-	if spec.Kind == profiler.KindService || slices.Contains(kinds[spec.Kind].own, spec.Type) {
+	if _, registered := f.definition(spec); registered || spec.Kind == profiler.KindService {
 		return nil
 	}
 	node, _ := f.resolve(spec)
@@ -127,26 +125,27 @@ func again(spec adapter.Spec) string {
 		"message-id, by which what was done is known " + remembered
 }
 
-func (f *Factory) surveyFolders(source document.Source, spec adapter.Spec, node *yaml.Node, found *folders) (faults, warnings []error) {
-	place := path.Dir(spec.Path)
-	for _, value := range document.Pairs(node) {
-		fields := document.NewFields(source, fmt.Sprintf("%s %s", spec.Kind, spec.Type), value)
-		if spec.Kind == profiler.KindConsumer {
-			config := fs.ReadConsumerConfig(fields, f.options.Dir)
-			config.Survey(fields)
-			if advice := config.Filter.Advice(); advice != "" {
-				warnings = append(warnings, source.Fault(node.Line, "consumer fs: filter: %s", advice))
-			}
-			found.consumers = append(found.consumers, consumes{config, place, node.Line})
-		} else {
-			config := fs.ReadProducerConfig(fields, f.options.Dir)
-			made, _ := filepath.Abs(f.options.StateDir)
-			config.Survey(fields, made)
-			found.producers = append(found.producers, produces{config, place, source, node.Line})
-		}
-		return fields.Faults(), warnings
+// surveyRegistered asks a registered component for its findings, and adds it to the search for loops.
+func (f *Factory) surveyRegistered(definition component.Definition, spec adapter.Spec, node *yaml.Node, found *loopFinder) (faults, warnings []error) {
+	source := f.source(spec.File)
+	instance, faults := f.instance(definition, spec, node)
+	if instance == nil {
+		return faults, nil
 	}
-	return nil, nil
+	found.add(endpoint{instance, path.Dir(spec.Path), source, node.Line})
+	surveyor, is := instance.Component.(component.Surveyor)
+	if !is {
+		return faults, nil
+	}
+	for _, finding := range surveyor.Survey() {
+		text := fmt.Sprintf("%s %s: %s: %s", spec.Kind, spec.Type, finding.Option, finding.Message)
+		if finding.Warning {
+			warnings = append(warnings, source.Fault(node.Line, "%s", text))
+		} else {
+			faults = append(faults, source.Fault(instance.Config.Line(finding.Option), "%s", text))
+		}
+	}
+	return faults, warnings
 }
 
 // surveyFiles is about Benthos's file output, which makes folders that are missing.
@@ -210,7 +209,7 @@ func (f *Factory) listeners(http *yaml.Node, file string, specs iter.Seq[adapter
 			}
 		}
 	}
-	for spec := range specs {
+	for _, spec := range f.flatten(specs) {
 		source := f.source(spec.File)
 		node, _ := f.resolve(spec)
 		for _, l := range benthos.Listeners(node) {

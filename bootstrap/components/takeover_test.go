@@ -3,7 +3,6 @@ package components_test
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,9 +11,11 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/filename"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Two workflows share a folder. After a takeover the first of them finds the files of both; each goes on in the workflow that
@@ -24,7 +25,7 @@ func TestTakeoverOfAFolderThatTwoWorkflowsShare(t *testing.T) {
 	in := filepath.Join(w.dir, "in")
 	must(t, os.Mkdir(in, 0o755))
 	must(t, os.WriteFile(filepath.Join(in, "a"), []byte("content"), 0o600))
-	dead := fs.NewConsumer(fs.ConsumerConfig{Directory: in, MaxSize: 100, Shared: true, Logger: slog.New(slog.DiscardHandler)})
+	dead := bridgetest.Build(t, fs.Components()[0], component.Env{}, "quiet: 0", "directory: "+filepath.Join(w.dir, "in")).Consumer(nil)
 	must(t, dead.Open(t.Context()))
 	delivery, err := dead.Receive(within(t))
 	must(t, err)

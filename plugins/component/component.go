@@ -7,7 +7,9 @@
 // A failure is temporary unless it is marked as a content failure ([Content]) or as fenced ([Fenced]); see [Class].
 package component
 
-import "context"
+import (
+	"context"
+)
 
 // Component is what consumers, services and producers have in common.
 type Component interface {
@@ -97,4 +99,36 @@ func CapabilitiesOf(spec Spec, instance Component) Capabilities {
 		return restricter.Restrict(spec.Capabilities)
 	}
 	return spec.Capabilities
+}
+
+// Surveyor is a component that can check this machine for what it needs, such as a folder. -configcheck, the start of a node and a reload
+// call it on an instance that is not open.
+type Surveyor interface {
+	// Survey must not change anything or connect to a server.
+	Survey() []Finding
+}
+
+// Finding is a result of [Surveyor.Survey].
+type Finding struct {
+	// Option is the name of the option that the finding is about.
+	Option  string
+	Message string
+	// Warning is set if the component can work nevertheless.
+	Warning bool
+}
+
+// Source is a consumer that can detect whether it would read the output of a producer of the same name. The node warns of workflows that
+// feed themselves. The methods are called on an instance that is not open.
+type Source interface {
+	// Sample returns a part with metadata that the consumer might deliver, or nil.
+	Sample() *Message
+	// Reads reports whether the consumer may take what is written to the result of [Destination.Target].
+	Reads(place, name string) bool
+}
+
+// Destination is the producer's side of [Source].
+type Destination interface {
+	// Target returns where a part would be written: a place such as a folder, and the name there. The name is "" if it is unknown, or if
+	// part is nil.
+	Target(part *Message) (place, name string)
 }

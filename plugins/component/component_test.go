@@ -70,6 +70,7 @@ func TestErrorsHavePositions(t *testing.T) {
 		"url: u\ncount: 0":                 `line 2: count: "0": want a whole number, 1 or more`,
 		"url: u\ncount: 10":                `line 2: count: "10": want a whole number, at most 9`,
 		"url: u\nwait: 1ms":                "line 2: wait: 1ms is too short: at least 10ms",
+		"url: u\nsize: 9999999999GiB":      `line 2: size: "9999999999GiB": want a size in bytes above 0, say 4096, 10kB or 64MiB`,
 		"url: u\ntags:\n- a\n- [b]":        "line 4: tags: want a list of texts",
 		"url: u\nlogin:\n  password: p":    "line 3: login.user is missing; say user: me",
 		"url: u\nlogin: me":                "line 2: login: want a mapping",

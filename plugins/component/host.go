@@ -11,6 +11,8 @@ import (
 type Env struct {
 	// Path identifies the component in the cluster: adapter/channel/workflow/id.
 	Path string `json:"path"`
+	// Step is the id of the component, which is unique in its workflow.
+	Step string `json:"step,omitempty"`
 	// Dir is the directory that relative paths in the options start from; "" is the working directory.
 	Dir string `json:"dir,omitempty"`
 	// StateDir is a directory on this node that outlasts restarts, or "". All components share it, and it may not exist yet.
@@ -42,7 +44,7 @@ func Shared[T any](scope *Scope, create func() *T) *T {
 
 // Host is the node as a component sees it during a call; see [HostFrom]. Most components need none of it. It is safe for concurrent use.
 //
-// The methods from Format on are for consumers. Call them on the Host of Open, which stays valid until Close.
+// The methods after Format are for consumers, which may keep the Host of Open for them until Close.
 type Host interface {
 	// Leads returns an error that matches [ErrNotLeading] if this node has lost its role. The node checks that before each call; check
 	// again after a long wait, before a change that the receiver cannot fence.

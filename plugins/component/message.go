@@ -27,7 +27,7 @@ type Message struct {
 	// Key identifies this part at this step. It is the same for every attempt on every node, so receivers can remove duplicates by it.
 	Key string
 	// Index counts from 0 among the Total parts of the message. For a producer, both stay the same when other parts have been
-	// delivered and are left out.
+	// delivered and are left out. For a service, Total does not include the parts of later calls.
 	Index, Total int
 	// Term is the term of the master that sends the part. It is zero on a node without an election.
 	Term Term

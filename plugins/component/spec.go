@@ -44,8 +44,6 @@ type Capabilities struct {
 	Redelivers bool `json:"redelivers,omitempty"`
 	// Requeues: the source delivers a message again that was settled with a failure. Otherwise the node keeps the message and retries it.
 	Requeues bool `json:"requeues,omitempty"`
-	// Generates: the consumer makes its messages itself, as a timer does, so a crash loses nothing that a sender has handed over.
-	Generates bool `json:"generates,omitempty"`
 	// RemovesDuplicates: a second write with the same Message.Key has no effect.
 	RemovesDuplicates bool `json:"removesDuplicates,omitempty"`
 	// Fences: after a write with one Message.Term, a write with an older term fails as fenced and has no effect.

@@ -19,6 +19,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Identity names the messages of an input by a Bloblang expression about the first part of each. It is an expression, not a text with
@@ -107,7 +108,7 @@ func (i *Identity) of(batch *message.Batch) (string, error) {
 	if id == "" {
 		return "", errors.New("it is empty")
 	}
-	return message.SourceID(id), nil
+	return component.ShortID(id), nil
 }
 
 // Identified is an input whose messages have ids of their own, the same each time they are delivered.

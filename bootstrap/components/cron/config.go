@@ -5,13 +5,15 @@ package cron
 import (
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"time"
 
 	"github.com/robfig/cron/v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/filename"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Config is what a cron consumer is made from.
@@ -31,24 +33,25 @@ type Config struct {
 	Logger    *slog.Logger
 }
 
-// DefaultMissedWithin is long enough for a restart of everything.
-const DefaultMissedWithin = time.Hour
-
-// ReadConfig reads the options. What is wrong stays in fields.
-func ReadConfig(fields *document.Fields) Config {
-	text := fields.Required("schedule", `"0 8 * * MON-FRI"`)
-	zone := fields.Text("timezone", "")
+// readConfig converts the options, and reports their errors to them.
+func readConfig(options *component.Config, env component.Env) Config {
+	text := options.String("schedule")
+	zone := options.String("timezone")
 	config := Config{
+		Path: env.Path, Logger: env.Logger,
 		Text:         strings.TrimSpace(text + " " + zone),
-		Content:      fields.Text("content", ""),
-		Once:         fields.Choice("missed", "skip", "skip", "once") == "once",
-		MissedWithin: fields.Duration("missed-within", DefaultMissedWithin, time.Second),
+		Content:      options.String("content"),
+		Once:         options.String("missed") == "once",
+		MissedWithin: options.Duration("missed-within"),
+	}
+	if env.StateDir != "" {
+		config.StateFile = filepath.Join(env.StateDir, filename.ForID(env.Path))
 	}
 	location := time.Local
 	if zone != "" {
 		var err error
 		if location, err = time.LoadLocation(zone); err != nil {
-			fields.Fault("timezone", "%q: want a time zone, say Europe/Berlin: %v", zone, err)
+			options.Errorf("timezone", "%q: want a time zone, say Europe/Berlin: %v", zone, err)
 			return config
 		}
 	}
@@ -57,7 +60,7 @@ func ReadConfig(fields *document.Fields) Config {
 	}
 	var err error
 	if config.Schedule, err = Parse(text, location); err != nil {
-		fields.Fault("schedule", "%q: %v", text, err)
+		options.Errorf("schedule", "%q: %v", text, err)
 	}
 	return config
 }

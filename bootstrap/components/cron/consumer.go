@@ -12,11 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redpanda-data/benthos/v4/public/service"
-
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // lateness is by how much a tick may be late without being missed: timers are, and so is a worker that comes back.
@@ -53,15 +50,15 @@ type ticks struct {
 	takeover struct{ from, to time.Time }
 	// awaited is the tick that the receiving goroutine has slept for.
 	awaited time.Time
-	// memory is what the cluster remembers; nil without.
-	memory *adapter.Memory
+	// host has what the cluster remembers.
+	host component.Host
 
 	mu sync.Mutex
 	// done is the last tick that was done, or since when the schedule counts; zero if that is not remembered yet. Guarded by mu.
 	done time.Time
 }
 
-var _ adapter.Consumer = (*Consumer)(nil)
+var _ component.Consumer = (*Consumer)(nil)
 
 // NewConsumer touches nothing yet.
 func NewConsumer(config Config) *Consumer {
@@ -77,10 +74,9 @@ func (c *Consumer) Open(ctx context.Context) error {
 		return fmt.Errorf("%s: already open", c.config.Path)
 	}
 	now := clock()
-	t := &ticks{after: now.Add(-lateness)}
+	t := &ticks{host: component.HostFrom(ctx), after: now.Add(-lateness)}
 	if c.config.Once {
-		t.memory = adapter.MemoryIn(ctx)
-		done, err := c.recall(t.memory)
+		done, err := c.recall(ctx, t.host)
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.config.Path, err)
 		}
@@ -92,14 +88,14 @@ func (c *Consumer) Open(ctx context.Context) error {
 			}
 		}
 	}
-	c.lookAtTakeover(t, adapter.VacancyIn(ctx), now)
+	c.lookAtTakeover(t, t.host.Takeover(), now)
 	c.open = t
 	return nil
 }
 
 // lookAtTakeover has the last tick done that was due while the master had gone and this one did not work yet. If the old master has begun with
 // it, the mirror knows it by its id. Without a mirror nobody knows, so that it is only named.
-func (c *Consumer) lookAtTakeover(t *ticks, vacancy adapter.Vacancy, now time.Time) {
+func (c *Consumer) lookAtTakeover(t *ticks, vacancy component.Takeover, now time.Time) {
 	since := vacancy.Since
 	if since.IsZero() || since.Equal(c.vacancy) || !since.Before(t.after) || now.Sub(since) > c.config.MissedWithin {
 		return
@@ -116,14 +112,14 @@ func (c *Consumer) lookAtTakeover(t *ticks, vacancy adapter.Vacancy, now time.Ti
 }
 
 // Receive waits for the next tick.
-func (c *Consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
+func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 	c.mu.Lock()
 	t := c.open
 	c.mu.Unlock()
 	if t == nil {
 		return nil, fmt.Errorf("%s: %w", c.config.Path, errNotOpen)
 	}
-	if adapter.IsLast(ctx) {
+	if component.HostFrom(ctx).Draining() {
 		return nil, errNotOpen // nothing is read ahead
 	}
 	if c.config.Once {
@@ -196,20 +192,20 @@ type content struct {
 	Fired     time.Time `json:"fired"`
 }
 
-func (c *Consumer) delivery(t *ticks, due time.Time) *adapter.Delivery {
+func (c *Consumer) delivery(t *ticks, due time.Time) *component.Delivery {
 	now := time.Now()
 	text := []byte(c.config.Content)
 	if len(text) == 0 {
 		// Two times: they can be written.
 		text, _ = json.Marshal(content{Scheduled: due, Fired: now})
 	}
-	part := service.NewMessage(text)
-	part.MetaSetMut("cron_scheduled", due.Format(time.RFC3339))
-	part.MetaSetMut("cron_fired", now.Format(time.RFC3339))
-	part.MetaSetMut("cron_late", fmt.Sprint(now.Sub(due) > lateness))
-	return &adapter.Delivery{
-		MessageID: c.config.Path + "@" + due.UTC().Format(time.RFC3339),
-		Batch:     message.NewBatch(service.MessageBatch{part}),
+	part := component.NewMessage(text)
+	part.Metadata["cron_scheduled"] = due.Format(time.RFC3339)
+	part.Metadata["cron_fired"] = now.Format(time.RFC3339)
+	part.Metadata["cron_late"] = fmt.Sprint(now.Sub(due) > lateness)
+	return &component.Delivery{
+		ID:    c.config.Path + "@" + due.UTC().Format(time.RFC3339),
+		Parts: []*component.Message{part},
 		Settle: func(ctx context.Context, failure error) error {
 			if failure != nil {
 				return nil //nolint:nilerr // the next master continues with the message
@@ -239,11 +235,7 @@ func (c *Consumer) noteDone(ctx context.Context, t *ticks, due time.Time) error 
 	}
 	t.done = due // also if it cannot be written: the next one is due all the same
 	text := due.UTC().Format(time.RFC3339) + " " + c.config.Text + "\n"
-	var err error
-	if t.memory != nil {
-		err = t.memory.Remember(ctx, c.config.Path, text)
-	}
-	if err = errors.Join(err, c.keep(text)); err != nil {
+	if err := errors.Join(t.host.SaveState(ctx, text), c.keep(text)); err != nil {
 		return fmt.Errorf("%s: remember the last tick: %w", c.config.Path, err)
 	}
 	return nil
@@ -262,7 +254,7 @@ func (c *Consumer) keep(text string) error {
 
 // recall returns the last tick of this schedule that is known to be done, zero if there is none. What others have done is known here
 // from then on, too.
-func (c *Consumer) recall(memory *adapter.Memory) (time.Time, error) {
+func (c *Consumer) recall(ctx context.Context, host component.Host) (time.Time, error) {
 	var text []byte
 	if c.config.StateFile != "" {
 		var err error
@@ -271,14 +263,15 @@ func (c *Consumer) recall(memory *adapter.Memory) (time.Time, error) {
 		}
 	}
 	done, schedule := c.read(string(text), c.config.StateFile)
-	if memory != nil {
-		text := memory.Recall(c.config.Path)
-		if there, of := c.read(text, "the mirror"); there.After(done) {
-			if err := c.keep(text); err != nil {
-				c.config.Logger.Warn("this node does not remember the last tick: it may do it again if it is the first to start after a stop of all", "error", err)
-			}
-			done, schedule = there, of
+	saved, err := host.LoadState(ctx)
+	if err != nil {
+		return time.Time{}, fmt.Errorf("the last tick: %w", err)
+	}
+	if there, of := c.read(saved, "the mirror"); there.After(done) {
+		if err := c.keep(saved); err != nil {
+			c.config.Logger.Warn("this node does not remember the last tick: it may do it again if it is the first to start after a stop of all", "error", err)
 		}
+		done, schedule = there, of
 	}
 	if schedule != "" && schedule != c.config.Text {
 		c.config.Logger.Info("the schedule has changed, and counts from now", "before", schedule, "now", c.config.Text)
@@ -308,6 +301,3 @@ func (c *Consumer) Close(context.Context) error {
 	c.open = nil
 	return nil
 }
-
-// Redelivers is false: the mirror replays a tick that was under way.
-func (c *Consumer) Redelivers() bool { return false }

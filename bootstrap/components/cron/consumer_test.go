@@ -13,13 +13,13 @@ import (
 	"time"
 
 	robfig "github.com/robfig/cron/v3"
-	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/cron"
-	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/internal/leaktest"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -33,16 +33,22 @@ func config(t *testing.T, text string) cron.Config {
 	return cron.Config{Text: text, Path: "orders/files/w/consumer", Schedule: s, MissedWithin: time.Hour, Logger: slog.New(slog.DiscardHandler)}
 }
 
-func open(t *testing.T, c cron.Config) *cron.Consumer {
+func newConsumer(t *testing.T, c cron.Config) adapter.Consumer {
 	t.Helper()
-	consumer := cron.NewConsumer(c)
+	made := bridgetest.Of(cron.Components()[0], cron.NewConsumer(c))
+	return bridgetest.Build(t, made, component.Env{Path: c.Path}, "schedule: unused").Consumer(nil)
+}
+
+func open(t *testing.T, c cron.Config) adapter.Consumer {
+	t.Helper()
+	consumer := newConsumer(t, c)
 	if err := consumer.Open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	return consumer
 }
 
-func receive(t *testing.T, c *cron.Consumer) *adapter.Delivery {
+func receive(t *testing.T, c adapter.Consumer) *adapter.Delivery {
 	t.Helper()
 	d, err := c.Receive(t.Context())
 	if err != nil {
@@ -255,7 +261,7 @@ func TestClockIsSetBeforeTheFirstTick(t *testing.T) {
 }
 
 func TestLifecycle(t *testing.T) {
-	c := cron.NewConsumer(config(t, "@hourly"))
+	c := newConsumer(t, config(t, "@hourly"))
 	if _, err := c.Receive(t.Context()); err == nil {
 		t.Error("receive before open")
 	}
@@ -296,8 +302,8 @@ func TestTimeZonesAndForms(t *testing.T) {
 
 func TestFaults(t *testing.T) {
 	for text, want := range map[string]string{
-		"{}":                                      `f.yaml:1: consumer cron: schedule is missing; say schedule: "0 8 * * MON-FRI"`,
-		"{schedule: often}":                       `f.yaml:1: consumer cron: schedule: "often": want five fields (minute hour day month weekday), or six with seconds first`,
+		"{}":                                      `line 1: schedule is missing; say schedule: "0 8 * * MON-FRI"`,
+		"{schedule: often}":                       `line 1: schedule: "often": want five fields (minute hour day month weekday), or six with seconds first`,
 		"{schedule: '0 0 30 2 *'}":                "there is no such time within the next five years",
 		"{schedule: '0 0 8 * * ? 2030'}":          "a year (2030) is not supported",
 		"{schedule: 'TZ=UTC 0 8 * * *'}":          "the time zone belongs into timezone",
@@ -306,13 +312,7 @@ func TestFaults(t *testing.T) {
 		"{schedule: '@daily', missed-within: 1d}": `missed-within: "1d": want a duration`,
 		"{schedule: '@daily', schedul: x}":        `unknown option "schedul"; did you mean "schedule"?`,
 	} {
-		var node yaml.Node
-		if err := yaml.Unmarshal([]byte(text), &node); err != nil {
-			t.Fatal(err)
-		}
-		fields := document.NewFields(document.Source{File: "f.yaml"}, "consumer cron", node.Content[0])
-		cron.ReadConfig(fields)
-		if err := errors.Join(fields.Faults()...); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := bridgetest.Try(cron.Components()[0], component.Env{}, text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", text, err, want)
 		}
 	}
@@ -339,13 +339,13 @@ func TestTickInATakeover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(10*time.Minute + 3*time.Second) // The tick of 00:10:00 fell into the takeover.
 		vacancy := adapter.Vacancy{Since: time.Now().Add(-4 * time.Second), Mirrored: true}
-		taken := func(c *cron.Consumer, v adapter.Vacancy) string {
+		taken := func(c adapter.Consumer, v adapter.Vacancy) string {
 			must(t, c.Open(adapter.WithVacancy(t.Context(), v)))
 			id := receive(t, c).MessageID
 			must(t, c.Close(t.Context()))
 			return strings.TrimPrefix(id, "orders/files/w/consumer@2000-01-01T")
 		}
-		c := cron.NewConsumer(config(t, "*/5 * * * *"))
+		c := newConsumer(t, config(t, "*/5 * * * *"))
 		if got := taken(c, vacancy); got != "00:10:00Z" {
 			t.Errorf("the first tick is %s", got)
 		}
@@ -354,11 +354,11 @@ func TestTickInATakeover(t *testing.T) {
 		}
 		vacancy.Since, vacancy.Mirrored = time.Now().Add(-time.Minute), false
 		time.Sleep(2 * time.Second)
-		if got := taken(cron.NewConsumer(config(t, "*/5 * * * *")), vacancy); got != "00:20:00Z" {
+		if got := taken(newConsumer(t, config(t, "*/5 * * * *")), vacancy); got != "00:20:00Z" {
 			t.Errorf("without a mirror the next tick is %s", got)
 		}
 		time.Sleep(2 * time.Second)
-		if got := taken(cron.NewConsumer(config(t, "*/5 * * * *")), adapter.Vacancy{}); got != "00:25:00Z" {
+		if got := taken(newConsumer(t, config(t, "*/5 * * * *")), adapter.Vacancy{}); got != "00:25:00Z" {
 			t.Errorf("after a planned stop the next tick is %s", got)
 		}
 	})

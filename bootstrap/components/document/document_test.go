@@ -1,10 +1,8 @@
 package document_test
 
 import (
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"gopkg.in/yaml.v3"
 
@@ -87,39 +85,6 @@ func TestResolveBoundsAliases(t *testing.T) {
 	_, faults := source(nil).Resolve(parse(t, text))
 	if len(faults) != 1 || !strings.Contains(faults[0].Error(), "expand to more than") {
 		t.Errorf("faults %v", faults)
-	}
-}
-
-func TestFields(t *testing.T) {
-	node, _ := source(nil).Resolve(parse(t, "size: 64MiB\nplain: 4096\nspan: 1s\nyes: true\nname: a\nnothing: null\nlarge: 9999999999GiB"))
-	fields := document.NewFields(source(nil), "thing", node)
-	if got := fields.Size("size", 0); got != 64<<20 {
-		t.Errorf("size %d", got)
-	}
-	if got := fields.Size("plain", 0); got != 4096 {
-		t.Errorf("plain %d", got)
-	}
-	if got := fields.Size("other", 7); got != 7 {
-		t.Errorf("other %d", got)
-	}
-	if got := fields.Duration("span", 0, 0); got != time.Second {
-		t.Errorf("span %s", got)
-	}
-	if !fields.Bool("yes", false) || fields.Required("name", "x") != "a" {
-		t.Error("yes, name")
-	}
-	fields.Text("nothing", "")
-	fields.Size("large", 1)
-	var faults []string
-	for _, fault := range fields.Faults() {
-		faults = append(faults, fault.Error())
-	}
-	want := []string{
-		"f.yaml:6: thing: nothing: want text",
-		`f.yaml:7: thing: large: "9999999999GiB": want a size in bytes above 0, say 4096, 10kB or 64MiB`,
-	}
-	if !slices.Equal(faults, want) {
-		t.Errorf("faults %q", faults)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // maxID is the longest message id, in bytes, that goes into a name as it is.
@@ -29,8 +29,8 @@ var drawn = regexp.MustCompile(`^(?:[0-9a-f]{32}|[0-9a-f]{64}|[0-9a-f]{8}(?:-[0-
 
 // PartSeparator stands between the id of a message and the number of one of its parts. After an id that a sender has chosen it begins
 // with "!", so that part 2 of message 1001 is not taken for message 1001/2. The engine changes chosen ids that end in this form.
-func PartSeparator(id string, forms adapter.Forms) string {
-	if forms < adapter.PartForms || drawn.MatchString(id) {
+func PartSeparator(id string, forms component.Format) string {
+	if forms < component.FormatParts || drawn.MatchString(id) {
 		return "/"
 	}
 	return "!/"
@@ -38,7 +38,7 @@ func PartSeparator(id string, forms adapter.Forms) string {
 
 // PartSuffix comes after the name of a message's id in the file name of its part n, from 1 on. After an id that a sender has chosen it
 // is the escaped PartSeparator, so that part 2 of message 1001 is not taken for message 1001-2 either.
-func PartSuffix(id string, n int, forms adapter.Forms) string {
+func PartSuffix(id string, n int, forms component.Format) string {
 	separator := PartSeparator(id, forms)
 	if separator == "/" {
 		return "-" + strconv.Itoa(n)

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/filename"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func TestForID(t *testing.T) {
@@ -27,14 +27,14 @@ func TestForID(t *testing.T) {
 func TestPartSuffix(t *testing.T) {
 	const hash, uuid = "0123456789abcdef0123456789abcdef", "01234567-89ab-cdef-0123-456789abcdef"
 	for id, want := range map[string]string{hash: "-2", uuid: "-2", hash + "#3": "-2", uuid + "!1.2": "-2", "1001": "!%2F2", hash + "-2": "!%2F2"} {
-		if got := filename.PartSuffix(id, 2, adapter.NewestForms); got != want {
+		if got := filename.PartSuffix(id, 2, component.FormatNewest); got != want {
 			t.Errorf("%s: %s, want %s", id, got, want)
 		}
 	}
-	if filename.ForID("1001")+filename.PartSuffix("1001", 2, adapter.NewestForms) != filename.ForID("1001!/2") {
+	if filename.ForID("1001")+filename.PartSuffix("1001", 2, component.FormatNewest) != filename.ForID("1001!/2") {
 		t.Error("a part is not named like the id that receivers know it by")
 	}
-	if got := filename.PartSuffix("1001", 2, adapter.ReleasedForms); got != "-2" {
+	if got := filename.PartSuffix("1001", 2, component.FormatInitial); got != "-2" {
 		t.Errorf("among older nodes: %s", got)
 	}
 }

@@ -3,8 +3,6 @@ package fs_test
 import (
 	"fmt"
 	"testing"
-
-	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 )
 
 // BenchmarkFiles moves files of 1 KiB from folder to folder, one at a time.
@@ -60,7 +58,7 @@ func BenchmarkFirstOfAMillion(b *testing.B) {
 	config := consumerConfig(in)
 	config.Filter = filter(b, "*.csv")
 	for b.Loop() {
-		consumer := fs.NewConsumer(config)
+		consumer := newConsumer(b, config)
 		must(b, consumer.Open(b.Context()))
 		delivery, err := consumer.Receive(b.Context())
 		must(b, err)

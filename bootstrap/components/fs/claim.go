@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // claimSuffix ends the names of claimed files: of those that are in work, or were when their node ended.
@@ -35,7 +35,7 @@ func originalName(entry string) string {
 // claimedName is the name that a file gets when it is claimed. number has 12 hexadecimal digits that no file had before. The mark goes
 // where the filter still takes the name, so that a node of an older build, which compares the name with the mark in it, takes the file
 // up. A name without room for a mark gets none; nor does a name that the filter leaves no place for, while such nodes are there.
-func claimedName(name, number string, filter *Filter, forms adapter.Forms) string {
+func claimedName(name, number string, filter *Filter, forms component.Format) string {
 	dir, base := filepath.Split(name)
 	if len(base)+markSize+len(claimSuffix) > maxName {
 		return name + claimSuffix
@@ -51,7 +51,7 @@ func claimedName(name, number string, filter *Filter, forms adapter.Forms) strin
 			return place + claimSuffix
 		}
 	}
-	if forms < adapter.PartForms {
+	if forms < component.FormatParts {
 		return name + claimSuffix
 	}
 	return places[0] + claimSuffix

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Nodes of builds since 0.1.0 take a claimed file up if their filter takes its name with the mark in it. What was the name is known
@@ -27,7 +27,7 @@ func TestClaimedNames(t *testing.T) {
 		if pattern, ok := ParsePattern(test.filter); ok {
 			filter.Include = []Pattern{pattern}
 		}
-		got := claimedName(name, number, &filter, adapter.NewestForms)
+		got := claimedName(name, number, &filter, component.FormatNewest)
 		if got != test.want {
 			t.Errorf("%s is claimed as %s, want %s", name, got, test.want)
 		}
@@ -35,7 +35,7 @@ func TestClaimedNames(t *testing.T) {
 		if name == "exact.csv" { // no place for a mark that a node of version 0.1.0 would accept
 			want = "exact.csv.wip"
 		}
-		if got := claimedName(name, number, &filter, adapter.ReleasedForms); got != want {
+		if got := claimedName(name, number, &filter, component.FormatInitial); got != want {
 			t.Errorf("%s is claimed as %s while older nodes are there, want %s", name, got, want)
 		}
 		if back := originalName(got); back != name {

@@ -1,29 +1,20 @@
 package fs
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"time"
 
-	"github.com/redpanda-data/benthos/v4/public/service"
-
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/charset"
-	"github.com/understudy-ha/understudy/bootstrap/components/document"
-	"github.com/understudy-ha/understudy/bootstrap/components/guard"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // ConsumerConfig is what an fs consumer is made from.
 type ConsumerConfig struct {
-	// Memory is where a file is reserved before it is claimed; nil means no limit.
-	Memory *budget.Budget
 	// MaxMirrored is the size of the largest file that the mirror takes; 0 without a mirror.
 	MaxMirrored int64
 	// Path is the component's place in the adapter.
@@ -67,54 +58,44 @@ type ConsumerConfig struct {
 	Logger  *slog.Logger
 }
 
-// defaultMaxSize leaves room for the metadata: the mirror takes messages of up to 64 MiB, metadata and all.
-const defaultMaxSize = 60 << 20
-
-const (
-	// byWriter is what quiet is if the file does not say.
-	byWriter = time.Duration(-1)
-	// defaultQuiet is longer than most uploads rest between two writes.
-	defaultQuiet = 3 * time.Second
-)
-
-// ReadConsumerConfig reads the options; relative paths begin at dir. What is wrong stays in fields.
-func ReadConsumerConfig(fields *document.Fields, dir string) ConsumerConfig {
+// ReadConsumerConfig converts the options, and reports their errors to them.
+func ReadConsumerConfig(options *component.Config, env component.Env) ConsumerConfig {
+	dir := env.Dir
 	config := ConsumerConfig{
-		Directory: readDirectory(fields, dir, "directory", fields.Required("directory", "in")),
-		Filter:    Filter{Include: readPatterns(fields, "filter"), Exclude: readPatterns(fields, "exclude")},
-		Recursive: fields.Bool("recursive", false),
-		Poll:      fields.Duration("poll", 200*time.Millisecond, time.Millisecond),
-		Quiet:     fields.Duration("quiet", byWriter, 0),
-		MaxSize:   fields.Size("max-size", defaultMaxSize),
-		Order:     Order(fields.Choice("order", string(OrderName), string(OrderName), string(OrderTime), string(OrderSize))),
-		Watch:     fields.Bool("watch", true),
-		Shared:    fields.Bool("shared", true),
-		Sync:      fields.Bool("fsync", false),
-		Create:    fields.Bool("create", false),
+		Path: env.Path, Logger: env.Logger, MaxMirrored: env.MaxContent, Claims: component.Shared(env.Process, NewClaims),
+		Directory: readDirectory(options, dir, "directory", options.String("directory")),
+		Filter:    Filter{Include: readPatterns(options, "filter"), Exclude: readPatterns(options, "exclude")},
+		Recursive: options.Bool("recursive"),
+		Poll:      options.Duration("poll"),
+		Quiet:     options.Duration("quiet"),
+		MaxSize:   options.Size("max-size"),
+		Order:     Order(options.String("order")),
+		Watch:     options.Bool("watch"),
+		Shared:    options.Bool("shared"),
+		Sync:      options.Bool("fsync"),
+		Create:    options.Bool("create"),
 	}
-	if config.Quiet == byWriter {
-		config.Quiet, config.Closed = defaultQuiet, true
-	}
-	config.Descending = fields.Choice("direction", "up", "up", "down") == "down"
-	config.OrphanAfter = fields.Duration("orphan-after", defaultOrphanAfter, 0)
-	if path := fields.Text("too-large", ""); path != "" {
-		config.TooLarge = readDirectory(fields, dir, "too-large", path)
+	config.Closed = !options.Has("quiet")
+	config.Descending = options.String("direction") == "down"
+	config.OrphanAfter = options.Duration("orphan-after")
+	if path := options.String("too-large"); path != "" {
+		config.TooLarge = readDirectory(options, dir, "too-large", path)
 		if within(config.Directory, config.TooLarge) && (config.Recursive || config.TooLarge == config.Directory) {
-			fields.Fault("too-large", "%s is a part of what is consumed; want a folder elsewhere", config.TooLarge)
+			options.Errorf("too-large", "%s is a part of what is consumed; want a folder elsewhere", config.TooLarge)
 		}
 	}
-	fallback := fields.Text("charset-fallback", "")
-	if name := fields.Text("charset", ""); name != "" {
+	fallback := options.String("charset-fallback")
+	if name := options.String("charset"); name != "" {
 		decoder, err := charset.NewDecoder(name, fallback)
 		if err != nil {
-			fields.Fault("charset", "%v", err)
+			options.Errorf("charset", "%v", err)
 		}
 		config.Charset = decoder
 	} else if fallback != "" {
-		fields.Fault("charset-fallback", "is for charset: auto")
+		options.Errorf("charset-fallback", "is for charset: auto")
 	}
 	if !config.Recursive && config.Filter.byPath() {
-		fields.Fault("filter", "a pattern with / is for paths below the folder, which only recursive: true looks at")
+		options.Errorf("filter", "a pattern with / is for paths below the folder, which only recursive: true looks at")
 	}
 	return config
 }
@@ -124,9 +105,6 @@ func within(dir, path string) bool {
 	relative, err := filepath.Rel(dir, path)
 	return err == nil && filepath.IsLocal(relative)
 }
-
-// defaultOrphanAfter is far above what a master that has lost its lease may still do.
-const defaultOrphanAfter = time.Minute
 
 // Order is the order in which files are taken.
 type Order string
@@ -144,9 +122,11 @@ type ProducerConfig struct {
 	Path string
 	// Directory is absolute.
 	Directory string
-	// Name is how files are called; nil is the message id, with the name of the file it came from.
-	Name *service.InterpolatedString
-	// Idempotent: Name gives a message the same name each time, and no other message that name.
+	// StateDir is a folder that the node creates for itself.
+	StateDir string
+	// Named: the option name is set. Otherwise a file is named after the message id and the file that it came from.
+	Named bool
+	// Idempotent: the option name gives a message the same name each time, and no other message that name.
 	Idempotent bool
 	// Journal is an absolute path, or "".
 	Journal string
@@ -180,80 +160,40 @@ const (
 	ExistsAppend IfExists = "append"
 )
 
-// ReadProducerConfig reads the options; relative paths begin at dir. What is wrong stays in fields.
-func ReadProducerConfig(fields *document.Fields, dir string) ProducerConfig {
+// ReadProducerConfig converts the options, and reports their errors to them.
+func ReadProducerConfig(options *component.Config, env component.Env) ProducerConfig {
+	dir := env.Dir
 	config := ProducerConfig{
-		Directory:  readDirectory(fields, dir, "directory", fields.Required("directory", "out")),
+		Path: env.Path, Logger: env.Logger, StateDir: env.StateDir,
+		Permissions: options.Permissions("permissions"), FolderPermissions: options.Permissions("folder-permissions"),
+		Directory:  readDirectory(options, dir, "directory", options.String("directory")),
 		Idempotent: true,
-		Sync:       fields.Bool("fsync", true),
-		Create:     fields.Bool("create", false),
-		Subfolders: fields.Bool("subfolders", false),
-		IfExists: IfExists(fields.Choice("if-exists", string(ExistsFail), string(ExistsFail), string(ExistsWait),
-			string(ExistsReplace), string(ExistsAppend))),
-		Separator: fields.Text("separator", "\n"),
+		Sync:       options.Bool("fsync"),
+		Create:     options.Bool("create"),
+		Subfolders: options.Bool("subfolders"),
+		IfExists:   IfExists(options.String("if-exists")),
+		Separator:  options.String("separator"),
 	}
-	if mode, ok := fields.Mode("permissions"); ok {
-		config.Permissions = fs.FileMode(mode)
+	if journal := options.String("journal"); journal != "" {
+		config.Journal = readDirectory(options, dir, "journal", journal)
 	}
-	if mode, ok := fields.Mode("folder-permissions"); ok {
-		config.FolderPermissions = fs.FileMode(mode)
-	}
-	if journal := fields.Text("journal", ""); journal != "" {
-		config.Journal = readDirectory(fields, dir, "journal", journal)
-	}
-	if name := fields.Text("name", ""); name != "" {
-		parsed, err := parseName(name)
-		if err != nil {
-			fields.Fault("name", "%q: %v", name, err)
-		}
-		config.Name, config.Idempotent = parsed, stable(name)
+	if name := options.String("name"); name != "" {
+		config.Named, config.Idempotent = true, stable(name)
 	} else if config.IfExists == ExistsAppend {
-		fields.Fault("if-exists", "append wants a name, say name: 'log-${! now().ts_format(\"2006-01-02\") }.txt'; "+
+		options.Errorf("if-exists", "append wants a name, say name: 'log-${! now().ts_format(\"2006-01-02\") }.txt'; "+
 			"without one each message has a file of its own")
 	}
 	config.Idempotent = config.Idempotent && (config.IfExists == ExistsFail || config.IfExists == ExistsWait)
 	return config
 }
 
-// Survey notes in fields which folders cannot be worked in now.
-func (c ConsumerConfig) Survey(fields *document.Fields) {
-	survey(fields, "directory", c.Directory, c.Create)
-	if c.TooLarge != "" {
-		survey(fields, "too-large", c.TooLarge, c.Create)
-	}
-}
-
-// Survey notes in fields which folders cannot be worked in now. made is a folder that the node makes for itself; it may be "".
-func (c ProducerConfig) Survey(fields *document.Fields, made string) {
-	survey(fields, "directory", c.Directory, c.Create)
-	if c.Journal == "" {
-		return
-	}
-	dir := filepath.Dir(c.Journal)
-	if within(dir, c.Directory) { // it is there as soon as directory is
-		survey(fields, "journal", dir, c.Create)
-	} else if made != "" && within(dir, made) {
-		survey(fields, "journal", dir, true)
-	} else if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-		fields.Fault("journal", "folder %s does not exist: create it; create: true makes no folder for the journal", dir)
-	} else {
-		survey(fields, "journal", dir, false)
-	}
-}
-
-func survey(fields *document.Fields, key, dir string, create bool) {
-	if err := Usable(dir, create); err != nil {
-		fields.Fault(key, "%v", err)
-	}
-}
-
-func readDirectory(fields *document.Fields, base, key, path string) string {
+func readDirectory(options *component.Config, base, key, path string) string {
 	result, err := absolute(base, path)
 	if err == nil {
 		err = misread(path, result)
 	}
 	if err != nil {
-		fields.Fault(key, "%v", err)
+		options.Errorf(key, "%v", err)
 	}
 	return result
 }
@@ -262,19 +202,6 @@ var (
 	interpolation = regexp.MustCompile(`\$\{!([^}]*)\}`)
 	reference     = regexp.MustCompile(`^(?:(?:meta|metadata)\("([^"\\]+)"\)|@"([^"\\]+)"|@(\w+))$`)
 )
-
-// parseName reads a name so that what is missing in a message fails it. Benthos would write "null" there, which is one name
-// for all such messages. That does not hold for an expression with a } in it. NaN and infinity fail in any expression.
-func parseName(name string) (*service.InterpolatedString, error) {
-	if _, err := service.NewInterpolatedString(name); err != nil {
-		return nil, err
-	}
-	strict := interpolation.ReplaceAllString(name, "$${!($1).not_null()}")
-	if _, err := service.NewInterpolatedString(strict); err == nil {
-		name = strict
-	}
-	return service.NewInterpolatedString(guard.CheckedText(name))
-}
 
 // stable says whether a name surely contains the message id and is the same each time that the message is
 // produced. Only names that are made of text, the id and what the fs consumer says of the file can be known to be so: the
@@ -287,7 +214,7 @@ func stable(name string) bool {
 			return false
 		}
 		switch key := found[1] + found[2] + found[3]; {
-		case key == adapter.MetaMessageID:
+		case key == component.MetaMessageID:
 			hasID = true
 		case !strings.HasPrefix(key, "fs_"):
 			return false

@@ -2,14 +2,15 @@ package fs_test
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
+	"strconv"
 	"strings"
 	"testing"
 
-	"gopkg.in/yaml.v3"
-
-	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // A name promises that a repeat finds it taken only if it has the message id, and nothing that a takeover may change.
@@ -34,17 +35,12 @@ func TestIdempotentNames(t *testing.T) {
 }
 
 // readNamed is the configuration of a producer whose file says name.
-func readNamed(t *testing.T, name string) fs.ProducerConfig {
+func readNamed(t *testing.T, name string) producerSetup {
 	t.Helper()
-	text, err := yaml.Marshal(map[string]string{"directory": ".", "name": name})
-	must(t, err)
-	var node yaml.Node
-	must(t, yaml.Unmarshal(text, &node))
-	fields := document.NewFields(document.Source{File: "f.yaml"}, "producer fs", node.Content[0])
-	config := fs.ReadProducerConfig(fields, t.TempDir())
-	must(t, errors.Join(fields.Faults()...))
-	config.Logger = slog.New(slog.DiscardHandler)
-	return config
+	options := parse(t, producerType, "{directory: ., name: "+strconv.Quote(name)+"}")
+	config := fs.ReadProducerConfig(options, component.Env{Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)})
+	must(t, options.Err())
+	return producerSetup{config, name}
 }
 
 // All messages without a customer would be one file, and with replace only the last would be left.
@@ -80,11 +76,11 @@ func TestFolderOfTheJournal(t *testing.T) {
 		"{directory: logs, journal: logs/journal}":                    "logs does not exist: create it, or set create: true",
 		"{directory: out/files, create: true, journal: logs/journal}": missing,
 	} {
-		var node yaml.Node
-		must(t, yaml.Unmarshal([]byte(text), &node))
-		fields := document.NewFields(document.Source{File: "f.yaml"}, "producer fs", node.Content[0])
-		fs.ReadProducerConfig(fields, dir).Survey(fields, join(dir, "data", "schedules"))
-		err := errors.Join(fields.Faults()...)
+		var err error
+		made := bridgetest.Build(t, producerType, component.Env{Dir: dir, StateDir: join(dir, "data", "schedules")}, text)
+		for _, finding := range made.Component.(component.Surveyor).Survey() {
+			err = errors.Join(err, fmt.Errorf("%s: %s", finding.Option, finding.Message))
+		}
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", text, err, want)
 		}

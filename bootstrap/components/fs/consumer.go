@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // errNotOpen is returned by what is used before Open or after Close.
@@ -23,9 +23,9 @@ type Consumer struct {
 }
 
 var (
-	_ adapter.Consumer  = (*Consumer)(nil)
-	_ adapter.Rescanner = (*Consumer)(nil)
-	_ adapter.Connector = (*Consumer)(nil)
+	_ component.Consumer  = (*Consumer)(nil)
+	_ component.Rescanner = (*Consumer)(nil)
+	_ component.Connector = (*Consumer)(nil)
 )
 
 // NewConsumer touches nothing yet.
@@ -50,7 +50,7 @@ func (c *Consumer) Open(ctx context.Context) error {
 		}
 	}
 	scan := newScan(c.config)
-	scan.forms, scan.history, scan.afterReleased = adapter.FormsIn(ctx), adapter.HistoryIn(ctx), followsReleased(ctx)
+	scan.host, scan.afterReleased = component.HostFrom(ctx), followsReleased(ctx)
 	if c.config.Watch {
 		scan.watch = newWatch(c.config.Logger)
 	}
@@ -64,7 +64,7 @@ func (c *Consumer) Open(ctx context.Context) error {
 }
 
 // Receive waits for the next file and reads it. It holds no file but the one that it returns.
-func (c *Consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
+func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 	c.mu.Lock()
 	scan := c.scan
 	c.mu.Unlock()
@@ -104,8 +104,11 @@ func (c *Consumer) Unconnected() error {
 	return scan.trouble
 }
 
-// Redelivers is true for a folder that all nodes share: the next master finds the files, under the same ids.
-func (c *Consumer) Redelivers() bool { return c.config.Shared }
+// Restrict implements component.Restricter. Only in a folder that all nodes share does the next master find the files, under the same ids.
+func (c *Consumer) Restrict(declared component.Capabilities) component.Capabilities {
+	declared.Redelivers = c.config.Shared
+	return declared
+}
 
 // Rescanned is closed when every claimed file that was there at Open was delivered, or reported as undeliverable.
 func (c *Consumer) Rescanned() <-chan struct{} {

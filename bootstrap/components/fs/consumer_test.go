@@ -59,7 +59,7 @@ func TestConsumerDeliversAndDeletes(t *testing.T) {
 	if first.MessageID == second.MessageID || len(first.MessageID) != 32 {
 		t.Errorf("ids %q, %q", first.MessageID, second.MessageID)
 	}
-	<-consumer.Rescanned()
+	<-consumer.(adapter.Rescanner).Rescanned()
 }
 
 func TestConsumerByTime(t *testing.T) {
@@ -101,7 +101,7 @@ func TestConsumerTakesUpFilesOfADeadNode(t *testing.T) {
 	var order []string
 	for i := range 6 {
 		select {
-		case <-next.Rescanned():
+		case <-next.(adapter.Rescanner).Rescanned():
 			if i < 3 {
 				t.Fatal("rescanned before the claimed files were delivered")
 			}
@@ -115,7 +115,7 @@ func TestConsumerTakesUpFilesOfADeadNode(t *testing.T) {
 		}
 		must(t, delivery.Settle(t.Context(), nil))
 	}
-	<-next.Rescanned()
+	<-next.(adapter.Rescanner).Rescanned()
 	if want := []string{"file0", "file1", "file2", "aaa", "file3", "file4"}; !slices.Equal(order, want) {
 		t.Errorf("order %q, want %q", order, want)
 	}
@@ -149,7 +149,7 @@ func TestTheSameFileAgainIsANewMessage(t *testing.T) {
 func TestTwoConsumersShareAFolder(t *testing.T) {
 	const files = 2000
 	dir := t.TempDir()
-	consumers := []*fs.Consumer{openConsumer(t, consumerConfig(dir)), openConsumer(t, consumerConfig(dir))}
+	consumers := []adapter.Consumer{openConsumer(t, consumerConfig(dir)), openConsumer(t, consumerConfig(dir))}
 	for i := range files {
 		write(t, join(dir, fmt.Sprintf("f%05d", i)), fmt.Sprint(i))
 	}
@@ -262,13 +262,13 @@ func TestConsumerDoesNotTakeOverSomebodysFile(t *testing.T) {
 
 func TestConsumerLifecycle(t *testing.T) {
 	dir := t.TempDir()
-	consumer := fs.NewConsumer(consumerConfig(dir))
+	consumer := newConsumer(t, consumerConfig(dir))
 	if _, err := consumer.Receive(t.Context()); err == nil {
 		t.Error("receive before open")
 	}
 	must(t, consumer.Close(t.Context()))
 	must(t, consumer.Open(t.Context()))
-	<-consumer.Rescanned() // nothing is there
+	<-consumer.(adapter.Rescanner).Rescanned() // nothing is there
 	if _, err := consumer.Receive(ended()); !errors.Is(err, context.Canceled) {
 		t.Errorf("receive with a context that has ended: %v", err)
 	}
@@ -284,7 +284,7 @@ func TestConsumerLifecycle(t *testing.T) {
 	if again.MessageID != late.MessageID {
 		t.Error("another id after it was opened again")
 	}
-	<-consumer.Rescanned()
+	<-consumer.(adapter.Rescanner).Rescanned()
 	must(t, late.Settle(t.Context(), nil))
 	must(t, again.Settle(t.Context(), nil))
 	must(t, consumer.Close(t.Context()))
@@ -297,12 +297,12 @@ func TestConsumerFolder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		missing := consumerConfig(join(dir, "missing"))
-		err := fs.NewConsumer(missing).Open(t.Context())
+		err := newConsumer(t, missing).Open(t.Context())
 		if err == nil || !strings.Contains(err.Error(), missing.Directory) || !strings.Contains(err.Error(), "create: true") {
 			t.Errorf("missing folder: %v", err)
 		}
 		write(t, join(dir, "file"), "")
-		if err := fs.NewConsumer(consumerConfig(join(dir, "file"))).Open(t.Context()); err == nil {
+		if err := newConsumer(t, consumerConfig(join(dir, "file"))).Open(t.Context()); err == nil {
 			t.Error("a file was opened as a folder")
 		}
 		missing.Create = true
@@ -320,7 +320,7 @@ func TestConsumerFolder(t *testing.T) {
 		}()
 		time.Sleep(10 * missing.Poll)
 		synctest.Wait()
-		if consumer.Unconnected() == nil {
+		if adapter.MissingConnection(consumer) == nil {
 			t.Error("the folder is gone, and the consumer does not say so")
 		}
 		must(t, os.MkdirAll(join(dir, "elsewhere"), 0o755))
@@ -331,7 +331,7 @@ func TestConsumerFolder(t *testing.T) {
 		if got := content(t, delivery); got != "back" {
 			t.Errorf("delivered %q", got)
 		}
-		if err := consumer.Unconnected(); err != nil {
+		if err := adapter.MissingConnection(consumer); err != nil {
 			t.Error("the folder is back, but:", err)
 		}
 		if n := out.count("folder cannot be listed"); n != 1 {

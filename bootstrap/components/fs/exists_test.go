@@ -10,18 +10,14 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/redpanda-data/benthos/v4/public/service"
-
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 )
 
-func namedAs(t testing.TB, dir, name string) fs.ProducerConfig {
+func namedAs(t testing.TB, dir, name string) producerSetup {
 	t.Helper()
-	parsed, err := service.NewInterpolatedString(name)
-	must(t, err)
 	config := producerConfig(dir)
-	config.Name, config.Idempotent, config.Separator = parsed, false, "\n"
+	config.Name, config.Idempotent, config.Separator = name, false, "\n"
 	return config
 }
 

@@ -11,9 +11,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 const (
@@ -28,7 +27,7 @@ const (
 )
 
 // ErrFenced is returned for a produce of a term that is older than the last one that has written to the folder.
-var ErrFenced = fmt.Errorf("%w, which has written to this folder", adapter.ErrFenced)
+var ErrFenced = fmt.Errorf("%w, which has written to this folder", component.ErrFenced)
 
 // fence lets only the highest term that a folder has seen put files into it.
 //
@@ -54,22 +53,22 @@ func newFence(folder string, sync bool) *fence {
 }
 
 // newFolderName is a name that every file system takes, and that has never been used.
-func newFolderName(t cluster.Term) string {
+func newFolderName(t component.Term) string {
 	return strconv.FormatUint(t.Number, 10) + "=" + url.QueryEscape(t.Node) + "=" + randomName()
 }
 
 // parseFolderName is false for a name that is not a staging folder's.
-func parseFolderName(name string) (cluster.Term, bool) {
+func parseFolderName(name string) (component.Term, bool) {
 	parts := strings.Split(name, "=")
 	if len(parts) != 3 {
-		return cluster.Term{}, false
+		return component.Term{}, false
 	}
 	number, err := strconv.ParseUint(parts[0], 10, 64)
 	if err != nil {
-		return cluster.Term{}, false
+		return component.Term{}, false
 	}
 	node, err := url.QueryUnescape(parts[1])
-	return cluster.Term{Number: number, Node: node}, err == nil && node != ""
+	return component.Term{Number: number, Node: node}, err == nil && node != ""
 }
 
 // enter returns the staging folder of a term, or of no term.
@@ -86,7 +85,7 @@ func (f *fence) enter(text string) (string, error) {
 	if text == f.current {
 		return f.staging, nil
 	}
-	mine, err := adapter.ParseTerm(text)
+	mine, err := component.ParseTerm(text)
 	if err != nil {
 		return "", err
 	}
@@ -108,7 +107,7 @@ func (f *fence) leave(text string) {
 }
 
 // raise makes a staging folder for a term, if no higher one has been there.
-func (f *fence) raise(mine cluster.Term) (string, error) {
+func (f *fence) raise(mine component.Term) (string, error) {
 	staging := filepath.Join(f.root, newFolderName(mine))
 	if err := os.Mkdir(f.root, 0o777); err != nil && !errors.Is(err, fs.ErrExist) {
 		return "", fmt.Errorf("make staging folder: %w", err)
@@ -123,7 +122,7 @@ func (f *fence) raise(mine cluster.Term) (string, error) {
 	for _, entry := range entries {
 		if other, ok := parseFolderName(entry.Name()); ok && mine.Less(other) {
 			_ = os.Remove(staging) // if it stays, the next term removes it
-			return "", &adapter.FencedError{
+			return "", &component.FencedError{
 				By:  other,
 				Err: fmt.Errorf("%w: its term is %s, that of this produce %s; %s", ErrFenced, other, mine, f.folder),
 			}
@@ -143,7 +142,7 @@ func (f *fence) raise(mine cluster.Term) (string, error) {
 }
 
 // takeAway ends an older term: the rename does it in one step, what lies there is then removed at leisure.
-func (f *fence) takeAway(name string, mine cluster.Term) error {
+func (f *fence) takeAway(name string, mine component.Term) error {
 	path := filepath.Join(f.root, name)
 	if other, ok := parseFolderName(name); ok {
 		if !other.Less(mine) {

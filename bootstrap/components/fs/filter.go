@@ -10,7 +10,7 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Filter says which files are taken: those that one of Include matches, if there is any, and none of Exclude.
@@ -42,12 +42,12 @@ func ParsePattern(text string) (Pattern, bool) {
 
 // readPatterns reads the patterns of an option. What people type for a list or for a regular expression of another program counts as
 // such, beside what it means as a pattern.
-func readPatterns(fields *document.Fields, key string) []Pattern {
+func readPatterns(options *component.Config, key string) []Pattern {
 	var patterns []Pattern
-	for _, text := range fields.Texts(key) {
+	for _, text := range options.Strings(key) {
 		pattern, ok := ParsePattern(text)
 		if !ok {
-			fields.Fault(key, "%q: want a pattern for file names, say *.json, or a regular expression, say regexp:^a[0-9]+$", text)
+			options.Errorf(key, "%q: want a pattern for file names, say *.json, or a regular expression, say regexp:^a[0-9]+$", text)
 		}
 		patterns = append(patterns, pattern)
 		for _, meant := range meantPatterns(text) {

@@ -15,7 +15,7 @@ import (
 )
 
 // delivered receives and acknowledges what is there, and returns the paths below the folder in their order.
-func delivered(t *testing.T, consumer *fs.Consumer, n int) []string {
+func delivered(t *testing.T, consumer adapter.Consumer, n int) []string {
 	t.Helper()
 	var got []string
 	for range n {
@@ -57,7 +57,7 @@ func TestFilter(t *testing.T) {
 			if got := delivered(t, consumer, len(test.want)); !slices.Equal(got, test.want) {
 				t.Errorf("got %q, want %q", got, test.want)
 			}
-			<-consumer.Rescanned()
+			<-consumer.(adapter.Rescanner).Rescanned()
 		})
 	}
 	for _, bad := range []string{"", "[", "{a", "regexp:("} {
@@ -133,7 +133,7 @@ func TestSubfolders(t *testing.T) {
 }
 
 // receiveLate has all the time of a bubble.
-func receiveLate(t *testing.T, consumer *fs.Consumer) *adapter.Delivery {
+func receiveLate(t *testing.T, consumer adapter.Consumer) *adapter.Delivery {
 	t.Helper()
 	d, err := consumer.Receive(t.Context())
 	must(t, err)
@@ -177,10 +177,10 @@ func TestClaimsKeepConsumersApart(t *testing.T) {
 		config := consumerConfig(dir)
 		config.Poll, config.OrphanAfter, config.Claims = time.Second, time.Minute, fs.NewClaims()
 		write(t, join(dir, "a"), "slow")
-		first := fs.NewConsumer(config)
+		first := newConsumer(t, config)
 		must(t, first.Open(t.Context()))
 		slow := receive(t, first)
-		second := fs.NewConsumer(config)
+		second := newConsumer(t, config)
 		must(t, second.Open(t.Context()))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
@@ -258,7 +258,7 @@ func TestTooLargeIsMovedAway(t *testing.T) {
 	if got := content(t, receive(t, consumer)); got != "small" {
 		t.Errorf("got %q", got)
 	}
-	<-consumer.Rescanned()
+	<-consumer.(adapter.Rescanner).Rescanned()
 	expectNames(t, join(dir, "large"), "a", "b")
 	write(t, join(dir, "in", "a"), "large again, other")
 	write(t, join(dir, "in", "d"), "next")

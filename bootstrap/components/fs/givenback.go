@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"strings"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // A master of version 0.1.0 gives its claimed files their names back when it loses its role, while the next master is at work already.
@@ -29,13 +29,13 @@ func (s *scan) inherit(entry string) {
 // begun or finished its message under that id.
 func (s *scan) keepsID(ctx context.Context, entry string, found info) (bool, error) {
 	id := found.messageID(s.path(entry))
-	if s.history.Undelivered(id) {
+	if s.host.InFlight(id) {
 		return true, nil
 	}
 	if _, inherited := s.inherited[entry]; !inherited {
 		return false, nil
 	}
-	finished, err := s.history.Finished(ctx, id)
+	finished, err := s.host.Finished(ctx, id)
 	if err != nil {
 		return false, fmt.Errorf("ask the mirror whether the previous master has finished it: %w", err)
 	}
@@ -53,5 +53,5 @@ func removeDone(path string, found info) error {
 
 // followsReleased reports whether the master before the one that opens a consumer with ctx may have had version 0.1.0.
 func followsReleased(ctx context.Context) bool {
-	return adapter.FormsIn(ctx)() == adapter.ReleasedForms
+	return component.HostFrom(ctx).Format() == component.FormatInitial
 }

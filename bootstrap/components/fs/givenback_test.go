@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 )
 
 // history knows one message in flight and one that is done. Its first answers about the latter are the failures.
@@ -43,9 +42,9 @@ func giveBack(t *testing.T, dir string) {
 }
 
 // succeed opens the consumer of the next master.
-func succeed(t *testing.T, dir string, forms adapter.Forms, known *history) *fs.Consumer {
+func succeed(t *testing.T, dir string, forms adapter.Forms, known *history) adapter.Consumer {
 	t.Helper()
-	consumer := fs.NewConsumer(consumerConfig(dir))
+	consumer := newConsumer(t, consumerConfig(dir))
 	must(t, consumer.Open(adapter.WithHistory(adapter.WithForms(t.Context(), func() adapter.Forms { return forms }), known)))
 	t.Cleanup(func() { must(t, consumer.Close(context.Background())) })
 	return consumer

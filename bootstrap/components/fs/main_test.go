@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -15,9 +16,12 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/internal/leaktest"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -138,15 +142,15 @@ func filter(t testing.TB, patterns ...string) (f fs.Filter) {
 	return f
 }
 
-func openConsumer(t testing.TB, config fs.ConsumerConfig) *fs.Consumer {
+func openConsumer(t testing.TB, config fs.ConsumerConfig) adapter.Consumer {
 	t.Helper()
-	consumer := fs.NewConsumer(config)
+	consumer := newConsumer(t, config)
 	must(t, consumer.Open(t.Context()))
 	t.Cleanup(func() { must(t, consumer.Close(context.Background())) })
 	return consumer
 }
 
-func receive(t testing.TB, consumer *fs.Consumer) *adapter.Delivery {
+func receive(t testing.TB, consumer adapter.Consumer) *adapter.Delivery {
 	t.Helper()
 	delivery, err := consumer.Receive(within(t))
 	must(t, err)
@@ -162,15 +166,48 @@ func content(t testing.TB, delivery *adapter.Delivery) string {
 	return string(bytes)
 }
 
-func producerConfig(dir string) fs.ProducerConfig {
-	return fs.ProducerConfig{
-		Path: "orders/files/work/out", Directory: dir, Idempotent: true, Logger: slog.New(slog.DiscardHandler),
-	}
+// producerSetup is the configuration of a producer with its option name, which the bridge evaluates.
+type producerSetup struct {
+	fs.ProducerConfig
+	Name string
 }
 
-func openProducer(t testing.TB, config fs.ProducerConfig) *fs.Producer {
+func producerConfig(dir string) producerSetup {
+	return producerSetup{ProducerConfig: fs.ProducerConfig{
+		Path: "orders/files/work/out", Directory: dir, Idempotent: true, Logger: slog.New(slog.DiscardHandler),
+	}}
+}
+
+var consumerType, producerType = fs.Components()[0], fs.Components()[1]
+
+func bridgeConsumer(t testing.TB, config fs.ConsumerConfig) *bridge.Instance {
 	t.Helper()
-	producer := fs.NewProducer(config)
+	return bridgetest.Build(t, bridgetest.Of(consumerType, fs.NewConsumer(config)), component.Env{Path: config.Path}, "directory: unused")
+}
+
+func newConsumer(t testing.TB, config fs.ConsumerConfig) adapter.Consumer {
+	t.Helper()
+	return bridgeConsumer(t, config).Consumer(nil)
+}
+
+func newProducer(t testing.TB, config producerSetup) adapter.Producer {
+	t.Helper()
+	config.Named = config.Name != ""
+	made := bridgetest.Of(producerType, fs.NewProducer(config.ProducerConfig))
+	return bridgetest.Build(t, made, component.Env{Path: config.Path}, "directory: unused", "name: "+strconv.Quote(config.Name)).Producer()
+}
+
+// parse reads options as they stand in an adapter file.
+func parse(t testing.TB, of component.Definition, text string) *component.Config {
+	t.Helper()
+	node, err := component.ParseYAML(text)
+	must(t, err)
+	return component.Parse(of.Spec.Options, node, "")
+}
+
+func openProducer(t testing.TB, config producerSetup) adapter.Producer {
+	t.Helper()
+	producer := newProducer(t, config)
 	must(t, producer.Open(t.Context()))
 	t.Cleanup(func() { must(t, producer.Close(context.Background())) })
 	return producer

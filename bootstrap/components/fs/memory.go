@@ -5,27 +5,30 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // withMemory waits until the memory budget has room for a file, and then lets take claim and read it. If it returns nil without having
 // called take, the next pass finds the file again.
-func (s *scan) withMemory(ctx context.Context, entry string, found info, take func() *adapter.Delivery) *adapter.Delivery {
+func (s *scan) withMemory(ctx context.Context, entry string, found info, take func() *component.Delivery) *component.Delivery {
 	began := time.Now()
-	memory, err := s.config.Memory.Reserve(ctx, found.size)
+	host := component.HostFrom(ctx)
+	memory, err := host.Reserve(ctx, found.size)
 	if err != nil {
 		return nil
 	}
-	defer memory.Release()
-	if memory != nil && time.Since(began) > time.Millisecond { // what was checked before the wait may have changed
-		if now, err := look(s.path(entry)); err != nil || now != found || adapter.StillLeads(ctx) != nil {
+	if time.Since(began) > time.Millisecond { // what was checked before the wait may have changed
+		if now, err := look(s.path(entry)); err != nil || now != found || host.Leads() != nil {
+			memory.Release()
 			return nil
 		}
 	}
 	delivery := take()
-	if delivery != nil {
-		delivery.Memory = memory.Move()
+	if delivery == nil {
+		memory.Release()
+		return nil
 	}
+	delivery.Reservation = memory
 	return delivery
 }
 

@@ -14,16 +14,18 @@ import (
 func TestFileIsNotClaimedUntilTheBudgetHasRoom(t *testing.T) {
 	dir := t.TempDir()
 	config := consumerConfig(dir)
-	config.Memory = budget.New(1000*budget.Overhead, slog.New(slog.DiscardHandler))
+	memory := budget.New(1000*budget.Overhead, slog.New(slog.DiscardHandler))
 	write(t, join(dir, "a"), strings.Repeat("a", 600))
 	write(t, join(dir, "b"), strings.Repeat("b", 600))
-	consumer := openConsumer(t, config)
+	consumer := bridgeConsumer(t, config).Consumer(memory)
+	must(t, consumer.Open(t.Context()))
+	defer func() { must(t, consumer.Close(t.Context())) }()
 	first := receive(t, consumer)
 
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
 		defer cancel()
-		for config.Memory.Usage().Waiting == 0 && ctx.Err() == nil {
+		for memory.Usage().Waiting == 0 && ctx.Err() == nil {
 			time.Sleep(time.Millisecond)
 		}
 	}()
@@ -34,7 +36,7 @@ func TestFileIsNotClaimedUntilTheBudgetHasRoom(t *testing.T) {
 	must(t, err)
 
 	first.Memory.Release()
-	if got, used := content(t, receive(t, consumer)), config.Memory.Usage().Used; got[0] != 'b' || used != 600 {
+	if got, used := content(t, receive(t, consumer)), memory.Usage().Used; got[0] != 'b' || used != 600 {
 		t.Errorf("delivered %.10q, and %d bytes are reserved", got, used)
 	}
 }

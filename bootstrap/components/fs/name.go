@@ -8,40 +8,30 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/redpanda-data/benthos/v4/public/service"
-
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/filename"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // maxName is the longest file name, in bytes, that common file systems take.
 const maxName = 255
 
-// meta returns a metadata value as text, "" if there is none.
-func meta(part *service.Message, key string) string {
-	value, _ := part.MetaGet(key)
-	return value
-}
-
-// name is what the file of part i is called. The same message always gives the same names; a batch of several
+// name is what the file of a part is called. The same message always gives the same names; a batch of several
 // parts has the part's number in them, as forms have it. (The batches of a message that was split have message ids of their own.)
-func (p *Producer) name(batch namedBatch, i int, forms adapter.Forms) (string, error) {
-	messages := batch.messages
-	id, suffix := meta(messages[i], adapter.MetaMessageID), ""
+func (p *Producer) name(part *component.Message, forms component.Format) (string, error) {
+	id, suffix := part.ID, ""
 	if p.config.Idempotent && id == "" {
 		return "", errors.New("the message has no id to name a file after")
 	}
-	if part, of := message.PlaceOf(messages, i); of > 1 && p.config.IfExists != ExistsAppend {
-		suffix = filename.PartSuffix(id, part+1, forms)
+	if part.Total > 1 && p.config.IfExists != ExistsAppend {
+		suffix = filename.PartSuffix(id, part.Index+1, forms)
 	}
 	var name string
-	if p.config.Name == nil {
-		name = defaultName(id, meta(messages[i], metaFileName), suffix)
+	if !p.config.Named {
+		name = defaultName(id, part.Meta(metaFileName), suffix)
 	} else {
-		base, err := batch.names.TryString(i)
+		base, err := part.Text("name")
 		if err != nil {
-			return "", fmt.Errorf("name: %w", err)
+			return "", err
 		}
 		name = insert(base, id, suffix)
 	}
@@ -49,20 +39,6 @@ func (p *Producer) name(batch namedBatch, i int, forms adapter.Forms) (string, e
 		return "", err
 	}
 	return name, nil
-}
-
-// namedBatch is a batch with the expression for its file names bound to it. Binding costs as much as the batch has parts.
-type namedBatch struct {
-	messages service.MessageBatch
-	// names is nil if the files get the default name.
-	names *service.MessageBatchInterpolationExecutor
-}
-
-func (p *Producer) withNames(messages service.MessageBatch) namedBatch {
-	if p.config.Name == nil {
-		return namedBatch{messages: messages}
-	}
-	return namedBatch{messages, messages.InterpolationExecutor(p.config.Name)}
 }
 
 // defaultName is the message id and, for a message that came from a file, that file's name, cut to what fits.

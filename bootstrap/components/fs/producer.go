@@ -12,9 +12,8 @@ import (
 	"path/filepath"
 	"sync"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Producer writes each part of a batch into a file of its own. A file appears under its name whole, or not at
@@ -34,7 +33,7 @@ type Producer struct {
 	whole string
 }
 
-var _ adapter.Producer = (*Producer)(nil)
+var _ component.Producer = (*Producer)(nil)
 
 // NewProducer touches nothing yet.
 func NewProducer(config ProducerConfig) *Producer {
@@ -67,21 +66,13 @@ func (p *Producer) Open(context.Context) error {
 }
 
 // Produce writes the parts in turn, and says which are missing: a name that is taken does not always tell whether the same part has it.
-func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
+func (p *Producer) Produce(ctx context.Context, parts []*component.Message) error {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	if p.fence == nil {
 		return wrap(p.config.Path, errNotOpen)
 	}
-	// Copies, because an expression in the name may write to what it reads.
-	messages, err := message.Lend(batch, message.WritesInside)
-	if err != nil {
-		return wrap(p.config.Path, err)
-	}
-	named := p.withNames(messages)
-	return adapter.InTurn(len(messages), func(i int) error {
-		return wrap(p.config.Path, p.producePart(ctx, named, i))
-	})
+	return component.InTurn(parts, func(part *component.Message) error { return wrap(p.config.Path, p.producePart(ctx, part)) })
 }
 
 // write is one file to be written.
@@ -90,20 +81,12 @@ type write struct {
 	content               []byte
 }
 
-func (p *Producer) producePart(ctx context.Context, batch namedBatch, i int) error {
-	messages := batch.messages
-	name, err := p.name(batch, i, adapter.FormsIn(ctx)())
+func (p *Producer) producePart(ctx context.Context, part *component.Message) error {
+	name, err := p.name(part, component.HostFrom(ctx).Format())
 	if err != nil {
-		return &adapter.ContentError{Err: err}
+		return component.Content(err)
 	}
-	content, err := messages[i].AsBytes()
-	if err != nil {
-		return &adapter.ContentError{Err: err}
-	}
-	w := write{
-		messageID: meta(messages[i], adapter.MetaMessageID), term: meta(messages[i], adapter.MetaTerm),
-		name: name, content: content,
-	}
+	w := write{messageID: part.ID, term: part.Term.String(), name: name, content: part.Content}
 	// A staging folder that is gone was taken away by a higher term, which the second attempt is told, or by hand, and is made again.
 	err = p.write(ctx, w)
 	if errors.Is(err, errUnstaged) {
@@ -189,8 +172,8 @@ func (p *Producer) publish(ctx context.Context, w write, temporary string) error
 	case errors.Is(err, fs.ErrExist) && p.config.IfExists == ExistsWait:
 		return errors.Join(remove(temporary), fmt.Errorf("%s already exists; waiting until it is collected", path))
 	case errors.Is(err, fs.ErrExist):
-		return errors.Join(remove(temporary), &adapter.ContentError{Err: fmt.Errorf("%s already exists, and its name does not show whether it is "+
-			"the same message: move it away and retry, put ${! meta(\"message-id\") } into name, or set if-exists", path)})
+		return errors.Join(remove(temporary), component.Content(fmt.Errorf("%s already exists, and its name does not show whether it is "+
+			"the same message: move it away and retry, put ${! meta(\"message-id\") } into name, or set if-exists", path)))
 	case err != nil:
 		return errors.Join(err, remove(temporary))
 	}
@@ -239,5 +222,9 @@ func (p *Producer) Close(context.Context) error {
 	return wrap(p.config.Path, journal.close())
 }
 
-// Idempotent is true if the name of a file follows from the message id and other metadata alone.
-func (p *Producer) Idempotent() bool { return p.config.Idempotent }
+// Restrict implements component.Restricter. A repeat is recognized only if the name of a file follows from the message id. An append is
+// not fenced at every instant.
+func (p *Producer) Restrict(declared component.Capabilities) component.Capabilities {
+	declared.RemovesDuplicates, declared.Fences = p.config.Idempotent, p.config.IfExists != ExistsAppend
+	return declared
+}

@@ -13,8 +13,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/redpanda-data/benthos/v4/public/service"
-
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 )
@@ -82,9 +80,7 @@ func TestProducersRaceForAName(t *testing.T) {
 func TestProducerGivesARepeatTheSameName(t *testing.T) {
 	dir := t.TempDir()
 	config := producerConfig(dir)
-	var err error
-	config.Name, err = service.NewInterpolatedString(`${! this.merge({"a": {"n": "y"}}).a.n.join("") }`)
-	must(t, err)
+	config.Name = `${! this.merge({"a": {"n": "y"}}).a.n.join("") }`
 	producer := openProducer(t, config)
 	batch := outgoing("id1", "7:a", `{"a":{"n":"x"}}`)
 	for range 2 {
@@ -117,12 +113,10 @@ func TestProducerSplitMessages(t *testing.T) {
 	expectNames(t, dir, "id!%2F1-a.txt", "id!%2F2-a.txt", "id#2!%2F1-a.txt", "id#2!%2F2-a.txt")
 }
 
-func named(t *testing.T, dir, name string, idempotent bool) *fs.Producer {
+func named(t *testing.T, dir, name string, idempotent bool) adapter.Producer {
 	t.Helper()
 	config := producerConfig(dir)
-	parsed, err := service.NewInterpolatedString(name)
-	must(t, err)
-	config.Name, config.Idempotent = parsed, idempotent
+	config.Name, config.Idempotent = name, idempotent
 	return openProducer(t, config)
 }
 
@@ -155,13 +149,12 @@ func TestProducerNames(t *testing.T) {
 func TestProducerSaysWhichPartsAreMissing(t *testing.T) {
 	dir := t.TempDir()
 	config := producerConfig(dir)
-	name, err := service.NewInterpolatedString(`${! content() }/order`)
-	must(t, err)
+	name := `${! content() }/order`
 	config.Name, config.Idempotent, config.Subfolders = name, false, true
 	producer := openProducer(t, config)
 	must(t, os.WriteFile(join(dir, "c"), nil, 0o600)) // where a folder is to be
 	batch := outgoing("id", "7:a", "a", "..", "b", "c", "d")
-	err = producer.Produce(t.Context(), batch)
+	err := producer.Produce(t.Context(), batch)
 	parts, named := errors.AsType[*adapter.PartErrors](err)
 	if !named || !slices.Equal(slices.Sorted(maps.Keys(parts.Failed)), []int{1, 3, 4}) || !adapter.IsContent(parts.Failed[1]) || adapter.IsContent(parts.Failed[3]) {
 		t.Fatal(err)
@@ -292,7 +285,7 @@ func TestFenceUnderRace(t *testing.T) {
 
 func TestProducerLifecycle(t *testing.T) {
 	dir := t.TempDir()
-	producer := fs.NewProducer(producerConfig(dir))
+	producer := newProducer(t, producerConfig(dir))
 	must(t, producer.Close(t.Context()))
 	if err := producer.Produce(t.Context(), outgoing("a", "1:a", "x")); err == nil {
 		t.Error("produce before open")
@@ -313,12 +306,12 @@ func TestProducerLifecycle(t *testing.T) {
 func TestProducerFolder(t *testing.T) {
 	dir := t.TempDir()
 	config := producerConfig(join(dir, "missing"))
-	if err := fs.NewProducer(config).Open(t.Context()); err == nil || !strings.Contains(err.Error(), "create: true") {
+	if err := newProducer(t, config).Open(t.Context()); err == nil || !strings.Contains(err.Error(), "create: true") {
 		t.Errorf("missing folder: %v", err)
 	}
 	config.Create = true
 	config.Journal = join(dir, "nowhere", "journal")
-	if err := fs.NewProducer(config).Open(t.Context()); err == nil || !strings.Contains(err.Error(), config.Journal) {
+	if err := newProducer(t, config).Open(t.Context()); err == nil || !strings.Contains(err.Error(), config.Journal) {
 		t.Errorf("missing folder of the journal: %v", err)
 	}
 	config.Journal = ""
@@ -340,8 +333,7 @@ func FuzzProducerNames(f *testing.F) {
 	dir := f.TempDir()
 	out := join(dir, "out")
 	must(f, os.Mkdir(out, 0o755))
-	name, err := service.NewInterpolatedString(`${! meta("fs_name") }`)
-	must(f, err)
+	name := `${! meta("fs_name") }`
 	usual := openProducer(f, producerConfig(out))
 	config := producerConfig(out)
 	config.Name, config.Idempotent = name, false

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // The pauses before a file whose message failed is delivered again: each twice the one before.
@@ -59,8 +59,7 @@ type scan struct {
 	// wake interrupts the wait for the next pass.
 	wake chan struct{}
 	// forms and history are those of the context of Consumer.Open; for afterReleased see followsReleased.
-	forms         func() adapter.Forms
-	history       adapter.History
+	host          component.Host
 	afterReleased bool
 
 	// listing guards walk against Close, which may come while next is still returning.
@@ -106,7 +105,7 @@ func (s *scan) path(entry string) string { return filepath.Join(s.config.Directo
 
 // next waits for a file that can be delivered. A pass is worked through before the next begins, which happens at once while there is
 // work, else after the poll interval.
-func (s *scan) next(ctx context.Context) (*adapter.Delivery, error) {
+func (s *scan) next(ctx context.Context) (*component.Delivery, error) {
 	for {
 		for len(s.queue) > 0 || s.walk != nil {
 			if err := ctx.Err(); err != nil {
@@ -117,7 +116,7 @@ func (s *scan) next(ctx context.Context) (*adapter.Delivery, error) {
 				continue
 			}
 			// This process may have stood still since the engine asked. The next master would wait OrphanAfter for a file that is claimed now.
-			if err := adapter.StillLeads(ctx); err != nil {
+			if err := component.HostFrom(ctx).Leads(); err != nil {
 				return nil, err
 			}
 			entry := s.queue[0]

@@ -14,11 +14,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/redpanda-data/benthos/v4/public/service"
-
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // metaFileName is the name of the file that a message came from; the producer uses it too.
@@ -31,7 +28,7 @@ const metaCharset = "charset"
 var errChanged = errors.New("changed while it was read")
 
 // offer claims a file, or takes one that is claimed, and returns it as a delivery, or nil if it cannot be delivered now.
-func (s *scan) offer(ctx context.Context, entry string) *adapter.Delivery {
+func (s *scan) offer(ctx context.Context, entry string) *component.Delivery {
 	known, claimed := s.known(entry), isClaimed(entry)
 	if known.state == inFlight || known.state == paused && time.Now().Before(known.until) {
 		return nil
@@ -73,14 +70,14 @@ func (s *scan) offer(ctx context.Context, entry string) *adapter.Delivery {
 			s.pauseLocked(f)
 		})
 	case claimed:
-		return s.withMemory(ctx, entry, found, func() *adapter.Delivery { return s.deliver(entry, found, false) })
+		return s.withMemory(ctx, entry, found, func() *component.Delivery { return s.deliver(entry, found, false) })
 	default:
-		return s.withMemory(ctx, entry, found, func() *adapter.Delivery { return s.claimAndDeliver(ctx, entry, found) })
+		return s.withMemory(ctx, entry, found, func() *component.Delivery { return s.claimAndDeliver(ctx, entry, found) })
 	}
 	return nil
 }
 
-func (s *scan) claimAndDeliver(ctx context.Context, entry string, found info) *adapter.Delivery {
+func (s *scan) claimAndDeliver(ctx context.Context, entry string, found info) *component.Delivery {
 	claim, ok := s.claim(ctx, entry, found)
 	if !ok {
 		return nil
@@ -161,9 +158,9 @@ func (s *scan) claim(ctx context.Context, entry string, found info) (claim strin
 		return "", false
 	}
 	name := originalName(entry)
-	claim, marked := entry+claimSuffix, claimedName(name, randomName()[:12], &s.config.Filter, s.forms())
+	claim, marked := entry+claimSuffix, claimedName(name, randomName()[:12], &s.config.Filter, s.host.Format())
 	err = renameNew(s.path(entry), s.path(claim))
-	if err == nil && adapter.StillLeads(ctx) != nil {
+	if err == nil && component.HostFrom(ctx).Leads() != nil {
 		return "", false // The next master may work on the file by now. With another time or name it would be a second message.
 	}
 	if err == nil && marked != claim && !keepsID && !distinguish(s.path(claim), found) {
@@ -194,7 +191,7 @@ func (s *scan) claim(ctx context.Context, entry string, found info) (claim strin
 }
 
 // deliver reads a claimed file. fresh: it has just been claimed, so nobody knows of its message yet.
-func (s *scan) deliver(entry string, found info, fresh bool) *adapter.Delivery {
+func (s *scan) deliver(entry string, found info, fresh bool) *component.Delivery {
 	content, err := s.read(entry, found)
 	switch {
 	case err == nil:
@@ -242,26 +239,26 @@ func (s *scan) read(entry string, found info) ([]byte, error) {
 	return content, nil
 }
 
-func (s *scan) delivery(entry string, found info, content []byte) *adapter.Delivery {
+func (s *scan) delivery(entry string, found info, content []byte) *component.Delivery {
 	name := originalName(entry)
 	path := s.path(name)
 	content, was := s.decode(path, content)
-	part := service.NewMessage(content)
+	part := component.NewMessage(content)
 	if was != "" {
-		part.MetaSetMut(metaCharset, was)
+		part.Metadata[metaCharset] = was
 	}
-	part.MetaSetMut(metaFileName, filepath.Base(name))
-	part.MetaSetMut("fs_path", path)
-	part.MetaSetMut("fs_dir", filepath.Dir(path))
-	part.MetaSetMut("fs_rel_path", filepath.ToSlash(name))
-	part.MetaSetMut("fs_rel_dir", filepath.ToSlash(filepath.Dir(name)))
-	part.MetaSetMut("fs_mode", fmt.Sprintf("%04o", found.mode.Perm()))
-	part.MetaSetMut("fs_size", strconv.FormatInt(found.size, 10))
-	part.MetaSetMut("fs_mod_time", time.Unix(0, found.modified).UTC().Format(time.RFC3339Nano))
+	part.Metadata[metaFileName] = filepath.Base(name)
+	part.Metadata["fs_path"] = path
+	part.Metadata["fs_dir"] = filepath.Dir(path)
+	part.Metadata["fs_rel_path"] = filepath.ToSlash(name)
+	part.Metadata["fs_rel_dir"] = filepath.ToSlash(filepath.Dir(name))
+	part.Metadata["fs_mode"] = fmt.Sprintf("%04o", found.mode.Perm())
+	part.Metadata["fs_size"] = strconv.FormatInt(found.size, 10)
+	part.Metadata["fs_mod_time"] = time.Unix(0, found.modified).UTC().Format(time.RFC3339Nano)
 	var once sync.Once
-	return &adapter.Delivery{
-		MessageID: found.messageID(strings.TrimSuffix(s.path(entry), claimSuffix)),
-		Batch:     message.NewBatch(service.MessageBatch{part}),
+	return &component.Delivery{
+		ID:    found.messageID(strings.TrimSuffix(s.path(entry), claimSuffix)),
+		Parts: []*component.Message{part},
 		Settle: func(_ context.Context, failure error) (err error) {
 			once.Do(func() { err = s.settle(entry, found, failure) })
 			return wrap(s.config.Path, err)

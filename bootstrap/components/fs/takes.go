@@ -5,37 +5,48 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redpanda-data/benthos/v4/public/service"
-
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Takes says whether the consumer may take what the producer writes. It is tried with the message of a file that the consumer takes; what
-// that does not tell counts as yes.
-func (c ConsumerConfig) Takes(p ProducerConfig) bool {
-	if p.Directory != c.Directory && (!c.Recursive || !within(c.Directory, p.Directory)) {
+var (
+	_ component.Source      = (*Consumer)(nil)
+	_ component.Destination = (*Producer)(nil)
+)
+
+// Sample returns the message of a file that the filter lets through.
+func (c *Consumer) Sample() *component.Message {
+	given := c.config.Filter.example()
+	if given == "" {
+		return nil
+	}
+	return &component.Message{Metadata: map[string]any{
+		metaFileName: filepath.Base(given), "fs_rel_path": given, "fs_rel_dir": filepath.ToSlash(filepath.Dir(given)),
+	}}
+}
+
+// Target returns the folder, and the name that a part gets there.
+func (p *Producer) Target(part *component.Message) (place, name string) {
+	if part != nil {
+		name, _ = p.name(part, component.FormatNewest) // it may need metadata that services set
+	}
+	return p.config.Directory, name
+}
+
+// Reads reports whether the consumer may take the file with this name in a folder.
+func (c *Consumer) Reads(dir, name string) bool {
+	config := &c.config
+	if dir != config.Directory && (!config.Recursive || !within(config.Directory, dir)) {
 		return false
 	}
-	given := c.Filter.example()
-	if given == "" {
+	if name == "" {
 		return true
 	}
-	part := service.NewMessage(nil)
-	part.MetaSetMut(adapter.MetaMessageID, "0")
-	part.MetaSetMut(metaFileName, filepath.Base(given))
-	part.MetaSetMut("fs_rel_path", given)
-	part.MetaSetMut("fs_rel_dir", filepath.ToSlash(filepath.Dir(given)))
-	producer := &Producer{config: p}
-	name, err := producer.name(producer.withNames(service.MessageBatch{part}), 0, adapter.NewestForms)
-	if err != nil {
-		return true // it wants metadata that others set
-	}
-	written, err := filepath.Rel(c.Directory, filepath.Join(p.Directory, name))
-	if err != nil || !c.Recursive && written != filepath.Base(written) {
+	written, err := filepath.Rel(config.Directory, filepath.Join(dir, name))
+	if err != nil || !config.Recursive && written != filepath.Base(written) {
 		return false
 	}
 	hidden := strings.Contains("/"+filepath.ToSlash(written), "/.")
-	return !hidden && c.Filter.matches(written)
+	return !hidden && config.Filter.matches(written)
 }
 
 var wildcards = strings.NewReplacer("**", "x", "*", "x", "?", "x")

@@ -1,7 +1,6 @@
 package fs_test
 
 import (
-	"errors"
 	"os"
 	"slices"
 	"strings"
@@ -9,20 +8,16 @@ import (
 	"testing/synctest"
 	"time"
 
-	"gopkg.in/yaml.v3"
-
-	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // readConsumer reads a consumer's options as they stand in an adapter file.
 func readConsumer(t *testing.T, dir, text string) (fs.ConsumerConfig, error) {
 	t.Helper()
-	var node yaml.Node
-	must(t, yaml.Unmarshal([]byte(text), &node))
-	fields := document.NewFields(document.Source{File: "f.yaml"}, "consumer fs", node.Content[0])
-	config := fs.ReadConsumerConfig(fields, dir)
-	return config, errors.Join(fields.Faults()...)
+	options := parse(t, consumerType, text)
+	config := fs.ReadConsumerConfig(options, component.Env{Dir: dir})
+	return config, options.Err()
 }
 
 // Filters take what people plainly mean, and what they say besides.

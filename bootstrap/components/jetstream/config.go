@@ -1,18 +1,13 @@
 package jetstream
 
 import (
-	"log/slog"
 	"path"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
-	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/document"
-	"github.com/understudy-ha/understudy/bootstrap/components/guard"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // StreamConfig says which stream a component works with.
@@ -64,9 +59,8 @@ type ConsumerConfig struct {
 type ProducerConfig struct {
 	Connection ConnectionConfig
 	Stream     StreamConfig
-	// Subject is where each message goes. Static is its text, if that has no interpolation in it.
-	Subject *service.InterpolatedString
-	Static  string
+	// Static is the subject of all messages, or "" if it depends on the message.
+	Static string
 	// DuplicateWindow is for how long the stream has to recognise a repeat. 0: it need not, and the producer is
 	// not idempotent.
 	DuplicateWindow time.Duration
@@ -78,114 +72,78 @@ type ProducerConfig struct {
 	Metadata []string
 }
 
-// The defaults. defaultAckWait bounds for how long messages of a node that has died are nobody's: the server delivers
-// them again when it has passed, the engine waits 30 s for that.
-const (
-	defaultAckWait         = 5 * time.Second
-	defaultPrefetch        = 16
-	defaultNakDelay        = time.Second
-	defaultMaxNakDelay     = time.Minute
-	defaultDuplicateWindow = 2 * time.Minute
-	defaultTimeout         = 10 * time.Second
-	defaultConnectTimeout  = 5 * time.Second
-)
-
-// Place is a component's place in the adapter, and what it has of the process.
-type Place struct {
-	// Path is adapter/channel/workflow/id; Dir is where relative paths begin.
-	Path, Dir string
-	Logger    *slog.Logger
-}
-
-// ReadConsumerConfig reads the options; no server is asked. What is wrong stays in fields.
-func ReadConsumerConfig(fields *document.Fields, place Place) ConsumerConfig {
+func readConsumerConfig(options *component.Config, env component.Env) ConsumerConfig {
 	config := ConsumerConfig{
-		Connection:    readConnection(fields, place),
-		Stream:        readStream(fields),
-		Durable:       readName(fields, "durable", "orders"),
-		Subjects:      readSubjects(fields, "subject"),
-		Create:        fields.Bool("create-consumer", true),
-		AckWait:       fields.Duration("ack-wait", defaultAckWait, 100*time.Millisecond),
-		MaxAckPending: readNumber(fields, "max-ack-pending", 0, 1),
-		Prefetch:      readNumber(fields, "prefetch", defaultPrefetch, 1),
-		NakDelay:      fields.Duration("nak-delay", defaultNakDelay, 0),
-		MaxNakDelay:   fields.Duration("max-nak-delay", defaultMaxNakDelay, 0),
-		IDFrom:        IDFrom(fields.Choice("message-id", string(IDFromSequence), string(IDFromSequence), string(IDFromHeader))),
+		Connection:    readConnection(options, env),
+		Stream:        readStream(options),
+		Durable:       readName(options, "durable"),
+		Subjects:      readSubjects(options, "subject"),
+		Create:        options.Bool("create-consumer"),
+		AckWait:       options.Duration("ack-wait"),
+		MaxAckPending: options.Int("max-ack-pending"),
+		Prefetch:      options.Int("prefetch"),
+		NakDelay:      options.Duration("nak-delay"),
+		MaxNakDelay:   options.Duration("max-nak-delay"),
+		IDFrom:        IDFrom(options.String("message-id")),
 	}
-	if fields.Choice("deliver", "all", "all", "new") == "new" {
+	if options.String("deliver") == "new" {
 		config.Deliver = jetstream.DeliverNewPolicy
 	}
 	if config.MaxNakDelay < config.NakDelay {
-		fields.Fault("max-nak-delay", "%s is less than nak-delay, %s", config.MaxNakDelay, config.NakDelay)
+		options.Errorf("max-nak-delay", "%s is less than nak-delay, %s", config.MaxNakDelay, config.NakDelay)
 	}
 	return config
 }
 
-// ReadProducerConfig reads the options; no server is asked. What is wrong stays in fields.
-func ReadProducerConfig(fields *document.Fields, place Place) ProducerConfig {
+func readProducerConfig(options *component.Config, env component.Env) ProducerConfig {
 	config := ProducerConfig{
-		Connection:      readConnection(fields, place),
-		Stream:          readStream(fields),
-		DuplicateWindow: fields.Duration("duplicate-window", defaultDuplicateWindow, 0),
-		Timeout:         fields.Duration("timeout", defaultTimeout, 100*time.Millisecond),
-		Metadata:        readMetadata(fields),
-		Fence:           fields.Text("fence", ""),
+		Connection:      readConnection(options, env),
+		Stream:          readStream(options),
+		DuplicateWindow: options.Duration("duplicate-window"),
+		Timeout:         options.Duration("timeout"),
+		Metadata:        readMetadata(options),
+		Fence:           options.String("fence"),
 	}
 	if config.Fence != "" {
-		checkSubject(fields, "fence", config.Fence, false)
+		checkSubject(options, "fence", config.Fence, false)
 	}
-	text := fields.Required("subject", "orders.done")
-	if text == "" {
-		return config
-	}
-	parsed, err := service.NewInterpolatedString(text)
-	if err == nil {
-		if _, static := parsed.Static(); !static {
-			parsed, err = service.NewInterpolatedString(guard.CheckedText(text))
-		}
-	}
-	if err != nil {
-		fields.Fault("subject", "%q: %v", text, err)
-		return config
-	}
-	config.Subject = parsed
-	if static, ok := parsed.Static(); ok {
-		config.Static = static
-		checkSubject(fields, "subject", static, false)
+	if text := options.String("subject"); text != "" && !strings.Contains(text, "${!") && !strings.Contains(text, "${{!") {
+		config.Static = text
+		checkSubject(options, "subject", text, false)
 	}
 	if config.Fence != "" && config.Static == config.Fence {
-		fields.Fault("fence", "%s is where the messages go; want a subject of its own", config.Fence)
+		options.Errorf("fence", "%s is where the messages go; want a subject of its own", config.Fence)
 	}
 	return config
 }
 
-func readStream(fields *document.Fields) StreamConfig {
+func readStream(options *component.Config) StreamConfig {
 	config := StreamConfig{
-		Name:     readName(fields, "stream", "ORDERS"),
-		Create:   fields.Bool("create-stream", false),
-		Subjects: readSubjects(fields, "stream-subjects"),
-		Replicas: readNumber(fields, "stream-replicas", 0, 1),
+		Name:     readName(options, "stream"),
+		Create:   options.Bool("create-stream"),
+		Subjects: readSubjects(options, "stream-subjects"),
+		Replicas: options.Int("stream-replicas"),
 	}
-	if fields.Choice("stream-storage", "file", "file", "memory") == "memory" {
+	if options.String("stream-storage") == "memory" {
 		config.Storage = jetstream.MemoryStorage
 	}
-	switch fields.Choice("stream-retention", "limits", "limits", "workqueue", "interest") {
+	switch options.String("stream-retention") {
 	case "workqueue":
 		config.Retention = jetstream.WorkQueuePolicy
 	case "interest":
 		config.Retention = jetstream.InterestPolicy
 	}
 	if config.Create && len(config.Subjects) == 0 {
-		fields.Fault("create-stream", "a stream that is to be created wants subjects, say stream-subjects: [\"orders.>\"]")
+		options.Errorf("create-stream", "a stream that is to be created wants subjects, say stream-subjects: [\"orders.>\"]")
 	}
 	return config
 }
 
 // readName reads a name that NATS takes for a stream or a consumer.
-func readName(fields *document.Fields, key, example string) string {
-	name := fields.Required(key, example)
+func readName(options *component.Config, key string) string {
+	name := options.String(key)
 	if strings.ContainsAny(name, ".*>/\\") || strings.ContainsFunc(name, unprintable) {
-		fields.Fault(key, "%q: a name in NATS has no spaces and none of . * > / \\ in it", name)
+		options.Errorf(key, "%q: a name in NATS has no spaces and none of . * > / \\ in it", name)
 	}
 	return name
 }
@@ -193,17 +151,17 @@ func readName(fields *document.Fields, key, example string) string {
 func unprintable(r rune) bool { return r <= ' ' || r == 0x7f }
 
 // readSubjects reads a list of subjects, wildcards allowed.
-func readSubjects(fields *document.Fields, key string) []string {
-	subjects := fields.Texts(key)
+func readSubjects(options *component.Config, key string) []string {
+	subjects := options.Strings(key)
 	for _, subject := range subjects {
-		checkSubject(fields, key, subject, true)
+		checkSubject(options, key, subject, true)
 	}
 	return subjects
 }
 
-func checkSubject(fields *document.Fields, key, subject string, wildcards bool) {
+func checkSubject(options *component.Config, key, subject string, wildcards bool) {
 	if fault := subjectFault(subject, wildcards); fault != "" {
-		fields.Fault(key, "%q: %s", subject, fault)
+		options.Errorf(key, "%q: %s", subject, fault)
 	}
 }
 
@@ -225,38 +183,16 @@ func subjectFault(subject string, wildcards bool) string {
 	return ""
 }
 
-// readNumber reads a whole number that is at least least; fallback is returned when there is none.
-func readNumber(fields *document.Fields, key string, fallback, least int) int {
-	text := fields.Text(key, "")
-	if text == "" {
-		return fallback
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < least || n > 1<<20 {
-		fields.Fault(key, "%q: want a whole number, %d or more", text, least)
-		return fallback
-	}
-	return n
-}
-
 // readMetadata reads patterns of metadata names, all by default.
-func readMetadata(fields *document.Fields) []string {
-	patterns := fields.Texts("metadata")
+func readMetadata(options *component.Config) []string {
+	patterns := options.Strings("metadata")
 	if patterns == nil {
 		return []string{"*"}
 	}
 	for _, pattern := range patterns {
 		if _, err := path.Match(pattern, ""); err != nil {
-			fields.Fault("metadata", "%q: want a pattern, say fs_*: %v", pattern, err)
+			options.Errorf("metadata", "%q: want a pattern, say fs_*: %v", pattern, err)
 		}
 	}
 	return patterns
-}
-
-// inDir makes a path absolute; "" stays.
-func inDir(dir, file string) string {
-	if file == "" || filepath.IsAbs(file) {
-		return file
-	}
-	return filepath.Join(dir, file)
 }

@@ -1,15 +1,12 @@
 package jetstream_test
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"gopkg.in/yaml.v3"
-
-	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/jetstream"
 )
 
@@ -25,7 +22,7 @@ func TestFaults(t *testing.T) {
 		options []string
 		want    []string
 	}{
-		"nothing":        {[]string{"{}"}, []string{"url: is missing", "stream is missing", "durable is missing"}},
+		"nothing":        {[]string{"{}"}, []string{"url is missing", "stream is missing", "durable is missing"}},
 		"scheme":         {[]string{"url: http://user:secret@h:1", "stream: S", "durable: d"}, []string{"url", "http://user:***@h:1", "nats://"}},
 		"no host":        {[]string{"url: 'nats://:4222'", "stream: S", "durable: d"}, []string{"no host"}},
 		"unreadable":     {[]string{"url: 'nats://u:p%zz@h'", "stream: S", "durable: d"}, []string{"url", "cannot be read"}},
@@ -50,16 +47,15 @@ func TestFaults(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var log logBuffer
-			f := fields(t, test.options...)
-			jetstream.ReadConsumerConfig(f, place(&log))
-			hold(t, f, test.want)
+			_, err := bridgetest.Try(consumerType, place(&log), test.options...)
+			hold(t, err, test.want)
 		})
 	}
 	for name, test := range map[string]struct {
 		options []string
 		want    []string
 	}{
-		"nothing":       {[]string{"{}"}, []string{"url: is missing", "stream is missing", "subject is missing"}},
+		"nothing":       {[]string{"{}"}, []string{"url is missing", "stream is missing", "subject is missing"}},
 		"wildcard":      {[]string{"url: nats://h", "stream: S", "subject: 'a.>'"}, []string{"without wildcards"}},
 		"interpolation": {[]string{"url: nats://h", "stream: S", "subject: 'a.${! meta( }'"}, []string{"subject"}},
 		"fence":         {[]string{"url: nats://h", "stream: S", "subject: a.b", "fence: a.b"}, []string{"a subject of its own"}},
@@ -70,17 +66,16 @@ func TestFaults(t *testing.T) {
 	} {
 		t.Run("producer "+name, func(t *testing.T) {
 			var log logBuffer
-			f := fields(t, test.options...)
-			jetstream.ReadProducerConfig(f, place(&log))
-			hold(t, f, test.want)
+			_, err := bridgetest.Try(producerType, place(&log), test.options...)
+			hold(t, err, test.want)
 		})
 	}
 }
 
-func hold(t *testing.T, f *document.Fields, want []string) {
+func hold(t *testing.T, err error, want []string) {
 	t.Helper()
 	text := ""
-	if err := errors.Join(f.Faults()...); err != nil {
+	if err != nil {
 		text = err.Error()
 	}
 	for _, part := range want {
@@ -98,21 +93,11 @@ func FuzzConfig(f *testing.F) {
 	f.Add("{url: nats://h, stream: S, durable: d, subject: a}")
 	f.Add("{url: ['nats://h,tls://i', 1], stream: [], prefetch: 9999999999999999999, subject: '${! content() }', metadata: {}}")
 	f.Add("{url: 'nats://u:p@[::1]:4222', subject: [a, {}], ack-wait: 1ns}")
-	f.Fuzz(func(_ *testing.T, text string) {
-		var node yaml.Node
-		if yaml.Unmarshal([]byte(text), &node) != nil {
-			return
-		}
-		source := document.Source{File: "adapter.yaml", Lookup: func(string) (string, bool) { return "", false }}
-		resolved, _ := source.Resolve(&node)
-		var log logBuffer
-		consumer, producer := document.NewFields(source, "c", resolved), document.NewFields(source, "p", resolved)
-		fetched, published := jetstream.ReadConsumerConfig(consumer, place(&log)), jetstream.ReadProducerConfig(producer, place(&log))
-		if len(consumer.Faults()) == 0 {
-			jetstream.NewConsumer(fetched)
-		}
-		if len(producer.Faults()) == 0 && published.Subject == nil {
-			panic("a producer without a subject")
+	f.Fuzz(func(t *testing.T, text string) {
+		for _, definition := range jetstream.Components() {
+			if made, err := bridgetest.Try(definition, place(new(logBuffer)), text); (made == nil) == (err == nil) {
+				t.Errorf("component %v, error %v", made, err)
+			}
 		}
 	})
 }

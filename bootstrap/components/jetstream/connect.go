@@ -1,6 +1,7 @@
 package jetstream
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -15,10 +16,10 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/internal/certs"
 	"github.com/understudy-ha/understudy/internal/natscreds"
 	"github.com/understudy-ha/understudy/internal/redact"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // ConnectionConfig is how to reach the servers.
@@ -44,32 +45,32 @@ type ConnectionConfig struct {
 	Logger  *slog.Logger
 }
 
-func readConnection(fields *document.Fields, place Place) ConnectionConfig {
+func readConnection(options *component.Config, env component.Env) ConnectionConfig {
 	config := ConnectionConfig{
-		Path: place.Path, Logger: place.Logger,
-		URLs:            readURLs(fields),
-		Name:            fields.Text("name", "understudy "+place.Path),
-		CredentialsFile: inDir(place.Dir, fields.Text("credentials-file", "")),
-		NKeyFile:        inDir(place.Dir, fields.Text("nkey-file", "")),
-		Token:           fields.Text("token", ""),
-		User:            fields.Text("user", ""),
-		Password:        fields.Text("password", ""),
-		CAFile:          inDir(place.Dir, fields.Text("ca-file", "")),
-		CertFile:        inDir(place.Dir, fields.Text("cert-file", "")),
-		KeyFile:         inDir(place.Dir, fields.Text("key-file", "")),
-		Domain:          fields.Text("domain", ""),
-		InboxPrefix:     fields.Text("inbox-prefix", ""),
-		Timeout:         fields.Duration("connect-timeout", defaultConnectTimeout, 100*time.Millisecond),
+		Path: env.Path, Logger: env.Logger,
+		URLs:            readURLs(options),
+		Name:            cmp.Or(options.String("name"), "understudy "+env.Path),
+		CredentialsFile: options.Path("credentials-file"),
+		NKeyFile:        options.Path("nkey-file"),
+		Token:           options.String("token"),
+		User:            options.String("user"),
+		Password:        options.String("password"),
+		CAFile:          options.Path("ca-file"),
+		CertFile:        options.Path("cert-file"),
+		KeyFile:         options.Path("key-file"),
+		Domain:          options.String("domain"),
+		InboxPrefix:     options.String("inbox-prefix"),
+		Timeout:         options.Duration("connect-timeout"),
 	}
-	mode := fields.Choice("tls", "auto", "auto", "required", "first")
+	mode := options.String("tls")
 	config.TLS, config.TLSFirst = mode != "auto", mode == "first"
-	checkConnection(fields, config)
+	checkConnection(options, config)
 	return config
 }
 
 // checkConnection looks at everything that can be known without a server, so that a standby with a missing file
 // says so before it is needed.
-func checkConnection(fields *document.Fields, config ConnectionConfig) {
+func checkConnection(options *component.Config, config ConnectionConfig) {
 	ways := 0
 	for _, way := range []string{config.CredentialsFile, config.NKeyFile, config.Token, config.User} {
 		if way != "" {
@@ -77,57 +78,54 @@ func checkConnection(fields *document.Fields, config ConnectionConfig) {
 		}
 	}
 	if ways > 1 {
-		fields.Fault("url", "want one of credentials-file, nkey-file, token, and user with password, not %d of them", ways)
+		options.Errorf("url", "want one of credentials-file, nkey-file, token, and user with password, not %d of them", ways)
 	}
 	if config.Password != "" && config.User == "" {
-		fields.Fault("password", "wants a user beside it")
+		options.Errorf("password", "wants a user beside it")
 	}
 	if config.InboxPrefix != "" {
-		checkSubject(fields, "inbox-prefix", config.InboxPrefix, false)
+		checkSubject(options, "inbox-prefix", config.InboxPrefix, false)
 	}
 	if strings.ContainsAny(config.Domain, ".*>") || strings.ContainsFunc(config.Domain, unprintable) {
-		fields.Fault("domain", "%q: a domain has no spaces and none of . * > in it", config.Domain)
+		options.Errorf("domain", "%q: a domain has no spaces and none of . * > in it", config.Domain)
 	}
 	if config.CredentialsFile != "" {
 		if err := natscreds.Check(config.CredentialsFile); err != nil {
-			fields.Fault("credentials-file", "%v", err)
+			options.Errorf("credentials-file", "%v", err)
 		}
 	}
 	if config.NKeyFile != "" {
 		if _, err := nats.NkeyOptionFromSeed(config.NKeyFile); err != nil {
-			fields.Fault("nkey-file", "%s: want a file with an nkey seed: %v", config.NKeyFile, err)
+			options.Errorf("nkey-file", "%s: want a file with an nkey seed: %v", config.NKeyFile, err)
 		}
 	}
 	if config.CAFile != "" {
 		if _, err := certs.LoadPool(config.CAFile); err != nil {
-			fields.Fault("ca-file", "%v", err)
+			options.Errorf("ca-file", "%v", err)
 		}
 	}
 	switch {
 	case (config.CertFile == "") != (config.KeyFile == ""):
-		fields.Fault("cert-file", "cert-file and key-file belong together")
+		options.Errorf("cert-file", "cert-file and key-file belong together")
 	case config.CertFile != "":
 		if _, err := tls.LoadX509KeyPair(config.CertFile, config.KeyFile); err != nil {
-			fields.Fault("cert-file", "%v", err)
+			options.Errorf("cert-file", "%v", err)
 		}
 	}
 }
 
 // readURLs reads one or several URLs; one text may have several with commas, as the client takes them.
-func readURLs(fields *document.Fields) []string {
+func readURLs(options *component.Config) []string {
 	var urls []string
-	for _, text := range fields.Texts("url") {
+	for _, text := range options.Strings("url") {
 		for one := range strings.SplitSeq(text, ",") {
 			one = strings.TrimSpace(one)
 			if fault := urlFault(one); fault != "" {
-				fields.Fault("url", "%s", fault)
+				options.Errorf("url", "%s", fault)
 				continue
 			}
 			urls = append(urls, one)
 		}
-	}
-	if urls == nil && len(fields.Texts("url")) == 0 {
-		fields.Fault("url", "is missing; say url: nats://127.0.0.1:4222")
 	}
 	return urls
 }

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Consumer is a durable pull consumer of a stream. It is safe for concurrent use.
@@ -17,13 +17,13 @@ type Consumer struct {
 	open *puller // guarded by mu; nil when not open
 }
 
-var _ adapter.Consumer = (*Consumer)(nil)
+var _ component.Consumer = (*Consumer)(nil)
 
-// NewConsumer connects to nothing yet.
-func NewConsumer(config ConsumerConfig) *Consumer {
+func newConsumer(options *component.Config, env component.Env) (*Consumer, error) {
+	config := readConsumerConfig(options, env)
 	config.Connection.Logger = config.Connection.Logger.With("component", config.Connection.Path, "stream", config.Stream.Name,
 		"durable", config.Durable)
-	return &Consumer{config: config}
+	return &Consumer{config: config}, nil
 }
 
 // Open connects and begins to fetch. It fails if the servers say that it cannot work; if there are none to be reached,
@@ -54,7 +54,7 @@ func (c *Consumer) Open(ctx context.Context) error {
 }
 
 // Receive waits for the next message. An error says that there is none to be had just now, and why.
-func (c *Consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
+func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 	c.mu.Lock()
 	p := c.open
 	c.mu.Unlock()
@@ -85,12 +85,9 @@ func (c *Consumer) Close(ctx context.Context) error {
 	return nil
 }
 
-// Redelivers is true: the server keeps what is not acknowledged, and its place in the stream is its id.
-func (c *Consumer) Redelivers() bool { return true }
-
 // wrap says where an error comes from.
 func (p *puller) wrap(doing string, err error) error {
-	if errors.Is(err, adapter.ErrEndOfInput) {
+	if errors.Is(err, component.ErrEndOfInput) {
 		return err
 	}
 	return p.conn.wrap(fmt.Sprintf("%s from stream %s, durable %s", doing, p.config.Stream.Name, p.config.Durable), err)

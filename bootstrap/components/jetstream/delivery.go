@@ -9,31 +9,29 @@ import (
 	"unicode/utf8"
 
 	"github.com/nats-io/nats.go/jetstream"
-	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // delivery hands a message over. From here on the engine bounds how many there are.
-func (p *puller) delivery(h *unsettled) *adapter.Delivery {
+func (p *puller) delivery(h *unsettled) *component.Delivery {
 	p.free(1)
-	part := service.NewMessage(h.msg.Data())
+	part := component.NewMessage(h.msg.Data())
 	setMetadata(part, h.msg.Headers())
-	part.MetaSetMut("jetstream_subject", h.msg.Subject())
+	part.Metadata["jetstream_subject"] = h.msg.Subject()
 	id := ""
 	// A message of JetStream has these, or it would not have come here.
 	if meta, err := h.msg.Metadata(); err == nil {
 		id = p.messageID(meta, h.msg.Headers().Get(jetstream.MsgIDHeader))
-		part.MetaSetMut("jetstream_stream", meta.Stream)
-		part.MetaSetMut("jetstream_consumer", meta.Consumer)
-		part.MetaSetMut("jetstream_sequence", strconv.FormatUint(meta.Sequence.Stream, 10))
-		part.MetaSetMut("jetstream_delivered", strconv.FormatUint(meta.NumDelivered, 10))
-		part.MetaSetMut("jetstream_timestamp", meta.Timestamp.UTC().Format(time.RFC3339Nano))
+		part.Metadata["jetstream_stream"] = meta.Stream
+		part.Metadata["jetstream_consumer"] = meta.Consumer
+		part.Metadata["jetstream_sequence"] = strconv.FormatUint(meta.Sequence.Stream, 10)
+		part.Metadata["jetstream_delivered"] = strconv.FormatUint(meta.NumDelivered, 10)
+		part.Metadata["jetstream_timestamp"] = meta.Timestamp.UTC().Format(time.RFC3339Nano)
 	}
-	return &adapter.Delivery{
-		MessageID: id,
-		Batch:     message.NewBatch(service.MessageBatch{part}),
+	return &component.Delivery{
+		ID:    id,
+		Parts: []*component.Message{part},
 		Settle: func(ctx context.Context, failure error) (err error) {
 			h.once.Do(func() { err = p.settle(ctx, h, failure) })
 			return err
@@ -48,7 +46,7 @@ func (p *puller) messageID(meta *jetstream.MsgMetadata, header string) string {
 	place := meta.Stream + "/" + p.config.Durable + "/"
 	if p.config.IDFrom == IDFromHeader && header != "" {
 		if !utf8.ValidString(header) { // which the mirror would not take
-			header = message.SourceID(header)
+			header = component.ShortID(header)
 		}
 		return place + "id:" + header
 	}
@@ -93,10 +91,8 @@ func place(msg jetstream.Msg) string {
 // delay is how long a message that is given back is not to be delivered again. A message that this node may not continue with has not
 // failed: the next master waits for it.
 func (p *puller) delay(msg jetstream.Msg, failure error) time.Duration {
-	for _, left := range []error{adapter.ErrGateShut, adapter.ErrNotLeading, adapter.ErrStopping, adapter.ErrFenced} {
-		if errors.Is(failure, left) {
-			return 0
-		}
+	if errors.Is(failure, component.ErrHandover) {
+		return 0
 	}
 	delay := p.config.NakDelay
 	if meta, err := msg.Metadata(); err == nil {

@@ -11,12 +11,11 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // ErrFenced is returned for a produce of a term that is older than the newest one that the stream has heard of.
-var ErrFenced = fmt.Errorf("%w, which has written to this stream", adapter.ErrFenced)
+var ErrFenced = fmt.Errorf("%w, which has written to this stream", component.ErrFenced)
 
 // codeSequencePending is the error code of a replicated stream that is just deciding about another message with the same
 // condition.
@@ -116,7 +115,7 @@ func (f *fence) enter(ctx context.Context, js jetstream.JetStream, stream jetstr
 	if f.term == text {
 		return nil
 	}
-	mine, err := adapter.ParseTerm(text)
+	mine, err := component.ParseTerm(text)
 	if err != nil {
 		return unfit("%v", err)
 	}
@@ -129,14 +128,14 @@ func (f *fence) enter(ctx context.Context, js jetstream.JetStream, stream jetstr
 			f.term, f.sequence = text, sequence
 			return nil
 		case mine.Less(found):
-			return &adapter.FencedError{By: found,
+			return &component.FencedError{By: found,
 				Err: fmt.Errorf("%w: its term is %s, that of this produce %s", ErrFenced, found, mine)}
 		}
 		msg := &nats.Msg{Subject: f.subject, Data: []byte(text), Header: nats.Header{HeaderTerm: {text}}}
 		ack, err := js.PublishMsg(ctx, msg, jetstream.WithRetryAttempts(0), jetstream.WithExpectLastSequencePerSubject(sequence),
 			jetstream.WithExpectStream(stream.CachedInfo().Config.Name))
 		if err == nil {
-			if err := adapter.StillLeads(ctx); err != nil {
+			if err := component.HostFrom(ctx).Leads(); err != nil {
 				return err // a newer master finds an older term, and replaces it
 			}
 			f.term, f.sequence, f.newest, f.put, f.written = text, ack.Sequence, ack.Sequence, time.Now(), 0
@@ -150,17 +149,17 @@ func (f *fence) enter(ctx context.Context, js jetstream.JetStream, stream jetstr
 }
 
 // last is the newest term, and where it is; the zero values if there is none.
-func (f *fence) last(ctx context.Context, stream jetstream.Stream) (uint64, cluster.Term, error) {
+func (f *fence) last(ctx context.Context, stream jetstream.Stream) (uint64, component.Term, error) {
 	msg, err := stream.GetLastMsgForSubject(ctx, f.subject)
 	if errors.Is(err, jetstream.ErrMsgNotFound) {
-		return 0, cluster.Term{}, nil
+		return 0, component.Term{}, nil
 	}
 	if err != nil {
-		return 0, cluster.Term{}, err
+		return 0, component.Term{}, err
 	}
-	found, err := adapter.ParseTerm(string(msg.Data))
+	found, err := component.ParseTerm(string(msg.Data))
 	if err != nil {
-		return 0, cluster.Term{}, unfit("what stands there is no term (%v): take a subject that nobody else writes to", err)
+		return 0, component.Term{}, unfit("what stands there is no term (%v): take a subject that nobody else writes to", err)
 	}
 	return msg.Sequence, found, nil
 }

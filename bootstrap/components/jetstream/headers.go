@@ -6,14 +6,13 @@ import (
 	"strings"
 
 	"github.com/nats-io/nats.go"
-	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // The headers of a produced message that are ours.
 const (
-	HeaderMessageID         = adapter.HeaderMessageID
+	HeaderMessageID         = "Understudy-Message-Id"
 	HeaderTerm              = "Understudy-Term"
 	HeaderPossibleDuplicate = "Understudy-Possible-Duplicate"
 )
@@ -24,32 +23,32 @@ var reserved = []string{"nats-", "understudy-"}
 
 // engine is the metadata that has headers of its own, or is none of the receiver's business.
 var engine = map[string]bool{
-	adapter.MetaMessageID: true, adapter.MetaTerm: true, adapter.MetaPossibleDuplicate: true,
+	component.MetaMessageID: true, component.MetaTerm: true, component.MetaPossibleDuplicate: true,
 }
 
 // setMetadata makes metadata of headers: text, or a list if there are several values.
-func setMetadata(part *service.Message, header nats.Header) {
+func setMetadata(part *component.Message, header nats.Header) {
 	for key, values := range header {
 		switch len(values) {
 		case 0:
 		case 1:
-			part.MetaSetMut(key, values[0])
+			part.Metadata[key] = values[0]
 		default:
 			list := make([]any, len(values))
 			for i, value := range values {
 				list[i] = value
 			}
-			part.MetaSetMut(key, list)
+			part.Metadata[key] = list
 		}
 	}
 }
 
 // headers makes headers of metadata. Names and values that a header cannot have are returned in left.
-func headers(part *service.Message, patterns []string) (header nats.Header, left []string, err error) {
+func headers(part *component.Message, patterns []string) (header nats.Header, left []string) {
 	header = nats.Header{}
-	err = part.MetaWalkMut(func(key string, value any) error {
+	for key, value := range part.Metadata {
 		if engine[key] || isReserved(key) || !selected(key, patterns) {
-			return nil
+			continue
 		}
 		var values []string
 		if list, ok := value.([]any); ok {
@@ -57,17 +56,15 @@ func headers(part *service.Message, patterns []string) (header nats.Header, left
 				values = append(values, fmt.Sprint(one))
 			}
 		} else {
-			text, _ := part.MetaGet(key)
-			values = []string{text}
+			values = []string{part.Meta(key)}
 		}
 		if !headerName(key) || strings.ContainsAny(strings.Join(values, ""), "\r\n") {
 			left = append(left, key)
-			return nil
+			continue
 		}
 		header[key] = values
-		return nil
-	})
-	return header, left, err
+	}
+	return header, left
 }
 
 func isReserved(key string) bool {

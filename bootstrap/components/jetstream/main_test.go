@@ -17,13 +17,13 @@ import (
 	"github.com/nats-io/nats.go"
 	natsjs "github.com/nats-io/nats.go/jetstream"
 	"github.com/redpanda-data/benthos/v4/public/service"
-	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/jetstream"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/internal/leaktest"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -190,45 +190,22 @@ func eventually(t testing.TB, what string, try func() error) {
 	}
 }
 
-// fields reads options as they stand in an adapter file, one "key: value" a line.
-func fields(t testing.TB, options ...string) *document.Fields {
-	t.Helper()
-	var node yaml.Node
-	if err := yaml.Unmarshal([]byte(strings.Join(options, "\n")), &node); err != nil {
-		t.Fatal(err)
-	}
-	source := document.Source{File: "adapter.yaml", Lookup: func(string) (string, bool) { return "", false }}
-	resolved, faults := source.Resolve(&node)
-	if len(faults) > 0 {
-		t.Fatal(faults)
-	}
-	return document.NewFields(source, "jetstream", resolved)
-}
+var consumerType, producerType = jetstream.Components()[0], jetstream.Components()[1]
 
 const path = "orders/files/in-to-out/consumer"
 
-func place(log *logBuffer) jetstream.Place {
-	return jetstream.Place{Path: path, Dir: "/nowhere", Logger: slog.New(slog.NewTextHandler(log, nil))}
+func place(log *logBuffer) component.Env {
+	return component.Env{Path: path, Dir: "/nowhere", Logger: slog.New(slog.NewTextHandler(log, nil))}
 }
 
-func newConsumer(t testing.TB, log *logBuffer, options ...string) *jetstream.Consumer {
+func newConsumer(t testing.TB, log *logBuffer, options ...string) adapter.Consumer {
 	t.Helper()
-	f := fields(t, options...)
-	config := jetstream.ReadConsumerConfig(f, place(log))
-	if faults := f.Faults(); len(faults) > 0 {
-		t.Fatal(faults)
-	}
-	return jetstream.NewConsumer(config)
+	return bridgetest.Build(t, consumerType, place(log), options...).Consumer(nil)
 }
 
-func newProducer(t testing.TB, log *logBuffer, options ...string) *jetstream.Producer {
+func newProducer(t testing.TB, log *logBuffer, options ...string) adapter.Producer {
 	t.Helper()
-	f := fields(t, options...)
-	config := jetstream.ReadProducerConfig(f, place(log))
-	if faults := f.Faults(); len(faults) > 0 {
-		t.Fatal(faults)
-	}
-	return jetstream.NewProducer(config)
+	return bridgetest.Build(t, producerType, place(log), options...).Producer()
 }
 
 type opener interface {
@@ -252,7 +229,7 @@ func closeIt(t testing.TB, c opener) {
 	}
 }
 
-func receive(t testing.TB, c *jetstream.Consumer) *adapter.Delivery {
+func receive(t testing.TB, c adapter.Consumer) *adapter.Delivery {
 	t.Helper()
 	d, err := c.Receive(within(t))
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,10 +12,8 @@ import (
 	"github.com/cenkalti/backoff/v5"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
-	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Producer publishes to a stream, and waits until the stream has each message. It is safe for concurrent use.
@@ -33,15 +32,15 @@ type Producer struct {
 	remembers atomic.Bool
 }
 
-var _ adapter.Producer = (*Producer)(nil)
+var _ component.Producer = (*Producer)(nil)
 
 // maxWarnings bounds what is remembered of metadata that services can name as they like.
 const maxWarnings = 100
 
-// NewProducer connects to nothing yet.
-func NewProducer(config ProducerConfig) *Producer {
+func newProducer(options *component.Config, env component.Env) (*Producer, error) {
+	config := readProducerConfig(options, env)
 	config.Connection.Logger = config.Connection.Logger.With("component", config.Connection.Path, "stream", config.Stream.Name)
-	return &Producer{config: config}
+	return &Producer{config: config}, nil
 }
 
 // Open connects. It fails if the servers say that it cannot work; if there are none to be reached, it goes on trying.
@@ -71,27 +70,18 @@ func (p *Producer) Open(ctx context.Context) error {
 
 // Produce publishes the parts in their order, but for those that no stream takes. When it fails otherwise, the stream may have some; a
 // repeat within the duplicate window adds nothing to them.
-func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
+func (p *Producer) Produce(ctx context.Context, messages []*component.Message) error {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	if p.open == nil {
 		return fmt.Errorf("%s: %w", p.config.Connection.Path, errNotOpen)
 	}
-	// Copies, because an expression in the subject may write to what it reads.
-	messages, err := message.Lend(batch, message.WritesInside)
-	if err != nil {
-		return fmt.Errorf("%s: %w", p.config.Connection.Path, err)
-	}
 	ctx, cancel := context.WithTimeout(ctx, p.config.Timeout)
 	defer cancel()
 	refused := map[int]error{}
-	var subjects *service.MessageBatchInterpolationExecutor
-	if p.config.Static == "" {
-		subjects = messages.InterpolationExecutor(p.config.Subject) // once, because it copies the batch
-	}
-	for i := range messages {
-		err := p.produce(ctx, messages, i, subjects)
-		if err != nil && (!adapter.IsContent(err) || len(messages) == 1) {
+	for i, part := range messages {
+		err := p.produce(ctx, part, i > 0)
+		if err != nil && (!component.IsContent(err) || len(messages) == 1) {
 			return err
 		}
 		if err != nil {
@@ -99,44 +89,36 @@ func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
 		}
 	}
 	if len(refused) > 0 {
-		return &adapter.PartErrors{Failed: refused}
+		return &component.PartErrors{Failed: refused}
 	}
 	return nil
 }
 
-// produce publishes a part.
-func (p *Producer) produce(ctx context.Context, messages service.MessageBatch, i int, subjects *service.MessageBatchInterpolationExecutor) error {
-	msg, err := p.message(messages, i, subjects, adapter.FormsIn(ctx)())
+// produce publishes a part. begun: an earlier part of its message has been published.
+func (p *Producer) produce(ctx context.Context, part *component.Message, begun bool) error {
+	msg, err := p.message(part, component.HostFrom(ctx).Format())
 	if err != nil {
 		return p.open.wrap("produce", "", err)
 	}
-	if err := p.open.publish(ctx, msg, text(messages[i], adapter.MetaTerm), i > 0); err != nil {
+	if err := p.open.publish(ctx, msg, part.Term.String(), begun); err != nil {
 		return p.open.wrap("produce", msg.Subject, err)
 	}
 	return nil
 }
 
 // message is a part as it is published.
-func (p *Producer) message(messages service.MessageBatch, i int, subjects *service.MessageBatchInterpolationExecutor, forms adapter.Forms) (*nats.Msg, error) {
-	part := messages[i]
+func (p *Producer) message(part *component.Message, format component.Format) (*nats.Msg, error) {
 	subject := p.config.Static
 	if subject == "" {
 		var err error
-		if subject, err = subjects.TryString(i); err != nil {
-			return nil, &adapter.ContentError{Err: fmt.Errorf("subject: %w", err)}
+		if subject, err = part.Text("subject"); err != nil {
+			return nil, err
 		}
 		if fault := subjectFault(subject, false); fault != "" {
-			return nil, &adapter.ContentError{Err: fmt.Errorf("subject %q: %s", subject, fault)}
+			return nil, component.Content(fmt.Errorf("subject %q: %s", subject, fault))
 		}
 	}
-	content, err := part.AsBytes()
-	if err != nil {
-		return nil, err
-	}
-	header, left, err := headers(part, p.config.Metadata)
-	if err != nil {
-		return nil, err
-	}
+	header, left := headers(part, p.config.Metadata)
 	for _, key := range left {
 		if p.warnings.Load() >= maxWarnings {
 			break
@@ -146,23 +128,25 @@ func (p *Producer) message(messages service.MessageBatch, i int, subjects *servi
 			p.config.Connection.Logger.Warn("metadata cannot be a header, and is left out", "metadata", key)
 		}
 	}
-	id := text(part, adapter.MetaMessageID)
-	if id != "" {
-		header.Set(HeaderMessageID, message.HeaderID(id, false))
-		header.Set(jetstream.MsgIDHeader, message.HeaderID(message.PartID(messages, i, forms), false))
+	if part.ID != "" {
+		header.Set(HeaderMessageID, component.HeaderID(part.ID, false))
+		header.Set(jetstream.MsgIDHeader, component.HeaderID(keyOf(part, format), false))
 	}
-	if term := text(part, adapter.MetaTerm); term != "" {
-		header.Set(HeaderTerm, term)
+	if !part.Term.IsZero() {
+		header.Set(HeaderTerm, part.Term.String())
 	}
-	if repeats := text(part, adapter.MetaPossibleDuplicate); repeats != "" {
-		header.Set(HeaderPossibleDuplicate, repeats)
+	if part.PossibleDuplicate {
+		header.Set(HeaderPossibleDuplicate, "true")
 	}
-	return &nats.Msg{Subject: subject, Header: header, Data: content}, nil
+	return &nats.Msg{Subject: subject, Header: header, Data: part.Content}, nil
 }
 
-func text(part *service.Message, key string) string {
-	value, _ := part.MetaGet(key)
-	return value
+// keyOf returns the key of a part in the format of its message. Release 0.1.0 has no "!" between the id and the number of the part.
+func keyOf(part *component.Message, format component.Format) string {
+	if rest, has := strings.CutPrefix(part.Key, part.ID+"!/"); has && format < component.FormatParts {
+		return part.ID + "/" + rest
+	}
+	return part.Key
 }
 
 // Close waits for the produces under way, and disconnects.
@@ -176,8 +160,11 @@ func (p *Producer) Close(context.Context) error {
 	return nil
 }
 
-// Idempotent is true if the stream recognises repeats, which shows when it is found.
-func (p *Producer) Idempotent() bool { return p.remembers.Load() }
+// Restrict implements component.Restricter. Whether the stream recognizes repeats is known only when it has been found.
+func (p *Producer) Restrict(declared component.Capabilities) component.Capabilities {
+	declared.RemovesDuplicates, declared.Fences = p.remembers.Load(), p.config.Fence != ""
+	return declared
+}
 
 // remembers says whether a stream recognises repeats for as long as its duplicate window says. A server that starts knows the ids of the
 // messages that it has, and no others: a work queue has given them away, and a stream in memory has lost them.
@@ -304,7 +291,7 @@ func (p *publisher) pause(ctx context.Context, d time.Duration, harmful bool) er
 	waiting, leave := context.WithCancel(ctx)
 	defer leave()
 	if !harmful {
-		defer context.AfterFunc(adapter.Stopping(ctx), leave)()
+		defer context.AfterFunc(component.HostFrom(ctx).Stopping(), leave)()
 	}
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -314,7 +301,7 @@ func (p *publisher) pause(ctx context.Context, d time.Duration, harmful bool) er
 	case <-waiting.Done():
 	}
 	if waiting.Err() != nil && ctx.Err() == nil {
-		return adapter.ErrNotSent
+		return component.ErrNotSent
 	}
 	return ctx.Err()
 }
@@ -325,7 +312,7 @@ func gaveUp(why, last error) error { return fmt.Errorf("%w, after: %w", why, las
 func (p *publisher) again(err error) bool {
 	var answer *jetstream.APIError
 	switch {
-	case errors.Is(err, adapter.ErrFenced), errors.Is(err, adapter.ErrGateShut), errors.Is(err, nats.ErrMaxPayload):
+	case errors.Is(err, component.ErrFenced), errors.Is(err, component.ErrNotLeading), errors.Is(err, nats.ErrMaxPayload):
 		return false
 	case errors.As(err, &answer):
 		return answer.Code == 503 || answer.ErrorCode == codeSequencePending
@@ -372,7 +359,7 @@ func (p *publisher) wrap(doing, subject string, err error) error {
 		err = fmt.Errorf("no stream takes this subject, or its servers have no leader just now: %w", err)
 	}
 	if errors.Is(err, nats.ErrMaxPayload) {
-		err = &adapter.ContentError{Err: fmt.Errorf("the message is larger than max_payload of the server, %d bytes: %w", p.conn.nc.MaxPayload(), err)}
+		err = component.Content(fmt.Errorf("the message is larger than max_payload of the server, %d bytes: %w", p.conn.nc.MaxPayload(), err))
 	}
 	to := " to stream " + p.config.Stream.Name
 	if subject == "" {

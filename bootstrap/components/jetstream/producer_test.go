@@ -19,7 +19,6 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
-	"github.com/understudy-ha/understudy/bootstrap/components/jetstream"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
@@ -327,7 +326,7 @@ func TestKeyValue(t *testing.T) {
 }
 
 // documented is the producer of fencing/nats-kv.yaml.
-func documented(t *testing.T, url string) *jetstream.Producer {
+func documented(t *testing.T, url string) adapter.Producer {
 	t.Helper()
 	content, err := os.ReadFile(filepath.Join("..", "fencing", "nats-kv.yaml"))
 	if err != nil {
@@ -347,12 +346,11 @@ func documented(t *testing.T, url string) *jetstream.Producer {
 	}
 	source := document.Source{File: "nats-kv.yaml", Lookup: func(name string) (string, bool) { return url, name == "NATS_URL" }}
 	node, faults := source.Resolve(&file.Adapter.Channels[0].Workflows[0].Producer.Jetstream)
-	f := document.NewFields(source, "jetstream", node)
-	config := jetstream.ReadProducerConfig(f, place(new(logBuffer)))
-	if faults = append(faults, f.Faults()...); len(faults) > 0 {
-		t.Fatal(faults)
+	text, err := yaml.Marshal(node)
+	if err = errors.Join(append(faults, err)...); err != nil {
+		t.Fatal(err)
 	}
-	return jetstream.NewProducer(config)
+	return newProducer(t, new(logBuffer), string(text))
 }
 
 // Something that is no term stands where the fence should be.

@@ -5,13 +5,12 @@ import (
 	"encoding/hex"
 	"slices"
 	"strconv"
-	"strings"
-	"unicode/utf8"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/filename"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // PartID is the name under which a receiver gets a part of a message, the same each time that the part is produced, also when others
@@ -24,10 +23,13 @@ func PartID(messages service.MessageBatch, i int, forms adapter.Forms) string {
 		return ""
 	}
 	if place, _ := PlaceOf(messages, i); place > 0 {
-		id += filename.PartSeparator(id, forms) + strconv.Itoa(place+1)
+		id += filename.PartSeparator(id, component.Format(forms)) + strconv.Itoa(place+1)
 	}
 	if members, joined := messages[i].Context().Value(joinedKey{}).(string); joined {
 		id += members
+	}
+	if extension, extended := messages[i].Context().Value(extensionKey{}).(string); extended {
+		id += extension
 	}
 	if MetaText(messages[i], adapter.MetaErrorStep) != "" {
 		id += "!error"
@@ -37,6 +39,18 @@ func PartID(messages service.MessageBatch, i int, forms adapter.Forms) string {
 
 // joinedKey is the key of what Joined adds to the PartID of a part.
 type joinedKey struct{}
+
+// extensionKey is the key of what ExtendKeys adds to the PartID of a part.
+type extensionKey struct{}
+
+// ExtendKeys gives each part a PartID that also stands for a name.
+func (b *Batch) ExtendKeys(name string) {
+	extension, messages := hashSuffix([]byte(name)), make(service.MessageBatch, len(b.messages))
+	for i, m := range b.messages {
+		messages[i] = withValue(m, extensionKey{}, extension)
+	}
+	b.messages = messages
+}
 
 // repackedKey is the key of the mark that Repacked sets.
 type repackedKey struct{}
@@ -111,30 +125,4 @@ func Joined(made service.MessageBatch, members string) service.MessageBatch {
 func MetaText(part *service.Message, key string) string {
 	value, _ := part.MetaGet(key)
 	return value
-}
-
-// HeaderID is an id as the value of a header. Headers lose spaces at the ends and cannot hold control characters, those of HTTP only
-// ASCII. An id that would change, or that begins like an escaped one, is percent-encoded, so that different ids stay different.
-func HeaderID(id string, onlyASCII bool) string {
-	changes := id != strings.TrimSpace(id) || adapter.IsEscapedID(id)
-	for i := range len(id) {
-		c := id[i]
-		changes = changes || c < ' ' || c == 0x7f || onlyASCII && c > 0x7f
-	}
-	if !changes {
-		return id
-	}
-	return adapter.EscapeID(id)
-}
-
-// maxSourceID is how long an id that a source gives may be, in bytes. A longer one is replaced by its SHA-256.
-const maxSourceID = 256
-
-// SourceID is an id that a source gives, in a form that every store takes.
-func SourceID(id string) string {
-	if len(id) <= maxSourceID && utf8.ValidString(id) {
-		return id
-	}
-	sum := sha256.Sum256([]byte(id))
-	return hex.EncodeToString(sum[:])
 }

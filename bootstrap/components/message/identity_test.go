@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Different ids are different to the reader of the header, which loses spaces at the ends.
@@ -14,7 +15,7 @@ func TestHeaderID(t *testing.T) {
 	for _, ascii := range []bool{true, false} {
 		known := map[string]string{}
 		for _, id := range []string{"A", "A ", " A", "A\n", "A\r", "A\x00", "a b", "ä", "\xff", "escaped:A%20", "escaped:A", "A%20", "\u00a0A"} {
-			text := message.HeaderID(id, ascii)
+			text := component.HeaderID(id, ascii)
 			if other, taken := known[text]; taken {
 				t.Errorf("%q and %q are both %q", id, other, text)
 			}

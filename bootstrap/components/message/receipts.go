@@ -52,20 +52,29 @@ const (
 // Receipts are those of the parts of one batch, in their order.
 type Receipts []*receipts
 
-// LendWithReceipts is Lend for a producer that has several outputs, or repeats its writes.
-func LendWithReceipts(producer any, batch adapter.Batch, w Writes, use ReceiptUse) (service.MessageBatch, Receipts, error) {
+// Records returns the record that a producer keeps with each part of a batch, and attaches a new one to a part that has none.
+func Records[T any](producer any, batch adapter.Batch, create func() *T) ([]*T, error) {
 	own, err := Own(batch)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	messages, all := slices.Clone(own.messages), make(Receipts, len(own.messages)) // the old list may be that of a snapshot
+	messages, all := slices.Clone(own.messages), make([]*T, len(own.messages)) // the old list may be that of a snapshot
 	for i, m := range messages {
-		if all[i], _ = m.Context().Value(receiptsKey{producer}).(*receipts); all[i] == nil {
-			all[i] = &receipts{byOutput: map[any]error{}, tried: map[any]bool{}}
+		if all[i], _ = m.Context().Value(receiptsKey{producer}).(*T); all[i] == nil {
+			all[i] = create()
 			messages[i] = withValue(m, receiptsKey{producer}, all[i])
 		}
 	}
 	own.messages = messages
+	return all, nil
+}
+
+// LendWithReceipts is Lend for a producer that has several outputs, or repeats its writes.
+func LendWithReceipts(producer any, batch adapter.Batch, w Writes, use ReceiptUse) (service.MessageBatch, Receipts, error) {
+	all, err := Records(producer, batch, func() *receipts { return &receipts{byOutput: map[any]error{}, tried: map[any]bool{}} })
+	if err != nil {
+		return nil, nil, err
+	}
 	lent, err := Lend(batch, w)
 	for i, m := range lent {
 		lent[i] = withValue(m, writeKey{}, write{all[i], use})

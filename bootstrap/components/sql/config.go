@@ -3,35 +3,28 @@ package sql
 import (
 	"crypto/tls"
 	"errors"
-	"log/slog"
-	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/internal/certs"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Place is a component's place in the adapter, and what it has of the process.
-type Place struct {
-	// Path is adapter/channel/workflow/id; Dir is where relative paths begin.
-	Path, Dir string
-	Logger    *slog.Logger
-	// Updates is shared by the components of an adapter file.
-	Updates *Updates
+// adapterID is the first part of the path.
+func (c *connectionConfig) adapterID() string {
+	id, _, _ := strings.Cut(c.Path, "/")
+	return id
 }
 
-// adapterID is the first part of the path.
-func (p Place) adapterID() string {
-	id, _, _ := strings.Cut(p.Path, "/")
-	return id
+// updates are those of the adapter file.
+func (c *connectionConfig) updates() *Updates {
+	return component.Shared(c.Adapter, func() *Updates { return &Updates{} })
 }
 
 // connectionConfig is how to reach a database.
 type connectionConfig struct {
-	Place
+	component.Env
 	url     string
 	dialect *dialect
 	// caFile replaces the system's certificate authorities; certFile and keyFile are our own certificate.
@@ -56,7 +49,6 @@ type ProducerConfig struct {
 	connectionConfig
 	WriterConfig
 	statement string
-	values    *values
 }
 
 // ServiceConfig is what a service is made from.
@@ -64,7 +56,6 @@ type ServiceConfig struct {
 	connectionConfig
 	WriterConfig
 	statement string
-	values    *values
 	// field is where the result goes in the content; "" replaces the content.
 	field string
 	// one: the result is a row, not a list of rows.
@@ -82,40 +73,27 @@ type ConsumerConfig struct {
 	compare []string
 }
 
-const (
-	defaultTimeout     = 10 * time.Second
-	defaultConnections = 16
-	defaultRemember    = 7 * 24 * time.Hour
-	defaultPoll        = time.Second
-	defaultPrefetch    = 100
-)
-
-func readConnection(fields *document.Fields, place Place) connectionConfig {
+func readConnection(options *component.Config, env component.Env) connectionConfig {
 	c := connectionConfig{
-		Place: place, url: fields.Required("url", "postgres://user@host/database"),
-		caFile: fields.Text("ca-file", ""), certFile: fields.Text("cert-file", ""), keyFile: fields.Text("key-file", ""),
-		connections: readNumber(fields, "connections", defaultConnections),
-		timeout:     fields.Duration("timeout", defaultTimeout, 100*time.Millisecond),
-	}
-	for _, path := range []*string{&c.caFile, &c.certFile, &c.keyFile} {
-		if *path != "" && !filepath.IsAbs(*path) {
-			*path = filepath.Join(place.Dir, *path)
-		}
+		Env: env, url: options.String("url"),
+		caFile: options.Path("ca-file"), certFile: options.Path("cert-file"), keyFile: options.Path("key-file"),
+		connections: options.Int("connections"),
+		timeout:     options.Duration("timeout"),
 	}
 	if (c.certFile == "") != (c.keyFile == "") {
-		fields.Fault("cert-file", "cert-file and key-file belong together; want both or none")
+		options.Errorf("cert-file", "cert-file and key-file belong together; want both or none")
 	}
 	if _, err := c.tls(); err != nil {
-		fields.Fault("ca-file", "%v", err)
+		options.Errorf("ca-file", "%v", err)
 	}
 	scheme, _, _ := strings.Cut(c.url, "://")
 	if c.dialect = dialects[scheme]; c.dialect == nil {
 		c.dialect = dialects["postgres"] // for checking the rest
 		if c.url != "" {
-			fields.Fault("url", "want one that begins with postgres:// or mysql:// (MariaDB, too)")
+			options.Errorf("url", "want one that begins with postgres:// or mysql:// (MariaDB, too)")
 		}
 	} else if _, err := c.dialect.dialer(c); err != nil {
-		fields.Fault("url", "%v", err)
+		options.Errorf("url", "%v", err)
 	}
 	return c
 }
@@ -142,85 +120,70 @@ func (c *connectionConfig) tls() (*tls.Config, error) {
 	return result, nil
 }
 
-func readWriter(fields *document.Fields) WriterConfig {
+func readWriter(options *component.Config) WriterConfig {
 	return WriterConfig{
-		fenced:   fields.Bool("fence", true),
-		remember: fields.Duration("remember", defaultRemember, time.Minute),
-		create:   fields.Bool("create-tables", true),
+		fenced:   options.Bool("fence"),
+		remember: options.Duration("remember"),
+		create:   options.Bool("create-tables"),
 	}
 }
 
-// ReadProducerConfig reads the options; no server is asked. What is wrong stays in fields.
-func ReadProducerConfig(fields *document.Fields, place Place) ProducerConfig {
-	c := ProducerConfig{connectionConfig: readConnection(fields, place), WriterConfig: readWriter(fields)}
-	c.statement, c.values = readStatement(fields, c.dialect, "insert into orders (id, content) values ($1, $2)")
-	place.Updates.record(&c.connectionConfig, c.statement)
+func readProducerConfig(options *component.Config, env component.Env) ProducerConfig {
+	c := ProducerConfig{connectionConfig: readConnection(options, env), WriterConfig: readWriter(options)}
+	c.statement = readStatement(options, c.dialect)
+	c.updates().record(&c.connectionConfig, c.statement)
 	return c
 }
 
-// ReadServiceConfig reads the options; no server is asked. What is wrong stays in fields.
-func ReadServiceConfig(fields *document.Fields, place Place) ServiceConfig {
+func readServiceConfig(options *component.Config, env component.Env) ServiceConfig {
 	c := ServiceConfig{
-		connectionConfig: readConnection(fields, place), WriterConfig: readWriter(fields),
-		field: fields.Text("field", ""),
-		one:   fields.Choice("result", "rows", "rows", "row") == "row",
+		connectionConfig: readConnection(options, env), WriterConfig: readWriter(options),
+		field: options.String("field"),
+		one:   options.String("result") == "row",
 	}
-	c.statement, c.values = readStatement(fields, c.dialect, "select name from customers where id = $1")
-	place.Updates.record(&c.connectionConfig, c.statement)
+	c.statement = readStatement(options, c.dialect)
+	c.updates().record(&c.connectionConfig, c.statement)
 	return c
 }
 
 // name is a table or a column, with its schema, and in quotes if the file has them.
 var name = regexp.MustCompile("^(?:[\\pL_][\\pL\\d_$]*|\"[^\"]+\"|`[^`]+`)(?:\\.(?:[\\pL_][\\pL\\d_$]*|\"[^\"]+\"|`[^`]+`))*$")
 
-// ReadConsumerConfig reads the options; no server is asked. What is wrong stays in fields.
-func ReadConsumerConfig(fields *document.Fields, place Place) ConsumerConfig {
+func readConsumerConfig(options *component.Config, env component.Env) ConsumerConfig {
 	c := ConsumerConfig{
-		connectionConfig: readConnection(fields, place),
-		table:            fields.Required("table", "orders"), key: fields.Text("key", "id"),
-		where: fields.Text("where", "done_at is null"), mark: fields.Text("mark", "done_at = current_timestamp"),
-		remove:   fields.Choice("when-done", "mark", "mark", "delete") == "delete",
-		poll:     fields.Duration("poll", defaultPoll, 10*time.Millisecond),
-		prefetch: readNumber(fields, "prefetch", defaultPrefetch),
-		compare:  fields.Texts("compare"),
+		connectionConfig: readConnection(options, env),
+		table:            options.String("table"), key: options.String("key"),
+		where: options.String("where"), mark: options.String("mark"),
+		remove:   options.String("when-done") == "delete",
+		poll:     options.Duration("poll"),
+		prefetch: options.Int("prefetch"),
+		compare:  options.Strings("compare"),
 	}
-	c.order = fields.Text("order", c.key)
+	if c.order = c.key; options.Has("order") {
+		c.order = options.String("order")
+	}
 	for option, text := range map[string]string{"table": c.table, "key": c.key} {
 		if text != "" && !name.MatchString(text) {
-			fields.Fault(option, "%q: want a name, in quotes if it has other characters than letters, digits and _", text)
+			options.Errorf(option, "%q: want a name, in quotes if it has other characters than letters, digits and _", text)
 		}
 	}
 	return c
 }
 
-func readNumber(fields *document.Fields, key string, fallback int) int {
-	text := fields.Text(key, "")
-	if text == "" {
-		return fallback
+func readStatement(options *component.Config, d *dialect) string {
+	statement, values := options.String("statement"), len(options.Strings("values"))
+	if strings.Contains(statement, "${!") {
+		options.Errorf("statement", "what a message says has no place in a statement: put %s there, and an expression into values", d.placeholder(1))
+	} else if wants := d.placeholders(statement); statement != "" && wants != values {
+		options.Errorf("values", "the statement has %d placeholders (%s), and here are %d values", wants, d.placeholder(1), values)
 	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < 1 || n > 1<<16 {
-		fields.Fault(key, "%q: want a whole number, 1 or more", text)
-		return fallback
-	}
-	return n
+	return statement
 }
 
-func readStatement(fields *document.Fields, d *dialect, example string) (string, *values) {
-	statement := fields.Required("statement", example)
-	expressions := fields.Texts("values")
-	if strings.Contains(statement, "${!") {
-		fields.Fault("statement", "what a message says has no place in a statement: put %s there, and an expression into values", d.placeholder(1))
-		return statement, nil
-	}
-	if wants := d.placeholders(statement); statement != "" && wants != len(expressions) {
-		fields.Fault("values", "the statement has %d placeholders (%s), and here are %d values", wants, d.placeholder(1), len(expressions))
-	}
-	made, err := newValues(expressions)
-	if err != nil {
-		fields.Fault("values", "%v", err)
-	}
-	return statement, made
+// restrict implements component.Restricter for a component that writes.
+func (c WriterConfig) restrict(declared component.Capabilities) component.Capabilities {
+	declared.Fences = c.fenced
+	return declared
 }
 
 // errNotOpen is returned by what is used before Open or after Close.

@@ -6,10 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redpanda-data/benthos/v4/public/service"
-
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Consumer takes the rows of a table as messages, and marks each when its message is done. It is safe for concurrent use.
@@ -21,13 +18,14 @@ type Consumer struct {
 }
 
 var (
-	_ adapter.Consumer  = (*Consumer)(nil)
-	_ adapter.Rescanner = (*Consumer)(nil)
-	_ adapter.Connector = (*Consumer)(nil)
+	_ component.Consumer  = (*Consumer)(nil)
+	_ component.Rescanner = (*Consumer)(nil)
+	_ component.Connector = (*Consumer)(nil)
 )
 
-// NewConsumer connects to nothing yet.
-func NewConsumer(config ConsumerConfig) *Consumer { return &Consumer{config: config} }
+func newConsumer(options *component.Config, env component.Env) (*Consumer, error) {
+	return &Consumer{config: readConsumerConfig(options, env)}, nil
+}
 
 // Open connects. It fails if the server refuses the login; if the server is not available, Receive tries again.
 func (c *Consumer) Open(ctx context.Context) error {
@@ -42,10 +40,10 @@ func (c *Consumer) Open(ctx context.Context) error {
 	}
 	c.open = &poller{
 		connection: connected, config: &c.config, want: c.config.prefetch,
-		namer: namer{path: c.config.Path, log: c.config.Logger, history: adapter.HistoryIn(ctx), forms: adapter.FormsIn(ctx)},
+		namer: namer{path: c.config.Path, log: c.config.Logger, host: component.HostFrom(ctx)},
 		rows:  map[string]*rowState{}, settled: map[string]bool{}, scanned: make(chan struct{}),
 	}
-	if len(c.config.compare) == 0 && c.config.Updates.has(&c.config.connectionConfig, c.config.table) {
+	if len(c.config.compare) == 0 && c.config.updates().has(&c.config.connectionConfig, c.config.table) {
 		c.open.namer.byKey = true
 		c.config.Logger.Warn("the workflow updates its own table, so only the key identifies a row, and a new row under a reused key can be "+
 			"marked without being sent: list columns that never change in compare", "component", c.config.Path, "table", c.config.table)
@@ -60,7 +58,7 @@ func (c *Consumer) poller() *poller {
 }
 
 // Receive waits for the next row.
-func (c *Consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
+func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 	p := c.poller()
 	if p == nil {
 		return nil, fmt.Errorf("%s: receive: %w", c.config.Path, errNotOpen)
@@ -90,19 +88,19 @@ func (c *Consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
 		return nil, fmt.Errorf("%s: receive: %w", c.config.Path, err)
 	}
 	p.next[0], p.next = nil, p.next[1:]
-	part := service.NewMessage(next.content)
-	part.MetaSetMut("sql_table", c.config.table)
-	part.MetaSetMut(metaKey, next.key)
-	delivery := &adapter.Delivery{
-		MessageID: named.id,
-		Batch:     message.NewBatch(service.MessageBatch{part}),
-		Settle:    func(ctx context.Context, failure error) error { return p.settle(ctx, next, failure) },
+	part := component.NewMessage(next.content)
+	part.Metadata["sql_table"] = c.config.table
+	part.Metadata[metaKey] = next.key
+	delivery := &component.Delivery{
+		ID:     named.id,
+		Parts:  []*component.Message{part},
+		Settle: func(ctx context.Context, failure error) error { return p.settle(ctx, next, failure) },
 	}
 	if named.short && !p.namer.byKey {
 		delivery.Digest = named.digest
 	}
 	if named.fault != nil {
-		delivery.Fault = &adapter.ContentError{Err: named.fault}
+		delivery.Fault = component.Content(named.fault)
 	}
 	return delivery, nil
 }
@@ -134,6 +132,3 @@ func (c *Consumer) Unconnected() error {
 	}
 	return nil
 }
-
-// Redelivers is true: a row that is not marked comes again, with the same key.
-func (c *Consumer) Redelivers() bool { return true }

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
-	"github.com/understudy-ha/understudy/bootstrap/components/sql"
 )
 
 // Each row is a message under the name of its key, until it is marked. A row that has failed comes again.
@@ -18,10 +18,7 @@ func TestRowsAreMessages(t *testing.T) {
 		query("drop table if exists inbox")
 		query("create table inbox (id int primary key, total decimal(10,2), note varchar(40), done_at timestamp null)")
 		query("insert into inbox (id, total, note) values (3, 1.10, 'c'), (1, 2, null), (2, 3, 'b')")
-		f := fields(t, "url: "+s.url, "table: inbox", "poll: 10ms")
-		config := sql.ReadConsumerConfig(f, place)
-		must(t, errors.Join(f.Faults()...))
-		c := sql.NewConsumer(config)
+		c := bridgetest.Build(t, consumerType, env, "url: "+s.url, "table: inbox", "poll: 10ms").Consumer(nil)
 		must(t, c.Open(t.Context()))
 		defer func() { must(t, c.Close(context.Background())) }()
 		next := func() *adapter.Delivery {
@@ -50,7 +47,7 @@ func TestRowsAreMessages(t *testing.T) {
 			must(t, again.Settle(t.Context(), nil))
 		}
 		select {
-		case <-c.Rescanned():
+		case <-c.(adapter.Rescanner).Rescanned():
 		default:
 			t.Error("it does not say that all rows were offered")
 		}
@@ -85,10 +82,7 @@ func TestKeysOfAllTypes(t *testing.T) {
 				query("drop table if exists keyed")
 				query("create table keyed (id " + kind + " primary key, done_at timestamp null)")
 				query("insert into keyed (id) values (" + keys[0] + "), (" + keys[1] + ")")
-				f := fields(t, "url: "+s.url, "table: keyed", "key: ID", "poll: 10ms")
-				config := sql.ReadConsumerConfig(f, place)
-				must(t, errors.Join(f.Faults()...))
-				c := sql.NewConsumer(config)
+				c := bridgetest.Build(t, consumerType, env, "url: "+s.url, "table: keyed", "key: ID", "poll: 10ms").Consumer(nil)
 				must(t, c.Open(t.Context()))
 				defer func() { must(t, c.Close(context.Background())) }()
 				for left := range 2 {
@@ -110,10 +104,7 @@ func TestRowThatCannotBeMarked(t *testing.T) {
 		query("drop table if exists fixed")
 		query("create table fixed (id int primary key, done_at timestamp null)")
 		query("insert into fixed (id) values (1), (2)")
-		f := fields(t, "url: "+s.url, "table: fixed", "mark: missing = 1", "prefetch: 1")
-		config := sql.ReadConsumerConfig(f, place)
-		must(t, errors.Join(f.Faults()...))
-		c := sql.NewConsumer(config)
+		c := bridgetest.Build(t, consumerType, env, "url: "+s.url, "table: fixed", "mark: missing = 1", "prefetch: 1").Consumer(nil)
 		must(t, c.Open(t.Context()))
 		defer func() { must(t, c.Close(context.Background())) }()
 		for id := ""; !strings.Contains(id, "@2-"); {
@@ -141,11 +132,7 @@ func TestLookup(t *testing.T) {
 			{"result: row", `{"customer":9}`, "", "returned no rows"},
 			{"field: who", `7`, "", "no JSON object"},
 		} {
-			f := fields(t, "url: "+s.url, "statement: select id, name from customers where id > "+mark+" order by id", "values: ['this.customer.or(0)']", test.options)
-			config := sql.ReadServiceConfig(f, place)
-			must(t, errors.Join(f.Faults()...))
-			lookup, err := sql.NewService(config)
-			must(t, err)
+			lookup := bridgetest.Build(t, serviceType, env, "url: "+s.url, "statement: select id, name from customers where id > "+mark+" order by id", "values: ['this.customer.or(0)']", test.options).Service()
 			out, err := lookup.Process(t.Context(), batch("m", "", test.content))
 			must(t, errors.Join(err, lookup.Close(t.Context())))
 			if failure := out[0].Err(); test.failure != "" {

@@ -1,13 +1,12 @@
 package sql_test
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/components/sql"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 )
 
 // faultCase is a schema for the table f, and a statement that succeeds for the value 1 and fails for 2. Without a statement it inserts into f.
@@ -105,12 +104,10 @@ func TestPasswordsStayOutOfErrors(t *testing.T) {
 			"nobody:SECRET", "nobody:SECRET%zz", "nobody:SECRET x", address + "/SECRET", address + "?SECRET", address + "/?SECRET=SECRET", address + "#SECRET",
 			"nobody:SECRET@" + address + "/SECRET",
 		} {
-			f := fields(t, fmt.Sprintf("url: '%s://%s@%s'", scheme, login, rest), "statement: select * from missing", "timeout: 100ms")
-			config := sql.ReadServiceConfig(f, place)
-			text := fmt.Sprint(errors.Join(f.Faults()...))
-			if len(f.Faults()) == 0 {
-				made, err := sql.NewService(config)
-				must(t, err)
+			built, err := bridgetest.Try(serviceType, env, fmt.Sprintf("url: '%s://%s@%s'", scheme, login, rest), "statement: select * from missing", "timeout: 100ms")
+			text := fmt.Sprint(err)
+			if err == nil {
+				made := built.Service()
 				text = process(t, made, "x")[0]
 				must(t, made.Close(t.Context()))
 			}

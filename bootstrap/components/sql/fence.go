@@ -7,8 +7,7 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // fence lets only the newest term write to a database.
@@ -35,7 +34,7 @@ func (f *fence) enter(ctx context.Context, l *link, text string) error {
 	if f.entered == text {
 		return nil
 	}
-	mine, err := adapter.ParseTerm(text)
+	mine, err := component.ParseTerm(text)
 	if err != nil {
 		return err
 	}
@@ -67,9 +66,9 @@ func (f *fence) enter(ctx context.Context, l *link, text string) error {
 	return err
 }
 
-func fenced(newest, mine cluster.Term) error {
-	return &adapter.FencedError{By: newest,
-		Err: fmt.Errorf("%w: term %s has written to this database, and this produce is of %s", adapter.ErrFenced, newest, mine)}
+func fenced(newest, mine component.Term) error {
+	return &component.FencedError{By: newest,
+		Err: fmt.Errorf("%w: term %s has written to this database, and this produce is of %s", component.ErrFenced, newest, mine)}
 }
 
 // hold keeps the term as it is until the transaction ends. After an errMoved the transaction has to end before leave is called: enter may
@@ -90,11 +89,11 @@ func (f *fence) leave() {
 }
 
 // term returns the zero term if the row was deleted.
-func (f *fence) term(ctx context.Context, l *link, query string) (cluster.Term, error) {
+func (f *fence) term(ctx context.Context, l *link, query string) (component.Term, error) {
 	rows, err := l.query(ctx, query, f.adapter)
 	if err != nil || len(rows) == 0 {
-		return cluster.Term{}, err
+		return component.Term{}, err
 	}
 	number, err := strconv.ParseUint(rows[0][0], 10, 64)
-	return cluster.Term{Number: number, Node: rows[0][1]}, err
+	return component.Term{Number: number, Node: rows[0][1]}, err
 }

@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
-	"github.com/understudy-ha/understudy/bootstrap/components/sql"
 	"github.com/understudy-ha/understudy/internal/freeport"
 )
 
@@ -166,18 +166,15 @@ func (n noting) Write(data []byte) (int, error) {
 	return n.to.Write(data)
 }
 
-func consumer(ctx context.Context, t *testing.T, options ...string) *sql.Consumer {
+func consumer(ctx context.Context, t *testing.T, options ...string) adapter.Consumer {
 	t.Helper()
-	f := fields(t, append(options, "poll: 10ms")...)
-	config := sql.ReadConsumerConfig(f, place)
-	must(t, errors.Join(f.Faults()...))
-	c := sql.NewConsumer(config)
+	c := bridgetest.Build(t, consumerType, env, append(options, "poll: 10ms")...).Consumer(nil)
 	must(t, c.Open(ctx))
 	t.Cleanup(func() { must(t, c.Close(context.WithoutCancel(ctx))) })
 	return c
 }
 
-func receive(t *testing.T, c *sql.Consumer) *adapter.Delivery {
+func receive(t *testing.T, c adapter.Consumer) *adapter.Delivery {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -202,7 +199,7 @@ func contents(t *testing.T, b adapter.Batch) (texts []string) {
 	return texts
 }
 
-func process(t *testing.T, s *sql.Service, parts ...string) []string {
+func process(t *testing.T, s adapter.Service, parts ...string) []string {
 	t.Helper()
 	out, err := s.Process(t.Context(), batch("m", "", parts...))
 	must(t, err)

@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // link is a session that is in use. The timeout applies to each round trip, so a message of any size is written as long as the server
@@ -131,12 +132,26 @@ func texts(cells [][]byte) []string {
 // asContent marks an error of the server as a content fault if the values have caused it.
 func asContent(err error) error {
 	if isKind(err, kindContent) {
-		return &adapter.ContentError{Err: err}
+		return component.Content(err)
 	}
 	return err
 }
 
-func isContent(err error) bool { return adapter.IsContent(err) || isKind(err, kindContent) }
+func isContent(err error) bool { return failsAgain(err) || isKind(err, kindContent) }
 
 // contentFault is a content fault that is found before the server is asked.
-func contentFault(text string) error { return &adapter.ContentError{Err: errors.New(text)} }
+func contentFault(text string) error { return component.Content(errors.New(text)) }
+
+// failsAgain reports whether a failure lies in the content or in its size.
+func failsAgain(err error) bool {
+	_, tooLarge := errors.AsType[*budget.LimitError](err)
+	return tooLarge || component.IsContent(err)
+}
+
+// classified marks a failure for which failsAgain is true as a content failure.
+func classified(err error) error {
+	if failsAgain(err) {
+		return component.Content(err)
+	}
+	return err
+}

@@ -5,7 +5,6 @@ import (
 	dbsql "database/sql"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"os/exec"
 	"slices"
@@ -16,15 +15,14 @@ import (
 	"testing"
 	"time"
 
-	_ "github.com/go-sql-driver/mysql"
 	_ "github.com/jackc/pgx/v5/stdlib"
 	"github.com/redpanda-data/benthos/v4/public/service"
-	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/bootstrap/components/sql"
+	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
 )
 
@@ -176,23 +174,15 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// fields are the options of a component, as YAML.
-func fields(t testing.TB, lines ...string) *document.Fields {
-	t.Helper()
-	var node yaml.Node
-	must(t, yaml.Unmarshal([]byte(strings.Join(lines, "\n")), &node))
-	source := document.Source{File: "adapter.yaml", Lookup: func(string) (string, bool) { return "", false }}
-	return document.NewFields(source, "sql", node.Content[0])
-}
+var (
+	consumerType, serviceType, producerType = sql.Components()[0], sql.Components()[1], sql.Components()[2]
 
-var place = sql.Place{Path: "shop/files/work/it", Logger: slog.New(slog.DiscardHandler)}
+	env = component.Env{Path: "shop/files/work/it", Step: "step"}
+)
 
-func producer(t testing.TB, options ...string) *sql.Producer {
+func producer(t testing.TB, options ...string) adapter.Producer {
 	t.Helper()
-	f := fields(t, options...)
-	config := sql.ReadProducerConfig(f, place)
-	must(t, errors.Join(f.Faults()...))
-	p := sql.NewProducer(config)
+	p := bridgetest.Build(t, producerType, env, options...).Producer()
 	must(t, p.Open(t.Context()))
 	t.Cleanup(func() { must(t, p.Close(context.Background())) })
 	return p

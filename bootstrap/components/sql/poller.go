@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // poller is a consumer between Open and Close. One goroutine receives, any may settle.
@@ -209,7 +209,7 @@ func (p *poller) settle(ctx context.Context, r *row, failure error) error {
 	case errors.Is(unmarked, errChanged):
 		state.busy, state.problem, state.changed = false, nil, true
 		return nil
-	case errors.Is(failure, adapter.ErrIDReused):
+	case errors.Is(failure, component.ErrIDReused):
 		state.busy, state.reused = false, true
 	case failure != nil || unmarked != nil:
 		state.postpone(unmarked)

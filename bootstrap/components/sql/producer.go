@@ -7,8 +7,7 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Producer writes each message in one transaction. It is safe for concurrent use.
@@ -20,12 +19,13 @@ type Producer struct {
 }
 
 var (
-	_ adapter.Producer  = (*Producer)(nil)
-	_ adapter.Connector = (*Producer)(nil)
+	_ component.Producer  = (*Producer)(nil)
+	_ component.Connector = (*Producer)(nil)
 )
 
-// NewProducer connects to nothing yet.
-func NewProducer(config ProducerConfig) *Producer { return &Producer{config: config} }
+func newProducer(options *component.Config, env component.Env) (*Producer, error) {
+	return &Producer{config: readProducerConfig(options, env)}, nil
+}
 
 // Open connects. It fails if the server says that it cannot work; if there is none to be reached, each produce tries again.
 func (p *Producer) Open(ctx context.Context) error {
@@ -50,18 +50,18 @@ func (p *Producer) Open(ctx context.Context) error {
 }
 
 // Produce returns when the message is committed, with what each of its parts writes.
-func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
+func (p *Producer) Produce(ctx context.Context, messages []*component.Message) error {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	if p.open == nil {
 		return fmt.Errorf("%s: produce: %w", p.config.Path, errNotOpen)
 	}
-	parts, term, err := p.parts(batch)
+	parts, term, err := p.parts(messages)
 	if err == nil {
 		err = p.open.write(ctx, parts, term)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: produce: %w", p.config.Path, err)
+		return fmt.Errorf("%s: produce: %w", p.config.Path, classified(err))
 	}
 	return nil
 }
@@ -69,17 +69,12 @@ func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
 // metaKey is the metadata by which expressions find the name of a part, another one for each part of each message.
 const metaKey = "sql_key"
 
-func (p *Producer) parts(batch adapter.Batch) (parts []*part, term string, err error) {
-	messages, err := message.Lend(batch, message.WritesInside) // copies, because expressions may write to what they read
-	if err != nil {
-		return nil, "", err
-	}
+func (p *Producer) parts(messages []*component.Message) (parts []*part, term string, err error) {
 	seen := make(map[string]int, len(messages))
 	for i, m := range messages {
-		id := message.PartID(messages, i, adapter.NewestForms)
-		m.MetaSetMut(metaKey, id)
+		id := m.Key
 		made := &part{number: i + 1}
-		if made.values, err = p.config.values.of(m); err != nil {
+		if made.values, err = parameters(m); err != nil {
 			return nil, "", inPart(err, i, len(messages))
 		}
 		if seen[id]++; id != "" && seen[id] == 1 {
@@ -87,7 +82,7 @@ func (p *Producer) parts(batch adapter.Batch) (parts []*part, term string, err e
 		} else if id != "" { // parts with the same id are no repeats of each other
 			made.key = p.open.partKey(id, strconv.Itoa(seen[id]))
 		}
-		parts, term = append(parts, made), message.MetaText(m, adapter.MetaTerm)
+		parts, term = append(parts, made), m.Term.String()
 	}
 	return parts, term, nil
 }
@@ -123,5 +118,7 @@ func (p *Producer) Unconnected() error {
 	return p.open.unconnected()
 }
 
-// Idempotent is true: the database knows what it has.
-func (p *Producer) Idempotent() bool { return true }
+// Restrict implements component.Restricter.
+func (p *Producer) Restrict(declared component.Capabilities) component.Capabilities {
+	return p.config.restrict(declared)
+}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/components/sql"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 )
 
 // insert is the statement of these tests, with the placeholders of the database.
@@ -67,7 +67,7 @@ func TestFence(t *testing.T) {
 		var all sync.WaitGroup
 		for i := range 24 {
 			all.Go(func() {
-				err := []*sql.Producer{older, newer}[i%2].Produce(t.Context(), batch(fmt.Sprintf("c%d", i), fmt.Sprintf("%d:a", 20+i/4), "x"))
+				err := []adapter.Producer{older, newer}[i%2].Produce(t.Context(), batch(fmt.Sprintf("c%d", i), fmt.Sprintf("%d:a", 20+i/4), "x"))
 				if err != nil && !errors.Is(err, adapter.ErrFenced) {
 					t.Error(err)
 				}
@@ -90,7 +90,7 @@ func TestServerIsAway(t *testing.T) {
 		s.stop()
 		produced := make(chan error, 1)
 		go func() { produced <- p.Produce(t.Context(), batch("while it is away", "30:a", "y")) }()
-		for late := time.Now().Add(20 * time.Second); p.Unconnected() == nil; {
+		for late := time.Now().Add(20 * time.Second); adapter.MissingConnection(p) == nil; {
 			if time.Now().After(late) {
 				t.Fatal("nobody says that there is no connection")
 			}
@@ -114,9 +114,8 @@ func TestFaults(t *testing.T) {
 		"certificate":              {"url: mysql://h/d\nstatement: x\nca-file: /nowhere", "/nowhere"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := fields(t, test.options)
-			sql.ReadProducerConfig(f, place)
-			if text := errors.Join(f.Faults()...).Error(); !strings.Contains(text, test.want) || strings.Contains(text, "SECRET") {
+			_, err := bridgetest.Try(producerType, env, test.options)
+			if text := fmt.Sprint(err); !strings.Contains(text, test.want) || strings.Contains(text, "SECRET") {
 				t.Error(text)
 			}
 		})

@@ -6,7 +6,8 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/components/sql"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // now() and text without an offset are in the zone of the server, as in version 0.2.0, and instants are exact beside them.
@@ -47,12 +48,11 @@ func TestWorkflowUpdatesItsRow(t *testing.T) {
 	each(t, func(t *testing.T, s *server, query func(string) string) {
 		newOutbox(query)
 		query("insert into outbox (id, item) values (1, 'x'), (2, 'x')")
-		shared := place
-		shared.Updates = &sql.Updates{}
+		shared := env
+		shared.Adapter = &component.Scope{}
 		const update = "UPDATE outbox set item = concat(item, 'x')"
-		config := sql.ReadConsumerConfig(fields(t, "url: "+s.url, "table: outbox", "poll: 10ms"), shared)
-		sql.ReadServiceConfig(fields(t, "url: "+s.url, s.statement(update)), shared)
-		c := sql.NewConsumer(config)
+		c := bridgetest.Build(t, consumerType, shared, "url: "+s.url, "table: outbox", "poll: 10ms").Consumer(nil)
+		bridgetest.Build(t, serviceType, shared, "url: "+s.url, s.statement(update))
 		must(t, c.Open(adapter.WithHistory(t.Context(), history{})))
 		defer func() { must(t, c.Close(t.Context())) }()
 

@@ -12,8 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // A key is used again after a restore, a failover to a standby that lagged, or a restart of a sequence. So the id of a message is the key
@@ -99,10 +98,9 @@ type naming struct {
 
 // namer chooses the ids of messages.
 type namer struct {
-	path    string
-	log     *slog.Logger
-	history adapter.History
-	forms   func() adapter.Forms
+	path string
+	log  *slog.Logger
+	host component.Host
 	// byKey says that the workflow updates its rows, and no columns are known to stay the same. A row that has changed is the same row then.
 	byKey bool
 }
@@ -110,11 +108,11 @@ type namer struct {
 // name returns the naming of a row. before is that of the last delivery of its key, if the key has not been marked since.
 func (n *namer) name(ctx context.Context, r *row, before naming) (naming, error) {
 	named := naming{digest: r.identity.digest()}
-	short := n.path + "@" + message.SourceID(r.key)
+	short := n.path + "@" + component.ShortID(r.key)
 	named.id = short + "-" + named.digest
 	// An earlier master may have begun or finished only a row that was in the table when this one took over.
 	inherited := r.inherited && before.id == ""
-	current := n.forms() >= adapter.RowForms && !n.byKey
+	current := n.host.Format() >= component.FormatRows && !n.byKey
 	switch {
 	case before.reused:
 		return named, nil
@@ -124,15 +122,15 @@ func (n *namer) name(ctx context.Context, r *row, before naming) (naming, error)
 	case before.changed:
 		named.fault = errChanged
 		return named, nil
-	case current && !inherited, n.history.Undelivered(named.id):
+	case current && !inherited, n.host.InFlight(named.id):
 		return named, nil
-	case n.history.Undelivered(short):
+	case n.host.InFlight(short):
 		if inherited {
 			named.id, named.short = short, true
 		}
 		return named, nil
 	}
-	used, err := n.history.Finished(ctx, short)
+	used, err := n.host.Finished(ctx, short)
 	switch {
 	case err != nil:
 		return named, fmt.Errorf("ask the mirror whether the key was used before: %w", err)

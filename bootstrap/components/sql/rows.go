@@ -10,8 +10,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // column is a column of a result.
@@ -85,7 +85,7 @@ func readObject(columns []column, cells [][]byte) (object, error) {
 			err = errors.New("two columns have this name and different values: rename one with AS")
 		}
 		if err != nil {
-			return nil, &adapter.ContentError{Err: fmt.Errorf("column %s: %w", c.name, err)}
+			return nil, component.Content(fmt.Errorf("column %s: %w", c.name, err))
 		}
 		if size += len(text); budget.CheckSize(int64(size)) != nil {
 			return nil, budget.CheckSize(int64(size))

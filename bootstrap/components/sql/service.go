@@ -1,21 +1,16 @@
 package sql
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"sync"
 
-	"github.com/redpanda-data/benthos/v4/public/service"
-
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Service puts the result of a statement into messages. It is safe for concurrent use.
@@ -23,59 +18,59 @@ import (
 // The statement runs in a read-only transaction. If the server reports that it writes, a writer runs it from then on: once for each message,
 // and a repeat gets the first result.
 type Service struct {
-	config ServiceConfig
-	*connection
+	config      ServiceConfig
+	*connection // nil when not open
 
 	mu     sync.Mutex
 	writer *writer // guarded by mu; nil as long as the statement only reads
 }
 
-var _ adapter.Service = (*Service)(nil)
+var _ component.Service = (*Service)(nil)
 
-// NewService does not connect before the first message.
-func NewService(config ServiceConfig) (*Service, error) {
-	c, err := newConnection(config.connectionConfig, false)
-	if err != nil {
-		return nil, err
+func newService(options *component.Config, env component.Env) (*Service, error) {
+	return &Service{config: readServiceConfig(options, env)}, nil
+}
+
+// Open prepares the pool, which connects for the first message.
+func (s *Service) Open(context.Context) (err error) {
+	if s.connection != nil {
+		return fmt.Errorf("%s: already open", s.config.Path)
 	}
-	return &Service{config: config, connection: c}, nil
+	s.connection, err = newConnection(s.config.connectionConfig, false)
+	return err
+}
+
+// Restrict implements component.Restricter.
+func (s *Service) Restrict(declared component.Capabilities) component.Capabilities {
+	return s.config.restrict(declared)
 }
 
 // Process runs the statement for each part. A part for which a query fails carries the failure. A statement that writes does so for all
 // parts or none.
-func (s *Service) Process(ctx context.Context, batch adapter.Batch) ([]adapter.Batch, error) {
-	own, err := message.Own(batch)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", s.config.Path, err)
+func (s *Service) Process(ctx context.Context, messages []*component.Message) ([]*component.Message, error) {
+	if s.connection == nil {
+		return nil, fmt.Errorf("%s: %w", s.config.Path, errNotOpen)
 	}
-	messages := own.Messages()
 	parts := make([]*part, len(messages))
 	for i, m := range messages {
 		parts[i] = &part{number: i + 1}
-		parts[i].values, parts[i].err = s.config.values.of(m)
+		parts[i].values, parts[i].err = parameters(m)
 	}
-	if err := s.run(ctx, parts); err != nil {
-		return nil, fmt.Errorf("%s: %w", s.config.Path, err)
-	}
-	size := 0
-	for _, p := range parts {
-		size += len(p.rows)
-	}
-	if err := budget.Grow(ctx, int64(size)); err != nil {
-		return nil, fmt.Errorf("%s: %w", s.config.Path, err)
+	if err := s.run(ctx, messages, parts); err != nil {
+		return nil, fmt.Errorf("%s: %w", s.config.Path, classified(err))
 	}
 	for i, p := range parts {
 		if p.err == nil {
 			p.err = s.fill(messages[i], p.rows)
 		}
 		if p.err != nil {
-			messages[i].SetError(fmt.Errorf("%s: %w", s.config.Path, p.err))
+			messages[i].Err = fmt.Errorf("%s: %w", s.config.Path, classified(p.err))
 		}
 	}
-	return own.Become(messages), ctx.Err()
+	return messages, ctx.Err()
 }
 
-func (s *Service) run(ctx context.Context, parts []*part) error {
+func (s *Service) run(ctx context.Context, messages []*component.Message, parts []*part) error {
 	failed := slices.IndexFunc(parts, func(p *part) bool { return p.err != nil })
 	w := s.writing()
 	if w == nil {
@@ -88,13 +83,12 @@ func (s *Service) run(ctx context.Context, parts []*part) error {
 	if failed >= 0 {
 		return inPart(parts[failed].err, failed, len(parts))
 	}
-	attempt := adapter.AttemptOf(ctx)
 	for i, p := range parts {
-		if p.rows, p.err = nil, nil; attempt.MessageID != "" {
-			p.key = w.partKey("", attempt.Step, strconv.Itoa(attempt.Before+i), attempt.MessageID) // no id of a producer begins like this
+		if p.rows, p.err = nil, nil; messages[i].Key != "" {
+			p.key = w.partKey("", s.config.Step, strconv.Itoa(messages[i].Index), messages[i].ID) // no id of a producer begins like this
 		}
 	}
-	return w.write(ctx, parts, attempt.Term)
+	return w.write(ctx, parts, messages[0].Term.String())
 }
 
 func (s *Service) writing() *writer {
@@ -138,7 +132,7 @@ func (s *Service) lookUp(ctx context.Context, parts []*part) error {
 			return nil
 		case tooLarge, isKind(err, kindReadOnly):
 			return err
-		case adapter.IsContent(err):
+		case failsAgain(err):
 			parts[done].err = err
 			done++
 		case !retried && !isRefusal(err) && !errors.Is(err, context.DeadlineExceeded):
@@ -155,7 +149,7 @@ func (s *Service) lookUp(ctx context.Context, parts []*part) error {
 }
 
 // fill puts rows, a JSON list, into a part. A statement that returns no columns leaves the part as it is.
-func (s *Service) fill(part *service.Message, rows []byte) error {
+func (s *Service) fill(part *component.Message, rows []byte) error {
 	if len(rows) == 0 || string(rows) == "null" { // version 0.2.0 stores null
 		return nil
 	}
@@ -169,34 +163,21 @@ func (s *Service) fill(part *service.Message, rows []byte) error {
 		}
 		rows = found[0]
 	}
-	if s.config.field == "" {
-		part.SetBytes(rows)
-		return nil
-	}
-	content, err := message.Structured(part)
-	if err != nil {
-		return &adapter.ContentError{Err: fmt.Errorf("field: the content is no JSON object: %w", err)}
-	}
-	shared, is := content.(map[string]any)
-	if !is {
-		return contentFault("field: the content is no JSON object")
-	}
-	object := maps.Clone(shared)
-	exact := json.NewDecoder(bytes.NewReader(rows))
-	exact.UseNumber() // a key may have more digits than a float64
-	var plain any
-	if err := exact.Decode(&plain); err != nil {
-		return err
-	}
-	object[s.config.field] = plain
-	part.SetStructured(object)
+	part.Content, part.Field = rows, s.config.field
 	return nil
 }
 
 // Close disconnects.
 func (s *Service) Close(context.Context) error {
+	if s.connection == nil {
+		return nil
+	}
 	if w := s.writing(); w != nil {
 		w.end()
 	}
-	return s.close()
+	err := s.close()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.connection, s.writer = nil, nil
+	return err
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // Updates records which tables the statements of an adapter file update. The columns of a row that its own workflow updates cannot
-// identify it. The zero value is ready for use, and a nil Updates records nothing. It is safe for concurrent use.
+// identify it. The zero value is ready for use. It is safe for concurrent use.
 type Updates struct {
 	tables sync.Map // the keys are of type updatedTable
 }
@@ -29,9 +29,6 @@ func (c *connectionConfig) tableNamed(name string) updatedTable {
 
 // record notes the tables that a statement of a component updates.
 func (u *Updates) record(c *connectionConfig, statement string) {
-	if u == nil {
-		return
-	}
 	for _, match := range updateClause.FindAllStringSubmatch(statement, -1) {
 		u.tables.Store(c.tableNamed(match[1]), true)
 	}
@@ -39,9 +36,6 @@ func (u *Updates) record(c *connectionConfig, statement string) {
 
 // has reports whether the workflow of a component updates a table.
 func (u *Updates) has(c *connectionConfig, table string) bool {
-	if u == nil {
-		return false
-	}
 	_, found := u.tables.Load(c.tableNamed(table))
 	return found
 }

@@ -3,66 +3,25 @@ package sql
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
-	"strings"
 	"time"
 
-	"github.com/redpanda-data/benthos/v4/public/bloblang"
-	"github.com/redpanda-data/benthos/v4/public/service"
-
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// values are the expressions of Bloblang that give a statement its values.
-type values struct {
-	mapping *bloblang.Executor
-	count   int
-}
-
-func newValues(expressions []string) (*values, error) {
-	var all strings.Builder
-	var faults []error
-	for i, expression := range expressions {
-		if _, err := bloblang.Parse("root.v = " + expression); err != nil {
-			text, _, _ := strings.Cut(err.Error(), "\n")
-			faults = append(faults, fmt.Errorf("value %d, %q: want an expression of Bloblang, say this.id or meta(\"message-id\"): %s", i+1, expression, text))
-			continue
+// parameters returns the values that the option values has for a part.
+func parameters(part *component.Message) ([]any, error) {
+	values, err := part.Values("values")
+	if err != nil || len(values) == 0 {
+		return nil, err
+	}
+	list := make([]any, len(values))
+	for i, value := range values {
+		if list[i], err = plain(value); err != nil {
+			return nil, component.Content(fmt.Errorf("value %d: %w", i+1, err))
 		}
-		fmt.Fprintf(&all, "root.v%d = %s\n", i, expression)
-	}
-	if len(faults) > 0 || len(expressions) == 0 {
-		return &values{}, errors.Join(faults...)
-	}
-	mapping, err := bloblang.Parse(all.String())
-	return &values{mapping: mapping, count: len(expressions)}, err
-}
-
-// of returns the values that a message gives. What is missing is null.
-func (v *values) of(m *service.Message) ([]any, error) {
-	if v.count == 0 {
-		return nil, nil
-	}
-	result, err := message.Query(m, v.mapping)
-	if err != nil {
-		return nil, &adapter.ContentError{Err: fmt.Errorf("values: %w", err)}
-	}
-	object := map[string]any{}
-	if result != nil {
-		if root, err := result.AsStructured(); err == nil {
-			object, _ = root.(map[string]any)
-		}
-	}
-	list := make([]any, v.count)
-	for i := range list {
-		value, err := plain(object["v"+strconv.Itoa(i)])
-		if err != nil {
-			return nil, &adapter.ContentError{Err: fmt.Errorf("value %d: %w", i+1, err)}
-		}
-		list[i] = value
 	}
 	return list, nil
 }
@@ -99,9 +58,6 @@ func plain(value any) (any, error) {
 }
 
 func asJSON(value any) (jsonValue, error) {
-	if err := message.CheckValue(value); err != nil {
-		return jsonValue{}, err
-	}
 	text, err := json.Marshal(value)
 	return jsonValue{text: string(text)}, err
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/cenkalti/backoff/v5"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // writer writes each message in one transaction, once, and only as long as no newer master has written. A producer has one, and so has a
@@ -99,15 +99,15 @@ func (w *writer) write(ctx context.Context, parts []*part, term string) error {
 		if isKind(err, kindOther) {
 			w.done.checkAgain() // a restore or a failover may have removed the tables
 		}
-		if err == nil || errors.Is(err, adapter.ErrFenced) || adapter.IsContent(err) || isRefusal(err) {
+		if err == nil || errors.Is(err, component.ErrFenced) || failsAgain(err) || isRefusal(err) {
 			return err
 		}
 		select {
 		case <-time.After(pauses.NextBackOff()):
 		case <-patience.Done():
 			return fmt.Errorf("%w, after: %w", patience.Err(), err)
-		case <-adapter.Stopping(ctx).Done():
-			return adapter.ErrNotSent
+		case <-component.HostFrom(ctx).Stopping().Done():
+			return component.ErrNotSent
 		}
 	}
 }
@@ -152,7 +152,7 @@ func (w *writer) transact(ctx context.Context, l *link, parts []*part, term stri
 			return err
 		}
 		failed, err := w.execute(ctx, l, parts)
-		if err = asContent(err); err != nil && numbered && (failed > 0 || adapter.IsContent(err) || isRefusal(err)) {
+		if err = asContent(err); err != nil && numbered && (failed > 0 || failsAgain(err) || isRefusal(err)) {
 			return fmt.Errorf("part %d: %w", parts[min(failed, len(parts)-1)].number, err)
 		}
 		return err

@@ -12,17 +12,19 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
-	"github.com/understudy-ha/understudy/bootstrap/components/sql"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-func lookup(t *testing.T, options ...string) *sql.Service {
+func lookup(t *testing.T, options ...string) adapter.Service {
 	t.Helper()
-	f := fields(t, options...)
-	config := sql.ReadServiceConfig(f, place)
-	must(t, errors.Join(f.Faults()...))
-	made, err := sql.NewService(config)
-	must(t, err)
+	return lookupAt(t, env, options...)
+}
+
+func lookupAt(t *testing.T, env component.Env, options ...string) adapter.Service {
+	t.Helper()
+	made := bridgetest.Build(t, serviceType, env, options...).Service()
 	t.Cleanup(func() { must(t, made.Close(t.Context())) })
 	return made
 }
@@ -38,9 +40,8 @@ func TestServiceThatWrites(t *testing.T) {
 		query("drop table if exists numbered")
 		query("create table numbered (id " + serial + " primary key, customer varchar(10) not null)")
 		number := lookup(t, "url: "+s.url, "statement: insert into numbered (customer) values ("+mark+") returning id", "values: [content().string()]")
-		step := "number"
 		process := func(id, term string, parts ...string) (string, error) {
-			attempt := adapter.Attempt{MessageID: id, Step: step, Term: term}
+			attempt := adapter.Attempt{MessageID: id, Term: term}
 			out, err := number.Process(attempt.In(t.Context()), batch(id, "", parts...))
 			if err != nil {
 				return "", err
@@ -74,8 +75,7 @@ func TestServiceThatWrites(t *testing.T) {
 
 		query("drop table if exists noted")
 		query("create table noted (customer varchar(10) not null)")
-		step = "note"
-		number = lookup(t, "url: "+s.url, "statement: insert into noted values ("+mark+")", "values: [content().string()]", "result: row")
+		number = lookupAt(t, component.Env{Path: env.Path, Step: "note"}, "url: "+s.url, "statement: insert into noted values ("+mark+")", "values: [content().string()]", "result: row")
 		for range 2 {
 			if text, err := process("m", "8:b", "x"); err != nil || text != "x" || query("select customer from noted") != "x" {
 				t.Errorf("a statement that gives nothing back: %q, %v", text, err)

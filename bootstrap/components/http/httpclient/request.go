@@ -15,7 +15,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // The headers by which a receiver knows a repeat.
@@ -66,7 +66,7 @@ func (c *Client) request(
 		request.Header.Set("Content-Encoding", "gzip")
 	}
 	if request.Header.Get(headerKey) == "" && d.key != "" {
-		request.Header.Set(headerKey, message.HeaderID(d.key, true))
+		request.Header.Set(headerKey, component.HeaderID(d.key, true))
 	}
 	for _, name := range hiddenKeys {
 		if values := request.Header.Values(name); len(values) > 0 {

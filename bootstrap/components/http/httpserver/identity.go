@@ -13,11 +13,12 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpbody"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // identity is how a repeat of a request is recognized. Both fields are empty for a request without an Idempotency-Key.
 type identity struct {
-	// key is the Idempotency-Key as a message.SourceID.
+	// key is the Idempotency-Key as a component.ShortID.
 	key    string
 	digest string
 }
@@ -43,7 +44,7 @@ func identify(request *http.Request, parts []httpbody.Part) identity {
 		_, _ = fmt.Fprintf(sum, "%x %x %d\n", part.Name(), part.FileName(), len(part.Content))
 		_, _ = sum.Write(part.Content)
 	}
-	return identity{key: message.SourceID(key), digest: base64.RawURLEncoding.EncodeToString(sum.Sum(nil)[:16])}
+	return identity{key: component.ShortID(key), digest: base64.RawURLEncoding.EncodeToString(sum.Sum(nil)[:16])}
 }
 
 type identityKey struct{}

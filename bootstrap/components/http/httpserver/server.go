@@ -11,12 +11,11 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"path/filepath"
 	"sync"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/internal/certs"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Config is what a Server is made from.
@@ -36,31 +35,33 @@ const (
 	defaultIdleTimeout       = 2 * time.Minute
 )
 
-// ReadConfig reads the options; relative paths begin at dir. What is wrong stays in fields.
-func ReadConfig(fields *document.Fields, dir string) Config {
+// Options describe the mapping adapter.http.
+var Options = []component.Option{
+	{Name: "address", Type: component.TypeString, Required: true, Example: "0.0.0.0:8080", Doc: "The host and port to listen on."},
+	{Name: "cert-file", Type: component.TypeFile, Doc: "The certificate for TLS."},
+	{Name: "key-file", Type: component.TypeFile, Doc: "The key of the certificate."},
+	{Name: "client-ca-file", Type: component.TypeFile, Doc: "Require a client certificate of these authorities."},
+	{Name: "read-header-timeout", Type: component.TypeDuration, Default: defaultReadHeaderTimeout.String(), Min: "1ms", Doc: "How long a client may take for the headers of a request."},
+	{Name: "idle-timeout", Type: component.TypeDuration, Default: defaultIdleTimeout.String(), Min: "1ms", Doc: "How long a connection may be idle between requests."},
+}
+
+// ReadConfig converts the Options, and reports their errors to them.
+func ReadConfig(options *component.Config) Config {
 	config := Config{
-		Address:           fields.Required("address", "0.0.0.0:8080"),
-		CertFile:          fields.Text("cert-file", ""),
-		KeyFile:           fields.Text("key-file", ""),
-		ClientCAFile:      fields.Text("client-ca-file", ""),
-		ReadHeaderTimeout: fields.Duration("read-header-timeout", defaultReadHeaderTimeout, time.Millisecond),
-		IdleTimeout:       fields.Duration("idle-timeout", defaultIdleTimeout, time.Millisecond),
+		Address:  options.String("address"),
+		CertFile: options.Path("cert-file"), KeyFile: options.Path("key-file"), ClientCAFile: options.Path("client-ca-file"),
+		ReadHeaderTimeout: options.Duration("read-header-timeout"), IdleTimeout: options.Duration("idle-timeout"),
 	}
 	if _, _, err := net.SplitHostPort(config.Address); err != nil && config.Address != "" {
-		fields.Fault("address", "%q: want host:port, say 0.0.0.0:8080", config.Address)
+		options.Errorf("address", "%q: want host:port, say 0.0.0.0:8080", config.Address)
 	}
 	if (config.CertFile == "") != (config.KeyFile == "") {
-		fields.Fault("cert-file", "cert-file and key-file belong together; want both or none")
-	}
-	for _, path := range []*string{&config.CertFile, &config.KeyFile, &config.ClientCAFile} {
-		if *path != "" && !filepath.IsAbs(*path) {
-			*path = filepath.Join(dir, *path)
-		}
+		options.Errorf("cert-file", "cert-file and key-file belong together; want both or none")
 	}
 	if config.CertFile == "" && config.ClientCAFile != "" {
-		fields.Fault("client-ca-file", "it needs TLS; want a cert-file and a key-file, too")
+		options.Errorf("client-ca-file", "it needs TLS; want a cert-file and a key-file, too")
 	} else if _, err := config.tls(); err != nil && config.KeyFile != "" {
-		fields.Fault("cert-file", "%v", err)
+		options.Errorf("cert-file", "%v", err)
 	}
 	return config
 }

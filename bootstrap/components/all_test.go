@@ -1,0 +1,117 @@
+package components_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// ledger is a producer of the public API that records what it gets, and fails as its option says.
+type ledger struct {
+	mu    sync.Mutex
+	got   []string
+	fail  string
+	token string
+}
+
+func (*ledger) Open(context.Context) error  { return nil }
+func (*ledger) Close(context.Context) error { return nil }
+
+func (l *ledger) Produce(_ context.Context, parts []*component.Message) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return component.InTurn(parts, func(part *component.Message) error {
+		l.got = append(l.got, fmt.Sprintf("%s:%t", part.Content, part.PossibleDuplicate))
+		switch {
+		case string(part.Content) == "bad":
+			return component.Content(fmt.Errorf("refused for %s", l.token))
+		case string(part.Content) == l.fail:
+			l.fail = ""
+			return errors.New("down")
+		}
+		return nil
+	})
+}
+
+func ledgerRegistry(t *testing.T, name string, l *ledger) *component.Registry {
+	t.Helper()
+	registry := &component.Registry{}
+	must(t, registry.Register(component.DefineProducer(
+		component.Spec{Name: name, Options: []component.Option{{Name: "pin", Type: component.TypeString, Secret: true}}},
+		func(options *component.Config, _ component.Env) (*ledger, error) {
+			l.token = options.String("pin")
+			return l, nil
+		})))
+	return registry
+}
+
+// Built-in, registered and Benthos producers in one workflow: a failure of one repeats nothing for the others.
+func TestSeveralProducers(t *testing.T) {
+	l := &ledger{fail: "2"}
+	w := &work{cluster: &testCluster{}, dir: t.TempDir(), log: &logBuffer{}}
+	cfg, made, err := configure(t, w.dir, workflow("retry: {delay: 1ms}", `consumer: {generate: {mapping: 'root = "1\n2\nbad\n3"', count: 1, interval: ""}}`,
+		"services: [{unarchive: {format: lines}}]", "producer:", "  all:",
+		"  - file: {path: DIR/out, codec: lines}",
+		"  - ledger: {pin: hush-hush-1234}",
+		"  - fs: {directory: DIR, name: copy, if-exists: append}"),
+		components.Options{Logger: w.log.logger(), Registry: ledgerRegistry(t, "ledger", l)})
+	must(t, err)
+	w.store, err = failedstore.Open(filepath.Join(w.dir, "failed"), failedstore.Limits{MaxMessages: 100, MaxBytes: 1 << 30})
+	must(t, err)
+	w.Adapter, err = adapter.New(cfg, made, nil, w.log.logger(), adapter.Options{Failed: w.store, Grace: 10 * time.Second})
+	must(t, err)
+	must(t, w.Init(t.Context()))
+	must(t, w.Start(t.Context(), adapter.Run{Gate: w.cluster, Mirror: w.cluster}))
+	<-w.Done()
+	must(t, errors.Join(w.Stop(within(t)), w.Close(within(t))))
+
+	got := fmt.Sprintf("%v %v %q", w.lines(), l.got, readFile(t, filepath.Join(w.dir, "copy")))
+	if want := `[1 2 bad 3] [1:false 2:false 2:true bad:true 3:true] "1\n2\n3\n"`; got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+	list, err := w.store.List(t.Context())
+	if err != nil || len(list) != 1 || !strings.Contains(list[0].Error, "producer.2: refused for") || strings.Contains(list[0].Error+w.log.String(), "hush-hush") {
+		t.Fatalf("%+v, %v\n%s", list, err, w.log.String())
+	}
+	if !list[0].PossibleDuplicate {
+		t.Error("the first producer has the refused part, but a retry would not be marked")
+	}
+}
+
+func TestErrorsInSeveralProducers(t *testing.T) {
+	for list, want := range map[string]string{
+		"[]":                                    "adapter.yaml:9: producer all: want a list of producers",
+		"{fs: {directory: out}}":                "adapter.yaml:9: producer all: want a list of producers",
+		"[{drop: {}},\n        fs]":             "adapter.yaml:10: producer all: want one producer here",
+		"[{drop: {}, stdout: {}}]":              "adapter.yaml:9: producer all: want one producer here",
+		"[{drop: {}},\n        {fs: {dir: x}}]": `adapter.yaml:10: producer fs: unknown option "dir"`,
+		"[{sqll: {}}]":                          `adapter.yaml:9: producer: unknown type "sqll"; did you mean "sql"?`,
+		"[{all: [{drop: {}}]}]":                 "cannot contain another all",
+		"[{http: {url: 'http://127.0.0.1', batching: {count: 2, period: 1s}}}]": "cannot have batching",
+	} {
+		_, _, err := configure(t, t.TempDir(), workflow("consumer: {cron: {schedule: '@daily'}}", "producer: {all: "+list+"}"), components.Options{})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %s", list, err, want)
+		}
+	}
+}
+
+func TestRegisteredNameMustBeFree(t *testing.T) {
+	for _, name := range []string{"fs", "file", "http", "all"} {
+		made, err := components.New(components.Options{Registry: ledgerRegistry(t, name, &ledger{})})
+		if err == nil || !strings.Contains(err.Error(), `producer "`+name+`" is registered`) {
+			t.Errorf("%s: %v", name, err)
+		}
+		must(t, made.Close(t.Context()))
+	}
+}

@@ -1,0 +1,83 @@
+// Package bridge runs the components of the public API, plugins/component, behind the ports of the engine. It converts messages and
+// failures in both directions, evaluates the options that contain Bloblang, and is the component.Host.
+package bridge
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// Instance is a component that has been built, but not opened.
+type Instance struct {
+	Spec      component.Spec
+	Component component.Component
+	// Config has the options, with their positions.
+	Config *component.Config
+
+	env         component.Env
+	expressions []evaluator
+}
+
+// Build makes an instance from parsed options. The error joins all *component.OptionError.
+func Build(definition component.Definition, config *component.Config, env component.Env) (*Instance, error) {
+	expressions := compile(config)
+	built, err := definition.BuildParsed(config, env)
+	if err != nil {
+		return nil, err
+	}
+	return &Instance{Spec: definition.Spec, Component: built, Config: config, env: env, expressions: expressions}, nil
+}
+
+// Consumer returns the port of a consumer. memory may be nil.
+func (in *Instance) Consumer(memory *budget.Budget) adapter.Consumer {
+	source, _ := in.Component.(component.Consumer) // Build has checked the kind
+	c := &consumer{port: port{in}, source: source, memory: memory}
+	if rescanner, is := source.(component.Rescanner); is {
+		return rescanningConsumer{c, rescanner}
+	}
+	return c
+}
+
+// Service returns the port of a service.
+func (in *Instance) Service() adapter.Service {
+	step, _ := in.Component.(component.Service) // Build has checked the kind
+	return &serviceStep{port: port{in}, step: step, opening: make(chan struct{}, 1)}
+}
+
+// Producer returns the port of a producer.
+func (in *Instance) Producer() adapter.Producer {
+	receiver, _ := in.Component.(component.Producer) // Build has checked the kind
+	return &producer{port: port{in}, receiver: receiver}
+}
+
+// port is what the three kinds of ports have in common.
+type port struct{ in *Instance }
+
+func (p port) capabilities() component.Capabilities {
+	return component.CapabilitiesOf(p.in.Spec, p.in.Component)
+}
+
+// Open opens the component.
+func (p port) Open(ctx context.Context) error {
+	return p.failure(p.in.Component.Open(p.withHost(ctx)))
+}
+
+// Close closes the component.
+func (p port) Close(ctx context.Context) error { return p.failure(p.in.Component.Close(ctx)) }
+
+// Unconnected implements adapter.Connector.
+func (p port) Unconnected() error {
+	if connector, is := p.in.Component.(component.Connector); is {
+		return connector.Unconnected()
+	}
+	return nil
+}
+
+// misuse is the error for a result that the API does not allow.
+func (p port) misuse(format string, args ...any) error {
+	return fmt.Errorf("%s: %s %s %s; report that to its author", p.in.env.Path, p.in.Spec.Kind, p.in.Spec.Name, fmt.Sprintf(format, args...))
+}

@@ -1,0 +1,98 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+type consumer struct {
+	port
+	source component.Consumer
+	memory *budget.Budget
+	// opened is the host of the last Open.
+	opened atomic.Pointer[host]
+}
+
+type rescanningConsumer struct {
+	*consumer
+	component.Rescanner
+}
+
+// Open implements adapter.Consumer.
+func (c *consumer) Open(ctx context.Context) error {
+	h := &host{in: c.in, call: ctx, opened: ctx, memory: c.memory}
+	c.opened.Store(h)
+	return c.failure(c.source.Open(component.WithHost(ctx, h)))
+}
+
+// Receive implements adapter.Consumer.
+func (c *consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
+	h := &host{in: c.in, call: ctx, opened: ctx, memory: c.memory}
+	if opened := c.opened.Load(); opened != nil {
+		h.opened = opened.opened
+	}
+	from, err := c.source.Receive(component.WithHost(ctx, h))
+	switch {
+	case errors.Is(err, component.ErrEndOfInput):
+		return nil, adapter.ErrEndOfInput
+	case err != nil:
+		return nil, c.failure(err)
+	case from == nil:
+		return nil, c.misuse("returned neither a delivery nor an error")
+	}
+	delivery := &adapter.Delivery{MessageID: c.in.messageID(from.ID), Digest: from.Digest, Fault: from.Fault, Settle: c.settler(from.Settle)}
+	if component.IsContent(from.Fault) {
+		delivery.Fault = &adapter.ContentError{Err: from.Fault}
+	}
+	if reserved, is := from.Reservation.(*budget.Reservation); is {
+		delivery.Memory = reserved
+	} else if from.Reservation != nil {
+		from.Reservation.Release() // it is not of this budget, so the engine reserves the size itself
+	}
+	if len(from.Parts) == 0 || slices.Contains(from.Parts, nil) {
+		err := c.misuse("returned a delivery with a missing part")
+		delivery.Memory.Release()
+		return nil, errors.Join(err, delivery.Settle(ctx, err))
+	}
+	parts := make(service.MessageBatch, len(from.Parts))
+	for i, part := range from.Parts {
+		parts[i] = service.NewMessage(part.Content)
+		for key, value := range part.Metadata {
+			parts[i].MetaSetMut(key, value)
+		}
+	}
+	delivery.Batch = message.NewBatch(parts)
+	return delivery, nil
+}
+
+func (c *consumer) settler(settle func(context.Context, error) error) func(context.Context, error) error {
+	return func(ctx context.Context, failure error) error {
+		if settle == nil {
+			return nil
+		}
+		if failure != nil {
+			failure = settlement(failure)
+		}
+		return c.failure(settle(ctx, failure))
+	}
+}
+
+// Redelivers implements adapter.Consumer.
+func (c *consumer) Redelivers() bool { return c.capabilities().Redelivers }
+
+// messageID returns the id under which the cluster knows a message that has this id in its source.
+func (in *Instance) messageID(id string) string {
+	if id == "" || in.Spec.QualifiedIDs {
+		return id
+	}
+	return in.env.Path + "@" + component.ShortID(id)
+}

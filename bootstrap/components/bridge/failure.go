@@ -1,0 +1,86 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// alsoError is an error that also matches the other side's sentinel.
+type alsoError struct{ err, sentinel error }
+
+func (e *alsoError) Error() string { return e.err.Error() }
+
+func (e *alsoError) Unwrap() error { return e.err }
+
+func (e *alsoError) Is(target error) bool { return target == e.sentinel }
+
+// failure converts the error of a component for the engine, and makes sure that it names the component.
+func (p port) failure(err error) error {
+	if err == nil {
+		return nil
+	}
+	interrupted := errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
+	if !interrupted && !strings.Contains(err.Error(), p.in.env.Path) {
+		err = fmt.Errorf("%s: %w", p.in.env.Path, err)
+	}
+	switch {
+	case errors.Is(err, component.ErrFenced):
+		fenced, is := errors.AsType[*component.FencedError](err)
+		if err = (&alsoError{err, adapter.ErrFenced}); is && !fenced.By.IsZero() {
+			return &adapter.FencedError{By: cluster.Term(fenced.By), Err: err}
+		}
+	case errors.Is(err, component.ErrNotLeading):
+		return &alsoError{err, adapter.ErrGateShut}
+	case errors.Is(err, component.ErrNotSent):
+		return &alsoError{err, adapter.ErrNotSent}
+	case component.IsContent(err):
+		return &adapter.ContentError{Err: err}
+	}
+	return err
+}
+
+// produceFailure is failure for the result of a Produce with so many parts.
+func (p port) produceFailure(err error, parts int) error {
+	named, is := errors.AsType[*component.PartErrors](err)
+	if !is {
+		return p.failure(err)
+	}
+	failed := make(map[int]error, len(named.Failed))
+	for i, reason := range named.Failed {
+		if i < 0 || i >= parts {
+			return p.misuse("reported a failure of part index %d, but the message has %d parts: %v", i, parts, reason)
+		}
+		if reason != nil {
+			failed[i] = p.failure(reason)
+		}
+	}
+	switch {
+	case len(failed) == 0:
+		return p.misuse("returned PartErrors without a failed part")
+	case parts == 1:
+		return failed[0]
+	}
+	return &adapter.PartErrors{Failed: failed}
+}
+
+// settlement converts the reason why the engine returns a message to its source.
+func settlement(failure error) error {
+	if errors.Is(failure, adapter.ErrIDReused) {
+		return &alsoError{failure, component.ErrIDReused}
+	}
+	for _, left := range []error{adapter.ErrGateShut, adapter.ErrNotLeading, adapter.ErrStopping, adapter.ErrFenced} {
+		if errors.Is(failure, left) {
+			return &alsoError{failure, component.ErrHandover}
+		}
+	}
+	if adapter.IsContent(failure) {
+		return component.Content(failure)
+	}
+	return failure
+}

@@ -1,0 +1,189 @@
+package bridge
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"strconv"
+	"sync/atomic"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// serviceStep opens its service for the first message, because the engine does not open services.
+type serviceStep struct {
+	port
+	step component.Service
+	// opening is a lock that a waiting message can give up.
+	opening chan struct{}
+	open    atomic.Bool
+}
+
+// Pure implements adapter.PureService.
+func (s *serviceStep) Pure() bool { return s.capabilities().Pure }
+
+func (s *serviceStep) ensureOpen(ctx context.Context) error {
+	if s.open.Load() {
+		return nil
+	}
+	select {
+	case s.opening <- struct{}{}:
+		defer func() { <-s.opening }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if s.open.Load() {
+		return nil
+	}
+	err := s.Open(ctx)
+	s.open.Store(err == nil)
+	return err
+}
+
+// Close implements adapter.Service.
+func (s *serviceStep) Close(ctx context.Context) error {
+	s.open.Store(false)
+	return s.port.Close(ctx)
+}
+
+// Process implements adapter.Service.
+func (s *serviceStep) Process(ctx context.Context, batch adapter.Batch) ([]adapter.Batch, error) {
+	own, err := message.Own(batch)
+	if err != nil {
+		return nil, s.failure(err)
+	}
+	if err := s.ensureOpen(ctx); err != nil {
+		return nil, err
+	}
+	writes := message.WritesNowhere
+	if len(s.in.expressions) > 0 {
+		writes = message.WritesAnywhere
+	}
+	given := message.Numbered(own.MessagesFor(writes)) //nolint:contextcheck // parts have contexts of their own
+	parts, err := s.exportAll(adapter.AttemptOf(ctx), given)
+	if err != nil {
+		return nil, s.failure(err)
+	}
+	results, err := s.step.Process(s.withHost(ctx), parts)
+	if err != nil {
+		return nil, s.failure(err)
+	}
+	made, err := s.importAll(ctx, given, results)
+	if err != nil || len(made) == 0 {
+		return nil, err
+	}
+	message.Trace([]service.MessageBatch{made}, len(given), func(err error) error { return err }) //nolint:contextcheck // as above
+	return own.Become(made), nil
+}
+
+func (s *serviceStep) exportAll(attempt adapter.Attempt, given service.MessageBatch) ([]*component.Message, error) {
+	term, err := parseTerm(attempt.Term)
+	if err != nil {
+		return nil, err
+	}
+	parts := make([]*component.Message, len(given))
+	for i, m := range given {
+		part := s.in.export(m, i)
+		part.Index, part.Total = attempt.Before+i, attempt.Before+len(given)
+		part.Term, part.PossibleDuplicate = term, attempt.Repeated
+		if attempt.MessageID != "" {
+			part.ID, part.Key = attempt.MessageID, attempt.MessageID+"!"+s.in.env.Step+"/"+strconv.Itoa(part.Index+1)
+		}
+		parts[i] = part
+	}
+	s.in.evaluate(given, parts)
+	return parts, nil
+}
+
+// importAll makes each result from a copy of its origin, so that it keeps what the engine and the consumer have attached to that.
+func (s *serviceStep) importAll(ctx context.Context, given service.MessageBatch, results []*component.Message) (service.MessageBatch, error) {
+	if len(results) > len(given) {
+		if err := budget.CheckParts(len(results)); err != nil {
+			return nil, s.failure(err)
+		}
+	}
+	made, grown := make(service.MessageBatch, len(results)), 0
+	for i, result := range results {
+		if result == nil || result.Origin < 0 || result.Origin >= len(given) {
+			return nil, s.misuse("returned a part that is nil or has an invalid Origin")
+		}
+		m := given[result.Origin].Copy()
+		failure := result.Err
+		if failure == nil && s.changesContent(m, result) {
+			grown += len(result.Content)
+			failure = setContent(m, result)
+		}
+		if failure != nil {
+			m.SetError(s.failure(failure))
+		} else {
+			setMetadata(m, result.Metadata)
+		}
+		made[i] = m
+	}
+	return made, s.failure(budget.Grow(ctx, int64(grown)))
+}
+
+// changesContent lets an unchanged part keep its parsed content.
+func (s *serviceStep) changesContent(m *service.Message, result *component.Message) bool {
+	if result.Field != "" {
+		return true
+	}
+	if s.in.Spec.IgnoresContent {
+		return result.Content != nil
+	}
+	before, _ := m.AsBytes() // Benthos never returns an error
+	return !bytes.Equal(before, result.Content)
+}
+
+func setContent(m *service.Message, result *component.Message) error {
+	if result.Field == "" {
+		m.SetBytes(result.Content)
+		return nil
+	}
+	content, err := message.Structured(m)
+	if err != nil {
+		return component.Content(fmt.Errorf("field: the content is no JSON object: %w", err))
+	}
+	shared, is := content.(map[string]any)
+	if !is {
+		return component.Content(errors.New("field: the content is no JSON object"))
+	}
+	decoder := json.NewDecoder(bytes.NewReader(result.Content))
+	decoder.UseNumber() // a key may have more digits than a float64
+	var value any
+	if err := decoder.Decode(&value); err != nil || len(bytes.TrimSpace(result.Content[decoder.InputOffset():])) > 0 {
+		return component.Content(fmt.Errorf("field: the value for %s is not valid JSON", result.Field))
+	}
+	object := maps.Clone(shared)
+	object[result.Field] = value
+	m.SetStructured(object)
+	return nil
+}
+
+// setMetadata writes only the differences, because the first write copies the metadata of a message.
+func setMetadata(m *service.Message, metadata map[string]any) {
+	var removed []string
+	_ = m.MetaWalkMut(func(key string, _ any) error { // the walk ends with the first error, and there is none
+		if _, kept := metadata[key]; !kept {
+			removed = append(removed, key)
+		}
+		return nil
+	})
+	for _, key := range removed {
+		m.MetaDelete(key)
+	}
+	for key, value := range metadata {
+		if before, found := m.MetaGetMut(key); !found || !reflect.DeepEqual(before, value) {
+			m.MetaSetMut(key, value)
+		}
+	}
+}

@@ -1,0 +1,29 @@
+package cron
+
+import (
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// Components returns the definition of the consumer.
+func Components() []component.Definition {
+	return []component.Definition{
+		component.DefineConsumer(spec, func(options *component.Config, env component.Env) (*Consumer, error) {
+			return NewConsumer(readConfig(options, env)), nil
+		}),
+	}
+}
+
+var spec = component.Spec{
+	Name: "cron", Summary: "Makes a message at each tick of a schedule, once in the cluster.",
+	QualifiedIDs: true,
+	Options: []component.Option{
+		{Name: "schedule", Type: component.TypeString, Required: true, Example: `"0 8 * * MON-FRI"`, Doc: "Five fields, or six with seconds first; `@daily`, `@every 90s`; " +
+			"or Quartz's form with a `?`, where weekdays must be named (`MON-FRI`), because Quartz counts them from another day."},
+		{Name: "timezone", Type: component.TypeString, Doc: "A zone such as `Europe/Berlin`; by default the system's."},
+		{Name: "missed", Type: component.TypeString, Default: "skip", Choices: []string{"skip", "once"}, Doc: "What happens to ticks at which no node was master, or the " +
+			"workflow was busy. With `once` the last of them is delivered late. A new or changed schedule counts from its first start."},
+		// The default is long enough for a restart of all nodes.
+		{Name: "missed-within", Type: component.TypeDuration, Default: "1h", Min: "1s", Doc: "`once` leaves out ticks that are older."},
+		{Name: "content", Type: component.TypeString, Doc: "The content of the message; by default `{\"scheduled\": …, \"fired\": …}`."},
+	},
+}

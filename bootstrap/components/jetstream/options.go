@@ -1,0 +1,77 @@
+package jetstream
+
+import (
+	"slices"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// Components returns the definitions of the consumer and the producer.
+func Components() []component.Definition {
+	return []component.Definition{component.DefineConsumer(consumerSpec, newConsumer), component.DefineProducer(producerSpec, newProducer)}
+}
+
+// maxNumber bounds the options that count messages or replicas.
+const maxNumber = "1048576"
+
+var commonOptions = []component.Option{
+	{Name: "url", Type: component.TypeStrings, Required: true, Example: "nats://127.0.0.1:4222", Doc: "`nats://`, `tls://`, `ws://` or `wss://`; a list, or several with commas."},
+	{Name: "stream", Type: component.TypeString, Required: true, Example: "ORDERS", Doc: "The stream. It must exist, unless `create-stream` is set."},
+	{Name: "credentials-file", Type: component.TypeFile, Doc: "A login as `nsc` writes it. Set at most one of this, `nkey-file`, `token` and `user`. " +
+		"Files are read when the configuration is checked, on every node."},
+	{Name: "nkey-file", Type: component.TypeFile, Doc: "A login by an nkey seed."},
+	{Name: "token", Type: component.TypeString, Secret: true, Doc: "A login by a token."},
+	{Name: "user", Type: component.TypeString, Doc: "A login by name and `password`."},
+	{Name: "password", Type: component.TypeString, Secret: true, Doc: "The password of `user`."},
+	{Name: "ca-file", Type: component.TypeFile, Doc: "Certificate authorities in place of the system's."},
+	{Name: "cert-file", Type: component.TypeFile, Doc: "The client certificate."},
+	{Name: "key-file", Type: component.TypeFile, Doc: "The key of the client certificate."},
+	{Name: "tls", Type: component.TypeString, Default: "auto", Choices: []string{"auto", "required", "first"},
+		Doc: "`auto` follows the URL and the server. `first` starts TLS before the server's greeting."},
+	{Name: "connect-timeout", Type: component.TypeDuration, Default: "5s", Min: "100ms", Doc: "The limit for connecting, and for each request to the server."},
+	{Name: "domain", Type: component.TypeString, Doc: "The JetStream domain."},
+	{Name: "inbox-prefix", Type: component.TypeString, Doc: "The prefix of reply subjects; by default `_INBOX`."},
+	{Name: "name", Type: component.TypeString, Doc: "The name of the connection on the server; by default `understudy` and the path of the component."},
+	{Name: "create-stream", Type: component.TypeBool, Default: "false", Doc: "Create the stream if it is missing, with the following options and the producer's `duplicate-window`."},
+	{Name: "stream-subjects", Type: component.TypeStrings, Doc: "The subjects of a created stream."},
+	{Name: "stream-storage", Type: component.TypeString, Default: "file", Choices: []string{"file", "memory"}, Doc: "The storage of a created stream."},
+	{Name: "stream-retention", Type: component.TypeString, Default: "limits", Choices: []string{"limits", "workqueue", "interest"}, Doc: "The retention policy of a created stream."},
+	{Name: "stream-replicas", Type: component.TypeInt, Min: "1", Max: maxNumber, Doc: "The replicas of a created stream; by default one."},
+}
+
+var consumerSpec = component.Spec{
+	Name: "jetstream", Summary: "Reads a NATS JetStream stream through a durable pull consumer.",
+	Capabilities: component.Capabilities{Redelivers: true, Requeues: true},
+	QualifiedIDs: true,
+	Options: slices.Concat(commonOptions, []component.Option{
+		{Name: "durable", Type: component.TypeString, Required: true, Example: "orders", Doc: "The name of the consumer on the server."},
+		{Name: "subject", Type: component.TypeStrings, Doc: "One subject or a list, wildcards allowed; by default all. An existing consumer must have the same."},
+		{Name: "create-consumer", Type: component.TypeBool, Default: "true", Doc: "Create the consumer if it is missing. An existing one is used as it is, and must have explicit acknowledgement."},
+		{Name: "deliver", Type: component.TypeString, Default: "all", Choices: []string{"all", "new"}, Doc: "Which messages of the stream a created consumer starts with."},
+		{Name: "ack-wait", Type: component.TypeDuration, Default: "5s", Min: "100ms", Doc: "How long the server waits before it redelivers the messages of a crashed node. " +
+			"Above 30 s the engine holds them for an operator until they arrive."},
+		{Name: "max-ack-pending", Type: component.TypeInt, Min: "1", Max: maxNumber, Doc: "The limit of a created consumer; by default the server's (1000). Messages held for an " +
+			"operator count. 1, with a `pool` of 1, keeps the order over failures and takeovers too."},
+		{Name: "prefetch", Type: component.TypeInt, Default: "16", Min: "1", Max: maxNumber, Doc: "How many messages are fetched before a worker asks. Those of a crashed node wait for `ack-wait`."},
+		{Name: "nak-delay", Type: component.TypeDuration, Default: "1s", Doc: "The time until a failed message is redelivered, which doubles each time. " +
+			"A message that a node leaves to the next master is redelivered at once."},
+		{Name: "max-nak-delay", Type: component.TypeDuration, Default: "1m", Doc: "The limit of that doubling."},
+		{Name: "message-id", Type: component.TypeString, Default: string(IDFromSequence), Choices: []string{string(IDFromSequence), string(IDFromHeader)},
+			Doc: "`sequence`: stream, durable, sequence and time of storing. `header`: `Nats-Msg-Id` in place of sequence and time, for publishers that repeat " +
+				"a message after the stream's duplicate window; it must be unique for as long as the mirror remembers ids."},
+	}),
+}
+
+var producerSpec = component.Spec{
+	Name: "jetstream", Summary: "Publishes to a NATS JetStream stream or key-value bucket, and waits for the acknowledgement.",
+	Capabilities: component.Capabilities{RemovesDuplicates: true, Fences: true},
+	Options: slices.Concat(commonOptions, []component.Option{
+		{Name: "subject", Type: component.TypeTemplate, Required: true, Example: "orders.done", Doc: "The subject, which may contain `${! ... }`."},
+		{Name: "duplicate-window", Type: component.TypeDuration, Default: "2m", Doc: "The least duplicate window of the stream; a stream with less is refused. Make it longer " +
+			"than the cluster may ever be without a master. With `0s` it is not relied on, and possible duplicates are marked."},
+		{Name: "fence", Type: component.TypeString, Doc: "A subject of the stream that records the newest term. The server then refuses what an older master " +
+			"publishes, however late ([fencing](../fencing.md#nats))."},
+		{Name: "timeout", Type: component.TypeDuration, Default: "10s", Min: "100ms", Doc: "The limit for one produce, including the wait for a connection."},
+		{Name: "metadata", Type: component.TypeStrings, Default: "*", Doc: "Patterns of the metadata that become headers. Names that begin with `Nats-` or `Understudy-` never do."},
+	}),
+}

@@ -1,0 +1,137 @@
+package components
+
+import (
+	"fmt"
+	"slices"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/cron"
+	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/fs"
+	"github.com/understudy-ha/understudy/bootstrap/components/jetstream"
+	"github.com/understudy-ha/understudy/bootstrap/components/sql"
+	"github.com/understudy-ha/understudy/plugins/component"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// Builtin returns the definitions of the built-in components. To add one, add its package here.
+func Builtin() []component.Definition {
+	return slices.Concat(cron.Components(), fs.Components(), jetstream.Components(), sql.Components())
+}
+
+// kinds has the names that the public API and Benthos use for each kind of component.
+var kinds = map[profiler.Kind]struct {
+	public  component.Kind
+	benthos benthos.Kind
+}{
+	profiler.KindConsumer: {component.KindConsumer, benthos.KindInput},
+	profiler.KindService:  {component.KindService, benthos.KindProcessor},
+	profiler.KindProducer: {component.KindProducer, benthos.KindOutput},
+}
+
+// fillRegistry registers the built-in components, those that are compiled into the program, and those of Options.Registry.
+func (f *Factory) fillRegistry() (faults []error) {
+	definitions := slices.Concat(Builtin(), component.Default.Definitions())
+	if extra := f.options.Registry; extra != nil && extra != component.Default {
+		definitions = append(definitions, extra.Definitions()...)
+	}
+	for kind, names := range kinds {
+		taken := f.unregisteredTypes(kind)
+		for _, definition := range definitions {
+			switch spec := definition.Spec; {
+			case spec.Kind != names.public:
+			case slices.Contains(taken, spec.Name):
+				faults = append(faults, fmt.Errorf("%s %q is registered, but a built-in component has that name; rename it", spec.Kind, spec.Name))
+			default:
+				if err := f.registry.Register(definition); err != nil {
+					faults = append(faults, err)
+				}
+			}
+		}
+	}
+	return faults
+}
+
+// unregisteredTypes are the types that Benthos runs, and the producer that combines others.
+func (f *Factory) unregisteredTypes(kind profiler.Kind) []string {
+	names := f.runtime.Names(kinds[kind].benthos)
+	if aliases[kind] != "" {
+		names = append(names, typeHTTP)
+	}
+	if kind == profiler.KindProducer {
+		names = append(names, typeAll)
+	}
+	return names
+}
+
+// Types are those that a kind of component can have.
+func (f *Factory) Types(kind profiler.Kind) []string {
+	names := f.unregisteredTypes(kind)
+	for _, definition := range f.registry.Definitions() {
+		if definition.Spec.Kind == kinds[kind].public {
+			names = append(names, definition.Spec.Name)
+		}
+	}
+	return names
+}
+
+func (f *Factory) definition(spec adapter.Spec) (component.Definition, bool) {
+	return f.registry.Lookup(kinds[spec.Kind].public, spec.Type)
+}
+
+// parse reads the options of a registered component from its resolved node.
+func (f *Factory) parse(definition component.Definition, spec adapter.Spec, node *yaml.Node) *component.Config {
+	options := component.Node{Line: node.Line}
+	for key, value := range document.Pairs(node) {
+		if key.Value == spec.Type {
+			options = component.FromYAML(value)
+		}
+	}
+	config := component.Parse(definition.Spec.Options, options, f.options.Dir)
+	f.secrets.Add(config.Secrets()...)
+	return config
+}
+
+// instance builds a registered component from its resolved node. It returns nil or no faults, unless a key stands beside the type.
+func (f *Factory) instance(definition component.Definition, spec adapter.Spec, node *yaml.Node) (*bridge.Instance, []error) {
+	source := f.source(spec.File)
+	faults := keysBeside(source, spec, node)
+	built, err := bridge.Build(definition, f.parse(definition, spec, node), component.Env{
+		Path: spec.Path, Step: spec.ID, Dir: f.options.Dir, StateDir: f.options.StateDir, MaxContent: f.maxContent(),
+		Logger: f.options.Logger, Process: f.process, Adapter: &f.scope,
+	})
+	return built, append(faults, optionFaults(source, fmt.Sprintf("%s %s", spec.Kind, spec.Type), err, node.Line)...)
+}
+
+// optionFaults gives the errors in the options of a component the name of their file. what names the component.
+func optionFaults(source document.Source, what string, err error, line int) (faults []error) {
+	for _, wrong := range component.OptionErrors(err, line) {
+		faults = append(faults, source.Fault(wrong.Line, "%s: %s", what, wrong.Message))
+	}
+	return faults
+}
+
+func keysBeside(source document.Source, spec adapter.Spec, node *yaml.Node) (faults []error) {
+	for key := range document.Pairs(node) {
+		if key.Value != spec.Type {
+			faults = append(faults, source.Fault(key.Line, "%s: unknown key %q beside %s; it has its options below it", spec.Kind, key.Value, spec.Type))
+		}
+	}
+	return faults
+}
+
+// registeredTraits derives the traits of a component from what it declares.
+func (f *Factory) registeredTraits(definition component.Definition, spec adapter.Spec, node *yaml.Node) adapter.Traits {
+	traits := adapter.Traits{Uses: f.contents(node)}
+	f.parse(definition, spec, node).Walk(func(_ string, option component.Option, owner *component.Config) {
+		if option.Type == component.TypeFile {
+			traits.Uses += f.content(owner.String(option.Name), 1)
+		}
+	})
+	traits.Transient = spec.Kind == profiler.KindConsumer && !definition.Spec.Capabilities.Requeues
+	return traits
+}

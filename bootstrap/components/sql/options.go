@@ -1,0 +1,80 @@
+package sql
+
+import (
+	"slices"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// Components returns the definitions of the consumer, the service and the producer.
+func Components() []component.Definition {
+	return []component.Definition{
+		component.DefineConsumer(consumerSpec, newConsumer),
+		component.DefineService(serviceSpec, newService),
+		component.DefineProducer(producerSpec, newProducer),
+	}
+}
+
+// maxNumber bounds the options that count connections or rows.
+const maxNumber = "65536"
+
+var connectionOptions = []component.Option{
+	{Name: "url", Type: component.TypeString, Required: true, Example: "postgres://user@host/database",
+		Doc: "`postgres://user:password@host:5432/database`, with the [parameters](https://www.postgresql.org/docs/current/libpq-connect.html) `sslmode`, `host` and so on; " +
+			"what it leaves out comes from `PGHOST`, `PGUSER` and the like. `mysql://user:password@host:3306/database`, with `tls=true`, `socket=/path` and " +
+			"[`time_zone`](#time-zones). Percent-encode `@`, `/`, `?` and `#` in a password."},
+	{Name: "ca-file", Type: component.TypeFile, Doc: "Certificate authorities in place of the system's. With it the connection is always encrypted."},
+	{Name: "cert-file", Type: component.TypeFile, Doc: "The client certificate."},
+	{Name: "key-file", Type: component.TypeFile, Doc: "The key of the client certificate."},
+	{Name: "connections", Type: component.TypeInt, Default: "16", Min: "1", Max: maxNumber, Doc: "The most connections that are open at a time, 1 or more."},
+	{Name: "timeout", Type: component.TypeDuration, Default: "10s", Min: "100ms",
+		Doc: "How long to wait for a connection, and for each answer of the server. A large message may take longer in total."},
+}
+
+var writerOptions = []component.Option{
+	{Name: "remember", Type: component.TypeDuration, Default: "168h", Min: "1m", Doc: "How long the id of a written message is kept. A later repeat writes again."},
+	{Name: "fence", Type: component.TypeBool, Default: "true", Doc: "Refuse writes of older terms."},
+	{Name: "create-tables", Type: component.TypeBool, Default: "true", Doc: "Create the two tables for ids and terms if they are missing, in the schema that the user " +
+		"writes to. For a user without that privilege, run [tables.sql](tables.sql)."},
+}
+
+var consumerSpec = component.Spec{
+	Name: "sql", Summary: "Takes each new row of a PostgreSQL, MySQL or MariaDB table as a message, and marks or deletes it.",
+	Capabilities: component.Capabilities{Redelivers: true, Requeues: true},
+	QualifiedIDs: true,
+	Options: slices.Concat(connectionOptions, []component.Option{
+		{Name: "table", Type: component.TypeString, Required: true, Example: "orders", Doc: "A table or an updatable view."},
+		{Name: "key", Type: component.TypeString, Default: "id", Doc: "A column that is unique and not null."},
+		{Name: "compare", Type: component.TypeStrings, Doc: "The columns that distinguish two rows with the [same key](#reused-keys); by default all."},
+		{Name: "where", Type: component.TypeString, Default: "done_at is null", Doc: "The rows to take."},
+		{Name: "mark", Type: component.TypeString, Default: "done_at = current_timestamp", Doc: "What is set when a row is done. The row must not match `where` afterwards."},
+		{Name: "when-done", Type: component.TypeString, Default: "mark", Choices: []string{"mark", "delete"}, Doc: "What happens to a row whose message is done."},
+		{Name: "order", Type: component.TypeString, Doc: "The order of the rows; by default the key."},
+		{Name: "poll", Type: component.TypeDuration, Default: "1s", Min: "10ms", Doc: "How long to wait when there is nothing to do."},
+		{Name: "prefetch", Type: component.TypeInt, Default: "100", Min: "1", Max: maxNumber, Doc: "How many rows are read at a time; fewer once they have 8 MiB."},
+	}),
+}
+
+var serviceSpec = component.Spec{
+	Name: "sql", Summary: "Runs a statement for each part and puts the result into it. A statement that writes runs once for each message.",
+	Capabilities:   component.Capabilities{RemovesDuplicates: true, Fences: true},
+	IgnoresContent: true,
+	Options: slices.Concat(connectionOptions, []component.Option{
+		{Name: "statement", Type: component.TypeString, Required: true, Example: "select name from customers where id = $1", Doc: "A query, or a statement that writes."},
+		{Name: "values", Type: component.TypeExpressions, Doc: "One expression for each placeholder."},
+		{Name: "result", Type: component.TypeString, Default: "rows", Choices: []string{"rows", "row"}, Doc: "With `row` the result is the first row, as an object, and a message without one fails."},
+		{Name: "field", Type: component.TypeString, Doc: "The field of the message that gets the result. Without it the result replaces the message."},
+	}, writerOptions),
+}
+
+var producerSpec = component.Spec{
+	Name: "sql", Summary: "Runs a statement for each part of a message, in one transaction and once.",
+	Capabilities:   component.Capabilities{RemovesDuplicates: true, Fences: true},
+	IgnoresContent: true,
+	KeyMetadata:    metaKey,
+	Options: slices.Concat(connectionOptions, []component.Option{
+		{Name: "statement", Type: component.TypeString, Required: true, Example: "insert into orders (id, content) values ($1, $2)",
+			Doc: "Any statement that changes rows. It runs once for each part."},
+		{Name: "values", Type: component.TypeExpressions, Doc: "One expression for each placeholder. `meta(\"sql_key\")` is the id of the message with the number of the part."},
+	}, writerOptions),
+}
