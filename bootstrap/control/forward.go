@@ -90,7 +90,7 @@ func (s *Service) forward(ctx context.Context, node string, request proto.Messag
 	if err != nil {
 		return nil, err
 	}
-	reply, err := s.node.Host().Ask(ctx, node, question)
+	reply, err := s.node.Host().Mirror().Ask(ctx, node, question)
 	if err != nil {
 		return nil, err
 	}

@@ -72,7 +72,7 @@ func (s *Service) inflight(ctx context.Context, id string) (*inflightView, error
 	// them is not missed, because the engine has it.
 	asking, cancel := context.WithTimeout(ctx, mirrorListTimeout)
 	defer cancel()
-	table, err := node.InFlight(asking, id)
+	table, err := node.Mirror().InFlight(asking, id)
 	v.table, v.mirrored = table, err == nil
 	switch {
 	case err == nil:
@@ -357,7 +357,7 @@ func (s *Service) dropInflight(ctx context.Context, request *controlv1.DropInfli
 	// The result matters only for a message that the engine does not have.
 	asking, stop := context.WithTimeout(ctx, lookupTimeout)
 	defer stop()
-	table, err := s.node.Host().InFlight(asking, request.MessageId)
+	table, err := s.node.Host().Mirror().InFlight(asking, request.MessageId)
 	mirrored := err == nil && len(table.Entries) > 0
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()

@@ -81,7 +81,7 @@ func (s *Service) OfferFailed(ctx context.Context, compare func(context.Context)
 func (s *Service) offer(ctx context.Context, master string, ids []string, compare func(context.Context) []string) (left []string, err error) {
 	listing, cancel := context.WithTimeout(ctx, mirrorListTimeout)
 	defer cancel()
-	table, err := s.node.Host().InFlight(listing, "")
+	table, err := s.node.Host().Mirror().InFlight(listing, "")
 	switch {
 	case errors.Is(err, host.ErrNoMirror):
 		return ids, err

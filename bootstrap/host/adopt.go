@@ -2,10 +2,8 @@ package host
 
 import (
 	"context"
-	"errors"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -31,27 +29,13 @@ func (n *Node) adopt(ctx context.Context, m *mastership) {
 // followAdopted asks again when the plugin has hung up, until ctx ends. What is lost on the way is in the mirror all the
 // same, and comes with the next Lead.
 func (n *Node) followAdopted(ctx context.Context, adopter contract.Adopter, taker Taker, tally *tally) {
-	n.askAgain(ctx, "what returning nodes held", func() error {
+	n.mirror.resubscribe(ctx, "what returning nodes held", func() error {
 		return adopter.Adopted(ctx, func(entries []contract.Entry) {
 			if len(entries) > 0 && ctx.Err() == nil {
 				n.takeUp(ctx, taker, tally, entries)
 			}
 		})
 	})
-}
-
-// askAgain asks the mirror for something that goes on until ctx ends, and again when the plugin has hung up.
-func (n *Node) askAgain(ctx context.Context, what string, ask func() error) {
-	for {
-		err := ask()
-		if errors.Is(err, contract.ErrNotServed) {
-			return
-		}
-		if !wait.Sleep(ctx, n.opt.Election.Delay) {
-			return
-		}
-		n.log.Debug("the mirror no longer says "+what+"; it is asked again", "error", err)
-	}
 }
 
 // takeUp gives the workload messages that the mirror has taken.

@@ -23,7 +23,7 @@ func (n *Node) AdoptFailed(ctx context.Context, failed adapter.Failed) (adopted 
 	if !takes || m.sealed == nil {
 		return false, ErrNoMirror
 	}
-	if known, err := n.InFlight(ctx, failed.MessageID); err != nil || len(known.Entries) > 0 {
+	if known, err := n.mirror.InFlight(ctx, failed.MessageID); err != nil || len(known.Entries) > 0 {
 		return false, err
 	}
 	// From here on only the end of the term interrupts: the mirror must not keep an entry that is half written or that the workload lacks.

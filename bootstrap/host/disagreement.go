@@ -37,12 +37,12 @@ func (e *election) disagreementLocked(now time.Duration) string {
 }
 
 // lookForStranger compares what a mirror that follows says of its master with what the election hears.
-func (n *Node) lookForStranger(ctx context.Context, replaced <-chan struct{}, s contract.MirrorStatus) {
-	e := n.election
+func (l *MirrorLink) lookForStranger(ctx context.Context, replaced <-chan struct{}, s contract.MirrorStatus) {
+	e := l.election
 	e.mu.Lock()
 	suspect, suspected := e.health.stranger.term, e.disagreementLocked(e.clock()) != ""
-	follows := !s.State.Leading && s.MasterID != n.opt.NodeID && s.MasterID != "" && s.State.SetTerm.Node == s.MasterID &&
-		s.Heard != nil && *s.Heard < n.strangerLasts() && e.terms.heard.Less(s.State.SetTerm)
+	follows := !s.State.Leading && s.MasterID != l.opt.NodeID && s.MasterID != "" && s.State.SetTerm.Node == s.MasterID &&
+		s.Heard != nil && *s.Heard < l.strangerLasts() && e.terms.heard.Less(s.State.SetTerm)
 	e.mu.Unlock()
 	if follows {
 		suspect = s.State.SetTerm
@@ -50,7 +50,7 @@ func (n *Node) lookForStranger(ctx context.Context, replaced <-chan struct{}, s 
 	if !follows && !suspected {
 		return
 	}
-	if n.electionHears(ctx, suspect.Node) {
+	if l.electionSees(ctx, suspect.Node) {
 		e.mu.Lock()
 		if e.terms.heard.Less(suspect) {
 			e.terms.heard = suspect
@@ -60,33 +60,35 @@ func (n *Node) lookForStranger(ctx context.Context, replaced <-chan struct{}, s 
 		return
 	}
 	if follows {
-		n.ofMirror(replaced, func(h *health) { n.noteStranger(h, suspect, n.strangerLasts()-*s.Heard) })
+		l.updateHealth(replaced, func(h *health) { l.noteStranger(h, suspect, l.strangerLasts()-*s.Heard) })
 	}
-	n.logDisagreement()
+	l.logDisagreement()
 }
 
-// electionHears reports whether the election hears a node, whatever role that has.
-func (n *Node) electionHears(ctx context.Context, node string) bool {
-	plugin, up, _ := n.election.link.get()
+// electionSees reports whether the election hears a node, whatever role that has.
+func (l *MirrorLink) electionSees(ctx context.Context, node string) bool {
+	plugin, up, _ := l.election.link.get()
 	if !up {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.opt.Election.Patience)
+	ctx, cancel := context.WithTimeout(ctx, l.opt.Election.Patience)
 	defer cancel()
 	status, err := plugin.Status(ctx)
-	return err == nil && slices.ContainsFunc(status.Peers, func(p contract.ElectionPeer) bool { return p.NodeID == node && p.Age < n.opt.Election.Patience })
+	return err == nil && slices.ContainsFunc(status.Peers, func(p contract.ElectionPeer) bool { return p.NodeID == node && p.Age < l.opt.Election.Patience })
 }
 
 // strangerLasts is how long such a master counts after its last sign of life. A mirror hears its master once a second, and needs as long to find
 // it, so that with a short failover.delay this is more than the patience of the election.
-func (n *Node) strangerLasts() time.Duration { return max(n.opt.Election.Patience, 3*time.Second) }
+func (l *MirrorLink) strangerLasts() time.Duration {
+	return max(l.opt.Election.Patience, 3*time.Second)
+}
 
 // noteStranger notes that a node leads in a term of which the mirror has heard.
-func (n *Node) noteStranger(h *health, term contract.Term, lasts time.Duration) {
-	if n.opt.Election.Unnamed || n.opt.Part == Alone {
+func (l *MirrorLink) noteStranger(h *health, term contract.Term, lasts time.Duration) {
+	if l.opt.Election.Unnamed || l.opt.Part == Alone {
 		return // Members of an Interlok cluster name no terms.
 	}
-	now := n.opt.Clock()
+	now := l.opt.Clock()
 	if h.stranger.term != term || now >= h.stranger.until {
 		h.stranger = strangeMaster{term: term, since: now}
 	}
@@ -94,17 +96,17 @@ func (n *Node) noteStranger(h *health, term contract.Term, lasts time.Duration) 
 }
 
 // logDisagreement logs once that election and mirror disagree, if that lasts longer than an election needs to hear a master.
-func (n *Node) logDisagreement() {
-	e := n.election
+func (l *MirrorLink) logDisagreement() {
+	e := l.election
 	e.mu.Lock()
 	now := e.clock()
 	why := e.disagreementLocked(now)
-	tell := why != "" && !e.health.stranger.logged && now-e.health.stranger.since >= n.opt.Election.Patience
+	tell := why != "" && !e.health.stranger.logged && now-e.health.stranger.since >= l.opt.Election.Patience
 	if tell {
 		e.health.stranger.logged = true
 	}
 	e.mu.Unlock()
 	if tell {
-		n.log.Error("election and mirror disagree, and this node stands by", "reason", why)
+		l.log.Error("election and mirror disagree, and this node stands by", "reason", why)
 	}
 }

@@ -25,7 +25,7 @@ func (n *Node) conclude(ctx context.Context, m *mastership) {
 	reconciler, serves := m.plugin.(contract.Reconciler)
 	if concluder, concludes := m.workload.(Concluder); serves && concludes {
 		m.adopting.Go(func() {
-			n.askAgain(ctx, "what returning nodes have finished", func() error {
+			n.mirror.resubscribe(ctx, "what returning nodes have finished", func() error {
 				return reconciler.FinishedElsewhere(ctx, func(found contract.FinishedElsewhere) {
 					if ctx.Err() == nil {
 						n.finishedElsewhere(ctx, concluder, m.term, found)

@@ -13,8 +13,8 @@ var ErrNoMirror = errors.New("this node has no mirror")
 
 // InFlight returns what this node's own mirror holds, whatever its role: all messages without their payloads, or, with a
 // message id, that one with its payload. The error wraps ErrNoMirror if this node has none.
-func (n *Node) InFlight(ctx context.Context, messageID string) (contract.EntryList, error) {
-	plugin, err := n.mirrorToAsk()
+func (l *MirrorLink) InFlight(ctx context.Context, messageID string) (contract.EntryList, error) {
+	plugin, err := l.available()
 	if err != nil {
 		return contract.EntryList{}, err
 	}
@@ -24,28 +24,28 @@ func (n *Node) InFlight(ctx context.Context, messageID string) (contract.EntryLi
 	}
 	list, err := lister.Entries(ctx, messageID)
 	if errors.Is(err, contract.ErrNotServed) {
-		return contract.EntryList{}, fmt.Errorf("%w that says what it holds: %s is older than this bootstrap", ErrNoMirror, n.mirrorName())
+		return contract.EntryList{}, fmt.Errorf("%w that says what it holds: %s is older than this bootstrap", ErrNoMirror, l.name())
 	}
 	return list, err
 }
 
-// mirrorToAsk returns the plugin of the mirror. The error wraps ErrNoMirror if this node has none.
-func (n *Node) mirrorToAsk() (contract.CacheSync, error) {
-	if !n.opt.Mirror {
+// available returns the plugin of the mirror. The error wraps ErrNoMirror if this node has none.
+func (l *MirrorLink) available() (contract.CacheSync, error) {
+	if !l.opt.Mirror {
 		return nil, ErrNoMirror
 	}
-	plugin, up := n.MirrorPlugin()
+	plugin, up := l.Plugin()
 	if !up {
-		return nil, errors.New(n.mirrorName() + " is down; try again when it has been restarted")
+		return nil, errors.New(l.name() + " is down; try again when it has been restarted")
 	}
 	return plugin, nil
 }
 
 // Finished returns which failed messages have come to their end, as far as this node's own mirror knows, see contract.Finisher. The error
 // wraps ErrNoMirror if there is nobody to ask.
-func (n *Node) Finished(ctx context.Context, ids []string, before contract.HeldMessages) ([]string, contract.HeldMessages, error) {
+func (l *MirrorLink) Finished(ctx context.Context, ids []string, before contract.HeldMessages) ([]string, contract.HeldMessages, error) {
 	const unable = "that knows which messages have come to their end"
-	plugin, err := n.mirrorToAsk()
+	plugin, err := l.available()
 	if err != nil {
 		return nil, contract.HeldMessages{}, err
 	}
@@ -55,14 +55,14 @@ func (n *Node) Finished(ctx context.Context, ids []string, before contract.HeldM
 	}
 	finished, held, err := finisher.Finished(ctx, ids, before)
 	if errors.Is(err, contract.ErrNotServed) {
-		err = fmt.Errorf("%w %s: %s is older than this bootstrap", ErrNoMirror, unable, n.mirrorName())
+		err = fmt.Errorf("%w %s: %s is older than this bootstrap", ErrNoMirror, unable, l.name())
 	}
 	return finished, held, err
 }
 
 // isFinished reports whether this node's mirror remembers a message as done. A mirror that cannot be asked for that remembers none.
-func (n *Node) isFinished(ctx context.Context, id string) (bool, error) {
-	finished, _, err := n.Finished(ctx, []string{id}, contract.HeldMessages{})
+func (l *MirrorLink) isFinished(ctx context.Context, id string) (bool, error) {
+	finished, _, err := l.Finished(ctx, []string{id}, contract.HeldMessages{})
 	if errors.Is(err, ErrNoMirror) {
 		return false, nil
 	}
@@ -70,8 +70,8 @@ func (n *Node) isFinished(ctx context.Context, id string) (bool, error) {
 }
 
 // receipt returns the receipt of a finished message from this node's mirror; "" if the plugin keeps none.
-func (n *Node) receipt(ctx context.Context, id string) (string, error) {
-	plugin, err := n.mirrorToAsk()
+func (l *MirrorLink) receipt(ctx context.Context, id string) (string, error) {
+	plugin, err := l.available()
 	if err != nil {
 		return "", err
 	}

@@ -34,13 +34,13 @@ func TestInFlight(t *testing.T) {
 		synctest.Wait()
 		refused := func(wants error, text string) {
 			t.Helper()
-			if _, err := s.node.InFlight(t.Context(), ""); err == nil || errors.Is(err, host.ErrNoMirror) != (wants != nil) || !strings.Contains(err.Error(), text) {
+			if _, err := s.node.Mirror().InFlight(t.Context(), ""); err == nil || errors.Is(err, host.ErrNoMirror) != (wants != nil) || !strings.Contains(err.Error(), text) {
 				t.Errorf("%v; want %q", err, text)
 			}
 		}
 		refused(host.ErrNoMirror, "no mirror that says what it holds")
 		finished := func() ([]string, error) {
-			ids, _, err := s.node.Finished(t.Context(), []string{"a"}, contract.HeldMessages{})
+			ids, _, err := s.node.Mirror().Finished(t.Context(), []string{"a"}, contract.HeldMessages{})
 			return ids, err
 		}
 		if _, err := finished(); !errors.Is(err, host.ErrNoMirror) {
@@ -49,7 +49,7 @@ func TestInFlight(t *testing.T) {
 		m := &listingMirror{fakeMirror: s.mirror}
 		s.node.MirrorUp(m)
 		for _, id := range []string{"", "7"} {
-			list, err := s.node.InFlight(t.Context(), id)
+			list, err := s.node.Mirror().InFlight(t.Context(), id)
 			if err != nil || len(list.Entries) != 1 || list.Entries[0].MessageID != "m"+id || list.MasterID != "b" {
 				t.Errorf("%+v, %v", list, err)
 			}
@@ -76,7 +76,7 @@ func TestInFlight(t *testing.T) {
 func TestInFlightWithoutMirror(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := setStage(t, true, nil, func(_ *stage, opt *host.Options) { opt.Mirror = false })
-		if _, err := s.node.InFlight(t.Context(), ""); !errors.Is(err, host.ErrNoMirror) || err.Error() != "this node has no mirror" {
+		if _, err := s.node.Mirror().InFlight(t.Context(), ""); !errors.Is(err, host.ErrNoMirror) || err.Error() != "this node has no mirror" {
 			t.Error(err)
 		}
 		s.stop()

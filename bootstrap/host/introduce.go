@@ -12,17 +12,17 @@ import (
 // Where there is no multicast the mirrors of the nodes do not find each other. The election knows every node, so the address of
 // this one's mirror goes to it with the reports; those of the others come back with the roles, and go on to the mirror here.
 
-// relayMirrors tells the mirror where the others are, until ctx ends.
-func (n *Node) relayMirrors(ctx context.Context, plugin contract.CacheSync) {
+// relayAddresses tells the mirror where the others are, until ctx ends.
+func (l *MirrorLink) relayAddresses(ctx context.Context, plugin contract.CacheSync) {
 	learner, serves := plugin.(contract.PeerLearner)
 	if !serves {
 		return
 	}
 	for {
-		addresses, changed := n.election.mirrors.get()
+		addresses, changed := l.election.mirrors.get()
 		if len(addresses) > 0 {
 			if err := learner.Learn(ctx, addresses); err != nil {
-				if errors.Is(err, contract.ErrNotServed) || !n.pauseRelay(ctx, err) {
+				if errors.Is(err, contract.ErrNotServed) || !l.pauseRelay(ctx, err) {
 					return
 				}
 				continue

@@ -106,7 +106,7 @@ func (n *Node) start(leading, starting context.Context, m *mastership, report *C
 		if run.Mirror, run.InFlight, report.Promoted.MirrorFrom, err = n.seal(sealing, m); err != nil {
 			return fmt.Errorf("seal the mirror under term %s: %w", m.term, err)
 		}
-		run.Unmirrored, run.Shared, run.Finished, run.Receipt = false, n.election.mirrorShared, n.isFinished, n.receipt
+		run.Unmirrored, run.Shared, run.Finished, run.Receipt = false, n.election.mirrorShared, n.mirror.isFinished, n.mirror.receipt
 		run.AtRest = func() { n.releaseMirror(context.WithoutCancel(leading), m) }
 	}
 	sealed := n.opt.Clock()
@@ -282,7 +282,7 @@ func (n *Node) followAgain(ctx context.Context) {
 	}
 	if !refusedBy.IsZero() {
 		n.fenced(refusedBy)
-		n.election.set(func(h *health) { n.noteStranger(h, refusedBy, 2*n.strangerLasts()) })
+		n.election.set(func(h *health) { n.mirror.noteStranger(h, refusedBy, 2*n.mirror.strangerLasts()) })
 	}
 }
 

@@ -50,7 +50,7 @@ type Options struct {
 	Hook *HookConfig
 	// Changed is given the report of each change of role, one at a time; it may take its time. nil: they are only logged.
 	Changed func(Change)
-	// Answer answers the questions of other nodes, see Node.Ask; nil: they are not answered.
+	// Answer answers the questions of other nodes, see MirrorLink.Ask; nil: they are not answered.
 	Answer contract.Answer
 	Log    *slog.Logger
 	Clock  gate.Clock
@@ -132,10 +132,8 @@ type Node struct {
 	gate     *gate.Gate
 	gateLog  *gate.EventLog
 	election *election
-	mirror   *link[contract.CacheSync]
-	// mirrorSilent is since when the mirror does not answer, in nanoseconds since the epoch; 0: it does.
-	mirrorSilent atomic.Int64
-	hooks        *hooks // nil if there are none
+	mirror   *MirrorLink
+	hooks    *hooks // nil if there are none
 	// orders are handovers that an operator has asked for; unfit is filled when the check says that this node should
 	// not lead, capacity 1.
 	orders chan departure
@@ -189,8 +187,8 @@ func New(opt Options) *Node {
 	every := max((opt.Election.Delay-opt.Election.Delay/32)/reportsPerDelay, minReportEvery)
 	n := &Node{
 		opt: opt, log: opt.Log, phase: PhaseStarting, moved: make(chan struct{}),
-		election: newElection(opt.Log, opt.Clock, every), mirror: newLink[contract.CacheSync](),
-		hooks: newHooks(opt.Hook, opt.Log), orders: make(chan departure), unfit: make(chan struct{}, 1), reloaded: make(chan struct{}, 1),
+		election: newElection(opt.Log, opt.Clock, every),
+		hooks:    newHooks(opt.Hook, opt.Log), orders: make(chan departure), unfit: make(chan struct{}, 1), reloaded: make(chan struct{}, 1),
 		changes: make(chan Change, maxWaitingReports), gateLog: gate.NewEventLog(opt.Log, opt.Clock, opt.Election.Patience),
 	}
 	n.election.leased = opt.Election.Leased
@@ -199,9 +197,10 @@ func New(opt Options) *Node {
 		Clock: opt.Clock, MaxGap: max(opt.Election.Delay, minReportEvery), Grace: opt.Election.Patience, Ask: n.election.ask, OnEvent: n.gateLog.Add,
 	})
 	n.election.gate = n.gate
+	n.mirror = &MirrorLink{opt: &n.opt, log: n.log, gate: n.gate, election: n.election, link: newLink[contract.CacheSync]()}
 	n.election.health.mirror = mirrorHealth{absent: true}
 	if opt.Mirror {
-		n.election.health.mirror = mirrorHealth{fault: n.mirrorName() + " is not up"}
+		n.election.health.mirror = mirrorHealth{fault: n.mirror.name() + " is not up"}
 	}
 	if opt.Check != nil && !opt.Check.OnlyMaster {
 		n.election.health.checkFault = "its check has not been answered yet"
@@ -268,7 +267,7 @@ func (n *Node) Run(ctx context.Context) (ended error) {
 		return n.witness(ctx)
 	}
 	if n.opt.Mirror {
-		n.running.Go(func() { n.watchMirror(background) })
+		n.running.Go(func() { n.mirror.watch(background) })
 	}
 	if n.opt.Check != nil && n.opt.Part != Alone {
 		n.running.Go(func() { n.checker(*n.opt.Check).run(background) })

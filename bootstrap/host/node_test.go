@@ -228,13 +228,13 @@ func TestNodeStandsDownWhenTheMirrorHangs(t *testing.T) {
 		if _, report, _ := s.failover.now(); report.CanLead || !strings.Contains(report.Reason, "does not answer") {
 			t.Errorf("can-lead=%v because %q", report.CanLead, report.Reason)
 		}
-		if silent := time.Since(s.node.MirrorSilent()); silent < 9*time.Second || silent > 10*time.Second {
+		if silent := time.Since(s.node.Mirror().SilentSince()); silent < 9*time.Second || silent > 10*time.Second {
 			t.Errorf("it has hung for 10s, and is silent for %s", silent)
 		}
 		s.mirror.hung.Store(false)
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		if since := s.node.MirrorSilent(); !since.IsZero() {
+		if since := s.node.Mirror().SilentSince(); !since.IsZero() {
 			t.Errorf("it answers again, and is silent since %s", since)
 		}
 		if _, report, _ := s.failover.now(); !report.CanLead || !report.MirrorInSync || !report.MirrorKnown {

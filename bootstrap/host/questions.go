@@ -9,13 +9,13 @@ import (
 )
 
 // Ask gives a question to the host of another node, by the connection of the mirrors, and returns what its Options.Answer says.
-func (n *Node) Ask(ctx context.Context, nodeID string, question []byte) ([]byte, error) {
-	if !n.opt.Mirror {
+func (l *MirrorLink) Ask(ctx context.Context, nodeID string, question []byte) ([]byte, error) {
+	if !l.opt.Mirror {
 		return nil, ErrNoMirror
 	}
-	plugin, up := n.MirrorPlugin()
+	plugin, up := l.Plugin()
 	if !up {
-		return nil, errors.New(n.mirrorName() + " is down")
+		return nil, errors.New(l.name() + " is down")
 	}
 	courier, ok := plugin.(contract.Courier)
 	if !ok {
@@ -29,8 +29,8 @@ func (n *Node) Ask(ctx context.Context, nodeID string, question []byte) ([]byte,
 }
 
 // answerNodes answers the questions of other nodes until ctx ends.
-func (n *Node) answerNodes(ctx context.Context, plugin contract.CacheSync) {
-	if courier, serves := plugin.(contract.Courier); serves && n.opt.Answer != nil {
-		n.askAgain(ctx, "what other nodes ask", func() error { return courier.Questions(ctx, n.opt.Answer) })
+func (l *MirrorLink) answerNodes(ctx context.Context, plugin contract.CacheSync) {
+	if courier, serves := plugin.(contract.Courier); serves && l.opt.Answer != nil {
+		l.resubscribe(ctx, "what other nodes ask", func() error { return courier.Questions(ctx, l.opt.Answer) })
 	}
 }

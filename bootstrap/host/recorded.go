@@ -3,8 +3,8 @@ package host
 import (
 	"context"
 	"errors"
-	"time"
 
+	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -26,7 +26,7 @@ func (e *election) recordedSet() (term contract.Term, version uint64) {
 }
 
 // relayRecorded tells the mirror which of its sets are recorded, until ctx ends.
-func (n *Node) relayRecorded(ctx context.Context, plugin contract.CacheSync) {
+func (l *MirrorLink) relayRecorded(ctx context.Context, plugin contract.CacheSync) {
 	recorder, serves := plugin.(contract.SetRecorder)
 	if !serves {
 		return
@@ -34,19 +34,19 @@ func (n *Node) relayRecorded(ctx context.Context, plugin contract.CacheSync) {
 	var sentTerm contract.Term
 	var sentVersion uint64
 	for {
-		term, version := n.election.recordedSet()
+		term, version := l.election.recordedSet()
 		if version > 0 && (term != sentTerm || version > sentVersion) {
 			err := recorder.Recorded(ctx, term, version)
 			switch {
 			case err == nil:
 				sentTerm, sentVersion = term, version
-			case errors.Is(err, contract.ErrNotServed) || !n.pauseRelay(ctx, err):
+			case errors.Is(err, contract.ErrNotServed) || !l.pauseRelay(ctx, err):
 				return // an older plugin does not wait for it
 			}
 			continue
 		}
 		select {
-		case <-n.election.recorded:
+		case <-l.election.recorded:
 		case <-ctx.Done():
 			return
 		}
@@ -54,12 +54,7 @@ func (n *Node) relayRecorded(ctx context.Context, plugin contract.CacheSync) {
 }
 
 // pauseRelay waits before the mirror is told once more, and reports whether ctx lasted.
-func (n *Node) pauseRelay(ctx context.Context, err error) bool {
-	n.log.Debug("the mirror could not be told that its in-sync set is recorded; it is told again", "error", err)
-	select {
-	case <-time.After(n.election.every):
-		return true
-	case <-ctx.Done():
-		return false
-	}
+func (l *MirrorLink) pauseRelay(ctx context.Context, err error) bool {
+	l.log.Debug("the mirror could not be told that its in-sync set is recorded; it is told again", "error", err)
+	return wait.Sleep(ctx, l.election.every)
 }

@@ -66,22 +66,11 @@ func (n *Node) Failover() (contract.Failover, bool) {
 	return plugin, up
 }
 
-// MirrorPlugin returns the cachesync plugin if it is up, for its status.
-func (n *Node) MirrorPlugin() (contract.CacheSync, bool) {
-	plugin, up, _ := n.mirror.get()
-	return plugin, up
-}
-
-// MirrorSilent is since when the cachesync plugin does not answer; zero if it does.
-func (n *Node) MirrorSilent() time.Time {
-	if since := n.mirrorSilent.Load(); since != 0 {
-		return time.Unix(0, since)
-	}
-	return time.Time{}
-}
-
 // Role returns the last report of the election.
 func (n *Node) Role() contract.RoleReport {
 	role, _ := n.election.role()
 	return role
 }
+
+// Mirror returns the connection to the mirror plugin. On a node without a mirror its queries return ErrNoMirror.
+func (n *Node) Mirror() *MirrorLink { return n.mirror }

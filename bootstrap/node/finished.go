@@ -84,7 +84,7 @@ func (e *engine) compare(ctx context.Context) (unheld []string, othersLed bool) 
 	defer cancel()
 	var unanswered error // a mirror that is away is reported elsewhere
 	removed, err := store.RemoveFinished(ctx, func(ctx context.Context, ids []string, before contract.HeldMessages) (finished []string, held contract.HeldMessages, err error) {
-		finished, held, unanswered = e.host().Finished(ctx, ids, before)
+		finished, held, unanswered = e.host().Mirror().Finished(ctx, ids, before)
 		if unanswered == nil || errors.Is(unanswered, host.ErrNoMirror) {
 			unheld = without(ids, finished, held.IDs)
 		}

@@ -68,7 +68,7 @@ func (p *pluginProcess) checkResponse(ctx context.Context, node *host.Node, out 
 			since = append(since, p.exporter.Silent())
 		}
 		if p.mirrors {
-			since = append(since, node.MirrorSilent())
+			since = append(since, node.Mirror().SilentSince())
 		}
 	}
 	since = slices.DeleteFunc(since, time.Time.IsZero)

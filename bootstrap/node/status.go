@@ -87,7 +87,7 @@ func (r *runner) askPlugins(ctx context.Context, node *host.Node, out *controlv1
 	ctx, cancel := context.WithTimeout(ctx, pluginStatusTimeout)
 	defer cancel()
 	failover, hasElection := node.Failover()
-	mirror, hasMirror := node.MirrorPlugin()
+	mirror, hasMirror := node.Mirror().Plugin()
 	var (
 		asking                  sync.WaitGroup
 		mirrored                contract.MirrorStatus
