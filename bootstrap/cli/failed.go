@@ -26,7 +26,8 @@ func newFailedCommand(dataDir func() (string, error)) *cobra.Command {
 		Long: "Messages that have failed for good (on-error: store, or an on-error that failed itself), and those that are held because they\n" +
 			"cannot go on. Each node keeps what has failed on it, in data.dir/failed; with cachesync the mirror has it as well, so that\n" +
 			"the next master has them all. Lists are complete on the master. It retries and drops as well; any other node of a cluster\n" +
-			"with keys (failover.key.file) has it do that.",
+			"with keys (failover.key.file) has it do that.\n\n" +
+			"ID is the id of a message, a unique prefix of it, or the name of the file that the message came from.",
 		Args: cobra.ArbitraryArgs, // no subcommand, or a misspelt one
 		RunE: func(*cobra.Command, []string) error {
 			return usageError{errors.New("usage: bootstrap failed list | show ID | retry ID... | drop ID... (or --all)")}

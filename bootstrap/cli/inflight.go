@@ -33,7 +33,7 @@ func newInflightCommand(dataDir func() (string, error)) *cobra.Command {
 		Long: "What is under way: received, and not yet done. A node at work says what happens to each; any other says what its mirror\n" +
 			"has, which is what it would go on with. Messages on hold (on-takeover: hold; a source that did not deliver again; a step or\n" +
 			"workflow that the adapter file does not have) wait for release or drop. The master does both; any other node of a cluster\n" +
-			"with keys (failover.key.file) has it do them.",
+			"with keys (failover.key.file) has it do them.\n\nID is the id of a message, or a unique prefix of it.",
 		Args: cobra.ArbitraryArgs, // no subcommand, or a misspelt one
 		RunE: func(*cobra.Command, []string) error {
 			return usageError{errors.New("usage: bootstrap inflight list | show ID | drop ID... | release ID... (or --all)")}

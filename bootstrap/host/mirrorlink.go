@@ -126,6 +126,7 @@ func (l *MirrorLink) watch(ctx context.Context) {
 func (l *MirrorLink) ping(ctx context.Context, plugin contract.CacheSync, replaced <-chan struct{}) {
 	ticker := time.NewTicker(max(l.opt.Election.Delay, minPingEvery))
 	defer ticker.Stop()
+	// The troubleshooting page lists this as "the cachesync plugin does not answer".
 	hung, mute := false, l.name()+" does not answer"
 	l.silentSince.Store(0)
 	for {

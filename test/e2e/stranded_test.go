@@ -2,6 +2,7 @@ package e2e_test
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,7 +12,7 @@ import (
 )
 
 // strandFailedMessages lets the files one.txt and two.txt fail on one node, then restarts the cluster with the other node first, so that
-// the mirror no longer has them. A retry succeeds.
+// the mirror no longer has them. A retry succeeds. With keys there is also a third message, whose payload is missing on the disk.
 func strandFailedMessages(t *testing.T, keys bool) (c *cluster.Cluster, master, standby *cluster.Node) {
 	t.Helper()
 	dir := t.TempDir()
@@ -52,14 +53,28 @@ func strandFailedMessages(t *testing.T, keys bool) (c *cluster.Cluster, master, 
 		settled(t, c)
 	}
 	start(standby)
+	if keys {
+		if err := c.Feed("damaged", []byte("damaged")); err != nil {
+			t.Fatal(err)
+		}
+	}
 	for _, name := range []string{"one.txt", "two.txt"} {
 		if err := c.Feed(name, []byte(name)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	waiting(t, standby, 2)
+	waiting(t, standby, c.Fed())
 	drained(t, c)
+	failed := waiting(t, standby, c.Fed())
 	standby.Kill()
+	for _, m := range failed {
+		payload := filepath.Join(m.Folder, "payload.blob")
+		if text, _ := os.ReadFile(payload); strings.HasPrefix(string(text), "damaged") {
+			if err := os.Remove(payload); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
 	if err := os.WriteFile(verdict, []byte("accept"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -89,6 +104,7 @@ func TestStrandedFailedMessagesReachTheMaster(t *testing.T) {
 		}
 		return err
 	})
+	warnsOfStranded(t, master, standby, 1)
 	for _, args := range [][]string{{"failed", "retry", "one.txt"}, {"failed", "drop", "two.txt"}} {
 		if out, err := standby.Command(within(t), args...); err != nil {
 			t.Fatal(out, err)
@@ -115,15 +131,7 @@ func TestStrandedFailedMessagesReachTheMaster(t *testing.T) {
 func TestStrandedFailedMessagesWithoutKeys(t *testing.T) {
 	t.Parallel()
 	c, master, standby := strandFailedMessages(t, false)
-	for _, args := range [][]string{{"status"}, {"failed", "list"}} {
-		eventually(t, "the standby warns in "+strings.Join(args, " "), func() error {
-			out, err := standby.Command(within(t), args...)
-			if err == nil && (!strings.Contains(out, "has 2 failed messages that the master lacks") || !strings.Contains(out, "handover "+standby.ID)) {
-				err = errors.New(out)
-			}
-			return err
-		})
-	}
+	warnsOfStranded(t, standby, standby, 2)
 	eventually(t, "the role is handed over", func() error {
 		_, err := master.Command(within(t), "handover", standby.ID)
 		return err
@@ -135,5 +143,20 @@ func TestStrandedFailedMessagesWithoutKeys(t *testing.T) {
 	stop(t, c)
 	if n := len(written(t, c)); n != 2 {
 		t.Errorf("%d files were written, want 2", n)
+	}
+}
+
+// warnsOfStranded waits until the status and the list of a node warn of n messages that only the holder has.
+func warnsOfStranded(t *testing.T, node, holder *cluster.Node, n int) {
+	t.Helper()
+	want := fmt.Sprintf("node %s has %d failed messages that the master lacks", holder.ID, n)
+	for _, args := range [][]string{{"status"}, {"failed", "list"}} {
+		eventually(t, node.ID+" warns in "+strings.Join(args, " "), func() error {
+			out, err := node.Command(within(t), args...)
+			if err == nil && (!strings.Contains(out, want) || !strings.Contains(out, "handover "+holder.ID)) {
+				err = errors.New(out)
+			}
+			return err
+		})
 	}
 }
