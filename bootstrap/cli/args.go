@@ -100,6 +100,8 @@ func (p *parser) parse() {
 		switch {
 		case word == "":
 			// An unset variable in quotes.
+		case word == "--" && p.args.Command == "init": // The program's own -D and -cp are not this node's.
+			p.args.Rest, p.words = append(append(p.args.Rest, word), p.words...), nil
 		case p.args.Command != "":
 			p.commandWord(word)
 		case word == "--" && !p.onlyOptions:

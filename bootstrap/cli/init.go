@@ -12,31 +12,50 @@ import (
 	"path/filepath"
 	"runtime"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-ha/understudy/bootstrap/config"
+	"github.com/understudy-ha/understudy/bootstrap/management"
 	"github.com/understudy-ha/understudy/bootstrap/scaffold"
 )
 
 // newInitCommand writes the first configuration of a node; it asks no node.
 func newInitCommand() *cobra.Command {
-	var join, dir, key string
+	var join string
+	var options scaffold.Options
 	cmd := &cobra.Command{
-		Use: "init", Short: "write a configuration for this machine", Args: argsExactly(0),
+		Use: "init [-- PROGRAM...]", Short: "write a configuration for this machine",
 		Long: "Writes bootstrap.properties, profiler.properties, adapter.yaml and, for a new cluster, the key. It changes no file that is there.\n" +
-			"On every further machine, copy the key first, and name a node that is there: bootstrap init --join HOST --key cluster.key",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			options := scaffold.Options{Dir: dir}
-			if dir == "" {
-				options = place()
+			"The recommended cluster has three nodes, or two and a witness: give --members 3 on every machine.\n" +
+			"On every further machine, copy the key first, and name a node that is there: bootstrap init --join HOST --key cluster.key\n" +
+			"A program after -- runs on the master in place of workflows.",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if dash := cmd.ArgsLenAtDash(); dash >= 0 {
+				if len(args) == dash {
+					return usageError{errors.New("-- must be followed by a program")}
+				}
+				args = args[:dash]
 			}
-			options.Key = key
-			var err error
-			if options.Join, err = lookUp(cmd.Context(), join); err != nil {
+			return argsExactly(0)(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, program []string) error {
+			options.Program = program
+			if err := options.Validate(); err != nil {
 				return usageError{err}
 			}
-			written, err := scaffoldHere(options)
+			if options.Dir == "" {
+				options.Dir, options.State, options.Lib = place()
+			}
+			machine, err := thisMachine()
+			if err != nil {
+				return err
+			}
+			if options.Join, err = lookUp(cmd.Context(), join, machine.Networks); err != nil {
+				return usageError{err}
+			}
+			written, err := scaffold.Write(machine, options)
 			if errors.Is(err, scaffold.ErrNoKey) {
 				return usageError{err}
 			}
@@ -51,18 +70,21 @@ func newInitCommand() *cobra.Command {
 			return printInit(cmd.OutOrStdout(), cmd.Root().Name(), written, options)
 		},
 	}
+	cmd.Flags().IntVar(&options.Members, "members", 0, "the number of voters of a quorum, usually 3; the same on every machine")
+	cmd.Flags().BoolVar(&options.Witness, "witness", false, "this node only votes")
 	cmd.Flags().StringVar(&join, "join", "", "the name or address of a node of the cluster")
-	cmd.Flags().StringVar(&key, "key", "", "a copy of the cluster's key, if it does not lie in the folder already")
-	cmd.Flags().StringVar(&dir, "dir", "", "the folder for the files; default "+config.SystemDir+" if that is there, else config")
+	cmd.Flags().StringVar(&options.Key, "key", "", "a copy of the cluster's key, if it does not lie in the folder already")
+	cmd.Flags().StringVar(&options.NodeID, "node-id", "", "the id of this node; default the name of the machine")
+	cmd.Flags().StringVar(&options.Dir, "dir", "", "the folder for the files; default "+config.SystemDir+" if that is there, else config")
 	return cmd
 }
 
 // place is where the files go by default: the folder of an installed package, else below the working folder.
-func place() scaffold.Options {
+func place() (dir, state, lib string) {
 	if info, err := os.Stat(config.SystemDir); err == nil && info.IsDir() && runtime.GOOS != "windows" {
-		return scaffold.Options{Dir: config.SystemDir, State: config.SystemState, Lib: config.SystemLib}
+		return config.SystemDir, config.SystemState, config.SystemLib
 	}
-	return scaffold.Options{Dir: "config"}
+	return "config", "", ""
 }
 
 // serviceUser is the user that an installed package runs the node as.
@@ -85,34 +107,34 @@ func giveToService(key string) error {
 	return nil
 }
 
-// lookUp returns the IPv4 address of a host, the zero value for "".
-func lookUp(ctx context.Context, host string) (netip.Addr, error) {
+// lookUp returns the address of a host that this machine can reach, the zero value for "".
+func lookUp(ctx context.Context, host string, networks []scaffold.Network) (netip.Addr, error) {
 	if host == "" {
 		return netip.Addr{}, nil
 	}
-	if address, err := netip.ParseAddr(host); err == nil {
-		if !address.Is4() {
-			return netip.Addr{}, fmt.Errorf("--join %s: want an IPv4 address", host)
+	if address, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
+		if address = address.Unmap(); address.IsUnspecified() || address.IsMulticast() || address.Is6() && (address.IsLinkLocalUnicast() || address.Zone() != "") {
+			return netip.Addr{}, fmt.Errorf("--join %s: want the address of one node, and not a link-local one", host)
 		}
 		return address, nil
 	}
-	addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip4", host)
+	addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("--join %s: %w; give its address", host, err)
 	}
-	return addresses[0].Unmap(), nil
+	for i := range addresses {
+		addresses[i] = addresses[i].Unmap()
+	}
+	return scaffold.Reachable(networks, addresses), nil
 }
 
-func scaffoldHere(options scaffold.Options) (scaffold.Written, error) {
+func thisMachine() (scaffold.Machine, error) {
 	hostname, err := os.Hostname()
 	if err != nil {
-		return scaffold.Written{}, fmt.Errorf("name of this machine: %w", err)
+		return scaffold.Machine{}, fmt.Errorf("name of this machine: %w", err)
 	}
 	networks, err := scaffold.Networks()
-	if err != nil {
-		return scaffold.Written{}, err
-	}
-	return scaffold.Write(scaffold.Machine{Hostname: hostname, Networks: networks}, options)
+	return scaffold.Machine{Hostname: hostname, Networks: networks}, err
 }
 
 func printInit(w io.Writer, program string, written scaffold.Written, options scaffold.Options) error {
@@ -126,9 +148,25 @@ func printInit(w io.Writer, program string, written scaffold.Written, options sc
 	} else {
 		text += program + " bootstrap.properties\n"
 	}
+	text += "web page:          http://" + scaffold.PageAddress + management.PagePath + "\n"
 	if written.NewKey {
-		text += fmt.Sprintf("the next machine:  copy %s there, by scp or another protected way; then run there\n"+
-			"                   %s init --join %s --key %s\n", written.Key, program, written.Network.Address, filepath.Base(written.Key))
+		join := fmt.Sprintf("%s init --join %s --key %s", program, written.Network.Address, filepath.Base(written.Key))
+		if options.Members > 0 {
+			join += fmt.Sprint(" --members ", options.Members)
+		}
+		text += fmt.Sprintf("the next machine:  copy %s there, by scp or another protected way; then run there\n                   %s", written.Key, join)
+		if len(options.Program) > 0 {
+			text += " -- " + scaffold.JoinWords(options.Program)
+		}
+		text += "\n"
+		if options.Members > 0 && !options.Witness {
+			text += "or as a witness:   " + join + " --witness\n"
+		}
+	}
+	if options.Members > 0 {
+		text += fmt.Sprintf("quorum:            the first master is elected when all %d nodes run\n", options.Members)
+	} else {
+		text += "no quorum:         each side of a network partition will have a master; init --members 3 prevents that\n"
 	}
 	_, err := io.WriteString(w, text)
 	return err

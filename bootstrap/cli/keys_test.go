@@ -52,6 +52,8 @@ var overridden = map[string]struct{ value, with string }{
 
 	"management.token.file": {"a file", "-Dmanagement.listen=127.0.0.1:0"},
 	"management.tls.cert":   {"a file", "-Dmanagement.tls.key=file"}, "management.tls.key": {"a file", "-Dmanagement.tls.cert=file"},
+	"management.listen.fallback": {"true", ""},
+
 	"management.hosts": {"page.example.com, *.example.org", ""},
 	"memory.limit":     {"512MiB", ""}, "memory.max.result.size": {"1MiB", ""}, "memory.max.result.parts": {"1000", ""},
 	"management.listen": {"127.0.0.1:8080", ""}, "metrics.listen": {"127.0.0.1:9465", ""},

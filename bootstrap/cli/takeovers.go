@@ -66,6 +66,9 @@ func changeFigures(c host.Change) (took, messages string) {
 		took = fmt.Sprintf("detect %s, wait %s, claim %s, gate %s, seal %s, start %s", fine(int64(p.Detection)), fine(int64(p.Wait)),
 			fine(int64(p.Claim)), fine(int64(p.Gate)), fine(int64(p.Seal)), fine(int64(p.Start)))
 		messages = fmt.Sprintf("%d replayed, %d held, %d dropped", p.Replayed, p.Held, p.Dropped)
+		if p.Gap != "" {
+			messages += "; SOME MAY BE MISSING"
+		}
 		if p.Failed != "" {
 			messages = "does not run: " + p.Failed
 		}

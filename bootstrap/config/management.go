@@ -18,6 +18,8 @@ const (
 type Management struct {
 	// Listen is host:port of the endpoint; empty for none.
 	Listen string
+	// Fallback allows a free port if that of Listen is taken.
+	Fallback bool
 	// CertFile and KeyFile are absolute paths, for TLS; empty without.
 	CertFile, KeyFile string
 	// TokenFile is the absolute path of the file that names the operators; empty if nothing can be changed over HTTP.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -67,6 +68,13 @@ func (s *Service) Status(ctx context.Context, request *controlv1.StatusRequest) 
 	own := s.node.OwnStatus(ctx)
 	if request.OfCluster {
 		own.Others = s.othersStatus(ctx, own)
+		for _, other := range own.Others {
+			for _, warning := range other.GetStatus().GetWarnings() {
+				if strings.HasPrefix(warning, StrandedFiles) {
+					own.Warnings = append(own.Warnings, warning)
+				}
+			}
+		}
 	}
 	return own, nil
 }
@@ -121,3 +129,6 @@ func HeardLately(nanos, patience int64) bool { return patience <= 0 || nanos <= 
 func Hears(p *failoverv1.PeerStatus, patience int64) bool {
 	return !p.GetLeft() && HeardLately(p.GetAgeNanos(), patience)
 }
+
+// StrandedFiles begins a standby's warning about files in its input folder. The status of the cluster repeats it on every node.
+const StrandedFiles = "files wait on the standby "

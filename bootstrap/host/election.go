@@ -24,7 +24,7 @@ type election struct {
 	link  *link[contract.Failover]
 	// leased: the role is a lease on external servers (NATS, etcd, Kubernetes).
 	leased bool
-	// liveness is where the host's life can be watched. It does not change after run has begun.
+	// liveness is where the host's life can be watched. It is guarded by mu once run has begun.
 	liveness contract.Liveness
 	// kick makes the host send its report at once; capacity 1.
 	kick chan struct{}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"syscall"
 	"time"
@@ -82,7 +81,7 @@ func (n *Node) LivenessFile() (*os.File, error) {
 	if watched == nil {
 		return nil, nil
 	}
-	listener, ok := watched.listener.(*net.TCPListener)
+	listener, ok := watched.listener.(interface{ File() (*os.File, error) })
 	if !ok {
 		return nil, fmt.Errorf("the liveness socket is a %T", watched.listener)
 	}

@@ -26,6 +26,8 @@ type LivenessConfig struct {
 	// Own finds out where the others reach this node: the address to listen at, invalid for all of this machine's, and the one to
 	// tell. It is asked unless Listen names an address.
 	Own func() (listen, advertise netip.Addr, err error)
+	// Follow calls moved with each new address of this machine that replaces from, until ctx ends. nil: the address never changes.
+	Follow func(ctx context.Context, from netip.Addr, moved func(to netip.Addr))
 }
 
 // The liveness socket's limits: connections at one time, how long a hello may take to be written, and the pause
@@ -45,7 +47,9 @@ const (
 // the proof that nothing is.
 type liveness struct {
 	listener net.Listener
-	at       contract.Liveness
+	at       contract.Liveness // as it was advertised at first
+	// movable is set if the listener is on all addresses, and so can advertise another one.
+	movable bool
 	// hello is what a new connection is told now.
 	hello   func() string
 	log     *slog.Logger
@@ -65,6 +69,10 @@ func listenLiveness(cfg LivenessConfig, node, cluster string, g *gate.Gate, log 
 	if err != nil {
 		return nil, err
 	}
+	filtered := cfg.Follow != nil && cfg.Listen == "" && listen != ":0" && !advertise.IsLoopback()
+	if filtered {
+		listen = ":0"
+	}
 	listener, err := net.Listen("tcp", listen)
 	if err != nil {
 		return nil, fmt.Errorf("liveness socket (failover.liveness.listen): %w; choose a free port, at an address of this machine", err)
@@ -83,7 +91,14 @@ func listenLiveness(cfg LivenessConfig, node, cluster string, g *gate.Gate, log 
 		}
 		return at.Hello(node, cluster, state.Term.Number, state.Valid)
 	}
-	return serveLiveness(listener, at, hello, log), nil
+	if tcp, ok := listener.(*net.TCPListener); ok && filtered {
+		filter := &addressFilter{TCPListener: tcp}
+		filter.only.Store(&advertise)
+		listener = filter
+	}
+	l := serveLiveness(listener, at, hello, log)
+	l.movable = bound.Addr().IsUnspecified()
+	return l, nil
 }
 
 func serveLiveness(listener net.Listener, at contract.Liveness, hello func() string, log *slog.Logger) *liveness {
@@ -130,6 +145,7 @@ func (n *Node) openLiveness(ctx context.Context) (*liveness, error) {
 	switch {
 	case err == nil:
 		n.election.liveness = l.at
+		n.running.Go(func() { n.followAddress(n.life, l) }) //nolint:contextcheck // it lasts as long as the socket
 		return l, nil
 	case n.opt.Election.Liveness.Listen != "":
 		return nil, err

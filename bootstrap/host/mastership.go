@@ -106,6 +106,7 @@ func (n *Node) start(leading, starting context.Context, m *mastership, report *C
 		if run.Mirror, run.InFlight, report.Promoted.MirrorFrom, err = n.seal(sealing, m); err != nil {
 			return fmt.Errorf("seal the mirror under term %s: %w", m.term, err)
 		}
+		report.Promoted.Gap = n.mirror.Gap(m.term)
 		run.Unmirrored, run.Shared, run.Finished, run.Receipt = false, n.election.mirrorShared, n.mirror.isFinished, n.mirror.receipt
 		run.AtRest = func() { n.releaseMirror(context.WithoutCancel(leading), m) }
 	}
@@ -172,11 +173,12 @@ func (n *Node) seal(ctx context.Context, m *mastership) (adapter.Mirror, []adapt
 	if err != nil {
 		return nil, nil, "", err
 	}
-	term := m.term
+	term, before := m.term, n.mirror.succession()
 	lead, err := plugin.Lead(ctx, term)
 	if err != nil {
 		return nil, nil, "", err
 	}
+	n.mirror.reportGap(term, before.gap(lead))
 	taken := entries(lead.Entries, lead.Ended)
 	if len(taken) > 0 || lead.TakenFrom != "" {
 		messages := slices.DeleteFunc(slices.Clone(taken), func(e adapter.Entry) bool { return adapter.IsMark(e.MessageID) })

@@ -22,6 +22,7 @@ type MirrorLink struct {
 	gate     *gate.Gate
 	election *election
 	*link[contract.CacheSync]
+	gaps gaps
 	// silentSince is when the plugin stopped responding, in nanoseconds since the epoch; 0 while it responds.
 	silentSince atomic.Int64
 }
@@ -100,6 +101,7 @@ func (l *MirrorLink) watch(ctx context.Context) {
 			if !current {
 				return
 			}
+			l.recordTerm(s.Position.Term, &pinging)
 			if refused {
 				l.gate.ShutTerm(g.Term, "a standby knows the higher term "+s.RefusedBy.String())
 			}

@@ -52,9 +52,11 @@ type Options struct {
 	Changed func(Change)
 	// Answer answers the questions of other nodes, see MirrorLink.Ask; nil: they are not answered.
 	Answer contract.Answer
-	Log    *slog.Logger
-	Clock  gate.Clock
-	Now    func() time.Time
+	// History is what the mirror has had before this start.
+	History History
+	Log     *slog.Logger
+	Clock   gate.Clock
+	Now     func() time.Time
 }
 
 // Part is the part that a node takes in its cluster.
@@ -99,6 +101,8 @@ type ElectionOptions struct {
 	Unnamed bool
 	// Leased: the nodes hear of each other through servers that hold the role.
 	Leased bool
+	// Unclean: the election may promote a node whose mirror is not in sync.
+	Unclean bool
 	// Liveness is where the liveness socket listens; nil for none.
 	Liveness *LivenessConfig
 	// Kill ends the process of a failover plugin that hangs, so that it is started again; nil: it cannot be ended.

@@ -91,6 +91,8 @@ type PromotionReport struct {
 	Dropped  int `json:"dropped"`
 	// MirrorFrom is the node that had more of the mirror, if it was taken from one.
 	MirrorFrom string `json:"mirror_from"`
+	// Gap is why messages of the predecessor may be missing. Empty if the mirror was complete.
+	Gap string `json:"gap"`
 	// Failed is why the workload does not run; the times end where that came up. Empty if it does.
 	Failed string `json:"failed"`
 }
@@ -172,6 +174,9 @@ func (n *Node) report(c Change) {
 	if p := c.Promoted; p != nil {
 		attrs = append(attrs, "after", p.After, "heard", p.Heard, "detection_ms", p.Detection, "wait_ms", p.Wait, "claim_ms", p.Claim, "gate_ms", p.Gate,
 			"seal_ms", p.Seal, "start_ms", p.Start, "in_flight", p.InFlight, "replayed", p.Replayed, "held", p.Held, "dropped", p.Dropped)
+		if p.Gap != "" {
+			attrs = append(attrs, "gap", p.Gap)
+		}
 		if p.Failed != "" {
 			attrs = append(attrs, "failed", p.Failed)
 		}

@@ -55,6 +55,8 @@ type HTTPSource interface {
 type HTTPOptions struct {
 	// Listen is host:port.
 	Listen string
+	// Fallback allows a free port on the same host if that of Listen is taken.
+	Fallback bool
 	// CertFile and KeyFile are for TLS, both or none.
 	CertFile, KeyFile string
 	// TokenFile names the operators; without one nothing can be changed.
@@ -81,10 +83,11 @@ func (o HTTPOptions) Check() error {
 
 // HTTP is the HTTP endpoint of a node.
 type HTTP struct {
-	server  *http.Server
-	address string
-	secure  bool
-	served  chan error
+	server   *http.Server
+	address  string
+	secure   bool
+	fellBack bool
+	served   chan error
 }
 
 // ListenHTTP opens an address and serves it:
@@ -110,11 +113,16 @@ func ListenHTTP(options HTTPOptions, source HTTPSource, log *slog.Logger) (*HTTP
 		secure = pair.config()
 	}
 	listener, err := net.Listen("tcp", options.Listen)
+	fellBack := err != nil && options.Fallback
+	if fellBack {
+		host, _, _ := net.SplitHostPort(options.Listen) // If that fails, so does Listen.
+		listener, err = net.Listen("tcp", net.JoinHostPort(host, "0"))
+	}
 	if err != nil {
 		return nil, fmt.Errorf("management.listen=%s: %w; choose a free port, at an address of this machine", options.Listen, err)
 	}
 	h := &HTTP{
-		address: listener.Addr().String(), secure: secure != nil, served: make(chan error, 1),
+		address: listener.Addr().String(), secure: secure != nil, fellBack: fellBack, served: make(chan error, 1),
 		server: &http.Server{
 			Handler: httpHandler(options, source, log), TLSConfig: secure, ReadHeaderTimeout: httpReadTimeout, ReadTimeout: httpReadTimeout, WriteTimeout: httpWriteTimeout,
 			IdleTimeout: httpIdleTimeout, MaxHeaderBytes: maxHeaderBytes, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
@@ -129,6 +137,9 @@ func ListenHTTP(options HTTPOptions, source HTTPSource, log *slog.Logger) (*HTTP
 	}()
 	return h, nil
 }
+
+// FellBack reports whether it listens on another port than the configured one.
+func (h *HTTP) FellBack() bool { return h.fellBack }
 
 // URL is where it listens, without a path.
 func (h *HTTP) URL() string {

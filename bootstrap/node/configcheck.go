@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"path/filepath"
+	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 	"github.com/understudy-ha/understudy/bootstrap/config"
@@ -31,7 +32,9 @@ func (s *setup) checkInterface() error {
 			continue
 		}
 		seen = name
-		if _, err := failover.ChooseNIC(name, false); err != nil {
+		// The mirror's own discovery is multicast, unless the election introduces the nodes or cachesync is not loaded.
+		only4 := key == "cachesync.interface" && s.mayMirror() && s.loads(electionPlugin) && s.cfg.Properties()["failover.socket.mode"] != failover.TCP
+		if _, err := failover.ChooseNIC(name, only4); err != nil {
 			faults = append(faults, fmt.Errorf("%s: %s: %w", s.cfg.Origin(key), key, err))
 		}
 	}
@@ -76,21 +79,42 @@ func (s *setup) checkElection(sound bool) error {
 // checkOwnPlace finds the address at which the other nodes reach this one, as the start does.
 func (s *setup) checkOwnPlace(election failover.Config, properties map[string]string) error {
 	if election.SocketMode == failover.TCP {
-		host := properties["failover.tcp.host"]
-		if _, err := netip.ParseAddr(host); err == nil || host == "" {
-			return nil // there is an address then, and finding it would look up the names of all peers
-		}
+		return s.checkTCPPlace(election)
 	}
 	_, _, err := ownPlace(properties)
 	switch {
-	case err == nil || election.SocketMode == failover.TCP:
-		return err
+	case err == nil:
+		return nil
 	case election.Interface != "":
 		return fmt.Errorf("failover.interface: %w", err)
+	case failover.OnlyIPv6():
+		return fmt.Errorf("failover.socket.mode: %w", err)
 	}
 	// No setting is wrong: the network may not be up yet, or this is the build of an image.
 	s.warnings = append(s.warnings, "failover.interface: the node cannot start as the network is now: "+err.Error())
 	return nil
+}
+
+// checkTCPPlace does that for an election over TCP, without looking up the names of the peers.
+func (s *setup) checkTCPPlace(election failover.Config) error {
+	options := tcp.OptionsFrom(election)
+	options.Peers = slices.DeleteFunc(options.Peers, func(peer string) bool {
+		_, err := netip.ParseAddrPort(peer)
+		return err != nil
+	})
+	if failover.OnlyIPv6() {
+		for _, peer := range options.Peers {
+			if at, _ := netip.ParseAddrPort(peer); at.Addr().Is4() && !at.Addr().IsLoopback() {
+				s.warnings = append(s.warnings, s.placed(fmt.Sprintf("failover.tcp.peers: this machine has only IPv6 addresses and cannot reach %s, "+
+					"so both may become master; write that node's IPv6 address in brackets", peer)).Error())
+			}
+		}
+	}
+	if options.Host == "" && options.Interface == "" {
+		return nil // Any address will do, and the network may not be up yet.
+	}
+	_, err := options.Locate()
+	return err
 }
 
 // checkCertificates reads those of the mirror as it will do at the start: they may have expired, or fit together no more.

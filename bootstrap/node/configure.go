@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
@@ -32,6 +33,8 @@ type setup struct {
 	warnings  []string
 	// missing is what the components would not have found on this machine when the adapter file was read.
 	missing []string
+	// sources are those of the adapter file as it was read last; nil without one.
+	sources atomic.Pointer[sources]
 	// reattach are plugins that run already, under a debugger.
 	reattach map[string]contract.Reattachment
 	memory   memoryPlan
@@ -299,6 +302,7 @@ func (s *setup) checkComponents(ctx context.Context) error {
 	// A factory with broken resources can check the rest all the same.
 	factory, err := s.factory(s.adapter, slog.New(slog.DiscardHandler), nil)
 	if err = errors.Join(err, adapter.Check(s.adapter, factory)); err == nil {
+		s.surveySources(s.adapter, factory)
 		err = s.survey(factory) //nolint:contextcheck // what it builds ends with the factory
 		if s.checkOnly {
 			err = errors.Join(append([]error{err}, factory.Build(ctx, s.adapter.Specs)...)...)

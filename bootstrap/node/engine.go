@@ -194,7 +194,7 @@ func (e *engine) Reload(ctx context.Context, request *controlv1.ReloadRequest) (
 			change = w.Compare(cfg, fresh)
 		}
 		if !request.DryRun {
-			e.useConfig(cfg)
+			e.useConfig(cfg, fresh)
 		}
 		return reloadProto(change, cfg, nil), fresh.Close(ctx)
 	}
@@ -205,7 +205,7 @@ func (e *engine) Reload(ctx context.Context, request *controlv1.ReloadRequest) (
 	if err != nil && !errors.Is(err, adapter.ErrStopping) { // the next mastership's is built by the new file
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
-	e.useConfig(cfg)
+	e.useConfig(cfg, fresh)
 	if _, err := e.FailedStore(); err != nil { // it has new limits now
 		faults = append(faults, err)
 	}
@@ -233,7 +233,8 @@ func (e *engine) surveyReload(dryRun bool, old, cfg *adapter.Config, fresh *comp
 }
 
 // useConfig makes another file the one that counts, and says so to the others.
-func (e *engine) useConfig(cfg *adapter.Config) {
+func (e *engine) useConfig(cfg *adapter.Config, factory *components.Factory) {
+	e.setup.surveySources(cfg, factory)
 	e.config.Store(cfg)
 	e.host().Reloaded(cfg.Digest)
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -55,7 +56,7 @@ func (s *setup) checkListeners() error {
 			continue
 		}
 		fault, warning := components.Listenable(l.address)
-		if warning != nil {
+		if warning != nil && (l.key != "management.listen" || !s.cfg.Management.Fallback) {
 			s.warnings = append(s.warnings, s.placed(l.key+": "+warning.Error()).Error())
 		}
 		if fault != nil {
@@ -79,4 +80,19 @@ func collide(a, b string) bool {
 	}
 	everywhere := func(ip net.IP) bool { return ip == nil || ip.IsUnspecified() }
 	return everywhere(first.IP) || everywhere(second.IP) || first.IP.Equal(second.IP)
+}
+
+// followAddress calls moved whenever the address at which the other nodes reach this one has changed, until ctx ends.
+func (r *runner) followAddress(ctx context.Context, from netip.Addr, moved func(to netip.Addr)) {
+	failover.AddressFollower{
+		Address: from, Log: r.log.With("listener", "liveness"),
+		Locate: func() (netip.Addr, error) { //nolint:contextcheck // name lookups have their own timeout
+			_, advertised, err := ownPlace(r.premain().Properties)
+			return advertised, err
+		},
+		Move: func(to netip.Addr) error {
+			moved(to)
+			return nil
+		},
+	}.Run(ctx)
 }

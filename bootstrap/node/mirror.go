@@ -71,7 +71,21 @@ func lostMirrors(s *controlv1.StatusResponse) (warnings []string) {
 	way := fmt.Sprintf("cachesync.group and .port (%s here) have to be the same on all nodes, and open between them for UDP", m.Group)
 	if s.GetElection().GetLinks() != nil {
 		way = "the TCP port of each mirror has to be open (cachesync.listen fixes it)"
+		if s.GetElection().GetSealed() { // The TLS handshake is the first thing that needs full-size packets.
+			way += "; if it is, compare the MTU of the machines and of the network between them"
+		}
 	}
 	return []string{fmt.Sprintf("the mirror has not found %s, so nothing in flight is copied between them and this node: %s; or there is no mirror (cachesync.enabled)",
 		strings.Join(lost, ", "), way)}
+}
+
+// stalledMirrors warns of standbys that only small messages reach.
+func stalledMirrors(s *controlv1.StatusResponse) (warnings []string) {
+	for _, p := range s.GetMirror().GetPeers() {
+		if p.GetLargeMessagesStall() {
+			warnings = append(warnings, fmt.Sprintf("small messages reach the mirror of %s, but large ones stall, which suggests an MTU mismatch; "+
+				"compare the MTU of both machines and of the network between them", p.GetNodeId()))
+		}
+	}
+	return warnings
 }

@@ -25,6 +25,9 @@ func (r *runner) listenHTTP() (closer func() error, err error) {
 	if err := options.Check(); err != nil { // the node can work without operators, and they can be mended while it runs
 		r.warn(r.setup.placed(err.Error()).Error() + ": nobody can log in over HTTP until this is mended")
 	}
+	if h.FellBack() {
+		r.warn("management.listen: " + options.Listen + " is taken, so the web page of this node is at " + h.URL() + management.PagePath)
+	}
 	r.log.Info("probes are answered", "url", h.URL()+"/readyz", "page", h.URL()+management.PagePath)
 	return h.Close, nil
 }

@@ -40,7 +40,7 @@ func Check(ctx context.Context, options Options) error {
 	if err != nil {
 		return err
 	}
-	for _, warning := range s.warnings {
+	for _, warning := range slices.Concat(s.warnings, s.sourceWarnings()) {
 		fmt.Fprintln(options.Stdout, "warning:", warning)
 	}
 	what := "a witness without an adapter"
@@ -70,7 +70,7 @@ func Run(ctx context.Context, options Options) (err error) {
 	}
 	r := &runner{setup: s, nodeID: nodeID, started: time.Now()}
 	r.log = s.logger(options.Stderr, r.attrs)
-	for _, warning := range slices.Concat(s.warnings, s.missing) {
+	for _, warning := range slices.Concat(s.warnings, s.missing, s.sourceWarnings()) {
 		r.log.Warn(warning)
 	}
 	s.limitMemory(r.log)
@@ -178,6 +178,7 @@ func (r *runner) run(ctx context.Context, dir *DataDir) (err error) {
 	supervised, over := context.WithCancel(ctx)
 	defer notifySystemd(supervised, func() { node.Role() }, r.log)()
 	defer over()
+	go r.watchInboxes(supervised)
 	return r.live(ctx, node)
 }
 
@@ -271,13 +272,14 @@ func (r *runner) newNode(reports Takeovers) *host.Node {
 		Election: host.ElectionOptions{
 			Preempt: cfg.FailoverPreempt == config.ToggleOn, Delay: cfg.FailoverDelay, Patience: cfg.FailoverPatience(),
 			Beat: cfg.FailoverBeat(), Unnamed: cfg.Interlok != nil, Leased: len(leased(cfg)) > 0, Kill: r.plugins.killElection,
+			Unclean: r.setup.unclean(),
 		},
 		Changed: func(c host.Change) {
 			if err := reports.keep(c); err != nil {
 				r.log.Warn("a takeover report could not be written", "error", err)
 			}
 		},
-		Answer: r.commands.ServeNode, Log: r.log, Clock: boottime.Now, Now: time.Now,
+		Answer: r.commands.ServeNode, Log: r.log, Clock: boottime.Now, Now: time.Now, History: r.history(),
 	}
 	if id := opt.Workload.ID; id != "" {
 		opt.Election.Hook, opt.Workload.Hook = profiler.Apart(r.weaver.Lifecycle(profiler.KindAdapter, id, "adapter"))
@@ -285,6 +287,7 @@ func (r *runner) newNode(reports Takeovers) *host.Node {
 	if r.hasLiveness() {
 		opt.Election.Liveness = &host.LivenessConfig{
 			Listen: cfg.FailoverLiveness, Own: func() (listen, advertised netip.Addr, err error) { return ownPlace(r.premain().Properties) },
+			Follow: r.followAddress,
 		}
 	}
 	return host.New(opt)

@@ -36,7 +36,7 @@ func (r *runner) OwnStatus(ctx context.Context) *controlv1.StatusResponse {
 		DelayNanos:    int64(r.setup.cfg.FailoverDelay),
 		PatienceNanos: int64(r.setup.cfg.FailoverPatience()),
 		Alone:         !r.gated, StopTimeoutNanos: int64(r.setup.cfg.StopTimeout),
-		AdapterId: s.AdapterID, AdapterState: "Closed", Warnings: slices.Clone(r.setup.warnings),
+		AdapterId: s.AdapterID, AdapterState: "Closed", Warnings: slices.Concat(r.setup.warnings, r.setup.sourceWarnings()),
 	}
 	if missing := r.engine.missing.Load(); missing != nil && s.Phase != host.PhaseRunning { // where it runs, all was there
 		for _, what := range *missing {
@@ -48,6 +48,9 @@ func (r *runner) OwnStatus(ctx context.Context) *controlv1.StatusResponse {
 	}
 	if s.Fault != "" {
 		out.Reason = control.Text(s.Fault)
+	}
+	if gap := node.Mirror().Gap(s.Role.Term); gap != "" && s.Role.Role == contract.RoleMaster {
+		out.Warnings = append(out.Warnings, gapWarning(gap))
 	}
 	if s.Setback != "" {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("this node gave the role up %s ago: %s", Age(int64(s.SetbackAge)), control.Text(s.Setback)))
@@ -78,6 +81,7 @@ func (r *runner) OwnStatus(ctx context.Context) *controlv1.StatusResponse {
 	if r.setup.cfg.Interlok == nil { // its members have no mirrors of ours
 		out.Warnings = append(out.Warnings, lostMirrors(out)...)
 	}
+	out.Warnings = append(out.Warnings, stalledMirrors(out)...)
 	r.setup.hideInStatus(out)
 	return out
 }

@@ -19,7 +19,7 @@ type Network struct {
 // String names the interface and the address.
 func (n Network) String() string { return fmt.Sprintf("%s (%s)", n.Interface, n.Address) }
 
-// Networks lists the IPv4 networks of this machine whose interfaces are up.
+// Networks lists the networks of this machine whose interfaces are up.
 func Networks() ([]Network, error) {
 	interfaces, err := net.Interfaces()
 	if err != nil {
@@ -35,7 +35,7 @@ func Networks() ([]Network, error) {
 			return nil, fmt.Errorf("list the addresses of %s: %w", i.Name, err)
 		}
 		for _, a := range addresses {
-			if prefix, err := netip.ParsePrefix(a.String()); err == nil && prefix.Addr().Is4() {
+			if prefix, err := netip.ParsePrefix(a.String()); err == nil {
 				networks = append(networks, Network{Interface: i.Name, Address: prefix.Addr(), Prefix: prefix.Masked()})
 			}
 		}
@@ -46,8 +46,8 @@ func Networks() ([]Network, error) {
 // virtual are the beginnings of the names of interfaces that lead to containers and virtual machines on this machine.
 var virtual = []string{"docker", "br-", "veth", "virbr", "cni", "flannel", "podman", "lxc", "vnet"}
 
-// choose finds the network that the nodes share: the one of the node to join, else the first that leads out of this machine. others are
-// the further ones that do.
+// choose finds the network that the nodes share: the one of the node to join, else the first that leads out of this machine, IPv4 before
+// IPv6. others are those of the same family on further interfaces.
 func choose(networks []Network, join netip.Addr) (network Network, others []Network, err error) {
 	if join.IsValid() {
 		for _, n := range networks {
@@ -61,7 +61,27 @@ func choose(networks []Network, join netip.Addr) (network Network, others []Netw
 			slices.ContainsFunc(virtual, func(prefix string) bool { return strings.HasPrefix(n.Interface, prefix) })
 	})
 	if len(outward) == 0 {
-		return Network{}, nil, errors.New("this machine has no network that other machines can reach it by: no interface with an IPv4 address is up")
+		return Network{}, nil, errors.New("this machine has no network that other machines can reach it by: no interface with an IPv4 or IPv6 address is up")
 	}
-	return outward[0], outward[1:], nil
+	want4 := slices.ContainsFunc(outward, func(n Network) bool { return n.Address.Is4() })
+	if join.IsValid() {
+		want4 = join.Is4()
+	}
+	if outward = slices.DeleteFunc(outward, func(n Network) bool { return n.Address.Is4() != want4 }); len(outward) == 0 {
+		return Network{}, nil, fmt.Errorf("this machine cannot reach %s: it has no address of that IP version; join by another address of that node", join)
+	}
+	network = outward[0]
+	return network, slices.DeleteFunc(outward, func(n Network) bool { return n.Interface == network.Interface }), nil
+}
+
+// Reachable returns the address of a node at which this machine is most likely to reach it: one in a network of this machine, else one
+// of the IP version that this machine would choose. There is at least one address.
+func Reachable(networks []Network, addresses []netip.Addr) netip.Addr {
+	for _, n := range networks {
+		if i := slices.IndexFunc(addresses, n.Prefix.Contains); i >= 0 && !n.Address.IsLinkLocalUnicast() {
+			return addresses[i]
+		}
+	}
+	own, _, _ := choose(networks, netip.Addr{}) // Write reports a machine without a network.
+	return addresses[max(0, slices.IndexFunc(addresses, func(a netip.Addr) bool { return a.Is4() == own.Address.Is4() }))]
 }

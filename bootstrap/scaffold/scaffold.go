@@ -3,6 +3,7 @@
 package scaffold
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"unicode"
 
 	"github.com/understudy-ha/understudy/plugins/contract/keyring"
 )
@@ -21,9 +23,6 @@ const (
 	adapterFile    = "adapter.yaml"
 	keyFile        = "cluster.key"
 )
-
-// electionPort is the TCP port at which the nodes talk to each other.
-const electionPort = "2710"
 
 // Machine is what a configuration has to know of its machine.
 type Machine struct {
@@ -44,7 +43,38 @@ type Options struct {
 	Join netip.Addr
 	// Key is a copy of the cluster's key; "" if it lies in Dir already.
 	Key string
+	// NodeID replaces the id that is made of the host name.
+	NodeID string
+	// Members is the number of voters; 0 means no quorum.
+	Members int
+	// Witness makes this node one that only votes.
+	Witness bool
+	// Program and its arguments run in place of workflows.
+	Program []string
 }
+
+// Validate reports options that no node could start with.
+func (o Options) Validate() error {
+	switch {
+	case o.Members != 0 && (o.Members < 3 || o.Members > 9):
+		return fmt.Errorf("--members %d: a quorum needs 3 to 9 voters; with two machines, use --members 3 and add a witness", o.Members)
+	case o.Witness && o.Members == 0:
+		return errors.New("--witness: a witness votes in a quorum; give --members 3 on all three machines")
+	case o.Witness && len(o.Program) > 0:
+		return errors.New("--witness: a witness runs no program; leave the program out on this machine")
+	case len(o.Program) > 0 && o.Program[0] == "":
+		return errors.New("the name of the program after -- is empty")
+	case strings.ContainsFunc(strings.Join(o.Program, ""), unicode.IsControl):
+		return errors.New("the command after -- has a line break or another control character; put it into a script, and name the script")
+	case o.NodeID != "" && (len(o.NodeID) > maxNodeID || nodeID(o.NodeID) != strings.ToLower(o.NodeID)):
+		return fmt.Errorf("--node-id %q: want up to %d letters, digits, dots, dashes and underscores, with a letter or digit at each end", o.NodeID, maxNodeID)
+	}
+	return nil
+}
+
+const maxNodeID = 64
+
+func (o Options) hasAdapter() bool { return !o.Witness && len(o.Program) == 0 }
 
 // Written is what Write has decided.
 type Written struct {
@@ -61,6 +91,9 @@ var ErrNoKey = errors.New("the key of the cluster is not here")
 
 // Write writes a configuration. It changes no file that is there.
 func Write(machine Machine, options Options) (Written, error) {
+	if err := options.Validate(); err != nil {
+		return Written{}, err
+	}
 	at := func(name string) string { return filepath.Join(options.Dir, name) }
 	for _, name := range []string{propertiesFile, profilerFile, adapterFile} {
 		if _, err := os.Lstat(at(name)); !errors.Is(err, fs.ErrNotExist) {
@@ -74,7 +107,7 @@ func Write(machine Machine, options Options) (Written, error) {
 	if err := os.MkdirAll(options.Dir, 0o755); err != nil { //nolint:gosec // like /etc: the key has its own mode
 		return Written{}, err
 	}
-	written := Written{NodeID: nodeID(machine.Hostname), Key: at(keyFile), Network: network, Others: others}
+	written := Written{NodeID: cmp.Or(options.NodeID, nodeID(machine.Hostname)), Key: at(keyFile), Network: network, Others: others}
 	if written.NewKey, err = placeKey(written.Key, options); err != nil {
 		return Written{}, err
 	}
@@ -84,9 +117,11 @@ func Write(machine Machine, options Options) (Written, error) {
 	}
 	// All who have the key are one cluster, and nobody else is.
 	written.Cluster = "cluster-" + ring.Fingerprints()[0]
-	for name, text := range map[string]string{
-		propertiesFile: properties(written, options), profilerFile: profiler, adapterFile: adapter(options.State),
-	} {
+	files := map[string]string{propertiesFile: properties(written, options), profilerFile: profiler}
+	if options.hasAdapter() {
+		files[adapterFile] = adapter(options.State)
+	}
+	for name, text := range files {
 		if err := os.WriteFile(at(name), []byte(text), 0o644); err != nil { //nolint:gosec // no secret is in them
 			return Written{}, err
 		}
@@ -127,56 +162,4 @@ func nodeID(hostname string) string {
 		return "node"
 	}
 	return id
-}
-
-func properties(written Written, options Options) string {
-	peers := written.Network.Address.String() + ":" + electionPort
-	if options.Join.IsValid() {
-		peers += ";" + options.Join.String() + ":" + electionPort
-	}
-	return `# Every property: docs/configuration.md of Understudy. bootstrap -configcheck says what is wrong.
-
-adapter.config=` + adapterFile + `
-# Another name on each machine.
-node.id=` + written.NodeID + `
-# The same on all machines.
-cluster.name=` + written.Cluster + `
-data.dir=` + filepath.Join(options.State, "data") + `
-` + lib(options.Lib) + `
-# The nodes talk over TCP, which needs no multicast. One other node in the list is enough: they tell each other whom they know.
-failover.interface=` + written.Network.Address.String() + `
-failover.socket.mode=tcp
-failover.tcp.port=` + electionPort + `
-failover.tcp.peers=` + peers + `
-failover.key.file=` + keyFile + `
-
-# With three nodes, or two and a witness: one master at most, also when the network is cut.
-#failover.members=3
-`
-}
-
-func lib(dir string) string {
-	if dir == "" {
-		return ""
-	}
-	return "lib.dir=" + dir + "\n"
-}
-
-const profiler = `# The node waits until it is elected.
-profiler.plugin.factory=failover
-`
-
-func adapter(state string) string {
-	return `# What the master does. docs/workflows.md of Understudy has every setting.
-adapter:
-  id: example
-  channels:
-    - id: files
-      workflows:
-        - id: in-to-out
-          consumer:
-            fs: {directory: ` + filepath.Join(state, "in") + `, create: true}
-          producer:
-            fs: {directory: ` + filepath.Join(state, "out") + `, create: true}
-`
 }

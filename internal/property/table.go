@@ -59,6 +59,11 @@ func nodeSection() Section {
 				Note: "/ui/ is a page for people. Without an address there is none of this.",
 			},
 			{
+				Key: "management.listen.fallback", Type: Bool, Default: "false", Users: []string{Host},
+				Help: "Whether the node listens on a free port, instead of refusing to start, when the port of `management.listen` is taken.",
+				Note: "`bootstrap status` names that port. Leave it false if a load balancer or a supervisor asks the probes.",
+			},
+			{
 				Key: "management.hosts", Type: Text, Users: []string{Host}, rule: checkHosts,
 				Help: "Further host names under which the page and its JSON are served, separated by commas; *.example.com allows a domain.",
 				Note: "Set it when the address is on a network: [requests for other names](security.md#host-names) are then refused. The probes answer every name.",

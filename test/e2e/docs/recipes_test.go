@@ -69,13 +69,13 @@ func (s *stage) inDist(t *testing.T, block block) {
 	passFile(t, dist)
 }
 
-// onNewMachines runs an example on two machines that have nothing but the program. If it starts their nodes, they must form one cluster.
+// onNewMachines runs an example on three machines that have nothing but the program. If it starts their nodes, they must form one cluster.
 func (s *stage) onNewMachines(t *testing.T, block block) {
 	t.Helper()
 	if _, err := os.Stat("/etc/understudy"); err == nil {
 		t.Skip("init would write to /etc/understudy, which belongs to an installed package")
 	}
-	dir, ports := t.TempDir(), map[string]int{"node-1": freeport.For(t), "node-2": freeport.For(t)}
+	dir, ports := t.TempDir(), map[string]int{"node-1": freeport.For(t), "node-2": freeport.For(t), "node-3": freeport.For(t)}
 	for machine := range ports {
 		bin := filepath.Join(dir, machine, "bin")
 		if err := errors.Join(os.MkdirAll(bin, 0o755), os.Link(s.binaries.Bootstrap, filepath.Join(bin, "bootstrap"))); err != nil {
@@ -93,17 +93,22 @@ func (s *stage) onNewMachines(t *testing.T, block block) {
 		if starts && err == nil {
 			// init has written the name and the network of this machine. Key, cluster and workflow stay as it wrote them.
 			startNode(t, filepath.Join(dir, machine), onPath+"exec bootstrap bootstrap.properties", append(options, "-Dnode.id="+machine,
-				fmt.Sprint("-Dfailover.tcp.port=", ports[machine]), fmt.Sprint("-Dfailover.tcp.peers=127.0.0.1:", ports["node-1"]))...)
-			if !started {
-				awaitOutput(t, filepath.Join(dir, machine), "bin/bootstrap status", `role +master`)
-			}
+				"-Dmanagement.listen=127.0.0.1:0", fmt.Sprint("-Dfailover.tcp.port=", ports[machine]), fmt.Sprint("-Dfailover.tcp.peers=127.0.0.1:", ports["node-1"]))...)
 			started = true
 		}
 		return out, err
 	})
 	if started {
-		awaitOutput(t, filepath.Join(dir, "node-1"), "bin/bootstrap status", `standbys in sync: 1`)
-		passFile(t, filepath.Join(dir, "node-1"))
+		master := ""
+		eventually(t, "a master has two standbys in sync", func() error {
+			for master = range ports {
+				if out, _ := shell(t, filepath.Join(dir, master), "bin/bootstrap status"); strings.Contains(out, "standbys in sync: 2") {
+					return nil
+				}
+			}
+			return errors.New("none has")
+		})
+		passFile(t, filepath.Join(dir, master))
 	}
 }
 

@@ -22,9 +22,27 @@ import (
 )
 
 var (
-	chaosTime = flag.Duration("chaos.time", 2*time.Minute, "for how long TestChaos strikes, for each kind of cluster")
-	chaosSeed = flag.Uint64("chaos.seed", 0, "what TestChaos draws its faults by; 0: another one each time")
+	chaosTime     = flag.Duration("chaos.time", 2*time.Minute, "for how long TestChaos strikes, for each kind of cluster")
+	chaosSeed     = flag.Uint64("chaos.seed", 0, "what TestChaos draws its faults by; 0: another one each time")
+	chaosClusters = flag.String("chaos.clusters", "open,quorum", "the kinds of cluster for TestChaos: open, quorum, init")
+	chaosFaults   = flag.String("chaos.faults", "", "a regular expression for the names of the faults that TestChaos draws; empty: all")
 )
+
+// chaosKind is a kind of cluster.
+type chaosKind struct {
+	members int
+	store   string
+	// fromInit: bootstrap init writes the configuration, and the nodes have disks that can lose power.
+	fromInit bool
+}
+
+func chaosKinds() map[string]chaosKind {
+	return map[string]chaosKind{
+		"open":   {store: "memory"},
+		"quorum": {members: 3, store: "disk"},
+		"init":   {members: 3, store: "disk", fromInit: true},
+	}
+}
 
 // TestChaos: five flows of messages through three nodes, and every few seconds a fault, one at a time: the next one comes
 // when there is one master, both others follow it and are in sync, and it works. Afterwards everything has come to rest, and
@@ -36,16 +54,14 @@ func TestChaos(t *testing.T) {
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano()) % 1_000_000
 	}
-	for _, kind := range []struct {
-		name, store string
-		members     int
-	}{
-		{"open", "memory", 0},
-		{"quorum", "disk", 3},
-	} {
-		t.Run(kind.name, func(t *testing.T) {
+	for name := range strings.SplitSeq(*chaosClusters, ",") {
+		kind, known := chaosKinds()[name]
+		if !known {
+			t.Fatalf("-chaos.clusters: %q is not open, quorum or init", name)
+		}
+		t.Run(name, func(t *testing.T) {
 			t.Logf("the same faults again: make chaos SEED=%d", seed)
-			c := newChaos(t, seed, kind.members, kind.store)
+			c := newChaos(t, seed, kind)
 			// Until the time is over, and each fault has struck once, also on a slow machine.
 			for began := time.Now(); (time.Since(began) < *chaosTime || len(c.ordeals) < len(c.blows())) && !t.Failed(); {
 				c.suffer()
@@ -64,14 +80,15 @@ const (
 // chaos is three nodes under load.
 type chaos struct {
 	*field
-	members int
-	store   string
-	draw    *rand.Rand
-	deck    []blow
+	chaosKind
+	draw *rand.Rand
+	deck []blow
 
 	// data are the disks of the nodes' data.dir, outs those of the output folders.
-	data map[string]*disk
+	data map[string]volume
 	outs []*disk
+	// powered are those of data that can lose power.
+	powered []*ext4Disk
 
 	posted, sunk string
 	callers      callers
@@ -114,11 +131,12 @@ func (o ordeal) String() string {
 		o.over.Sub(o.struck).Round(time.Millisecond), o.next, o.promotions, o.reopened)
 }
 
-func newChaos(t *testing.T, seed uint64, members int, store string) *chaos {
+func newChaos(t *testing.T, seed uint64, kind chaosKind) *chaos {
 	t.Helper()
+	members, store := kind.members, kind.store
 	dir := folder(t)
 	c := &chaos{
-		members: members, store: store, draw: rand.New(rand.NewPCG(seed, uint64(members))), data: map[string]*disk{}, replaced: map[string]bool{},
+		chaosKind: kind, draw: rand.New(rand.NewPCG(seed, uint64(members))), data: map[string]volume{}, replaced: map[string]bool{},
 		posted: filepath.Join(dir, "posted"), sunk: filepath.Join(dir, "sink"), began: time.Now(),
 		lined: filepath.Join(dir, "lines"), appended: filepath.Join(dir, "appended"),
 		parts: &cluster.Lines{In: filepath.Join(dir, "parts"), Out: filepath.Join(dir, "taken"), Journal: "taken.log"},
@@ -132,8 +150,16 @@ func newChaos(t *testing.T, seed uint64, members int, store string) *chaos {
 	s := layOutWith(t, cluster.Options{
 		Dir: dir, Nodes: 3, Properties: properties, Adapter: chaosAdapter(dir, c.parts), Journal: "journal.log",
 	})
+	if kind.fromInit {
+		s.initialise("10.77.0.1", func(string) []string { return []string{"--members", strconv.Itoa(members)} })
+	}
 	for _, node := range s.Nodes {
-		c.data[node.ID] = newDisk(t, filepath.Join(node.Dir, "data"), dataSize)
+		if dir := filepath.Join(node.Dir, "data"); kind.fromInit {
+			d := newExt4Disk(t, dir, dataSize)
+			c.data[node.ID], c.powered = d, append(c.powered, d)
+		} else {
+			c.data[node.ID] = newDisk(t, dir, dataSize)
+		}
 	}
 	for _, out := range []string{s.Out, c.posted, c.appended, c.parts.Out} {
 		c.outs = append(c.outs, newDisk(t, out, outSize))

@@ -2,6 +2,8 @@ package netns_test
 
 import (
 	"os"
+	"regexp"
+	"slices"
 	"syscall"
 
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
@@ -18,8 +20,23 @@ type blow struct {
 	apart bool
 }
 
-// blows are all of them, once.
+// blows are those that -chaos.faults selects and that this cluster can have, once each.
 func (c *chaos) blows() []blow {
+	selected, err := regexp.Compile(*chaosFaults)
+	if err != nil {
+		c.t.Fatalf("-chaos.faults: %v", err)
+	}
+	all := c.commonBlows()
+	if len(c.powered) > 0 {
+		all = append(all, blow{name: powerLoss, strike: c.cutsPower})
+	}
+	if all = slices.DeleteFunc(all, func(b blow) bool { return !selected.MatchString(b.name) }); len(all) == 0 {
+		c.t.Fatalf("-chaos.faults: %q matches no fault of this cluster", *chaosFaults)
+	}
+	return all
+}
+
+func (c *chaos) commonBlows() []blow {
 	return []blow{
 		{name: "SIGKILL host of the master", strike: onMaster(c.kills), led: true},
 		{name: "SIGKILL host of a standby", strike: onStandby(c.kills)},

@@ -72,7 +72,7 @@ func (d *disk) resize(size int64) error {
 
 // roomless returns nil when a node says that its mirror has no room on the disk. What the mirror itself frees meanwhile,
 // say a log that it needs no more, is taken away, too.
-func (f *field) roomless(node *cluster.Node, d *disk) error {
+func (f *field) roomless(node *cluster.Node, d volume) error {
 	mirror := f.gates.status(node.ID).GetMirror()
 	if strings.Contains(mirror.GetFault(), "no space left for the mirror in "+filepath.Join(node.Dir, "data")) {
 		return nil

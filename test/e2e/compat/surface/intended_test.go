@@ -7,6 +7,7 @@ import "regexp"
 // what, as the failure of a test names them.
 var intendedChanges = []struct{ where, item, why string }{
 	{`^property log\.level$`, `^[A-Z]`, "plugins are told the level in small letters; they read it in any"},
+	{`^init`, `^bootstrap\.properties: failover\.interface=[0-9.]+$`, "init names the interface, so that the node can follow a new address"},
 }
 
 func intended(where, item string) bool {

@@ -1,0 +1,64 @@
+package fs
+
+import (
+	"log/slog"
+	"slices"
+	"time"
+)
+
+// Inbox is the folder of a consumer that does not run, as on a standby. It changes nothing there. It is used by one goroutine at a time.
+type Inbox struct {
+	scan *scan
+	// previous is the last listing, sorted.
+	previous []string
+}
+
+// Inbox returns the consumer's folder. It touches nothing yet.
+func (c *Consumer) Inbox() *Inbox {
+	config := c.config
+	config.Logger = slog.New(slog.DiscardHandler)
+	return &Inbox{scan: newScan(config)}
+}
+
+// Directory is the absolute path of the folder.
+func (b *Inbox) Directory() string { return b.scan.config.Directory }
+
+// Stranded lists the folder, and returns the files that the consumer would take and that were there at the previous call, too. It
+// returns none if the folder may be shared and a file has left it since then, because another node is consuming it. Of a large folder
+// only the first piece is read.
+func (b *Inbox) Stranded() []string {
+	config, previous := &b.scan.config, b.previous
+	b.previous = b.list()
+	var stranded []string
+	for _, entry := range previous {
+		_, remains := slices.BinarySearch(b.previous, entry)
+		switch {
+		case !remains && config.Shared:
+			return nil
+		case remains && !isClaimed(entry):
+			stranded = append(stranded, entry)
+		}
+	}
+	// The consumer leaves a file alone while it is being written. One file that has been finished for long enough proves the point.
+	if !slices.ContainsFunc(stranded, func(entry string) bool {
+		found, err := look(b.scan.path(entry))
+		return err == nil && time.Since(time.Unix(0, found.modified)).Abs() >= config.Quiet+config.Poll
+	}) {
+		return nil
+	}
+	return stranded
+}
+
+// list returns nothing for a folder that cannot be read: a standby may get its folders only when it is promoted.
+func (b *Inbox) list() []string {
+	walk, err := b.scan.newWalk()
+	if err != nil {
+		return nil
+	}
+	defer walk.close()
+	files, _, _ := walk.next()
+	return slices.DeleteFunc(files, func(entry string) bool {
+		name := originalName(entry)
+		return hidden(name) || !b.scan.config.Filter.matches(name)
+	})
+}

@@ -1,0 +1,117 @@
+package host
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/understudy-ha/understudy/plugins/contract"
+)
+
+// History is the newest term of which this node's mirror has ever had entries. It outlives a mirror that is kept in memory, and so
+// shows what a restart has lost.
+type History struct {
+	// Last is the term that was saved before this start; zero if there is none.
+	Last contract.Term
+	// Save stores a newer term. It may wait for a disk, and is called by one goroutine at a time. nil keeps nothing.
+	Save func(contract.Term)
+}
+
+// gaps detects that this node leads without the messages of its predecessor.
+type gaps struct {
+	saving sync.Mutex // serialises History.Save
+
+	mu      sync.Mutex    // guards the rest
+	newest  contract.Term // as History.Last, since this start
+	term    contract.Term // of the last promotion
+	warning string        // for that term
+}
+
+// recordTerm notes the term of the mirror's position. A goroutine of saves waits for the disk.
+func (l *MirrorLink) recordTerm(term contract.Term, saves *sync.WaitGroup) {
+	g := &l.gaps
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.newest.Less(term) {
+		return
+	}
+	g.newest = term
+	if save := l.opt.History.Save; save != nil && l.opt.History.Last.Less(term) {
+		saves.Go(func() {
+			g.saving.Lock()
+			defer g.saving.Unlock()
+			save(l.newestTerm())
+		})
+	}
+}
+
+func (l *MirrorLink) newestTerm() contract.Term {
+	l.gaps.mu.Lock()
+	defer l.gaps.mu.Unlock()
+	return laterOf(l.gaps.newest, l.opt.History.Last)
+}
+
+func laterOf(a, b contract.Term) contract.Term {
+	if a.Less(b) {
+		return b
+	}
+	return a
+}
+
+// succession is what is known of the predecessor's messages just before the mirror is sealed.
+type succession struct {
+	node string
+	// missed is the master that the election has seen end, and held the newest term that this node's mirror has had. Either may be zero.
+	missed, held contract.Term
+	inSync       bool
+	// unclean is set if the election may promote a node whose mirror is not in sync.
+	unclean bool
+}
+
+func (l *MirrorLink) succession() succession {
+	s := succession{node: l.opt.NodeID, held: l.newestTerm(), unclean: l.opt.Election.Unclean}
+	if role, _ := l.election.role(); role.Takeover != nil {
+		s.missed = role.Takeover.After
+	}
+	l.election.mu.Lock()
+	defer l.election.mu.Unlock()
+	s.inSync = l.election.health.mirror.state().InSync
+	return s
+}
+
+// gap explains why the sealed mirror may lack messages of the predecessor; it returns "" if the mirror is complete.
+func (s succession) gap(lead contract.Lead) string {
+	last, sealed := laterOf(s.missed, s.held), lead.Sealed.Term
+	switch {
+	case last.IsZero():
+		return "" // the first master of the cluster
+	case sealed.IsZero() && len(lead.Entries) > 0:
+		return "" // a plugin that reports no position
+	case sealed.IsZero():
+		return fmt.Sprintf("its mirror is empty, although %s was master in term %s", last.Node, last)
+	case sealed.Less(s.held), s.unclean && sealed.Less(s.missed):
+		return fmt.Sprintf("its mirror ends in term %s, although %s was master in term %s", sealed, last.Node, last)
+	case !s.unclean, s.inSync, lead.TakenFrom == sealed.Node, s.missed == sealed && sealed.Node == s.node:
+		return ""
+	}
+	return fmt.Sprintf("its mirror was not in sync, and another node may have continued after index %d of term %s", lead.Sealed.Index, sealed)
+}
+
+// reportGap logs a gap, and keeps it for the status and for the report of the promotion.
+func (l *MirrorLink) reportGap(term contract.Term, gap string) {
+	if gap != "" {
+		l.log.Warn("this node leads without the messages of its predecessor; any that were in flight are missing", "reason", gap)
+	}
+	l.gaps.mu.Lock()
+	defer l.gaps.mu.Unlock()
+	l.gaps.term, l.gaps.warning = term, gap
+}
+
+// Gap explains why this node may lack messages that were in flight before a term in which it leads; it returns "" if it has them all.
+func (l *MirrorLink) Gap(term contract.Term) string {
+	l.gaps.mu.Lock()
+	defer l.gaps.mu.Unlock()
+	if l.gaps.term != term {
+		return ""
+	}
+	return l.gaps.warning
+}

@@ -1,0 +1,37 @@
+package host
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/plugins/contract"
+)
+
+func TestGap(t *testing.T) {
+	a1, a2, b2 := contract.Term{Number: 1, Node: "a"}, contract.Term{Number: 2, Node: "a"}, contract.Term{Number: 2, Node: "b"}
+	for _, c := range []struct {
+		name   string
+		before succession
+		sealed contract.Term
+		from   string
+		want   string
+	}{
+		{name: "a new cluster", before: succession{unclean: true}},
+		{name: "a standby in sync", before: succession{missed: a1, held: a1, inSync: true, unclean: true}, sealed: a1},
+		{name: "all nodes have restarted with a mirror in memory", before: succession{held: a1}, want: "is empty"},
+		{name: "a new node that never synced", before: succession{missed: a1, unclean: true}, want: "is empty"},
+		{name: "a whole term is missing", before: succession{missed: a2, held: a1, unclean: true}, sealed: a1, want: "ends in term 1:a"},
+		{name: "the mirror has lost a term", before: succession{held: a2, inSync: true}, sealed: a1, want: "ends in term 1:a"},
+		{name: "a stale standby starts alone", before: succession{held: a1, unclean: true}, sealed: a1, want: "not in sync"},
+		{name: "it has fetched the master's table", before: succession{held: a1, unclean: true}, sealed: a1, from: "a"},
+		{name: "it has fetched another standby's table", before: succession{held: a1, unclean: true}, sealed: a1, from: "c", want: "not in sync"},
+		{name: "it succeeds itself", before: succession{missed: b2, held: b2, unclean: true}, sealed: b2},
+		{name: "the voters have checked the mirror", before: succession{missed: a2, held: a1}, sealed: a1},
+	} {
+		c.before.node = "b"
+		got := c.before.gap(contract.Lead{Sealed: contract.Position{Term: c.sealed}, TakenFrom: c.from})
+		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}

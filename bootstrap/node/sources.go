@@ -1,0 +1,127 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/bootstrap/components/fs"
+	"github.com/understudy-ha/understudy/bootstrap/control"
+	"github.com/understudy-ha/understudy/plugins/contract"
+)
+
+// sources is what the node warns about in the consumers of one adapter file.
+type sources struct {
+	// volatile warns of messages that are acknowledged while they are only in memory; empty if there are none.
+	volatile string
+	// inboxes belong to the goroutine of watchInboxes, which publishes a warning in stranded for each one with waiting files.
+	inboxes  []*fs.Inbox
+	stranded atomic.Pointer[[]string]
+}
+
+// surveySources replaces the sources by those of an adapter file.
+func (s *setup) surveySources(cfg *adapter.Config, factory *components.Factory) {
+	s.sources.Store(&sources{volatile: s.volatileWarning(cfg, factory), inboxes: factory.Inboxes(cfg.Specs)})
+}
+
+// sourceWarnings returns the current warnings about the sources.
+func (s *setup) sourceWarnings() (warnings []string) {
+	current := s.sources.Load()
+	if current == nil {
+		return nil
+	}
+	if current.volatile != "" {
+		warnings = append(warnings, current.volatile)
+	}
+	if stranded := current.stranded.Load(); stranded != nil {
+		warnings = append(warnings, *stranded...)
+	}
+	return warnings
+}
+
+func (s *setup) volatileWarning(cfg *adapter.Config, factory *components.Factory) string {
+	onServers := s.cfg.NATSMirror && s.loads("nats")
+	mirrored := s.mayMirror()
+	if onServers || mirrored && s.cfg.Properties()["cachesync.store"] == "disk" {
+		return ""
+	}
+	var early []string
+	for _, channel := range cfg.Channels {
+		for i := range channel.Workflows {
+			w := &channel.Workflows[i]
+			// By default a source is acknowledged early only while a standby is in sync.
+			if w.Acknowledge == adapter.AcknowledgeEarly ||
+				mirrored && w.Acknowledge == adapter.AcknowledgeByKind && earlyByDefault(factory, w, w.OnError, channel.OnError, cfg.OnError) {
+				early = append(early, w.ID)
+			}
+		}
+	}
+	if len(early) == 0 {
+		return ""
+	}
+	if !mirrored {
+		return fmt.Sprintf("acknowledge: early without a mirror (workflow %s): acknowledged messages are in memory only, and are lost if this node "+
+			"crashes; set acknowledge: late, or use an election and cachesync.store=disk", someOf(early))
+	}
+	return fmt.Sprintf("cachesync.store=memory with early acknowledgement (workflow %s): acknowledged messages are in memory only, and are lost if "+
+		"all nodes stop or lose power; set cachesync.store=disk, or acknowledge: late", someOf(early))
+}
+
+// earlyByDefault is the rule of adapter.AcknowledgeByKind: the source cannot redeliver, and no step answers it.
+func earlyByDefault(factory *components.Factory, w *adapter.WorkflowConfig, handlers ...*adapter.ErrorHandler) bool {
+	steps := []adapter.Spec{w.Producer}
+	for _, service := range w.Services {
+		steps = append(steps, service.Spec)
+	}
+	for _, h := range handlers {
+		if h != nil && h.Spec.Node != nil {
+			steps = append(steps, h.Spec)
+		}
+	}
+	return factory.Traits(w.Consumer).Forgets && !slices.ContainsFunc(steps, func(step adapter.Spec) bool { return factory.Traits(step).Answers })
+}
+
+// someOf lists the first few names.
+func someOf(names []string) string {
+	const most = 3
+	if len(names) <= most {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+}
+
+// inboxInterval is the time between two listings of a standby's input folders.
+const inboxInterval = 2 * time.Second
+
+// watchInboxes looks for files in the input folders while this node is the standby of a master, until ctx ends. The caller must not wait
+// for it, because a listing can block for as long as a network share is unreachable.
+func (r *runner) watchInboxes(ctx context.Context) {
+	ticker := time.NewTicker(inboxInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+		current := r.setup.sources.Load()
+		if current == nil {
+			return
+		}
+		var warnings []string
+		if role := r.node.Load().Role(); role.Role == contract.RoleStandby && role.MasterID != "" {
+			for _, inbox := range current.inboxes {
+				if files := inbox.Stranded(); len(files) > 0 {
+					warnings = append(warnings, control.Text(fmt.Sprintf("%s%s, in %s: %s; only the master consumes files, so unless it shares "+
+						"this folder, move them to %s", control.StrandedFiles, r.nodeID, inbox.Directory(), someOf(files), role.MasterID)))
+				}
+			}
+		}
+		current.stranded.Store(&warnings)
+	}
+}

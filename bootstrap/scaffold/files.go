@@ -1,0 +1,104 @@
+package scaffold
+
+import (
+	"fmt"
+	"net/netip"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// electionPort is the TCP port at which the nodes talk to each other.
+const electionPort = 2710
+
+// PageAddress is where a node serves its web page and probes.
+const PageAddress = "127.0.0.1:9180"
+
+func properties(written Written, options Options) string {
+	peers := netip.AddrPortFrom(written.Network.Address, electionPort).String()
+	if options.Join.IsValid() {
+		peers += ";" + netip.AddrPortFrom(options.Join, electionPort).String()
+	}
+	lib := ""
+	if options.Lib != "" {
+		lib = "lib.dir=" + options.Lib + "\n"
+	}
+	return fmt.Sprintf(`# Every property: docs/configuration.md of Understudy. bootstrap -configcheck says what is wrong.
+
+# Another name on each machine.
+node.id=%s
+# The same on all machines.
+cluster.name=%s
+data.dir=%s
+%s
+%s
+# The nodes talk over TCP, which needs no multicast. One other node in the list is enough: they exchange and remember their addresses.
+failover.interface=%s
+failover.socket.mode=tcp
+failover.tcp.port=%d
+failover.tcp.peers=%s
+failover.key.file=%s
+
+# With three nodes, or two and a witness: at most one master, even during a network partition.
+%s
+
+# The web page and the probes, for this machine only. If the port is taken, the node uses another one, which bootstrap status names.
+management.listen=%s
+management.listen.fallback=true
+`, written.NodeID, written.Cluster, escape(filepath.Join(options.State, "data")), lib, workload(written, options),
+		escape(written.Network.Interface), electionPort, peers, keyFile, quorum(options.Members), PageAddress)
+}
+
+func workload(written Written, options Options) string {
+	switch {
+	case options.Witness:
+		return "# This node only votes.\nfailover.witness=" + written.NodeID + "\n"
+	case len(options.Program) > 0:
+		return "# The master runs this program.\nworkload.command=" + escape(JoinWords(options.Program)) + "\n"
+	}
+	return "adapter.config=" + adapterFile + "\n# Messages in flight survive a power cut of all nodes.\ncachesync.store=disk\n"
+}
+
+func quorum(members int) string {
+	if members == 0 {
+		return "#failover.members=3"
+	}
+	return fmt.Sprint("failover.members=", members)
+}
+
+// escape writes a value of a properties file.
+func escape(value string) string { return strings.ReplaceAll(value, `\`, `\\`) }
+
+var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+// JoinWords quotes a command so that both workload.command and a POSIX shell split it into the same words again.
+func JoinWords(words []string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		if !plainWord.MatchString(word) {
+			// A property must not contain ${, so the quotes close and reopen between the two characters.
+			word = "'" + strings.NewReplacer(`'`, `'"'"'`, "${", `$''{`).Replace(word) + "'"
+		}
+		quoted[i] = word
+	}
+	return strings.Join(quoted, " ")
+}
+
+const profiler = `# The node waits until it is elected.
+profiler.plugin.factory=failover
+`
+
+func adapter(state string) string {
+	return `# What the master does. docs/workflows.md of Understudy has every setting.
+adapter:
+  id: example
+  channels:
+    - id: files
+      workflows:
+        - id: in-to-out
+          consumer:
+            fs: {directory: ` + filepath.Join(state, "in") + `, create: true}
+          producer:
+            fs: {directory: ` + filepath.Join(state, "out") + `, create: true}
+`
+}
