@@ -10,11 +10,11 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
 	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/understudy-ha/understudy/internal/certs"
 	"github.com/understudy-ha/understudy/internal/natscreds"
@@ -151,13 +151,13 @@ func urlFault(text string) string {
 // an old master must not speak when it is reconnected.
 type connection struct {
 	config ConnectionConfig
-	nc     *nats.Conn
-	js     jetstream.JetStream
-	log    *slog.Logger
-	closed chan struct{}
-	dialer *dialer
-	// hangUp ends what waits for a server's greeting.
-	hangUp context.CancelFunc
+	// current is replaced when the library has closed it.
+	current atomic.Pointer[client]
+	log     *slog.Logger
+	dialer  *dialer
+	// hangUp ends keepOpen, and what waits for a server's greeting; running waits for keepOpen.
+	hangUp  context.CancelFunc
+	running sync.WaitGroup
 
 	mu sync.Mutex
 	// up is a context that lives as long as the current connection; guarded by mu.
@@ -177,32 +177,22 @@ const firstPatience = time.Second
 
 // dial begins to connect, and waits for a moment; no connection by then is no error, unless the server has turned us away.
 func dial(ctx context.Context, config ConnectionConfig) (*connection, error) {
-	c := &connection{config: config, log: config.Logger, closed: make(chan struct{}), changed: make(chan struct{})}
+	c := &connection{config: config, log: config.Logger, changed: make(chan struct{})}
 	c.up, c.drop = context.WithCancel(context.Background())
-	options, err := c.options()
-	if err != nil {
-		return nil, c.wrap("connect", err)
-	}
 	first, cancel := context.WithTimeout(ctx, min(config.Timeout, firstPatience))
 	defer cancel()
 	life, hangUp := context.WithCancel(context.Background())
 	c.hangUp = hangUp
 	c.dialer = &dialer{first: first, life: life, timeout: config.Timeout}
-	c.nc, err = nats.Connect(strings.Join(config.URLs, ","), append(options, nats.SetCustomDialer(c.dialer))...)
+	opened, err := c.newClient()
 	if c.dialer.patient.Store(true); err != nil {
 		hangUp()
 		c.drop()
 		return nil, c.wrap("connect", err)
 	}
-	if config.Domain != "" {
-		c.js, err = jetstream.NewWithDomain(c.nc, config.Domain)
-	} else {
-		c.js, err = jetstream.New(c.nc)
-	}
-	if err == nil {
-		err = c.firstAnswer(first)
-	}
-	if err != nil {
+	c.current.Store(opened)
+	c.running.Go(func() { c.keepOpen(life) })
+	if err := c.firstAnswer(first); err != nil {
 		c.close()
 		return nil, c.wrap("connect", err)
 	}
@@ -274,7 +264,7 @@ func (c *connection) options() ([]nats.Option, error) {
 		}),
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) {
 			if err == nil {
-				return // closed by us
+				return // The client was closed.
 			}
 			c.log.Warn("the connection to NATS was lost, trying again", "url", c.where(), "error", err)
 			c.note(err, false)
@@ -286,7 +276,6 @@ func (c *connection) options() ([]nats.Option, error) {
 				c.note(err, false)
 			}
 		}),
-		nats.ClosedHandler(func(*nats.Conn) { close(c.closed) }),
 	}
 	switch {
 	case config.CredentialsFile != "":
@@ -360,7 +349,7 @@ func (c *connection) while(ctx context.Context) (context.Context, context.Cancel
 
 // connected returns nil, or why there is no connection.
 func (c *connection) connected() error {
-	if !c.dialer.waits.Load() && c.nc.IsConnected() { // which waits for the server, too
+	if !c.dialer.waits.Load() && c.current.Load().nc.IsConnected() { // which waits for the server, too
 		return nil
 	}
 	return fmt.Errorf("not connected: %w", c.why())
@@ -387,8 +376,7 @@ func (c *connection) await(ctx context.Context) error {
 // close waits until nothing of the connection is left.
 func (c *connection) close() {
 	c.hangUp()
-	c.nc.Close()
-	<-c.closed
+	c.running.Wait()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.drop()

@@ -27,14 +27,14 @@ var errAlreadyOpen = errors.New("already open")
 
 // bindStream looks for the stream, or makes it.
 func (c *connection) bindStream(ctx context.Context, config StreamConfig, window time.Duration) (jetstream.Stream, error) {
-	stream, err := c.js.Stream(ctx, config.Name)
+	stream, err := c.current.Load().js.Stream(ctx, config.Name)
 	if !errors.Is(err, jetstream.ErrStreamNotFound) {
 		return stream, err
 	}
 	if !config.Create {
 		return nil, fmt.Errorf("there is no such stream; make it (nats stream add %s), or set create-stream: true: %w", config.Name, err)
 	}
-	stream, err = c.js.CreateStream(ctx, jetstream.StreamConfig{
+	stream, err = c.current.Load().js.CreateStream(ctx, jetstream.StreamConfig{
 		Name: config.Name, Subjects: config.Subjects, Storage: config.Storage, Retention: config.Retention,
 		Replicas: config.Replicas, Duplicates: window, AllowDirect: true,
 	})

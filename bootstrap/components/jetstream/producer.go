@@ -181,15 +181,17 @@ type publisher struct {
 	remembers *atomic.Bool
 
 	mu sync.Mutex
-	// stream is nil until it was found and fits; guarded by mu.
-	stream jetstream.Stream
+	// stream is nil until it was found and fits, and works only with the client foundBy; both are guarded by mu.
+	stream  jetstream.Stream
+	foundBy *client
 }
 
 // bind finds the stream on the server, or makes it, and holds it to what is promised of it.
 func (p *publisher) bind(ctx context.Context) (jetstream.Stream, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.stream != nil {
+	current := p.conn.current.Load()
+	if p.stream != nil && p.foundBy == current {
 		return p.stream, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.conn.config.Timeout)
@@ -204,7 +206,7 @@ func (p *publisher) bind(ctx context.Context) (jetstream.Stream, error) {
 	if err := p.fits(config); err != nil {
 		return nil, err
 	}
-	p.stream = stream
+	p.stream, p.foundBy = stream, current
 	p.say(&config)
 	return stream, nil
 }
@@ -340,7 +342,7 @@ func (p *publisher) publishOnce(ctx context.Context, msg *nats.Msg, term string)
 	}
 	ctx, done := p.conn.while(ctx)
 	defer done()
-	ack, err := p.fence.publish(ctx, p.conn.js, stream, msg, term)
+	ack, err := p.fence.publish(ctx, p.conn.current.Load().js, stream, msg, term)
 	if errors.Is(err, jetstream.ErrNoStreamResponse) || errors.Is(err, jetstream.ErrStreamNotFound) {
 		p.forget(stream)
 	}
@@ -359,7 +361,7 @@ func (p *publisher) wrap(doing, subject string, err error) error {
 		err = fmt.Errorf("no stream takes this subject, or its servers have no leader just now: %w", err)
 	}
 	if errors.Is(err, nats.ErrMaxPayload) {
-		err = component.Content(fmt.Errorf("the message is larger than max_payload of the server, %d bytes: %w", p.conn.nc.MaxPayload(), err))
+		err = component.Content(fmt.Errorf("the message is larger than max_payload of the server, %d bytes: %w", p.conn.current.Load().nc.MaxPayload(), err))
 	}
 	to := " to stream " + p.config.Stream.Name
 	if subject == "" {

@@ -37,6 +37,8 @@ type puller struct {
 	failures chan error
 	// source is the consumer on the server, nil until it was found. Open uses it before the goroutine that fetches does.
 	source jetstream.Consumer
+	// foundBy is the client with which source works.
+	foundBy *client
 	// reached is how far the consumer was when the server was last asked, and unseen how many messages were fetched since. Used
 	// as source is.
 	reached progress
@@ -93,7 +95,7 @@ func (p *puller) stop(ctx context.Context) {
 	if err == nil && p.conn.connected() == nil {
 		ctx, cancel := context.WithTimeout(ctx, p.conn.config.Timeout)
 		defer cancel()
-		err = p.conn.nc.FlushWithContext(ctx)
+		err = p.conn.current.Load().nc.FlushWithContext(ctx)
 	}
 	if err != nil && fetched > 0 {
 		p.conn.log.Warn("what was fetched could not be given back: it is delivered again when ack-wait is over", "messages", fetched,
@@ -108,6 +110,7 @@ func (p *puller) bind(ctx context.Context) error {
 	defer cancel()
 	ctx, done := p.conn.while(ctx)
 	defer done()
+	current := p.conn.current.Load()
 	stream, err := p.conn.bindStream(ctx, p.config.Stream, 0)
 	if err != nil {
 		return err
@@ -128,7 +131,7 @@ func (p *puller) bind(ctx context.Context) error {
 	}
 	p.patience.Store(int64(patience(info.Config)))
 	p.reached = progress{made: stream.CachedInfo().Created, floor: info.AckFloor.Stream}
-	p.source = source
+	p.source, p.foundBy = source, current
 	return nil
 }
 
@@ -262,7 +265,7 @@ func (p *puller) fetch() error {
 	if err := p.conn.connected(); err != nil {
 		return err
 	}
-	if p.source == nil {
+	if p.source == nil || p.foundBy != p.conn.current.Load() {
 		if err := p.bind(p.ended); err != nil {
 			return err
 		}
