@@ -5,14 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
-	"github.com/understudy-ha/understudy/internal/durable"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -21,9 +16,6 @@ const lateness = time.Second
 
 // longestSleep bounds the wait for a tick, after which the clock is looked at again: it may have been set.
 const longestSleep = time.Minute
-
-// setBack is by how much a clock must have gone back to count as having been wrong before: its ticks are not waited for then.
-const setBack = time.Hour
 
 // errNotOpen is returned by what is used before Open or after Close.
 var errNotOpen = errors.New("not open")
@@ -34,6 +26,8 @@ func clock() time.Time { return time.Now().Round(0) }
 // Consumer delivers a message at each tick of its schedule.
 type Consumer struct {
 	config Config
+	// clock is the function of that name, except in tests.
+	clock func() time.Time
 
 	mu sync.Mutex
 	// open is nil when not open; guarded by mu.
@@ -50,12 +44,14 @@ type ticks struct {
 	takeover struct{ from, to time.Time }
 	// awaited is the tick that the receiving goroutine has slept for.
 	awaited time.Time
+	// warnedOf is the last tick for which a clock that is behind was logged.
+	warnedOf time.Time
 	// host has what the cluster remembers.
 	host component.Host
 
 	mu sync.Mutex
-	// done is the last tick that was done, or since when the schedule counts; zero if that is not remembered yet. Guarded by mu.
-	done time.Time
+	// state is guarded by mu. Only the receiving goroutine changes its setBackFrom, and may read that without the lock.
+	state state
 }
 
 var _ component.Consumer = (*Consumer)(nil)
@@ -63,7 +59,7 @@ var _ component.Consumer = (*Consumer)(nil)
 // NewConsumer touches nothing yet.
 func NewConsumer(config Config) *Consumer {
 	config.Logger = config.Logger.With("component", config.Path)
-	return &Consumer{config: config}
+	return &Consumer{config: config, clock: clock}
 }
 
 // Open looks which ticks were missed.
@@ -73,21 +69,22 @@ func (c *Consumer) Open(ctx context.Context) error {
 	if c.open != nil {
 		return fmt.Errorf("%s: already open", c.config.Path)
 	}
-	now := clock()
+	now := c.clock()
 	t := &ticks{host: component.HostFrom(ctx), after: now.Add(-lateness)}
-	if c.config.Once {
-		done, err := c.recall(ctx, t.host)
-		if err != nil {
-			return fmt.Errorf("%s: %w", c.config.Path, err)
+	var err error
+	if t.state, err = c.recall(ctx, t.host); err != nil {
+		return fmt.Errorf("%s: %w", c.config.Path, err)
+	}
+	// A schedule that is new, or has changed, counts from now: no tick of it was missed.
+	if done := t.state.done; !done.IsZero() {
+		if c.config.Once {
+			t.after = now.Add(-c.config.MissedWithin)
 		}
-		// A schedule that is new, or has changed, counts from now: nobody has missed what it would have done before.
-		if !done.IsZero() && !done.After(now.Add(setBack)) { // else the clock was wrong then
-			t.done = done
-			if t.after = now.Add(-c.config.MissedWithin); done.After(t.after) {
-				t.after = done
-			}
+		if done.After(t.after) {
+			t.after = done
 		}
 	}
+	c.checkClock(t, now)
 	c.lookAtTakeover(t, t.host.Takeover(), now)
 	c.open = t
 	return nil
@@ -122,16 +119,16 @@ func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 	if component.HostFrom(ctx).Draining() {
 		return nil, errNotOpen // nothing is read ahead
 	}
-	if c.config.Once {
-		if err := c.noteSince(ctx, t); err != nil {
-			return nil, err
-		}
-	}
 	for {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		due, wait := c.next(t, clock())
+		now := c.clock()
+		c.checkClock(t, now)
+		if err := c.noteSince(ctx, t); err != nil {
+			return nil, err
+		}
+		due, wait := c.next(t, now)
 		if wait <= 0 {
 			t.after = due
 			return c.delivery(t, due), nil
@@ -151,10 +148,6 @@ func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 // the last one if that is wanted. A tick that was waited for is not missed if a busy machine, or a clock that was set forward, lets it
 // be seen late.
 func (c *Consumer) next(t *ticks, now time.Time) (due time.Time, wait time.Duration) {
-	if t.after.After(now.Add(setBack)) {
-		c.config.Logger.Warn("the clock was set back: ticks are done by the new time", "now", now, "last", t.after)
-		t.restart(now)
-	}
 	due = c.config.Schedule.Next(t.after)
 	if due.IsZero() {
 		return due, longestSleep // there is none within years
@@ -166,7 +159,7 @@ func (c *Consumer) next(t *ticks, now time.Time) (due time.Time, wait time.Durat
 		}
 		following := c.config.Schedule.Next(due)
 		wanted := c.config.Once || due.After(t.takeover.from) && !due.After(t.takeover.to)
-		if wanted && (following.IsZero() || following.After(now)) {
+		if wanted && !passedBefore(due, now, t.state.setBackFrom) && (following.IsZero() || following.After(now)) {
 			c.config.Logger.Info("a tick was missed here, and is done late unless another node has done it", "due", due, "missed", missed)
 			return due, 0
 		}
@@ -179,13 +172,6 @@ func (c *Consumer) next(t *ticks, now time.Time) (due time.Time, wait time.Durat
 	return due, due.Sub(now)
 }
 
-// restart forgets what was done by a clock that was wrong.
-func (t *ticks) restart(now time.Time) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.after, t.done = now, time.Time{}
-}
-
 // content of a message whose content the file does not set.
 type content struct {
 	Scheduled time.Time `json:"scheduled"`
@@ -193,7 +179,7 @@ type content struct {
 }
 
 func (c *Consumer) delivery(t *ticks, due time.Time) *component.Delivery {
-	now := time.Now()
+	now, setBackFrom := c.clock(), t.state.setBackFrom
 	text := []byte(c.config.Content)
 	if len(text) == 0 {
 		// Two times: they can be written.
@@ -204,94 +190,15 @@ func (c *Consumer) delivery(t *ticks, due time.Time) *component.Delivery {
 	part.Metadata["cron_fired"] = now.Format(time.RFC3339)
 	part.Metadata["cron_late"] = fmt.Sprint(now.Sub(due) > lateness)
 	return &component.Delivery{
-		ID:    c.config.Path + "@" + due.UTC().Format(time.RFC3339),
+		ID:    c.tickID(due, setBackFrom),
 		Parts: []*component.Message{part},
 		Settle: func(ctx context.Context, failure error) error {
 			if failure != nil {
 				return nil //nolint:nilerr // the next master continues with the message
 			}
-			return c.noteDone(ctx, t, due)
+			return c.noteDone(ctx, t, state{done: due, setBackFrom: setBackFrom})
 		},
 	}
-}
-
-// noteSince remembers since when a schedule counts of which nothing is known.
-func (c *Consumer) noteSince(ctx context.Context, t *ticks) error {
-	t.mu.Lock()
-	known := !t.done.IsZero()
-	t.mu.Unlock()
-	if known {
-		return nil
-	}
-	return c.noteDone(ctx, t, t.after)
-}
-
-// noteDone remembers the last tick that was done: on this node, and for the next master.
-func (c *Consumer) noteDone(ctx context.Context, t *ticks, due time.Time) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !c.config.Once || !due.After(t.done) {
-		return nil
-	}
-	t.done = due // also if it cannot be written: the next one is due all the same
-	text := due.UTC().Format(time.RFC3339) + " " + c.config.Text + "\n"
-	if err := errors.Join(t.host.SaveState(ctx, text), c.keep(text)); err != nil {
-		return fmt.Errorf("%s: remember the last tick: %w", c.config.Path, err)
-	}
-	return nil
-}
-
-// keep writes what this node knows by itself.
-func (c *Consumer) keep(text string) error {
-	if c.config.StateFile == "" {
-		return nil
-	}
-	if err := os.MkdirAll(filepath.Dir(c.config.StateFile), 0o700); err != nil {
-		return err
-	}
-	return durable.WriteFile(c.config.StateFile, []byte(text))
-}
-
-// recall returns the last tick of this schedule that is known to be done, zero if there is none. What others have done is known here
-// from then on, too.
-func (c *Consumer) recall(ctx context.Context, host component.Host) (time.Time, error) {
-	var text []byte
-	if c.config.StateFile != "" {
-		var err error
-		if text, err = os.ReadFile(c.config.StateFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return time.Time{}, fmt.Errorf("the last tick: %w", err)
-		}
-	}
-	done, schedule := c.read(string(text), c.config.StateFile)
-	saved, err := host.LoadState(ctx)
-	if err != nil {
-		return time.Time{}, fmt.Errorf("the last tick: %w", err)
-	}
-	if there, of := c.read(saved, "the mirror"); there.After(done) {
-		if err := c.keep(saved); err != nil {
-			c.config.Logger.Warn("this node does not remember the last tick: it may do it again if it is the first to start after a stop of all", "error", err)
-		}
-		done, schedule = there, of
-	}
-	if schedule != "" && schedule != c.config.Text {
-		c.config.Logger.Info("the schedule has changed, and counts from now", "before", schedule, "now", c.config.Text)
-		return time.Time{}, nil
-	}
-	return done, nil
-}
-
-// read returns what a text of noteDone says, nothing if it is not readable.
-func (c *Consumer) read(text, from string) (done time.Time, schedule string) {
-	if text == "" {
-		return time.Time{}, ""
-	}
-	first, schedule, _ := strings.Cut(strings.TrimSuffix(text, "\n"), " ")
-	done, err := time.Parse(time.RFC3339, first)
-	if err != nil { // not worth a standstill
-		c.config.Logger.Warn("the last tick that was done cannot be read, and is taken for unknown", "from", from, "error", err)
-		return time.Time{}, ""
-	}
-	return done, schedule
 }
 
 // Close ends it.

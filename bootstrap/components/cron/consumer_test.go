@@ -227,11 +227,11 @@ func TestClockWasAhead(t *testing.T) {
 		}
 		time.Sleep(90 * time.Minute)
 		d := receive(t, open(t, cfg))
-		if !strings.HasSuffix(d.MessageID, "2000-01-01T02:00:00Z") {
+		if !strings.HasSuffix(d.MessageID, "2000-01-01T02:00:00Z-978307200") {
 			t.Error(d.MessageID)
 		}
 		settle(t, d)
-		if text, err := os.ReadFile(cfg.StateFile); err != nil || string(text) != "2000-01-01T02:00:00Z 0 * * * *\n" {
+		if text, err := os.ReadFile(cfg.StateFile); err != nil || string(text) != "2000-01-01T02:00:00Z 0 * * * *\nset back from 2001-01-01T00:00:00Z\n" {
 			t.Errorf("remembered %q, %v", text, err)
 		}
 	})
