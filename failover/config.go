@@ -40,6 +40,8 @@ type Config struct {
 	Observer, Witness bool
 	// AdapterDigest is compared between the nodes; empty means not known.
 	AdapterDigest string
+	// Site distinguishes a restart of this node from a clone of it, see SiteOf; 0 means not known.
+	Site uint64
 
 	// Keys are for the datagrams: the first seals, all open. Without one they are plain, and can be forged.
 	Keys [][wire.KeySize]byte

@@ -27,7 +27,7 @@ func toDatagram(cluster string, msg election.Message) *failoverv1.Datagram {
 			SetTerm: a.Set.Term.Proto(), SetVersion: a.Set.Version, MirrorKnown: a.MirrorKnown,
 			LacksTerm: a.Lacks.Term.Proto(), LacksVersion: a.Lacks.Version,
 			MirrorAddress: a.MirrorAddress, Forms: a.Forms, Disk: a.Disk, ClaimWon: a.Claims.Won, ClaimWithdrawn: a.Claims.Withdrawn,
-			Voters: toVoters(a.Voters),
+			Voters: toVoters(a.Voters), UptimeNanos: int64(a.Uptime), Site: a.Site, BoundNanos: int64(a.Bound),
 		},
 	}
 	for _, h := range a.Hears {
@@ -41,7 +41,9 @@ func toDatagram(cluster string, msg election.Message) *failoverv1.Datagram {
 		}
 	}
 	for _, u := range a.Unheard {
-		d.About.Unheard = append(d.About.Unheard, &failoverv1.Unheard{NodeId: u.ID, BootId: u.Boot, AgeNanos: int64(u.Age)})
+		d.About.Unheard = append(d.About.Unheard, &failoverv1.Unheard{
+			NodeId: u.ID, BootId: u.Boot, AgeNanos: int64(u.Age), UptimeNanos: int64(u.Uptime),
+		})
 	}
 	if !a.Heard.Term.IsZero() {
 		d.About.Heard = &failoverv1.Heard{
@@ -70,6 +72,7 @@ func toDatagram(cluster string, msg election.Message) *failoverv1.Datagram {
 	case election.Resignation:
 		d.Body = &failoverv1.Datagram_Resign{Resign: &failoverv1.Resign{
 			Term: body.Term.Proto(), Sequence: body.Sequence, Successor: body.Successor, SupersededBy: body.SupersededBy.Proto(),
+			Crashed: body.Crashed,
 		}}
 	case election.Ack:
 		d.Body = &failoverv1.Datagram_Ack{Ack: &failoverv1.Ack{
@@ -102,6 +105,7 @@ func fromDatagram(d *failoverv1.Datagram) election.Message {
 			Set: cluster.SetStamp{Term: clusterproto.ToTerm(a.GetSetTerm()), Version: a.GetSetVersion()}, MirrorKnown: a.GetMirrorKnown(),
 			Lacks:         cluster.SetStamp{Term: clusterproto.ToTerm(a.GetLacksTerm()), Version: a.GetLacksVersion()},
 			MirrorAddress: a.GetMirrorAddress(), Forms: a.GetForms(), Disk: a.GetDisk(), Claims: election.Claims{Won: a.GetClaimWon(), Withdrawn: a.GetClaimWithdrawn()},
+			Uptime: time.Duration(a.GetUptimeNanos()), Site: a.GetSite(), Bound: time.Duration(a.GetBoundNanos()),
 			Voters: quorum.Voters{
 				Stamp: fromStamp(a.GetVoters().GetStamp()), IDs: a.GetVoters().GetNodeIds(), Settled: a.GetVoters().GetSettled(),
 				Disks: a.GetVoters().GetDisks(),
@@ -110,7 +114,7 @@ func fromDatagram(d *failoverv1.Datagram) election.Message {
 	}
 	for _, u := range a.GetUnheard() {
 		msg.About.Unheard = append(msg.About.Unheard, election.Unheard{
-			ID: u.GetNodeId(), Boot: u.GetBootId(), Age: time.Duration(u.GetAgeNanos()),
+			ID: u.GetNodeId(), Boot: u.GetBootId(), Age: time.Duration(u.GetAgeNanos()), Uptime: time.Duration(u.GetUptimeNanos()),
 		})
 	}
 	switch body := d.GetBody().(type) {
@@ -140,7 +144,7 @@ func fromDatagram(d *failoverv1.Datagram) election.Message {
 		b := body.Resign
 		msg.Body = election.Resignation{
 			Term: clusterproto.ToTerm(b.GetTerm()), Sequence: b.GetSequence(), Successor: b.GetSuccessor(),
-			SupersededBy: clusterproto.ToTerm(b.GetSupersededBy()),
+			SupersededBy: clusterproto.ToTerm(b.GetSupersededBy()), Crashed: b.GetCrashed(),
 		}
 	case *failoverv1.Datagram_Ack:
 		b := body.Ack

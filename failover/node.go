@@ -159,7 +159,7 @@ func (n *Node) Run(ctx context.Context) error {
 		Members: n.cfg.Members, Vote: n.saved.Vote, Pause: n.saved.Pause, Drift: n.cfg.Drift, Evidence: n.cfg.Evidence,
 		Unclean: n.cfg.Unclean,
 		Preempt: n.cfg.Preempt, PreemptDelay: n.cfg.PreemptDelay, Observer: n.cfg.Observer, Witness: n.cfg.Witness,
-		Address: n.unicastAddress(), Introduce: n.learns(),
+		Address: n.unicastAddress(), Introduce: n.learns(), Site: n.cfg.Site,
 	})
 	n.log.Info("Started listener")
 	n.log.Info("Started broadcaster")
@@ -389,6 +389,12 @@ func fitForWire(host cluster.HostReport) cluster.HostReport {
 // again: what it does is not known any more.
 func (n *Node) HostLost(ctx context.Context) error {
 	return n.front.Do(ctx, func() { n.step(election.HostLost{At: n.clock()}) })
+}
+
+// HostExited resigns for a host that has crashed. The caller must have confirmed that the host process and all its programs have exited.
+// The resignation has been handed to the transport when it returns.
+func (n *Node) HostExited(ctx context.Context) error {
+	return n.front.Do(ctx, func() { n.step(election.HostExited{At: n.clock()}) })
 }
 
 // Resign gives up a term, and tells the others before it returns. The host's gate must be shut and its work at

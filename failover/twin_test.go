@@ -46,8 +46,8 @@ func savedBoot(t *testing.T, s *memoryStore) uint64 {
 	return saved.Boot
 }
 
-// TestTwin: a second process with the id of the master comes and goes. The first one stands down, says why it is not heard
-// while the second one lives, and can lead again when that is gone; what was recorded of its earlier life stays unheard.
+// TestTwin: a second process with the id of the master comes and goes. The first one keeps the id and its term, the second one reports why it
+// cannot lead. Recordings of the first one's earlier boot number are dropped.
 func TestTwin(t *testing.T) {
 	for name, keys := range map[string][]byte{"plain": nil, "sealed": {1}} {
 		t.Run(name, func(t *testing.T) {
@@ -67,36 +67,23 @@ func TestTwin(t *testing.T) {
 				if a.role() != election.Master {
 					t.Fatalf("a, which was there first, is %v", a.role())
 				}
-				first := savedBoot(t, a.store)
+				term := mustState(a).Term
 
 				twin := joinSet(t, network, "twin", &memoryStore{}, &lines{}, nil, withID("a", keys...))
-				pass(time.Millisecond)
-				if state := mustState(a); state.Role != election.Standby || state.Leader.Node == "a" ||
-					!strings.HasPrefix(state.Reason, "another node uses the id a") {
-					t.Errorf("right after the twin's start: %+v", state)
-				}
 				pass(20 * delay) // Long: two that live do not outbid each other.
-				if boot := savedBoot(t, a.store); boot != first {
-					t.Errorf("beside a living twin the boot goes from %d to %d", first, boot)
+				if state := mustState(a); state.Role != election.Master || state.Term != term || !hearsA(t, b) {
+					t.Errorf("beside the twin: %+v, heard: %v", state, hearsA(t, b))
 				}
-				if reason := mustState(a).Reason; !strings.Contains(reason, "the others do not hear this one") {
-					t.Errorf("beside a living twin: %q", reason)
+				if boot, second := savedBoot(t, a.store), savedBoot(t, twin.store); boot != second+1 {
+					t.Errorf("boot %d after the twin's %d", boot, second)
 				}
-				second := savedBoot(t, twin.store)
+				if reason := mustState(twin).Reason; !strings.Contains(reason, "another node uses the id a") {
+					t.Errorf("the twin: %q", reason)
+				}
 				if err := twin.stop(); err != nil {
 					t.Fatal(err)
 				}
-				pass(3 * delay)
-				if hearsA(t, b) {
-					t.Error("the first one is heard before the twin has been silent for S")
-				}
-				pass(3 * delay)
-				if boot := savedBoot(t, a.store); boot != second+1 || !hearsA(t, b) {
-					t.Errorf("boot %d after the twin's %d, heard: %v", boot, second, hearsA(t, b))
-				}
-				if reason := mustState(a).Reason; strings.Contains(reason, "cannot lead") {
-					t.Errorf("when the twin is gone: %q", reason)
-				}
+				pass(delay)
 
 				before := dropped(t, b, "old-boot")
 				if err := attacker.Send(recording); err != nil {
@@ -161,9 +148,9 @@ func TestTwinAndAFullDisk(t *testing.T) {
 		a := joinSet(t, network, "a", &memoryStore{}, &lines{}, nil, withID("a"))
 		b := joinSet(t, network, "b", &memoryStore{}, &lines{}, nil, withID("b"))
 		pass(10 * delay)
+		a.store.fail(errFull)
 		twin := joinSet(t, network, "twin", &memoryStore{}, &lines{}, nil, withID("a"))
 		pass(2 * delay)
-		a.store.fail(errFull)
 		if err := twin.stop(); err != nil {
 			t.Fatal(err)
 		}

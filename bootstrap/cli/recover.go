@@ -26,7 +26,7 @@ func newRecoverCommand(dataDir func() (string, error)) *cobra.Command {
 			if err != nil {
 				return usageError{err}
 			}
-			dir, err := node.OpenStopped(path)
+			dir, err := node.OpenStopped(cmd.Context(), path)
 			if err != nil {
 				return err
 			}

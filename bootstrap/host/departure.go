@@ -82,7 +82,7 @@ func (n *Node) Handover(ctx context.Context, request HandoverRequest) (HandoverR
 	if err := n.mayHandOver(); err != nil {
 		return HandoverResult{}, err
 	}
-	to, err := n.successor(ctx, request.To)
+	to, err := n.awaitSuccessor(ctx, request.To)
 	if err != nil {
 		return HandoverResult{}, err
 	}
@@ -147,44 +147,62 @@ func roleName(r contract.Role) string {
 	return r.String() + " node"
 }
 
+// awaitSuccessor returns the node that shall lead next, as soon as it can be elected. A voter grants nothing for the detection time after its
+// restart; the work continues while the handover waits for that.
+func (n *Node) awaitSuccessor(ctx context.Context, asked string) (string, error) {
+	for {
+		p, err := n.successor(ctx, asked)
+		if err != nil || p.ElectableIn <= 0 {
+			return p.NodeID, err
+		}
+		n.log.Info("the handover waits for a voter that was restarted; the work continues", "to", p.NodeID, "wait", p.ElectableIn.String())
+		select {
+		case <-time.After(p.ElectableIn):
+		case <-ctx.Done():
+			return "", refused("%s cannot be elected yet, because a voter was restarted just now: %v", p.NodeID, context.Cause(ctx))
+		}
+	}
+}
+
 // successor picks the node that shall lead next: the node that was asked for, or the first in the election's order that can.
-func (n *Node) successor(ctx context.Context, asked string) (string, error) {
+func (n *Node) successor(ctx context.Context, asked string) (contract.ElectionPeer, error) {
+	var none contract.ElectionPeer
 	plugin, up, _ := n.election.link.get()
 	if !up {
-		return "", refused("the election plugin is down")
+		return none, refused("the election plugin is down")
 	}
 	ctx, cancel := context.WithTimeout(ctx, shutdownTimeout)
 	defer cancel()
 	election, err := plugin.Status(ctx)
 	if err != nil {
-		return "", fmt.Errorf("ask the election who could lead: %w", err)
+		return none, fmt.Errorf("ask the election who could lead: %w", err)
 	}
 	if election.Paused {
-		return "", refused("the cluster is paused (by %s): nobody would be promoted; bootstrap resume ends that", orUnknown(election.PausedBy))
+		return none, refused("the cluster is paused (by %s): nobody would be promoted; bootstrap resume ends that", orUnknown(election.PausedBy))
 	}
 	if asked == n.opt.NodeID {
-		return "", refused("%s leads already", asked)
+		return none, refused("%s leads already", asked)
 	}
 	peers := inOrder(election)
 	if asked != "" {
 		peers = slices.DeleteFunc(peers, func(p contract.ElectionPeer) bool { return p.NodeID != asked })
 		if len(peers) == 0 {
-			return "", refused("no node %s is known here; known are: %s", asked, names(inOrder(election)))
+			return none, refused("no node %s is known here; known are: %s", asked, names(inOrder(election)))
 		}
 	}
 	if len(peers) == 0 {
-		return "", refused("no other node is known, so nobody could take over")
+		return none, refused("no other node is known, so nobody could take over")
 	}
 	mirrors := n.mirrorPeers(ctx)
 	var reasons []string
 	for _, p := range peers {
 		why := n.whyNot(p, mirrors)
 		if why == "" {
-			return p.NodeID, nil
+			return p, nil
 		}
 		reasons = append(reasons, p.NodeID+": "+why)
 	}
-	return "", refused("nobody could take over now\n%s", strings.Join(reasons, "\n"))
+	return none, refused("nobody could take over now\n%s", strings.Join(reasons, "\n"))
 }
 
 func orUnknown(name string) string {

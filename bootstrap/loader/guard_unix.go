@@ -4,6 +4,7 @@ package loader
 
 import (
 	"log/slog"
+	"os"
 	"os/exec"
 	"syscall"
 )
@@ -16,15 +17,26 @@ const guardScript = `trap '' HUP INT TERM; read _; kill -9 0`
 // with its host reaches that one process; what it has started, or what a script has started in its place, is ended by the guard. It
 // is there first: a host can be killed at any moment. Without a shell there is none: that is so in containers, where everything
 // ends with the host.
-func startGuard(plugin *exec.Cmd, logger *slog.Logger) (wait func()) {
+//
+// linger is nil unless the plugin may outlive the host. The caller closes the returned files when the plugin has been started.
+func startGuard(plugin *exec.Cmd, linger *Linger, logger *slog.Logger) (wait func(), inherited []*os.File) {
 	guard := exec.Command("/bin/sh", "-c", guardScript, "guard of "+plugin.Path) // the last is for who reads a list of processes
 	guard.Env = []string{}
 	guard.Stdin = plugin.Stdin
 	guard.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if linger != nil {
+		var err error
+		if inherited, err = linger.prepare(guard, plugin); err != nil {
+			logger.Warn("the plugin cannot resign when this process crashes; a takeover then takes the detection time", "error", err)
+		}
+	}
 	if err := guard.Start(); err != nil {
 		logger.Debug("nobody ends what the plugin starts when the host is killed", "error", err)
-		return func() {}
+		return func() {}, inherited
+	}
+	if inherited != nil {
+		plugin.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // No parent-death signal: the guard kills it.
 	}
 	plugin.SysProcAttr.Pgid = guard.Process.Pid
-	return func() { _ = guard.Wait() }
+	return func() { _ = guard.Wait() }, inherited
 }

@@ -2,7 +2,10 @@ package loader
 
 import (
 	"log/slog"
+	"os"
 	"os/exec"
 )
 
-func startGuard(*exec.Cmd, *slog.Logger) (wait func()) { return func() {} }
+func startGuard(*exec.Cmd, *Linger, *slog.Logger) (wait func(), inherited []*os.File) {
+	return func() {}, nil
+}

@@ -41,7 +41,7 @@ func (l *Library) Launch(ctx context.Context, name string) (*Plugin, error) {
 		return nil, err
 	}
 	process := newProcess(name, program.path, logger)
-	process.arguments = program.arguments(name)
+	process.arguments, process.linger = program.arguments(name), l.options.Linger.of(name)
 	config, err := l.clientConfig(process) //nolint:contextcheck // slog asks for a context to tell its level
 	if err != nil {
 		return nil, fmt.Errorf("plugin %s: %w", name, err)

@@ -48,6 +48,8 @@ type Options struct {
 	Logger *slog.Logger
 	// Reattach are plugins that somebody else has started, by name: they are not launched but attached to.
 	Reattach map[string]Reattached
+	// Linger names the plugins that outlive a crashed host; none by default. The library closes its lock.
+	Linger Linger
 }
 
 // Folder is a lib folder that is looked at. Its methods may be called concurrently.
@@ -64,7 +66,12 @@ type Library struct {
 }
 
 // Open looks at the folder and makes a place for sockets. Nothing is started.
-func Open(options Options) (*Library, error) {
+func Open(options Options) (_ *Library, err error) {
+	defer func() {
+		if err != nil {
+			options.Linger.unlock()
+		}
+	}()
 	folder, err := Look(options)
 	if err != nil {
 		return nil, err
@@ -161,6 +168,7 @@ func (l *Library) Close() error {
 	for _, p := range running {
 		<-p.released
 	}
+	l.options.Linger.unlock()
 	return l.sockets.remove()
 }
 

@@ -150,7 +150,15 @@ func TestMain(m *testing.M) {
 
 // beHost launches a plugin that starts a child, prints the process ids of both, and waits to be killed.
 func beHost(lib string) {
-	library, err := loader.Open(loader.Options{Dir: lib, Checksums: loader.Off, StartTimeout: startTimeout})
+	options := loader.Options{Dir: lib, Checksums: loader.Off, StartTimeout: startTimeout}
+	if dataDir := os.Getenv("LOADER_TEST_LINGER_IN"); dataDir != "" {
+		lock, err := loader.LockLinger(context.Background(), dataDir)
+		if err != nil {
+			panic(err)
+		}
+		options.Linger = loader.Linger{Plugins: []string{"actor"}, DataDir: dataDir, Timeout: time.Millisecond, Lock: lock}
+	}
+	library, err := loader.Open(options)
 	if err != nil {
 		panic(err)
 	}

@@ -29,6 +29,7 @@ type process struct {
 	name, path string
 	arguments  []string
 	logger     *slog.Logger
+	linger     *Linger // nil if the plugin is killed with the host
 
 	output *output
 	// guarded waits for the end of the plugin's guard; only run uses it.
@@ -171,8 +172,13 @@ func (p *process) start() (*pipes, error) {
 		pipes.closeOurs()
 		return nil, errGivenUp
 	}
-	p.guarded = startGuard(p.cmd, p.logger)
-	if err := p.cmd.Start(); err != nil {
+	var inherited []*os.File
+	p.guarded, inherited = startGuard(p.cmd, p.linger, p.logger)
+	err = p.cmd.Start()
+	for _, file := range inherited {
+		_ = file.Close() // a pipe that this process never wrote to
+	}
+	if err != nil {
 		pipes.closeOurs()
 		p.guarded()
 		return nil, err

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -38,13 +39,16 @@ func openDataDir(path string) (*DataDir, error) {
 }
 
 // OpenStopped opens the folder of a stopped node. It fails if the node runs, or if there never was one.
-func OpenStopped(path string) (*DataDir, error) {
+func OpenStopped(ctx context.Context, path string) (*DataDir, error) {
 	if _, err := os.Stat(filepath.Join(path, "lock")); err != nil {
 		return nil, fmt.Errorf("data.dir: no node has run with %s: %w", path, err)
 	}
 	dir, err := openDataDir(path)
 	if err != nil {
 		return nil, fmt.Errorf("stop this node first: %w", err)
+	}
+	if err := awaitLingering(ctx, path); err != nil {
+		return nil, errors.Join(fmt.Errorf("stop this node first: %w", err), dir.Close())
 	}
 	return dir, nil
 }

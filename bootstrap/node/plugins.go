@@ -129,7 +129,9 @@ func (s *setup) launch(ctx context.Context, log *slog.Logger, startup *startup) 
 	if !s.hasPlugins() {
 		return &plugins{}, nil
 	}
-	library, err := loader.Open(s.library(log))
+	options := s.library(log)
+	options.Linger = s.linger(ctx, log)
+	library, err := loader.Open(options)
 	if err != nil {
 		return nil, err
 	}

@@ -9,9 +9,9 @@ import (
 // presence is when this node says that it is there, while it does not lead.
 type presence struct {
 	next time.Duration
-	// saidAt is when it was said last, saidReady whether this node could lead then.
-	saidAt    time.Duration
-	saidReady bool
+	// saidAt is when it was said last, saidReady whether this node could lead then, saidIdle whether its host was idle.
+	saidAt              time.Duration
+	saidReady, saidIdle bool
 }
 
 // turn is when it is this node's turn to claim a term.
@@ -80,7 +80,7 @@ func (m *Machine) newClaim(term cluster.Term) *claim {
 		notBefore: m.now,
 		until:     m.now + m.cfg.Window(),
 	}
-	c.body.Resigned = cause == Resigned
+	c.body.Resigned = cause.announced()
 	if cause == Gone {
 		c.notBefore = m.now + LastWord
 	}
@@ -89,7 +89,7 @@ func (m *Machine) newClaim(term cluster.Term) *claim {
 	case c.asked > 0 || m.quorum():
 	case cause == Gone:
 		c.until = c.notBefore
-	case cause == Resigned:
+	case cause.announced():
 		c.until = m.now + 1 // The next step: the term must be on disk first.
 	default:
 		// No peer is there to answer. The silent master gets a moment to object.
@@ -193,7 +193,7 @@ func (m *Machine) bePresent() {
 	if m.role.is(Starting) && m.now < m.cfg.Start+m.cfg.Delay {
 		m.presence.next = m.now + (m.cfg.Delay+2)/3
 	}
-	m.presence.saidAt, m.presence.saidReady = m.now, m.canLead()
+	m.presence.saidAt, m.presence.saidReady, m.presence.saidIdle = m.now, m.canLead(), m.host.AtRest && !m.host.GateOpen
 	m.turn.stays = m.turn.stays || stays(m.cfg.ID, m.presence.saidReady, m.heard().Term)
 	m.send(Presence{Asks: m.role.is(Starting)})
 }

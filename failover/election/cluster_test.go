@@ -47,6 +47,9 @@ type testCluster struct {
 	// lives is what hosts say of themselves, and chance a fourth source, for that.
 	lives  lives
 	chance *rand.Rand
+	// crashes is a fifth source, for crashes of one process; resignations are all that were sent. See simcrash_test.go.
+	crashes      *rand.Rand
+	resignations []*election.Message
 	// oneGate: two open gates at one moment are a fault.
 	oneGate bool
 	// uncovered is what cover has found.
@@ -77,6 +80,8 @@ type node struct {
 	until time.Duration
 	// working is the term of which work is under way; it ends a little after term.
 	working cluster.Term
+	// hostDead: the host process has crashed, and the election plugin still runs.
+	hostDead bool
 	// watched is what was last worth watching, per term.
 	watched     map[cluster.Term]election.Watch
 	lastWatched election.Watch
@@ -166,6 +171,7 @@ func newCluster(seed uint64) *testCluster {
 		twins:    rand.New(rand.NewPCG(seed, 1)),
 		chores:   rand.New(rand.NewPCG(seed, 2)),
 		chance:   rand.New(rand.NewPCG(seed, 3)),
+		crashes:  rand.New(rand.NewPCG(seed, 4)),
 		lives:    lives{blocked: make(map[string]bool)},
 		network:  network{latency: time.Millisecond, cut: make(map[[2]string]bool), lose: make(map[[2]string]int), deaf: make(map[string]bool), swallow: -1},
 		promoted: make(map[cluster.Term]int), forged: make(map[cluster.Term]bool),
@@ -225,19 +231,23 @@ func (c *testCluster) node(id string) *node {
 // votes reports whether a node is on the list of voters that it knows, with the disk that it has.
 func (n *node) votes() bool { return n.savedVote.Voters.Counts(n.id, n.savedVote.Disk) }
 
-func (c *testCluster) start(n *node) {
+func (c *testCluster) start(n *node) { c.startWhile(n, cluster.Term{}) }
+
+// startWhile starts a node's election plugin while its host still works in a term, unless that is zero.
+func (c *testCluster) startWhile(n *node, working cluster.Term) {
 	n.life++
 	n.boot = c.bootNumber(n)
 	n.running, n.resumeAt, n.waiting, n.planned = true, 0, nil, 0
 	n.told, n.claimed = 0, cluster.Term{}
-	n.host.GateOpen, n.host.AtRest, n.term, n.working = false, true, cluster.Term{}, cluster.Term{}
+	n.host.GateOpen, n.host.AtRest, n.term, n.working = false, working.IsZero() || c.mutation == successorResignsEarly, cluster.Term{}, working
+	n.hostDead = false
 	c.processes++
 	n.host.Liveness = cluster.Liveness{Address: n.id, Process: c.processes}
 	n.watched, n.lastWatched = make(map[cluster.Term]election.Watch), election.Watch{}
 	n.lease, n.assured = lease{}, lease{}
 	config := n.config
 	config.Boot, config.Start, config.Term, config.Nodes = n.boot, n.local(c.now), n.savedTerm, n.savedNodes
-	config.Master = n.savedMaster
+	config.Master, config.Site = n.savedMaster, uint64(n.disks)+1
 	config.Vote, config.Pause, config.Address = n.savedVote, n.savedPause, n.id
 	c.mutateStart(n, &config)
 	n.machine = election.New(config)
@@ -320,7 +330,7 @@ func (c *testCluster) hostSpeaks(n *node) {
 }
 
 func (c *testCluster) hostReports(n *node) {
-	if n.running && n.resumeAt == 0 {
+	if n.running && n.resumeAt == 0 && !n.hostDead {
 		c.mirrorHost(n)
 		c.step(n, election.HostChanged{At: n.local(c.now), Host: n.host})
 		c.noteLease(n)
@@ -492,8 +502,11 @@ func (c *testCluster) checkSend(n *node, msg *election.Message) {
 	if beat, ok := msg.Body.(election.Heartbeat); ok && beat.Term.Compare(c.highest) > 0 {
 		c.highest = beat.Term
 	}
-	if resignation, ok := msg.Body.(election.Resignation); ok && (n.host.GateOpen || !n.host.AtRest) {
-		c.fault("%s resigns term %v while its host works", n.id, resignation.Term)
+	if resignation, ok := msg.Body.(election.Resignation); ok {
+		c.resignations = append(c.resignations, msg)
+		if n.host.GateOpen || !n.host.AtRest {
+			c.fault("%s resigns term %v while its host works", n.id, resignation.Term)
+		}
 	}
 }
 
@@ -542,7 +555,7 @@ func (c *testCluster) demote(n *node, d election.Demote, before []election.Actio
 	n.term = cluster.Term{}
 	life := n.life
 	c.after(n.stopsFor, func() {
-		if n.life == life && n.term.IsZero() {
+		if n.life == life && n.term.IsZero() && !n.hostDead {
 			n.host.GateOpen, n.host.AtRest, n.working = false, true, cluster.Term{}
 			c.hostReports(n)
 		}
@@ -561,7 +574,7 @@ func (c *testCluster) checkLoser(n *node, d election.Demote) {
 
 // resign is a host's orderly stop: the gate first, then the word.
 func (c *testCluster) resign(n *node) {
-	if n.term.IsZero() || n.resumeAt > 0 {
+	if n.term.IsZero() || n.resumeAt > 0 || n.hostDead {
 		return
 	}
 	n.host.GateOpen, n.host.AtRest, n.working = false, true, cluster.Term{}

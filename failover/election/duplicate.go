@@ -8,9 +8,11 @@ import (
 )
 
 // A life is one run of a node's process. Its boot number is its start time, so a later life has a greater number. Of two lives of one node id
-// the other nodes hear only the later one. Two lives meet when two processes use one id, by mistake or after a copy of the data folder, and
-// when a node has lost its disk while its clock is behind. The life with the smaller number is then unheard: it must not lead, and it takes a
-// greater number when the other life has been silent for the detection time.
+// the other nodes accept only the one with the greater number. Two lives meet when two processes use one id, by mistake or after a copy of
+// the data folder, and when a node has lost its disk while its clock is behind.
+//
+// The process that has been running longer keeps the id: it takes a greater boot number at once, and stays master if it is one. The other
+// life is then unheard: it must not lead, and it takes a greater number only when the first has been silent for the detection time.
 
 // identity is this node's id and boot number, and what it knows of a later life of that id.
 type identity struct {
@@ -72,7 +74,7 @@ func (i *identity) obstacle() string {
 	if i.laterIsForged() {
 		return "somebody uses the id " + i.id + " with a boot number that no start can have: the others do not hear this node; give it another node.id"
 	}
-	return fmt.Sprintf("a later start of the id %s is known, of another node or of this one before it lost data.dir: "+
+	return fmt.Sprintf("another node uses the id %s, or this one used it before it lost data.dir: "+
 		"the others do not hear this one until that has been silent for %v", i.id, i.suspicion)
 }
 
@@ -91,9 +93,12 @@ func (i *identity) renew(now, notBefore time.Duration) bool {
 	if at := i.renewalAt(notBefore); at == never || now < at {
 		return false
 	}
-	i.previous, i.boot, i.since = i.boot, i.later+1, now
+	i.outbid(now)
 	return true
 }
+
+// outbid takes a boot number above that of the later life.
+func (i *identity) outbid(now time.Duration) { i.previous, i.boot, i.since = i.boot, i.later+1, now }
 
 // commit makes the boot number final: all writes of the last event have succeeded.
 func (i *identity) commit() { i.previous = 0 }
@@ -115,9 +120,9 @@ type unheardPeers []unheardPeer
 
 type unheardPeer struct {
 	id string
-	// boot is the number of the later life, at is when that was last heard.
-	boot uint64
-	at   time.Duration
+	// boot is the number of the later life, at is when that was last heard, and uptime how long it had been running then.
+	boot       uint64
+	at, uptime time.Duration
 	// until is when this node stops telling it.
 	until time.Duration
 }
@@ -137,27 +142,59 @@ func (u *unheardPeers) add(p unheardPeer, now time.Duration) {
 func (u *unheardPeers) list(now time.Duration) (all []Unheard) {
 	for _, p := range *u {
 		if now < p.until {
-			all = append(all, Unheard{ID: p.id, Boot: p.boot, Age: now - p.at})
+			all = append(all, Unheard{ID: p.id, Boot: p.boot, Age: now - p.at, Uptime: p.uptime})
 		}
 	}
 	return all
 }
 
 // receiveFromOwnID handles a message that carries this node's own id.
-func (m *Machine) receiveFromOwnID(at time.Duration, boot uint64) {
-	switch m.self.originOf(boot, m.now) {
+func (m *Machine) receiveFromOwnID(at time.Duration, msg *Message) {
+	switch m.self.originOf(msg.Boot, m.now) {
 	case thisProcess:
 	case previousLife:
 		m.report(OldBoot, m.cfg.ID, "a message of this node's last life was dropped")
 	case laterProcess:
-		m.self.noteLaterLife(boot, at)
+		if m.keepID(msg.Boot, at, msg.About.Uptime) {
+			return
+		}
+		m.self.noteLaterLife(msg.Boot, at)
 		if m.role.is(Master) {
 			m.becomeStandby("another node uses the id " + m.cfg.ID)
 		}
-		fallthrough
+		m.report(DuplicateID, m.cfg.ID, "another running node uses the same id, and this node stands down; "+duplicateAdvice)
 	case earlierProcess:
-		m.report(DuplicateID, m.cfg.ID, "another running node uses the same id; give each node its own node.id, or delete data/node-id on one")
+		m.report(DuplicateID, m.cfg.ID, "another running node uses the same id; "+duplicateAdvice)
 	}
+}
+
+const duplicateAdvice = "give each node its own node.id, or delete data/node-id on one"
+
+// keepID takes a boot number above that of another life of this id if this process is the older one, and reports whether it has. The other
+// life was heard at the time at, with that uptime.
+func (m *Machine) keepID(boot uint64, at, uptime time.Duration) bool {
+	older := uptime > 0 && uptime < at-m.cfg.Start-m.cfg.Delay
+	if !older || m.self.isUnheard() || boot >= math.MaxInt64 || !m.host.speaks(m.now) {
+		return false
+	}
+	if m.role.is(Master) && m.quorum() && m.hearsOldVersion() {
+		return false // Such a voter takes the idle clone for the end of this term, and may vote for another master.
+	}
+	if m.role.is(Candidate) {
+		m.becomeStandby("claim withdrawn: another node uses the id " + m.cfg.ID) // Grants are bound to the boot number.
+	}
+	m.self.noteLaterLife(boot, at)
+	m.self.outbid(m.now)
+	m.saveBoot()
+	m.promise.inherit(m.now + max(m.cfg.Suspicion(), m.vote.Promise)) // The clone may have acknowledged a master in this node's name.
+	m.speakUp()
+	m.report(DuplicateID, m.cfg.ID, "another running node uses the same id; it was started later, so this node keeps the id; "+duplicateAdvice)
+	return true
+}
+
+// hearsOldVersion reports whether a live peer is older than version 0.3.0.
+func (m *Machine) hearsOldVersion() bool {
+	return slices.ContainsFunc(m.peers, func(p *peer) bool { return p.live(m.now) && p.about.Uptime == 0 })
 }
 
 // receiveFromOldLife handles a message whose sender has had the greater number boot. Only its list of unheard nodes is read, because two
@@ -166,36 +203,45 @@ func (m *Machine) receiveFromOldLife(at time.Duration, msg *Message, boot uint64
 	sender := unheardPeer{id: msg.From, boot: boot, at: m.cfg.Start, until: m.now + 2*m.cfg.Delay}
 	if p := m.peers.find(msg.From); p != nil {
 		sender.at = max(sender.at, p.at)
+		if p.boot == boot {
+			sender.uptime = p.about.Uptime
+		}
 	}
 	m.receiveUnheard(at, msg.About.Unheard)
 	m.unheard.add(sender, m.now)
 }
 
-// receiveUnheard looks for this node in another node's list of unheard nodes. So it learns of a later life that it cannot hear itself:
+// receiveUnheard looks for this node in another node's list of unheard nodes. So it detects a later life whose messages it does not receive:
 // another process on a network without multicast, or its own life before it lost its disk.
 func (m *Machine) receiveUnheard(at time.Duration, unheard []Unheard) {
 	for _, u := range unheard {
-		if u.ID != m.cfg.ID || m.self.originOf(u.Boot, m.now) != laterProcess {
+		heardAt := at - max(u.Age, 0)
+		if u.ID != m.cfg.ID || m.self.originOf(u.Boot, m.now) != laterProcess || m.keepID(u.Boot, heardAt, u.Uptime) {
 			continue
 		}
 		if m.role.is(Master) {
 			m.becomeStandby("the others do not hear this node: they know a later start of " + m.cfg.ID)
 		}
-		if m.self.noteLaterLife(u.Boot, at-max(u.Age, 0)) {
+		if m.self.noteLaterLife(u.Boot, heardAt) {
 			m.report(DuplicateID, m.cfg.ID, "the others do not hear this node: they know a later start of its id. Either another node uses "+
 				"that too, or data.dir was lost and the clock is behind; then it is heard again soon")
 		}
 	}
 }
 
-// renewBoot makes an unheard node heard again when the later life is gone. The new number is on disk before it is used, as after a start.
+// renewBoot makes an unheard node heard again when the later life is gone.
 func (m *Machine) renewBoot() {
 	if !m.self.renew(m.now, m.turn.notBefore) {
 		return
 	}
-	m.saved = max(m.saved, min(m.highest+1, math.MaxInt64))
-	m.do(SaveTerm{Number: m.saved, Boot: m.self.boot})
+	m.saveBoot()
 	m.presence.next = m.now
 	m.report(Revived, m.cfg.ID, "the other node with this id has been silent for %v: this one has taken boot number %d, and the others hear it again",
 		m.now-m.self.laterAt, m.self.boot)
+}
+
+// saveBoot writes a new boot number to disk before it is used, as after a start.
+func (m *Machine) saveBoot() {
+	m.saved = max(m.saved, min(m.highest+1, math.MaxInt64))
+	m.do(SaveTerm{Number: m.saved, Boot: m.self.boot})
 }

@@ -1,6 +1,8 @@
 package election
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,17 +22,20 @@ type voterFacts struct {
 	disk     uint64
 	observer bool
 	members  int // its failover.members
+	// bound is for how much longer it grants no claim after a restart.
+	bound time.Duration
 }
 
 func (m *Machine) electorate() electorate {
-	own := voterFacts{disk: m.vote.Disk, observer: m.cfg.Observer, members: m.cfg.Members}
+	own := voterFacts{disk: m.vote.Disk, observer: m.cfg.Observer, members: m.cfg.Members, bound: m.promise.bound(m.now)}
 	return electorate{self: m.cfg.ID, own: own, peers: m.peers, now: m.now}
 }
 
 // facts returns what a node has last said of itself, however long ago: no vote comes back unless an operator acts.
 func (e electorate) facts(id string) (facts voterFacts, known bool) {
 	if p := e.peers.find(id); p != nil {
-		return voterFacts{disk: p.about.Disk, observer: p.about.Observer, members: p.about.Members}, true
+		bound := max(min(p.about.Bound, p.patience), e.now-p.at) - (e.now - p.at)
+		return voterFacts{disk: p.about.Disk, observer: p.about.Observer, members: p.about.Members, bound: bound}, true
 	}
 	if id == e.self {
 		return e.own, true
@@ -91,6 +96,35 @@ func (e electorate) lostVoteRemedy(v quorum.Voters, id string) string {
 // hearsMajority reports whether a majority of a list is heard and votes. This node counts as heard.
 func (e electorate) hearsMajority(v quorum.Voters) bool {
 	return v.Agree(func(id string) bool { return (id == e.self || e.peers.hears(id, e.now)) && e.abstention(v, id) == "" })
+}
+
+// electable predicts the election of a peer after this node's resignation. obstacle explains why the peer would find no majority; it is
+// empty if it would, or needs none. wait is how long voters that were restarted would still withhold that majority.
+func (e electorate) electable(p *peer) (wait time.Duration, obstacle string) {
+	switch {
+	case p.about.Members == 0:
+		return 0, ""
+	case !p.voters.Settled:
+		return 0, fmt.Sprintf("it has failover.members=%[1]d, and the first %[1]d voters have not been enrolled: "+
+			"start the other standbys with that setting first", p.about.Members)
+	}
+	var waits []time.Duration
+	for _, id := range p.voters.IDs {
+		heard := id == p.id || slices.ContainsFunc(p.about.Hears, func(h Hearing) bool { return h.NodeID == id })
+		if !heard || e.abstention(p.voters, id) != "" {
+			continue
+		}
+		facts, _ := e.facts(id)
+		waits = append(waits, facts.bound)
+		if id == p.id {
+			wait = facts.bound // A voter does not claim while it withholds its own vote.
+		}
+	}
+	if len(waits) < p.voters.Majority() {
+		return 0, fmt.Sprintf("it does not reach a majority of the voters %v", p.voters.IDs)
+	}
+	slices.Sort(waits)
+	return max(wait, waits[p.voters.Majority()-1]), ""
 }
 
 // inadmissible says why a node cannot become a voter now; empty if it can.

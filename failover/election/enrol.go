@@ -28,7 +28,11 @@ func (m *Machine) enrol() {
 	if m.now < m.cfg.Start+m.cfg.Delay {
 		return
 	}
-	proposal := m.proposal()
+	m.agree(m.proposal())
+}
+
+// agree writes a proposed list of first voters to disk, and announces it. An empty list is ignored.
+func (m *Machine) agree(proposal quorum.Voters) {
 	if len(proposal.IDs) == 0 {
 		return
 	}
@@ -39,6 +43,51 @@ func (m *Machine) enrol() {
 	m.settleBirth()
 }
 
+// enrolWithoutQuorum lets a running cluster gain a quorum. When all other N-1 nodes have been restarted with failover.members=N, the master,
+// which lacks that setting, proposes the first voters, itself included. It goes on working, and does not vote until its own restart. The other
+// voters are a majority without it, so it can hand over to one of them.
+func (m *Machine) enrolWithoutQuorum() {
+	switch {
+	case m.quorum() || m.now < m.voteFile.retryAt:
+	case len(m.vote.Voters.IDs) == 0:
+		if proposal := m.proposalWithoutQuorum(); len(proposal.IDs) > 0 {
+			m.agree(proposal)
+			m.speakUp()
+		}
+	case m.voteFile.lacksVoters(&m.vote):
+		m.saveVote()
+	case !m.vote.Voters.Settled:
+		m.settleBirth()
+	}
+}
+
+// proposalWithoutQuorum is the list that a master without failover.members can propose now; empty if there is none.
+func (m *Machine) proposalWithoutQuorum() quorum.Voters {
+	const leastMembers = 3 // With fewer the other voters are no majority.
+	var ids []string
+	members := 0
+	for _, p := range m.peers {
+		a := &p.about
+		if !p.live(m.now) || a.Observer || a.Members == 0 {
+			continue
+		}
+		// A node without an uptime is older than version 0.3.0, and would not agree.
+		if len(p.voters.IDs) > 0 || a.Uptime == 0 || members != 0 && a.Members != members {
+			return quorum.Voters{}
+		}
+		ids, members = append(ids, p.id), a.Members
+	}
+	if members < leastMembers || len(ids) != members-1 {
+		return quorum.Voters{} // N nodes with failover.members find their voters without this one.
+	}
+	ids = append(ids, m.cfg.ID)
+	slices.Sort(ids)
+	if !m.allHear(ids) {
+		return quorum.Voters{}
+	}
+	return m.firstVoters(ids)
+}
+
 // proposal is the list that this node can agree to now; empty if there is none.
 func (m *Machine) proposal() quorum.Voters {
 	blank := []string{m.cfg.ID}
@@ -47,7 +96,8 @@ func (m *Machine) proposal() quorum.Voters {
 	for _, p := range m.peers {
 		v := p.voters
 		switch {
-		case !p.live(m.now) || p.about.Observer || p.about.Members != m.cfg.Members:
+		case !p.live(m.now) || p.about.Observer:
+		case p.about.Members != m.cfg.Members && (p.about.Members != 0 || !v.Counts(p.id, p.about.Disk)): // See enrolWithoutQuorum.
 		case v.Settled:
 			return quorum.Voters{}
 		case v.Counts(p.id, p.about.Disk): // Else it was agreed to on a disk that is gone, and the node has told of no list since.
@@ -71,8 +121,13 @@ func (m *Machine) proposal() quorum.Voters {
 	if blank[0] != m.cfg.ID || !m.allHear(blank) || m.now < m.cfg.Start+m.cfg.Suspicion() && m.isPreceded() {
 		return quorum.Voters{}
 	}
-	v := quorum.Voters{Stamp: quorum.Stamp{Count: 1}, IDs: blank}
-	for _, id := range blank {
+	return m.firstVoters(blank)
+}
+
+// firstVoters is the list of a cluster's first voters. The ids must be sorted.
+func (m *Machine) firstVoters(ids []string) quorum.Voters {
+	v := quorum.Voters{Stamp: quorum.Stamp{Count: 1}, IDs: ids}
+	for _, id := range ids {
 		v.Disks = append(v.Disks, m.electorate().disk(id))
 	}
 	return v

@@ -6,8 +6,8 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// Event is what Step takes: Tick, Received, OldLife, HostChanged, HostLost, Resign, PeerGone, PeerLives, Leave, SaveFailed, SetPause or
-// ChangeMembers.
+// Event is what Step takes: Tick, Received, OldLife, HostChanged, HostLost, HostExited, Resign, PeerGone, PeerLives, Leave, SaveFailed,
+// SetPause or ChangeMembers.
 // Each carries its time, counted from an origin of the node's choice by a clock that never goes back.
 type Event interface{ event() }
 
@@ -31,6 +31,10 @@ type HostChanged struct {
 // HostLost says that the host has gone, or has broken with this process: nothing is vouched for until it reports
 // again.
 type HostLost struct{ At time.Duration }
+
+// HostExited reports that the kernel has confirmed the exit of the host process and of every program that it started. Unlike HostLost it
+// proves that no work of this node is running, so a master resigns.
+type HostExited struct{ At time.Duration }
 
 // Resign gives up a term. The host has shut its gate and its work is at rest. A term that is not held is
 // ignored.
@@ -94,6 +98,7 @@ func (Received) event()      {}
 func (OldLife) event()       {}
 func (HostChanged) event()   {}
 func (HostLost) event()      {}
+func (HostExited) event()    {}
 func (PeerGone) event()      {}
 func (PeerLives) event()     {}
 func (Resign) event()        {}

@@ -30,6 +30,14 @@ func (m *Machine) noteSuccessor(term cluster.Term, id string) {
 	}
 }
 
+// electable is electorate.electable on a master. Only a master hands over, so any other node reports no obstacle.
+func (m *Machine) electable(p *peer) (wait time.Duration, obstacle string) {
+	if !m.role.is(Master) {
+		return 0, ""
+	}
+	return m.electorate().electable(p)
+}
+
 // considerPreemption looks for a node of higher priority that has been there long enough, with failover.preempt.
 func (m *Machine) considerPreemption(master *mastership) {
 	if !m.cfg.Preempt {
@@ -39,6 +47,9 @@ func (m *Machine) considerPreemption(master *mastership) {
 	for _, p := range m.peers {
 		inSync := p.about.Standing.InSync || m.host.NoMirror
 		if !p.live(m.now) || !p.about.CanLead || !inSync || p.about.Standing.Priority <= m.cfg.Priority || m.now < p.behindOthersUntil {
+			continue
+		}
+		if wait, obstacle := m.electable(p); wait > 0 || obstacle != "" {
 			continue
 		}
 		if best == "" || outranks(p.about.Standing, p.id, m.peers.find(best).about.Standing, best) {

@@ -15,6 +15,8 @@ type ownHost struct {
 	at time.Duration
 	// patience is how long the host may be silent.
 	patience time.Duration
+	// exited: the host process and all its programs have exited. No report follows.
+	exited bool
 }
 
 // speaks reports whether the host has reported lately.

@@ -18,6 +18,8 @@ type leader struct {
 	members    []string
 	liveness   cluster.Liveness
 	secondHand bool
+	// site is that of the process that sends the heartbeats; 0 if unknown.
+	site uint64
 }
 
 // ending is a master's announcement that its term is over.
@@ -26,6 +28,8 @@ type ending struct {
 	// Heartbeats of the term up to sequence no longer count. at is when the announcement was heard.
 	sequence uint64
 	at       time.Duration
+	// crashed is the last term whose resignation reported a crash.
+	crashed cluster.Term
 }
 
 // fresh reports whether a master counts as alive.
@@ -67,7 +71,7 @@ func (m *Machine) observe(at time.Duration, term cluster.Term, sequence uint64, 
 	}
 	if term == current.term {
 		next.members, next.liveness, next.secondHand = current.members, current.liveness, current.secondHand
-		next.since = current.since
+		next.since, next.site = current.since, current.site
 		next.at = max(next.at, current.at)
 		next.direct = max(next.direct, current.direct)
 	}
@@ -157,7 +161,12 @@ const (
 	Resigned
 	// Gone: there is evidence that the process of the master's host is gone.
 	Gone
+	// Crashed: the master's host process has exited, and its election plugin has resigned for it.
+	Crashed
 )
+
+// announced reports whether the master's node has announced the end of its term.
+func (c Cause) announced() bool { return c == Resigned || c == Crashed }
 
 // String gives the cause in words.
 func (c Cause) String() string {
@@ -170,6 +179,8 @@ func (c Cause) String() string {
 		return "the master has resigned"
 	case Gone:
 		return "the master's process is gone"
+	case Crashed:
+		return "the master's process has exited"
 	}
 	return "the master lives"
 }
@@ -181,6 +192,8 @@ func (m *Machine) suspicion(slack time.Duration) Cause {
 		return trusting
 	case m.leader.term.IsZero():
 		return Nobody
+	case m.leader.term == m.ended.term && m.ended.term == m.ended.crashed:
+		return Crashed
 	case m.leader.term == m.ended.term:
 		return Resigned
 	case m.dead(&m.leader):

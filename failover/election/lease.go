@@ -122,6 +122,12 @@ func newPromise(cfg Config) promise {
 	return promise{inherited: cfg.Start + max(cfg.Suspicion(), cfg.Vote.Promise)}
 }
 
+// inherit binds the voter until a time, for a promise that another life of the node may have given.
+func (p *promise) inherit(until time.Duration) { p.inherited = max(p.inherited, until) }
+
+// bound is for how much longer an inherited promise lasts.
+func (p *promise) bound(now time.Duration) time.Duration { return max(p.inherited, now) - now }
+
 // give notes that a heartbeat of a term was acknowledged.
 func (p *promise) give(term cluster.Term, at, lasts time.Duration) {
 	p.term, p.at, p.lasts = term, at, lasts

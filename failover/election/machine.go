@@ -19,6 +19,9 @@ type Config struct {
 	// ID is the node's own, Boot a number that is greater than at any earlier start.
 	ID   string
 	Boot uint64
+	// Site identifies the node's data folder on the running kernel; 0 if unknown. The folder is locked, so a process with the site of an
+	// earlier one is its successor. A process with the same id and another site may be a clone that runs beside it.
+	Site uint64
 	// Start is the time of the start, by the same clock as the events.
 	Start time.Duration
 	// Delay is the time between heartbeats, Retries how many of them may be missing.
@@ -188,6 +191,9 @@ func (m *Machine) Step(event Event) []Action {
 	case HostLost:
 		m.advance(e.At)
 		m.host.at = never
+	case HostExited:
+		m.advance(e.At)
+		m.hostExited()
 	case PeerGone:
 		m.advance(e.At)
 		m.peerGone(min(e.At, m.now), e.Watch)
@@ -199,7 +205,8 @@ func (m *Machine) Step(event Event) []Action {
 		m.resign(e.Term, e.Successor)
 	case Leave:
 		m.advance(e.At)
-		if !m.role.is(Master) { // A master's host may still work, so the others have to wait until they miss it.
+		// A master's host may still work, so the others have to wait until they miss it. A crash is no orderly end.
+		if !m.role.is(Master) && !m.host.exited {
 			m.send(Presence{Leaves: true})
 		}
 		return m.out
@@ -223,6 +230,7 @@ func (m *Machine) Step(event Event) []Action {
 	case *claim:
 		m.pursue(data)
 	case *mastership:
+		m.enrolWithoutQuorum()
 		m.lead(data)
 	}
 	return m.out
@@ -311,10 +319,9 @@ func (m *Machine) hostChanged(host cluster.HostReport) {
 	m.host.HostReport, m.host.at = host, m.now
 	// A mirror refuses terms lower than that which wrote it last.
 	m.highest = max(m.highest, host.Mirror.Term.Number)
-	if lost := m.lost; !m.role.is(Master) && !lost.term.IsZero() && host.AtRest && !host.GateOpen {
-		m.noteEndOfTerm(lost.term, lost.beats+1)
-		m.send(m.resignation(lost.term, lost.beats+1, ""))
-		m.lost = lostTerm{}
+	if host.AtRest && !host.GateOpen {
+		m.resignLostTerm()
+		m.resignForPredecessor()
 	}
 }
 
@@ -356,6 +363,9 @@ func (m *Machine) saveFailed(done []Action, reason string) {
 	m.saved = 0 // What is on disk is unknown, so the next number is written again.
 	if m.self.rollBack(done) {
 		m.turn.notBefore = max(m.turn.notBefore, m.now+m.cfg.Suspicion()) // A full disk is not tried all the time.
+		if m.role.is(Master) {
+			m.becomeStandby("another node uses the id " + m.cfg.ID + ", and a new boot number could not be saved: " + reason)
+		}
 	}
 	proposed := m.voteFile.proposing
 	m.voteFile.rollBack(done, m.now+m.cfg.Delay)
@@ -435,6 +445,7 @@ func (m *Machine) sendTo(to string, body Body) {
 		Pause: m.pause, Observer: m.cfg.Observer, Witness: m.cfg.Witness, Address: m.cfg.Address,
 		Set: m.host.heldSet(m.cfg.ID), MirrorKnown: m.host.speaks(m.now) && m.host.MirrorKnown, Lacks: m.mirrors.missingSet(m.vote.Set.Stamp(), &m.host, m.now),
 		MirrorAddress: m.host.MirrorAddress, Forms: m.host.Forms, Disk: m.vote.Disk, Claims: m.claims,
+		Uptime: max(m.now-m.cfg.Start, 1), Site: m.cfg.Site, Bound: m.promise.bound(m.now),
 	}
 	switch body.(type) {
 	case Heartbeat, Presence:

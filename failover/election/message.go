@@ -86,6 +86,12 @@ type About struct {
 	// Disk identifies the sender's vote file: see quorum.Voters.
 	Disk   uint64
 	Claims Claims
+	// Uptime is how long the sender's process has been running; 0 from a node older than version 0.3.0.
+	Uptime time.Duration
+	// Site is Config.Site of the sender.
+	Site uint64
+	// Bound is for how much longer the sender grants no claim, because its previous life may have promised that.
+	Bound time.Duration
 	// Unheard are nodes that the sender does not hear, because it has heard a later life of them; in heartbeats and presences only.
 	Unheard []Unheard
 }
@@ -95,6 +101,8 @@ type Unheard struct {
 	ID   string
 	Boot uint64
 	Age  time.Duration
+	// Uptime is that of the life with the number Boot when it was last heard; 0 if unknown.
+	Uptime time.Duration
 }
 
 // Claims tells what has become of a node's claims since its start. A voter that has granted a failed claim is free to follow another master.
@@ -215,6 +223,8 @@ type Resignation struct {
 	Successor string
 	// SupersededBy is a later term that the sender knows of: another node leads in it already. Zero if none.
 	SupersededBy cluster.Term
+	// Crashed: the host process has exited, and the election plugin resigns for it.
+	Crashed bool
 }
 
 // Ack is a voter's answer to a heartbeat, to the master alone.
@@ -270,6 +280,9 @@ func (r Resignation) String() string {
 	text := fmt.Sprintf("resign %v/%d", r.Term, r.Sequence)
 	if r.Successor != "" {
 		text += " to " + r.Successor
+	}
+	if r.Crashed {
+		text += " after a crash"
 	}
 	if !r.SupersededBy.IsZero() {
 		text += ", superseded by " + r.SupersededBy.String()

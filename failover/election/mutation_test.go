@@ -67,6 +67,14 @@ const (
 	allStandDown mutation = "the master of the higher term stands down, too"
 	// cutIsRefusal: a connection to the master's process that is cut counts as if a new one had been refused.
 	cutIsRefusal mutation = "a lost connection is evidence of a death"
+	// programsOutlive: the election plugin resigns for a crashed host without waiting for that host's programs.
+	programsOutlive mutation = "the resignation does not wait for the programs"
+	// successorResignsEarly: a restarted election plugin reports an idle node while the host is still stopping its work.
+	successorResignsEarly mutation = "a restarted plugin does not wait for the work to stop"
+	// resignationOfAnyTerm: a resignation ends the current term, whichever term it names.
+	resignationOfAnyTerm mutation = "a replayed resignation ends a later term"
+	// cloneResigns: an idle clone of the master counts as its restarted process.
+	cloneResigns mutation = "a clone resigns for the original"
 )
 
 // needsRoll: the delay is changed, node by node.
@@ -74,6 +82,11 @@ func (m mutation) needsRoll() bool { return m == ownPromise || m == promiseForgo
 
 // needsClocks: clocks are set, and disks are lost without a quorum.
 func (m mutation) needsClocks() bool { return m == unheardUntold }
+
+// needsCrashes: single processes crash, resignations are replayed, and clones appear.
+func (m mutation) needsCrashes() bool {
+	return m == programsOutlive || m == successorResignsEarly || m == resignationOfAnyTerm || m == cloneResigns
+}
 
 func (m mutation) needsFullDisks() bool { return m == failuresIgnored }
 
@@ -172,6 +185,8 @@ func (c *testCluster) mutateMessage(msg election.Message) []election.Message {
 func (c *testCluster) mutateDelivery(n *node, msg *election.Message) *election.Message {
 	beat, beats := msg.Body.(election.Heartbeat)
 	switch {
+	case c.mutation == resignationOfAnyTerm:
+		return c.applyToCurrentTerm(n, msg)
 	case c.mutation == grantForgotten && beats:
 		c.acknowledgeLate(n, msg.From, beat)
 	case c.mutation == rivalIgnored && !n.term.IsZero() && (beat.Term.Compare(n.term) > 0 || msg.About.Heard.Term.Compare(n.term) > 0):
@@ -218,6 +233,7 @@ func TestMutations(t *testing.T) {
 		setNotSynced: 1, setNotRecorded: 1, setNotTold: 1, outsidersVouch: 1,
 		ownPromise: 1200, promiseForgotten: 1200, failuresIgnored: 1, mirrorUnsaid: 1, lifeIgnored: 1, unheardUntold: 1,
 		rivalIgnored: 1, allStandDown: 1, cutIsRefusal: 1,
+		programsOutlive: 1, successorResignsEarly: 1, resignationOfAnyTerm: 1, cloneResigns: 1,
 	} {
 		t.Run(string(broken), func(t *testing.T) {
 			t.Parallel()

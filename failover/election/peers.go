@@ -90,7 +90,7 @@ func (m *Machine) patience(id string) time.Duration {
 // of its sender, since one may overtake another on the way.
 func (m *Machine) noteSender(at time.Duration, msg *Message) (p *peer, latest bool) {
 	if msg.From == m.cfg.ID {
-		m.receiveFromOwnID(at, msg.Boot)
+		m.receiveFromOwnID(at, msg)
 		return nil, false
 	}
 	p = m.peers.find(msg.From)

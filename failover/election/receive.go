@@ -28,17 +28,11 @@ func (m *Machine) receive(at time.Duration, msg *Message) {
 	m.noteRivalStoodDown(msg)
 	if beat, ok := msg.Body.(Heartbeat); ok {
 		m.takePause(msg.About.Pause)
-		m.receiveHeartbeat(at, beat)
+		m.receiveHeartbeat(at, beat, msg.About.Site)
 		return
 	}
 	if resignation, ok := msg.Body.(Resignation); ok {
-		p.putBehindOthers(m.now + m.cfg.Suspicion())
-		m.noteSuccessor(resignation.Term, resignation.Successor)
-		m.noteEndOfTerm(resignation.Term, resignation.Sequence)
-		if by := resignation.SupersededBy; by.Compare(resignation.Term) > 0 {
-			m.observe(at, by, 0, false)
-		}
-		m.observe(at-max(msg.About.Heard.Age, 0), msg.About.Heard.Term, msg.About.Heard.Sequence, false)
+		m.receiveResignation(at, p, resignation, msg.About.Heard)
 		return
 	}
 	if ack, ok := msg.Body.(Ack); ok {
@@ -104,17 +98,11 @@ func (m *Machine) noteRivalStoodDown(msg *Message) {
 func (m *Machine) receiveAbout(at time.Duration, p *peer, msg *Message) {
 	a := &msg.About
 	m.takePause(a.Pause)
-	over := a.Role != Master && a.AtRest && !a.GateOpen
-	if over && msg.From == m.leader.term.Node && m.leader.term != m.ended.term && m.leader.direct != never {
-		// The master itself has said after its heartbeat that it is none: it was demoted and is at rest, or has
-		// been restarted. (Of a master known only through others it might be an old message that came late.)
-		p.putBehindOthers(m.now + m.cfg.Suspicion())
-		m.noteEndOfTerm(m.leader.term, m.leader.sequence)
-	}
+	m.noteIdleMaster(p)
 	m.observe(at-max(a.Heard.Age, 0), a.Heard.Term, a.Heard.Sequence, false)
 }
 
-func (m *Machine) receiveHeartbeat(at time.Duration, beat Heartbeat) {
+func (m *Machine) receiveHeartbeat(at time.Duration, beat Heartbeat, site uint64) {
 	if master := m.role.master(); master != nil && beat.Term.Compare(master.term) < 0 {
 		m.highest = max(m.highest, beat.Term.Number)
 		master.rival = beat.Term.Node
@@ -125,6 +113,9 @@ func (m *Machine) receiveHeartbeat(at time.Duration, beat Heartbeat) {
 		return
 	}
 	m.observe(at, beat.Term, beat.Sequence, true)
+	if m.leader.term == beat.Term {
+		m.leader.site = site
+	}
 	if m.leader.term == beat.Term && m.leader.sequence == beat.Sequence {
 		m.leader.members, m.leader.liveness = beat.Members, beat.Liveness
 		if p := m.peers.find(beat.Term.Node); p != nil {

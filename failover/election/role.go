@@ -155,7 +155,7 @@ func (m *Machine) promoteHost(master *mastership) {
 
 func (m *Machine) newTakeover(won *claim) *Takeover {
 	t := &Takeover{Cause: won.cause, After: won.body.HeardTerm, Wait: won.began - won.suspected}
-	if won.cause == Resigned || won.cause == Gone {
+	if won.cause.announced() || won.cause == Gone {
 		return t // Nothing had to be detected: the end of the master was reported.
 	}
 	from := m.leader.at

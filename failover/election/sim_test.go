@@ -133,6 +133,7 @@ func simulate(seed uint64, broken mutation, logf func(string, ...any)) []string 
 		c.deafen(w)
 		c.operate(w)
 		c.upset(w)
+		c.crashOneProcess(w)
 	}
 	c.mend(w)
 	bound := c.now + w.settled() + c.revived()

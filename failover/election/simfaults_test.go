@@ -221,7 +221,7 @@ func (c *testCluster) mend(w world) {
 	c.network.loss, c.network.duplicate, c.network.jitter = 0, 0, time.Millisecond
 	for _, n := range c.nodes {
 		n.host.CanLead, n.silent, n.diskBroken, n.room = true, false, false, 0
-		if n.running && n.resumeAt > 0 {
+		if n.running && (n.resumeAt > 0 || n.hostDead) {
 			c.kill(n)
 		}
 		c.roll(n, w)

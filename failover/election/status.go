@@ -88,7 +88,8 @@ func (m *Machine) Pause() Pause { return m.pause }
 func (m *Machine) Order() []string {
 	return slices.DeleteFunc(m.order(), func(id string) bool {
 		p := m.peers.find(id)
-		return !p.about.CanLead || !p.isAwaited(m.now) || p.left
+		_, obstacle := m.electable(p)
+		return !p.about.CanLead || !p.isAwaited(m.now) || p.left || obstacle != ""
 	})
 }
 
@@ -121,6 +122,8 @@ type Peer struct {
 	Replaced bool
 	// Differences are the settings in which it differs from this node.
 	Differences []cluster.Difference
+	// ElectableIn is how long a handover to it has to wait, because voters were restarted just now; 0 unless this node is the master.
+	ElectableIn time.Duration
 }
 
 // State returns the state at the time of the last event.
@@ -150,7 +153,14 @@ func (m *Machine) State() State {
 func (m *Machine) Peers() []Peer {
 	peers := make([]Peer, 0, len(m.peers))
 	for _, p := range m.peers {
-		peers = append(peers, Peer{ID: p.id, About: p.about, At: p.at, Left: p.left, Replaced: m.replaced(p), Differences: m.differences(p.about.Settings)})
+		about := p.about
+		wait, obstacle := m.electable(p)
+		if obstacle != "" && about.CanLead {
+			about.CanLead, about.Obstacle = false, obstacle
+		}
+		peers = append(peers, Peer{
+			ID: p.id, About: about, At: p.at, Left: p.left, Replaced: m.replaced(p), Differences: m.differences(about.Settings), ElectableIn: wait,
+		})
 	}
 	return peers
 }

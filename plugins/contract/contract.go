@@ -278,6 +278,8 @@ type ElectionPeer struct {
 	Left bool
 	// Replaced: it led when it was last heard, and another node has led in a higher term since.
 	Replaced bool
+	// ElectableIn is how long a handover to it has to wait, because voters were restarted just now. Only a master reports it.
+	ElectableIn time.Duration
 }
 
 // What the host and the mirror say about messages in flight.

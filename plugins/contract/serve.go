@@ -51,7 +51,7 @@ func Serve(what Servable) {
 		fmt.Fprintln(stderr, err)
 		os.Exit(1)
 	}
-	go exitWithParent(NewLogger(p.Name, nil))
+	go exitWithParent(p, NewLogger(p.Name, nil))
 	time.AfterFunc(warmAfter, Warm)
 
 	plugin.Serve(config)
@@ -82,14 +82,22 @@ const parentPoll = time.Second
 
 // exitWithParent ends this process when the host is gone, however it went. A host of ours holds the other
 // end of standard input open, which the kernel closes with it, on every system. Under any other host (a test,
-// a debugger) the parent's process id changes when it dies, except on Windows.
-func exitWithParent(logger *slog.Logger) {
+// a debugger) the parent's process id changes when it dies, except on Windows. An election that may linger resigns first.
+func exitWithParent(p Plugin, logger *slog.Logger) {
+	election, survives := p.Failover.(Survivor)
+	linger, lingers := lingerFromEnvironment()
+	if survives && lingers {
+		signal.Ignore(syscall.SIGPIPE) // A log line would end the process once the host no longer reads them.
+	}
 	if os.Getenv(EnvParentWatch) == "stdin" {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 	} else {
 		for parent := os.Getppid(); os.Getppid() == parent; {
 			time.Sleep(parentPoll)
 		}
+	}
+	if survives && lingers {
+		_ = linger.resign(election) // No process reads the log any more. The other nodes report the cause of the takeover.
 	}
 	logger.Error("the host is gone, ending")
 	os.Exit(1)

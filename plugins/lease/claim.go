@@ -56,6 +56,8 @@ func (m *Machine) describeTakeover(now time.Duration) Takeover {
 	switch {
 	case t.After == 0:
 		t.Cause = "nobody held the role"
+	case last.Released && last.Crashed:
+		t.Cause = "the process of " + last.Node + " is gone"
 	case last.Released && last.Node == m.node:
 		t.Cause = "this node had given the role up, and no other has taken it"
 	case last.Released:

@@ -25,6 +25,8 @@ type Record struct {
 	// Released: the node has given the role up. Successor is the node to lead next; empty for the best node.
 	Released  bool   `json:"released,omitempty"`
 	Successor string `json:"successor,omitempty"`
+	// Crashed: the holder's host process has exited, and its election plugin has released the role.
+	Crashed bool `json:"crashed,omitempty"`
 	// Liveness is the process of the holder's host, which the others watch; zero if they cannot.
 	Liveness cluster.Liveness `json:"liveness,omitzero"`
 	// Challenger is a node that has found this process dead. A living holder answers with a renewal.

@@ -20,6 +20,8 @@ type tenure struct {
 	// resigning: the node has given the role up, and the key does not say so yet. successor is the node to lead next, or empty.
 	resigning bool
 	successor string
+	// crashed: the host process has exited, and this process resigns for it.
+	crashed bool
 }
 
 func (m *Machine) leads() bool { return m.tenure.term != 0 }
@@ -75,12 +77,18 @@ func (m *Machine) Resign(term uint64, successor string) {
 	m.tenure.resigning, m.tenure.successor = true, successor
 }
 
+// ResignAfterCrash gives up the term that this node holds, or held last. The host process and all its programs must have exited.
+func (m *Machine) ResignAfterCrash() {
+	m.tenure.crashed = true
+	m.Resign(max(m.tenure.term, m.tenure.ended), "")
+}
+
 // Resigning reports whether a resignation still has to be written.
 func (m *Machine) Resigning() bool { return m.tenure.resigning }
 
 // release writes the resignation.
 func (m *Machine) release(now time.Duration) Step {
 	r := m.key.copy()
-	r.Released, r.Successor = true, m.tenure.successor
+	r.Released, r.Successor, r.Crashed = true, m.tenure.successor, m.tenure.crashed
 	return m.writeOwn(now, r)
 }

@@ -140,7 +140,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"plugins/contract/..."},
-		ours:     []string{"plugins/contract/...", "proto/gen/...", "profiler", "internal/clusterproto", "internal/property", "internal/textfile"},
+		ours:     []string{"plugins/contract/...", "proto/gen/...", "profiler", "internal/clusterproto", "internal/property", "internal/shimlock", "internal/textfile"},
 		third:    []string{"github.com/hashicorp/...", "google.golang.org/...", "golang.org/x/sync/..."},
 		why:      "the border knows both sides' types and no side's implementation",
 	},

@@ -148,7 +148,7 @@ func TestProgramHostRestartedAtOnce(t *testing.T) {
 		}
 		return nil
 	})
-	master.Kill()
+	killWithElection(t, master) // Otherwise the new host waits for the old plugin, which resigns.
 	if err := master.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -30,6 +30,7 @@ func BenchmarkTakeover(b *testing.B) {
 // successor has written.
 func BenchmarkTakeoverToOutput(b *testing.B) {
 	b.Run("crash", func(b *testing.B) { outputs(b, crash, "") })
+	b.Run("crash-quorum", func(b *testing.B) { outputsOf(b, safeCluster(b, nil), crash) })
 	b.Run("handover", func(b *testing.B) { outputs(b, (*cluster.Node).Terminate, "") })
 	b.Run("crash-500-workflows", func(b *testing.B) { outputs(b, crash, idleWorkflows(b, 499)) })
 	b.Run("crash-5000-failed", func(b *testing.B) { outputs(b, crash, failingWorkflow(b, 5000)) })
@@ -115,7 +116,11 @@ const backlog = 500
 // outputs ends masters while files wait. others are further workflows of the nodes.
 func outputs(b *testing.B, end func(master *cluster.Node) error, others string) {
 	dir := b.TempDir()
-	c := newCluster(b, cluster.Options{Nodes: 3, Dir: dir, Adapter: cluster.Adapter(dir, cluster.AdapterOptions{}) + others})
+	outputsOf(b, newCluster(b, cluster.Options{Nodes: 3, Dir: dir, Adapter: cluster.Adapter(dir, cluster.AdapterOptions{}) + others}), end)
+}
+
+// outputsOf is outputs for a cluster that has not been started.
+func outputsOf(b *testing.B, c *cluster.Cluster, end func(master *cluster.Node) error) {
 	master := up(b, c)
 	journals, want := c.Journals(), map[string]string{}
 	var took []time.Duration
@@ -309,7 +314,7 @@ func reportAs(b *testing.B, took []time.Duration, name string) {
 }
 
 // steady waits until every standby has met the process of the master, and is old enough to stand for election: for
-// one delay after its start a node only listens.
+// one delay after its start a node only listens. With a quorum it waits until every standby may vote.
 func steady(tb testing.TB, c *cluster.Cluster, master *cluster.Node) {
 	tb.Helper()
 	const listens = time.Second + time.Second/2
@@ -325,6 +330,9 @@ func steady(tb testing.TB, c *cluster.Cluster, master *cluster.Node) {
 			status, err := control.Status(tb.Context())
 			if err != nil {
 				return err
+			}
+			if status.GetElection().GetQuorum() != nil {
+				return mayVote(status)
 			}
 			w := status.GetElection().GetWatched()
 			if w.GetNodeId() != master.ID || !w.GetConnected() || time.Duration(status.GetRoleSinceNanos()) < listens {

@@ -57,7 +57,7 @@ func (p *plugin) prepareOwn(properties map[string]string, premain contract.Prema
 	if err != nil {
 		return member{}, err
 	}
-	cfg.AdapterDigest = premain.AdapterDigest
+	cfg.AdapterDigest, cfg.Site = premain.AdapterDigest, failover.SiteOf(premain.DataDir)
 	if path := strings.TrimSpace(properties["failover.key.file"]); path != "" {
 		ring, err := keyring.Load(path)
 		if err != nil {

@@ -39,6 +39,7 @@ var (
 	_ contract.Lifecycle = (*plugin)(nil)
 	_ contract.Ender     = (*plugin)(nil)
 	_ contract.Failover  = (*plugin)(nil)
+	_ contract.Survivor  = (*plugin)(nil)
 )
 
 func newPlugin(log *slog.Logger, open opener, clock failover.Clock) *plugin {
@@ -133,6 +134,15 @@ func (p *plugin) Before(ctx context.Context, at profiler.Joinpoint) error {
 
 // After has nothing to do.
 func (p *plugin) After(context.Context, profiler.Joinpoint, error) error { return nil }
+
+// HostExited resigns for a host that has crashed, and ends the node, which flushes the transport. Interlok's wire has no such resignation.
+func (p *plugin) HostExited(ctx context.Context) error {
+	running, err := p.running()
+	if node, ok := running.(*failover.Node); ok {
+		err = node.HostExited(ctx)
+	}
+	return errors.Join(err, p.Shutdown(ctx))
+}
 
 // Shutdown ends the node. A master that has not resigned is missed by the others after delay × retries.
 func (p *plugin) Shutdown(context.Context) error {

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/understudy-ha/understudy/failover"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -42,6 +43,8 @@ type campaign struct {
 type names struct {
 	// node is the node's id; session distinguishes this process from all others.
 	node, session string
+	// started is when this process joined the election, in Unix nanoseconds.
+	started int64
 	// prefix begins all keys of the cluster.
 	prefix string
 	// servers is Engine.Servers.
@@ -50,7 +53,7 @@ type names struct {
 
 // newCampaign returns a campaign without a bucket.
 func newCampaign(premain contract.Premain, e Engine, set settings, log *slog.Logger, clock failover.Clock) *campaign {
-	n := names{node: premain.NodeID, session: rand.Text(), prefix: keyOf(premain.Cluster) + ".", servers: e.Servers}
+	n := names{node: premain.NodeID, session: rand.Text(), started: time.Now().UnixNano(), prefix: keyOf(premain.Cluster) + ".", servers: e.Servers}
 	c := &campaign{
 		names: n, settings: set, log: log, clock: clock, wakeLease: make(chan struct{}, 1), wakeAnnounce: make(chan struct{}, 1),
 		machine: lease.New(set.timing, n.node, n.session), host: hostState{digest: premain.AdapterDigest}, peers: directory{}, forms: peerForms{},

@@ -20,6 +20,8 @@ type member struct {
 	// Session is that of lease.Record. A node of an earlier version has none.
 	Session  string `json:"session,omitempty"`
 	Priority int    `json:"priority,omitempty"`
+	// Started is when the process was started, in Unix nanoseconds; 0 before version 0.3.0.
+	Started int64 `json:"started,omitempty"`
 	// Role is that of contract.Role; Term is the number of the term that the node leads in, and Master the node that leads, as far as it knows.
 	Role   contract.Role `json:"role"`
 	Term   uint64        `json:"term,omitempty"`

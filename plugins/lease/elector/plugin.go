@@ -31,6 +31,7 @@ var (
 	_ contract.Ender     = (*plugin)(nil)
 	_ contract.Checker   = (*plugin)(nil)
 	_ contract.Failover  = (*plugin)(nil)
+	_ contract.Survivor  = (*plugin)(nil)
 )
 
 // Premain starts the campaign. It cannot lead before the host says in a session that it can.
@@ -154,6 +155,21 @@ func (p *plugin) Resign(ctx context.Context, term contract.Term, successor strin
 		return err
 	}
 	return c.resign(ctx, term, successor)
+}
+
+// HostExited releases the lease of a host that has crashed.
+func (p *plugin) HostExited(ctx context.Context) error {
+	c, err := p.running()
+	if err != nil {
+		return err
+	}
+	c.hostLost()
+	c.mu.Lock()
+	c.machine.ResignAfterCrash()
+	c.publishLocked()
+	c.mu.Unlock()
+	wake(c.wakeLease)
+	return c.await(ctx, func() bool { return !c.machine.Resigning() })
 }
 
 // Status gives what this node knows of the cluster.

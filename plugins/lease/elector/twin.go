@@ -8,6 +8,7 @@ import (
 // twin is another running node with this node's id, as after a copy of the data folder. Both write the same key.
 type twin struct {
 	session string
+	started int64 // as in member
 	// writes counts its writes that this node has seen; lastWriteAt is the time of the last one.
 	writes      int
 	lastWriteAt time.Duration
@@ -25,7 +26,7 @@ func (c *campaign) noteTwinLocked(now time.Duration, e Entry) {
 		return
 	}
 	if m.Session != c.twin.session {
-		c.twin = twin{session: m.Session}
+		c.twin = twin{session: m.Session, started: m.Started}
 	}
 	c.twin.lastWriteAt = now
 	if c.twin.writes++; c.twin.writes == twinWrites {
@@ -33,7 +34,14 @@ func (c *campaign) noteTwinLocked(now time.Duration, e Entry) {
 	}
 }
 
-// yieldsLocked reports whether this node leaves the role to its twin. The lower session yields; otherwise both would lead in turn.
+// yieldsLocked reports whether this node leaves the role to its twin; otherwise both would lead in turn. The process that was started later
+// yields, so a clone does not displace the original. If that is not known, the lower session yields.
 func (c *campaign) yieldsLocked() bool {
-	return c.twin.writes >= twinWrites && c.clock()-c.twin.lastWriteAt <= c.peerTimeout() && c.session < c.twin.session
+	if c.twin.writes < twinWrites || c.clock()-c.twin.lastWriteAt > c.peerTimeout() {
+		return false
+	}
+	if c.twin.started != 0 && c.twin.started != c.started {
+		return c.twin.started < c.started
+	}
+	return c.session < c.twin.session
 }

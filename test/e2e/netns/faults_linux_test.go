@@ -52,11 +52,11 @@ func killPlugin(f *field, master *cluster.Node) func() {
 
 func killBoth(f *field, master *cluster.Node) func() {
 	pid := f.plugin(master)
-	master.Kill()
-	// It may have noticed that its host is gone.
+	f.signal(master, syscall.SIGSTOP) // So that neither process can resign for the other.
 	if process, err := os.FindProcess(pid); err == nil {
 		_ = process.Kill()
 	}
+	master.Kill()
 	return func() { f.start(master) }
 }
 

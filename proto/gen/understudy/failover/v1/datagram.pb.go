@@ -517,7 +517,13 @@ type About struct {
 	LacksTerm    *v1.Term `protobuf:"bytes,32,opt,name=lacks_term,json=lacksTerm,proto3" json:"lacks_term,omitempty"`
 	LacksVersion uint64   `protobuf:"varint,33,opt,name=lacks_version,json=lacksVersion,proto3" json:"lacks_version,omitempty"`
 	// The newest forms of data that the sender's host understands (bootstrap/adapter/forms.go). Version 0.1.0 says nothing.
-	Forms         uint32 `protobuf:"varint,34,opt,name=forms,proto3" json:"forms,omitempty"`
+	Forms uint32 `protobuf:"varint,34,opt,name=forms,proto3" json:"forms,omitempty"`
+	// How long the sender's process has been running. Of two processes with one node id the older one keeps the id. 0 before version 0.3.0.
+	UptimeNanos int64 `protobuf:"varint,35,opt,name=uptime_nanos,json=uptimeNanos,proto3" json:"uptime_nanos,omitempty"`
+	// Identifies the sender's data folder on the running kernel: a restarted process has the same value, a clone has another. 0 if unknown.
+	Site uint64 `protobuf:"fixed64,36,opt,name=site,proto3" json:"site,omitempty"`
+	// For how much longer the sender grants no claim, because its previous process may have promised that.
+	BoundNanos    int64 `protobuf:"varint,37,opt,name=bound_nanos,json=boundNanos,proto3" json:"bound_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -783,13 +789,36 @@ func (x *About) GetForms() uint32 {
 	return 0
 }
 
+func (x *About) GetUptimeNanos() int64 {
+	if x != nil {
+		return x.UptimeNanos
+	}
+	return 0
+}
+
+func (x *About) GetSite() uint64 {
+	if x != nil {
+		return x.Site
+	}
+	return 0
+}
+
+func (x *About) GetBoundNanos() int64 {
+	if x != nil {
+		return x.BoundNanos
+	}
+	return 0
+}
+
 // Unheard tells a node that it speaks in vain: a life of it with a greater number is known.
 type Unheard struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	NodeId string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	BootId uint64                 `protobuf:"varint,2,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
 	// How long ago that life was heard.
-	AgeNanos      int64 `protobuf:"varint,3,opt,name=age_nanos,json=ageNanos,proto3" json:"age_nanos,omitempty"`
+	AgeNanos int64 `protobuf:"varint,3,opt,name=age_nanos,json=ageNanos,proto3" json:"age_nanos,omitempty"`
+	// The uptime of that life when it was heard; 0 if unknown.
+	UptimeNanos   int64 `protobuf:"varint,4,opt,name=uptime_nanos,json=uptimeNanos,proto3" json:"uptime_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -841,6 +870,13 @@ func (x *Unheard) GetBootId() uint64 {
 func (x *Unheard) GetAgeNanos() int64 {
 	if x != nil {
 		return x.AgeNanos
+	}
+	return 0
+}
+
+func (x *Unheard) GetUptimeNanos() int64 {
+	if x != nil {
+		return x.UptimeNanos
 	}
 	return 0
 }
@@ -1435,7 +1471,9 @@ type Resign struct {
 	// Who shall lead next; empty if that is left to the order.
 	Successor string `protobuf:"bytes,3,opt,name=successor,proto3" json:"successor,omitempty"`
 	// A later term that the sender knows of: somebody leads in it already.
-	SupersededBy  *v1.Term `protobuf:"bytes,4,opt,name=superseded_by,json=supersededBy,proto3" json:"superseded_by,omitempty"`
+	SupersededBy *v1.Term `protobuf:"bytes,4,opt,name=superseded_by,json=supersededBy,proto3" json:"superseded_by,omitempty"`
+	// The master's host process has exited, and its election plugin resigns for it. Only changes the reported cause of the takeover.
+	Crashed       bool `protobuf:"varint,5,opt,name=crashed,proto3" json:"crashed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1496,6 +1534,13 @@ func (x *Resign) GetSupersededBy() *v1.Term {
 		return x.SupersededBy
 	}
 	return nil
+}
+
+func (x *Resign) GetCrashed() bool {
+	if x != nil {
+		return x.Crashed
+	}
+	return false
 }
 
 // Ack is a voter's answer to each heartbeat, to the master alone: for S from now it grants no claim.
@@ -1589,7 +1634,8 @@ const file_understudy_failover_v1_datagram_proto_rawDesc = "" +
 	"\x05Heard\x12/\n" +
 	"\x04term\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1b\n" +
-	"\tage_nanos\x18\x03 \x01(\x03R\bageNanos\"\xee\t\n" +
+	"\tage_nanos\x18\x03 \x01(\x03R\bageNanos\"\xc6\n" +
+	"\n" +
 	"\x05About\x120\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x1c.understudy.failover.v1.RoleR\x04role\x12<\n" +
 	"\bstanding\x18\x02 \x01(\v2 .understudy.failover.v1.StandingR\bstanding\x12\x19\n" +
@@ -1627,11 +1673,16 @@ const file_understudy_failover_v1_datagram_proto_rawDesc = "" +
 	"\n" +
 	"lacks_term\x18  \x01(\v2\x1b.understudy.cluster.v1.TermR\tlacksTerm\x12#\n" +
 	"\rlacks_version\x18! \x01(\x04R\flacksVersion\x12\x14\n" +
-	"\x05forms\x18\" \x01(\rR\x05formsJ\x04\b\x1c\x10\x1d\"X\n" +
+	"\x05forms\x18\" \x01(\rR\x05forms\x12!\n" +
+	"\fuptime_nanos\x18# \x01(\x03R\vuptimeNanos\x12\x12\n" +
+	"\x04site\x18$ \x01(\x06R\x04site\x12\x1f\n" +
+	"\vbound_nanos\x18% \x01(\x03R\n" +
+	"boundNanosJ\x04\b\x1c\x10\x1d\"{\n" +
 	"\aUnheard\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x17\n" +
 	"\aboot_id\x18\x02 \x01(\x04R\x06bootId\x12\x1b\n" +
-	"\tage_nanos\x18\x03 \x01(\x03R\bageNanos\"i\n" +
+	"\tage_nanos\x18\x03 \x01(\x03R\bageNanos\x12!\n" +
+	"\fuptime_nanos\x18\x04 \x01(\x03R\vuptimeNanos\"i\n" +
 	"\x06Safety\x12\x1a\n" +
 	"\bevidence\x18\x01 \x01(\bR\bevidence\x12\x18\n" +
 	"\aunclean\x18\x02 \x01(\bR\aunclean\x12)\n" +
@@ -1675,12 +1726,13 @@ const file_understudy_failover_v1_datagram_proto_rawDesc = "" +
 	"\x04vote\x18\x03 \x01(\bR\x04vote\x12\x18\n" +
 	"\ahighest\x18\x04 \x01(\x04R\ahighest\x12@\n" +
 	"\vin_sync_set\x18\x05 \x01(\v2 .understudy.cluster.v1.InSyncSetR\tinSyncSet\x12(\n" +
-	"\x10claimant_boot_id\x18\x06 \x01(\x04R\x0eclaimantBootId\"\xb5\x01\n" +
+	"\x10claimant_boot_id\x18\x06 \x01(\x04R\x0eclaimantBootId\"\xcf\x01\n" +
 	"\x06Resign\x12/\n" +
 	"\x04term\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1c\n" +
 	"\tsuccessor\x18\x03 \x01(\tR\tsuccessor\x12@\n" +
-	"\rsuperseded_by\x18\x04 \x01(\v2\x1b.understudy.cluster.v1.TermR\fsupersededBy\"\x89\x01\n" +
+	"\rsuperseded_by\x18\x04 \x01(\v2\x1b.understudy.cluster.v1.TermR\fsupersededBy\x12\x18\n" +
+	"\acrashed\x18\x05 \x01(\bR\acrashed\"\x89\x01\n" +
 	"\x03Ack\x12/\n" +
 	"\x04term\x18\x01 \x01(\v2\x1b.understudy.cluster.v1.TermR\x04term\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x125\n" +

@@ -5,6 +5,7 @@
 package failoverv1
 
 import (
+	binary "encoding/binary"
 	fmt "fmt"
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
 	v1 "github.com/understudy-ha/understudy/proto/gen/understudy/cluster/v1"
@@ -482,6 +483,28 @@ func (m *About) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.BoundNanos != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BoundNanos))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xa8
+	}
+	if m.Site != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Site))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xa1
+	}
+	if m.UptimeNanos != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.UptimeNanos))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0x98
+	}
 	if m.Forms != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Forms))
 		i--
@@ -847,6 +870,11 @@ func (m *Unheard) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.UptimeNanos != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.UptimeNanos))
+		i--
+		dAtA[i] = 0x20
 	}
 	if m.AgeNanos != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.AgeNanos))
@@ -1531,6 +1559,16 @@ func (m *Resign) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Crashed {
+		i--
+		if m.Crashed {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x28
+	}
 	if m.SupersededBy != nil {
 		if vtmsg, ok := interface{}(m.SupersededBy).(interface {
 			MarshalToSizedBufferVT([]byte) (int, error)
@@ -1992,6 +2030,15 @@ func (m *About) SizeVT() (n int) {
 	if m.Forms != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.Forms))
 	}
+	if m.UptimeNanos != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.UptimeNanos))
+	}
+	if m.Site != 0 {
+		n += 10
+	}
+	if m.BoundNanos != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.BoundNanos))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2011,6 +2058,9 @@ func (m *Unheard) SizeVT() (n int) {
 	}
 	if m.AgeNanos != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.AgeNanos))
+	}
+	if m.UptimeNanos != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.UptimeNanos))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2291,6 +2341,9 @@ func (m *Resign) SizeVT() (n int) {
 			l = proto.Size(m.SupersededBy)
 		}
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Crashed {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4124,6 +4177,54 @@ func (m *About) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 35:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field UptimeNanos", wireType)
+			}
+			m.UptimeNanos = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.UptimeNanos |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 36:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Site", wireType)
+			}
+			m.Site = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Site = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
+		case 37:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BoundNanos", wireType)
+			}
+			m.BoundNanos = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.BoundNanos |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -4241,6 +4342,25 @@ func (m *Unheard) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.AgeNanos |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field UptimeNanos", wireType)
+			}
+			m.UptimeNanos = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.UptimeNanos |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -5817,6 +5937,26 @@ func (m *Resign) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			iNdEx = postIndex
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Crashed", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Crashed = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -956,9 +956,11 @@ type PeerStatus struct {
 	// It has ended in order, as it has said itself, and was not started again since.
 	Left bool `protobuf:"varint,17,opt,name=left,proto3" json:"left,omitempty"`
 	// It led when it was last heard, and another node has led in a higher term since.
-	Replaced      bool `protobuf:"varint,18,opt,name=replaced,proto3" json:"replaced,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Replaced bool `protobuf:"varint,18,opt,name=replaced,proto3" json:"replaced,omitempty"`
+	// Only in the status of a master with a quorum: how long until the peer could be elected, because voters were restarted just now.
+	ElectableInNanos int64 `protobuf:"varint,19,opt,name=electable_in_nanos,json=electableInNanos,proto3" json:"electable_in_nanos,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *PeerStatus) Reset() {
@@ -1115,6 +1117,13 @@ func (x *PeerStatus) GetReplaced() bool {
 		return x.Replaced
 	}
 	return false
+}
+
+func (x *PeerStatus) GetElectableInNanos() int64 {
+	if x != nil {
+		return x.ElectableInNanos
+	}
+	return 0
 }
 
 // Difference is a setting of a peer that the node which answers has otherwise.
@@ -1779,7 +1788,7 @@ const file_understudy_failover_v1_failover_proto_rawDesc = "" +
 	"\x15ChangeMembersResponse\x12\x16\n" +
 	"\x06voters\x18\x01 \x03(\tR\x06voters\"\x10\n" +
 	"\x0eResignResponse\"\x0f\n" +
-	"\rStatusRequest\"\xca\x05\n" +
+	"\rStatusRequest\"\xf8\x05\n" +
 	"\n" +
 	"PeerStatus\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x120\n" +
@@ -1800,7 +1809,8 @@ const file_understudy_failover_v1_failover_proto_rawDesc = "" +
 	"\bobstacle\x18\x0f \x01(\tR\bobstacle\x12D\n" +
 	"\vdifferences\x18\x10 \x03(\v2\".understudy.failover.v1.DifferenceR\vdifferences\x12\x12\n" +
 	"\x04left\x18\x11 \x01(\bR\x04left\x12\x1a\n" +
-	"\breplaced\x18\x12 \x01(\bR\breplacedB\x15\n" +
+	"\breplaced\x18\x12 \x01(\bR\breplaced\x12,\n" +
+	"\x12electable_in_nanos\x18\x13 \x01(\x03R\x10electableInNanosB\x15\n" +
 	"\x13_acknowledged_nanos\"P\n" +
 	"\n" +
 	"Difference\x12\x18\n" +
