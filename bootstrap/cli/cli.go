@@ -131,7 +131,7 @@ func (p Process) commandTree(args Args) *cobra.Command {
 		newMembersCommand(dataDir), newTakeoversCommand(dataDir), newFailedCommand(dataDir), newInflightCommand(dataDir), newWorkflowCommand(dataDir),
 		newReloadCommand(dataDir), newAspectsCommand(dataDir), newPluginsCommand(dataDir))
 	addGroup(root, "Commands that need no node",
-		newInitCommand(), newKeygenCommand(), newTestCommand(adapterFile), p.newCompletionCommand(), p.newManualCommand(), p.newPodLabelCommand())
+		newInitCommand(), newKeygenCommand(), newComponentsCommand(), newTestCommand(adapterFile), p.newCompletionCommand(), p.newManualCommand(), p.newPodLabelCommand())
 	completeArguments(root, dataDir)
 	completeFlags(root)
 	p.nameCommands(root)

@@ -338,6 +338,8 @@ var testImports = []string{
 	module + "/internal/boottime", module + "/internal/leaktest", module + "/internal/freeport", module + "/internal/testserver",
 	// Judges whether a history is linearizable.
 	"github.com/anishathalye/porcupine",
+	// Validates against a JSON Schema.
+	"github.com/xeipuuv/gojsonschema",
 	// Drives a browser.
 	"github.com/chromedp/chromedp",
 	// What a collector of spans is sent.

@@ -29,20 +29,32 @@ const (
 // Names are the types of a kind that can stand in an adapter file.
 func (r *Runtime) Names(kind Kind) []string {
 	var names []string
-	add := func(name string, view *service.ConfigView) {
-		if !view.IsDeprecated() && name != "inproc" { // see unusable
+	r.walk(kind, func(name string, view *service.ConfigView) {
+		if !view.IsDeprecated() {
 			names = append(names, name)
 		}
-	}
+	})
+	return names
+}
+
+// walk visits the types of a kind, deprecated ones included.
+func (r *Runtime) walk(kind Kind, visit func(name string, view *service.ConfigView)) {
+	walkEnvironment(r.plain, kind, func(name string, view *service.ConfigView) {
+		if name != "inproc" { // see unusable
+			visit(name, view)
+		}
+	})
+}
+
+func walkEnvironment(environment *service.Environment, kind Kind, visit func(name string, view *service.ConfigView)) {
 	switch kind {
 	case KindInput:
-		r.plain.WalkInputs(add)
+		environment.WalkInputs(visit)
 	case KindProcessor:
-		r.plain.WalkProcessors(add)
+		environment.WalkProcessors(visit)
 	case KindOutput:
-		r.plain.WalkOutputs(add)
+		environment.WalkOutputs(visit)
 	}
-	return names
 }
 
 // view returns the description of a type, deprecated ones included.

@@ -14,7 +14,7 @@ import (
 type formatService struct{ writer writer }
 
 func formatSpec() *service.ConfigSpec {
-	return service.NewConfigSpec().Fields(
+	return service.NewConfigSpec().Summary("Writes JSON objects as a CSV file.").Fields(
 		service.NewStringListField("columns").Default([]any{}),
 		service.NewStringField("separator").Default(","),
 		service.NewBoolField("header").Default(true),

@@ -39,7 +39,7 @@ type options struct {
 }
 
 func serviceSpec() *service.ConfigSpec {
-	return service.NewConfigSpec().Fields(
+	return service.NewConfigSpec().Summary("Reads a CSV file into JSON objects.").Fields(
 		service.NewStringField("separator").Default(auto),
 		service.NewStringEnumField("quotes", "standard", "loose", none).Default("standard"),
 		service.NewAnyField("header-row").Default(auto),

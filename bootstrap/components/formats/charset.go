@@ -12,7 +12,7 @@ import (
 const metaCharset = "charset"
 
 func charsetSpec() *service.ConfigSpec {
-	return service.NewConfigSpec().Fields(
+	return service.NewConfigSpec().Summary("Converts text from one character encoding to another.").Fields(
 		service.NewStringField("from").Default(charset.Auto),
 		service.NewStringField("fallback").Default(""),
 		service.NewStringField("to").Default("utf-8"),

@@ -23,11 +23,11 @@ func programSpec(name string) *service.ConfigSpec {
 }
 
 func xsdSpec() *service.ConfigSpec {
-	return programSpec("xmllint").Field(service.NewStringField("schema"))
+	return programSpec("xmllint").Summary("Validates a document against an XML Schema, with xmllint.").Field(service.NewStringField("schema"))
 }
 
 func xsltSpec() *service.ConfigSpec {
-	return programSpec("xsltproc").Fields(
+	return programSpec("xsltproc").Summary("Transforms a document with an XSLT 1.0 stylesheet, with xsltproc.").Fields(
 		service.NewStringField("stylesheet"),
 		service.NewInterpolatedStringMapField("parameters").Default(map[string]any{}),
 		noResultField("if-empty"),

@@ -20,7 +20,7 @@ const (
 )
 
 func xmlSpec() *service.ConfigSpec {
-	return service.NewConfigSpec().Fields(
+	return service.NewConfigSpec().Summary("Converts XML to JSON and back, or splits a document.").Fields(
 		service.NewStringEnumField("operator", operatorToJSON, operatorFromJSON, operatorSplit).Default(operatorToJSON),
 		service.NewStringEnumField("form", string(xmljson.Simple), string(xmljson.Ordered), string(xmljson.Lossy)).Default(string(xmljson.Simple)),
 		service.NewBoolField("cast").Default(false),

@@ -1,0 +1,121 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/bootstrap/components/catalog"
+	"github.com/understudy-ha/understudy/internal/spelling"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+const componentsHelp = `Lists the consumers, services and producers that an adapter file can have. With a name it shows the options of that component.
+
+--schema prints a JSON Schema of the adapter file, with which an editor completes and checks it.`
+
+// newComponentsCommand describes components; it asks no node.
+func newComponentsCommand() *cobra.Command {
+	var output outputFlag
+	var asJSON, schema bool
+	cmd := &cobra.Command{
+		Use: "components [NAME]", Short: "list the components of workflows, or show the options of one", Long: componentsHelp,
+		Args: usageArgs(cobra.MaximumNArgs(1)),
+		RunE: func(cmd *cobra.Command, names []string) error {
+			if schema && len(names) > 0 {
+				return usageError{errors.New("--schema describes the whole adapter file; leave out the name")}
+			}
+			factory, err := components.New(components.Options{})
+			if err == nil {
+				err = describeComponents(cmd.OutOrStdout(), factory, names, asJSON || output.json(), schema)
+			}
+			return errors.Join(err, factory.Close(cmd.Context()))
+		},
+	}
+	output.add(cmd)
+	cmd.Flags().BoolVar(&asJSON, "json", false, "short for --output json")
+	cmd.Flags().BoolVar(&schema, "schema", false, "print a JSON Schema of the adapter file")
+	return cmd
+}
+
+func describeComponents(w io.Writer, factory *components.Factory, names []string, asJSON, schema bool) error {
+	encoder := json.NewEncoder(w)
+	encoder.SetIndent("", "  ")
+	encoder.SetEscapeHTML(false)
+	if schema {
+		described, err := factory.Schema()
+		if err != nil {
+			return err
+		}
+		return encoder.Encode(described)
+	}
+	all, err := factory.Catalog()
+	if err != nil {
+		return err
+	}
+	var entries []catalog.Entry
+	var known []string
+	for _, entry := range all {
+		if known = append(known, entry.Name); slices.Contains(names, entry.Name) || len(names) == 0 && !entry.Deprecated {
+			entries = append(entries, entry)
+		}
+	}
+	switch {
+	case len(entries) == 0:
+		return usageError{fmt.Errorf("unknown component %q; %s", names[0], spelling.Allowed(names[0], slices.Compact(known)))}
+	case asJSON:
+		return encoder.Encode(map[string]any{"components": entries})
+	case len(names) == 0:
+		t := table{titles: []string{"NAME", "KIND", "SUMMARY"}, heads: 2}
+		for _, entry := range entries {
+			t.add(entry.Name, entry.Kind, firstSentence(entry.Summary))
+		}
+		return t.print(w, screenOf(w))
+	}
+	for i, entry := range entries {
+		if err := printComponent(w, entry, i > 0); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func firstSentence(text string) string {
+	if sentence, _, more := strings.Cut(text, ". "); more {
+		return sentence + "."
+	}
+	return text
+}
+
+func printComponent(w io.Writer, entry catalog.Entry, separated bool) error {
+	var head strings.Builder
+	if separated {
+		head.WriteString("\n")
+	}
+	fmt.Fprintf(&head, "%s %s: %s\n", entry.Kind, entry.Name, entry.Summary)
+	if guarantees := catalog.Guarantees(entry.Capabilities); len(guarantees) > 0 {
+		fmt.Fprintf(&head, "guarantees: %s\n", strings.Join(guarantees, "; "))
+	}
+	if entry.Value != component.TypeObject {
+		fmt.Fprintf(&head, "value: %s\n", entry.Value)
+	}
+	if _, err := io.WriteString(w, head.String()); err != nil || len(entry.Options) == 0 {
+		return err
+	}
+	t := table{titles: []string{"OPTION", "TYPE", "DEFAULT", "MEANING"}, heads: 1}
+	for _, option := range catalog.Flatten(entry.Options) {
+		meaning := catalog.Plain(option.Doc)
+		if len(option.Choices) > 0 {
+			meaning = strings.TrimSpace("One of " + strings.Join(option.Choices, ", ") + ". " + meaning)
+		}
+		t.add(option.Name, option.Type, cmp.Or(catalog.Default(option), "-"), meaning)
+	}
+	return t.print(w, screenOf(w))
+}

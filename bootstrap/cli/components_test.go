@@ -1,0 +1,38 @@
+package cli
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func runComponents(t *testing.T, args ...string) (string, error) {
+	t.Helper()
+	var out, errs bytes.Buffer
+	code := Main(t.Context(), Process{
+		Args: append([]string{"components"}, args...), Env: func(string) (string, bool) { return "", false }, Stdout: &out, Stderr: &errs,
+	})
+	if code != exitOK {
+		return "", fmt.Errorf("exit code %d: %s", code, &errs)
+	}
+	return strings.Join(strings.Fields(out.String()), " "), nil
+}
+
+func TestComponents(t *testing.T) {
+	for args, want := range map[string]string{
+		"":            "cron consumer Makes a message at each tick",
+		"fs":          "guarantees: removes duplicates; fences old masters OPTION TYPE DEFAULT MEANING directory string required The folder.",
+		"http":        "timeout string 5s",
+		"mapping":     "value: string",
+		"cron --json": `"name": "missed-within", "type": "duration"`,
+		"--schema":    `"$schema": "http://json-schema.org/draft-07/schema#"`,
+		"jetstrem":    `exit code 2: bootstrap: unknown component "jetstrem"; did you mean "jetstream"?`,
+		"fs --schema": "exit code 2",
+	} {
+		out, err := runComponents(t, strings.Fields(args)...)
+		if got := fmt.Sprint(out, err); !strings.Contains(got, want) {
+			t.Errorf("components %s: want %q in %.2000s", args, want, got)
+		}
+	}
+}

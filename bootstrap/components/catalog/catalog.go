@@ -1,0 +1,85 @@
+// Package catalog presents the descriptions of components: as the tables of the manual, and as a JSON Schema of the adapter file.
+package catalog
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// Entry describes one type of component.
+type Entry struct {
+	component.Spec
+	// Benthos is set for a type that runs in Benthos. It can stand inside other such types, and declares no capabilities.
+	Benthos bool `json:"benthos,omitempty"`
+	// Deprecated types still work, but are not listed.
+	Deprecated bool `json:"deprecated,omitempty"`
+	// Value is the type of what stands below the name. It is an object with the Options, except for types such as mapping and switch.
+	Value component.Type `json:"value"`
+}
+
+// Types of options beside those of the public API.
+const (
+	// TypeAny is not described further.
+	TypeAny    component.Type = "any"
+	TypeNumber component.Type = "number"
+	// TypeInput, TypeProcessor and TypeOutput are components inside one that runs in Benthos. With an "s" they are lists.
+	TypeInput     component.Type = "input"
+	TypeProcessor component.Type = "processor"
+	TypeOutput    component.Type = "output"
+	// TypeProducers is a list of any producers.
+	TypeProducers component.Type = "producers"
+)
+
+// Guarantees returns the declared capabilities in words.
+func Guarantees(can component.Capabilities) (words []string) {
+	for _, capability := range []struct {
+		declared bool
+		text     string
+	}{
+		{can.Redelivers, "redelivers with the same id after a crash"},
+		{can.Requeues, "requeues a failed message"},
+		{can.RemovesDuplicates, "removes duplicates"},
+		{can.Fences, "fences old masters"},
+		{can.Pure, "has no side effects"},
+	} {
+		if capability.declared {
+			words = append(words, capability.text)
+		}
+	}
+	return words
+}
+
+// Flatten returns the options and those nested in them, each with its path as its name.
+func Flatten(options []component.Option) (flat []component.Option) {
+	for _, option := range options {
+		flat = append(flat, option)
+		for _, nested := range Flatten(option.Options) {
+			nested.Name = option.Name + "." + nested.Name
+			flat = append(flat, nested)
+		}
+	}
+	return flat
+}
+
+// Default returns the default of an option as it can be written in YAML, "required", or "".
+func Default(option component.Option) string {
+	switch {
+	case option.Required:
+		return "required"
+	case strings.ContainsFunc(option.Default, unicode.IsControl):
+		return strconv.Quote(option.Default)
+	}
+	return option.Default
+}
+
+var link = regexp.MustCompile(`\[([^\]]+)\]\([^)]+\)`)
+
+// Plain returns the first paragraph of a description on one line, without the targets of its links.
+func Plain(doc string) string {
+	paragraph, _, _ := strings.Cut(strings.TrimSpace(doc), "\n\n")
+	return link.ReplaceAllString(strings.Join(strings.Fields(paragraph), " "), "$1")
+}

@@ -1,0 +1,60 @@
+package catalog
+
+import (
+	"maps"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// fileDefinitions returns the part of the schema that is outside of components. The engine reads these keys, and
+// TestSchemaHasTheKeysOfTheEngine compares the two.
+func fileDefinitions(server []component.Option) object {
+	workflow := optionsSchema(workflowSettings, true)
+	properties, _ := workflow["properties"].(object)
+	maps.Copy(properties, object{
+		"id": ref("id"), "on-error": ref("on-error"), "consumer": ref("consumer"), "producer": ref("producer"), "services": listOf(ref("service")),
+	})
+	workflow["anyOf"] = []any{object{"required": []string{"consumer", "producer"}}, object{"required": []string{"benthos"}}}
+	return object{
+		"id": described(scalar, "A name without spaces and /."),
+		"on-error": described(orVariable(object{"enum": []string{"store", "source", "pass"}}, ref("producer")),
+			"What happens to a message that has failed. The nearest setting counts."),
+		"adapter": mapping(object{
+			"id": ref("id"), "on-error": ref("on-error"), "channels": listOf(ref("channel")),
+			"resources": object{"description": "Caches, rate limits, inputs, outputs and processors that several components use, as in Benthos."},
+			"http":      described(optionsSchema(server, true), "The server that HTTP consumers without an address share."),
+			"failed": described(optionsSchema([]component.Option{
+				{Name: "max-messages", Type: component.TypeInt, Min: "1"}, {Name: "max-size", Type: component.TypeSize},
+			}, true), "The limits of the store of failed messages."),
+		}, "id", "channels"),
+		"channel":  mapping(object{"id": ref("id"), "on-error": ref("on-error"), "workflows": listOf(ref("workflow"))}, "workflows"),
+		"workflow": workflow,
+	}
+}
+
+var workflowSettings = []component.Option{
+	{Name: "benthos", Type: component.TypeString, Doc: "A Benthos file in place of consumer, services and producer."},
+	{Name: "pool", Type: component.TypeInt, Min: "1", Doc: "How many messages are processed at a time. 1 keeps the order."},
+	{Name: "message-id", Type: component.TypeString, Doc: "A Bloblang expression for the id of a message."},
+	{Name: "acknowledge", Type: component.TypeString, Choices: []string{"late", "early"}, Doc: "When the source gets its acknowledgement."},
+	{Name: "on-takeover", Type: component.TypeString, Choices: []string{"replay", "hold", "drop"}, Doc: "What a new master does with messages in flight."},
+	{Name: "max-takeovers", Type: component.TypeInt, Min: "0", Doc: "After how many takeovers without progress a message is held."},
+	{Name: "retries", Type: component.TypeInt, Min: "0", Doc: "Short for retry.max."},
+	{Name: "retry", Type: component.TypeObject, Doc: "How a failed step is retried.", Options: []component.Option{
+		{Name: "max", Type: component.TypeInt, Min: "0"}, {Name: "delay", Type: component.TypeDuration}, {Name: "max-delay", Type: component.TypeDuration},
+		{Name: "factor", Type: TypeNumber}, {Name: "steps", Type: component.TypeString, Choices: []string{"producer", "all"}},
+		{Name: "timeout", Type: component.TypeDuration},
+	}},
+	{Name: "restart", Type: component.TypeObject, Doc: "When a workflow that keeps failing is restarted.", Options: []component.Option{
+		{Name: "after", Type: component.TypeInt, Min: "0"}, {Name: "delay", Type: component.TypeDuration}, {Name: "max-delay", Type: component.TypeDuration},
+		{Name: "max", Type: component.TypeInt, Min: "0"}, {Name: "window", Type: component.TypeDuration},
+		{Name: "then", Type: component.TypeString, Choices: []string{"stop", "give-up"}},
+	}},
+	{Name: "throttle", Type: component.TypeObject, Doc: "A limit on the rate of messages.", Options: []component.Option{
+		{Name: "count", Type: component.TypeInt, Min: "1", Required: true}, {Name: "per", Type: component.TypeDuration},
+		{Name: "burst", Type: component.TypeInt, Min: "1"},
+	}},
+	{Name: "metrics", Type: component.TypeObject, Doc: "The time slices in which messages are counted.", Options: []component.Option{
+		{Name: "slice", Type: component.TypeDuration}, {Name: "slices", Type: component.TypeInt, Min: "1"},
+	}},
+}

@@ -1,0 +1,87 @@
+package catalog
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// generated matches a generated table with the comment before it, which names what the table shows:
+//
+//	<!-- generated: options sql common -->      the options that all kinds of sql have alike
+//	<!-- generated: options sql producer -->    the other options of the producer
+//	<!-- generated: guarantees -->              what each registered component declares
+var generated = regexp.MustCompile(`(?m)^<!-- generated: ([\w -]+) -->\n\n?(?:\|.*\n)*`)
+
+// Refresh returns a page of the manual with its generated tables made from the entries.
+func Refresh(page string, entries []Entry) (string, error) {
+	var errs []error
+	page = generated.ReplaceAllStringFunc(page, func(old string) string {
+		what := generated.FindStringSubmatch(old)[1]
+		var table string
+		if words := strings.Fields(what); what == "guarantees" {
+			table = guaranteeTable(entries)
+		} else if len(words) == 3 && words[0] == "options" {
+			table = optionTable(optionsOf(entries, words[1], words[2]))
+		}
+		if table == "" {
+			errs = append(errs, fmt.Errorf("cannot generate %q", what))
+		}
+		return "<!-- generated: " + what + " -->\n\n" + table
+	})
+	return page, errors.Join(errs...)
+}
+
+// optionsOf returns the options that all kinds of a component share, for the kind "common", or else the other options of one kind.
+func optionsOf(entries []Entry, name, kind string) (options []component.Option) {
+	kinds := slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return e.Name != name })
+	isCommon := func(option component.Option) bool {
+		return len(kinds) > 1 && !slices.ContainsFunc(kinds, func(e Entry) bool {
+			return !slices.ContainsFunc(e.Options, func(other component.Option) bool { return reflect.DeepEqual(option, other) })
+		})
+	}
+	for i, entry := range kinds {
+		for _, option := range entry.Options {
+			if common := isCommon(option); common && kind == "common" && i == 0 || !common && kind == string(entry.Kind) {
+				options = append(options, option)
+			}
+		}
+	}
+	return options
+}
+
+func optionTable(options []component.Option) string {
+	if len(options) == 0 {
+		return ""
+	}
+	var table strings.Builder
+	table.WriteString("| option | type | default | meaning |\n|---|---|---|---|\n")
+	for _, option := range Flatten(options) {
+		kind, standard := string(option.Type), Default(option)
+		if len(option.Choices) > 0 {
+			kind = "`" + strings.Join(option.Choices, "`, `") + "`"
+		}
+		if standard != "" && !option.Required {
+			standard = "`" + standard + "`"
+		}
+		fmt.Fprintf(&table, "| `%s` | %s | %s | %s |\n", option.Name, kind, cmp.Or(standard, "unset"), strings.ReplaceAll(option.Doc, "|", `\|`))
+	}
+	return table.String()
+}
+
+func guaranteeTable(entries []Entry) string {
+	var table strings.Builder
+	table.WriteString("| component | kind | guarantees |\n|---|---|---|\n")
+	for _, entry := range entries {
+		if !entry.Benthos && entry.Value == component.TypeObject {
+			fmt.Fprintf(&table, "| `%s` | %s | %s |\n", entry.Name, entry.Kind, cmp.Or(strings.Join(Guarantees(entry.Capabilities), "; "), "none"))
+		}
+	}
+	return table.String()
+}
