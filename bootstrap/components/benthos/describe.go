@@ -77,7 +77,7 @@ func inheritDocs(options, originals []component.Option) {
 
 func (f field) option() component.Option {
 	option := component.Option{
-		Name: f.Name, Type: f.optionType(), Doc: catalog.Plain(f.Description), Secret: f.Secret, Choices: f.Options,
+		Name: f.Name, Type: f.optionType(), Doc: catalog.FirstParagraph(f.Description), Secret: f.Secret, Choices: f.Options,
 		Required: f.Default == nil && !f.Optional && len(f.Children) == 0,
 	}
 	for _, annotated := range f.AnnotatedOptions {

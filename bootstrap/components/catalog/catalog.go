@@ -76,10 +76,14 @@ func Default(option component.Option) string {
 	return option.Default
 }
 
-var link = regexp.MustCompile(`\[([^\]]+)\]\([^)]+\)`)
-
-// Plain returns the first paragraph of a description on one line, without the targets of its links.
-func Plain(doc string) string {
+// FirstParagraph returns the first paragraph of a description on one line.
+func FirstParagraph(doc string) string {
 	paragraph, _, _ := strings.Cut(strings.TrimSpace(doc), "\n\n")
-	return link.ReplaceAllString(strings.Join(strings.Fields(paragraph), " "), "$1")
+	return strings.Join(strings.Fields(paragraph), " ")
 }
+
+// link matches a link of Markdown, or of the AsciiDoc in Benthos's descriptions. One of the groups has its text.
+var link = regexp.MustCompile(`\[([^\]]+)\]\([^)]+\)|(?:xref:|https?://)[^\s\[]+\[([^\]^]+)\^?\]|<<(?:[\w-]+, *)?([^>]+)>>`)
+
+// Plain is FirstParagraph without the targets of links.
+func Plain(doc string) string { return link.ReplaceAllString(FirstParagraph(doc), "$1$2$3") }

@@ -80,6 +80,20 @@ func TestManualIsCurrent(t *testing.T) {
 	}
 }
 
+// The page on HTTP groups its many options by hand.
+func TestManualNamesEveryOptionOfHTTP(t *testing.T) {
+	entries, err := factory(t).Catalog()
+	must(t, err)
+	page := pages(t)[filepath.Join(root, "docs", "components", "http.md")]
+	for _, entry := range entries {
+		for _, option := range entry.Options {
+			if entry.Name == "http" && !strings.Contains(page, "`"+option.Name) {
+				t.Errorf("%s http: the manual does not name %s", entry.Kind, option.Name)
+			}
+		}
+	}
+}
+
 // validator returns a function that lists what an independent validator finds wrong with an adapter file.
 func validator(t *testing.T) func(file any) string {
 	t.Helper()

@@ -40,7 +40,7 @@ func Refresh(page string, entries []Entry) (string, error) {
 
 // optionsOf returns the options that all kinds of a component share, for the kind "common", or else the other options of one kind.
 func optionsOf(entries []Entry, name, kind string) (options []component.Option) {
-	kinds := slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return e.Name != name })
+	kinds := slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return e.Name != name || e.Benthos && string(e.Kind) != kind })
 	isCommon := func(option component.Option) bool {
 		return len(kinds) > 1 && !slices.ContainsFunc(kinds, func(e Entry) bool {
 			return !slices.ContainsFunc(e.Options, func(other component.Option) bool { return reflect.DeepEqual(option, other) })

@@ -15,14 +15,20 @@ type formatService struct{ writer writer }
 
 func formatSpec() *service.ConfigSpec {
 	return service.NewConfigSpec().Summary("Writes JSON objects as a CSV file.").Fields(
-		service.NewStringListField("columns").Default([]any{}),
-		service.NewStringField("separator").Default(","),
-		service.NewBoolField("header").Default(true),
-		service.NewStringField("line-ending").Default("lf"),
-		service.NewStringField("decimal").Default("."),
-		service.NewBoolField("quote-all").Default(false),
-		service.NewBoolField("escape-formulas").Default(false),
-		service.NewBoolField("ignore-other-keys").Default(false),
+		service.NewStringListField("columns").Default([]any{}).
+			Description("The columns and their order; by default the keys of all rows, sorted. Set it if the receiver expects fixed "+
+				"columns, or a header in a file without rows."),
+		service.NewStringField("separator").Default(",").Description("`tab`, or any character."),
+		service.NewBoolField("header").Default(true).Description("`false` writes only the rows."),
+		service.NewStringField("line-ending").Default("lf").Description("`lf` or `crlf`. The last row has one, too."),
+		service.NewStringField("decimal").Default(".").Description("The decimal mark for numbers, `.` or `,`."),
+		service.NewBoolField("quote-all").Default(false).
+			Description("`true` quotes every cell. Otherwise only cells with the separator, a quote, a line break or surrounding spaces are quoted."),
+		service.NewBoolField("escape-formulas").Default(false).
+			Description("`true` puts `'` before a string that begins with `=`, `+`, `-`, `@`, a tab or a line break, unless it is a number. "+
+				"Set it if people open the file in a spreadsheet."),
+		service.NewBoolField("ignore-other-keys").Default(false).
+			Description("`true` leaves out the keys that are not in `columns`."),
 	)
 }
 

@@ -40,17 +40,29 @@ type options struct {
 
 func serviceSpec() *service.ConfigSpec {
 	return service.NewConfigSpec().Summary("Reads a CSV file into JSON objects.").Fields(
-		service.NewStringField("separator").Default(auto),
-		service.NewStringEnumField("quotes", "standard", "loose", none).Default("standard"),
-		service.NewAnyField("header-row").Default(auto),
-		service.NewBoolField("units-row").Default(false),
-		service.NewAnyField("footer").Default(auto),
-		service.NewStringListField("columns").Default([]any{}),
-		service.NewStringListField("numbers").Default([]any{}),
-		service.NewStringField("decimal").Default(""),
-		service.NewBoolField("trim").Default(true),
-		service.NewStringEnumField("empty-rows", "skip", "keep").Default("skip"),
-		service.NewStringEnumField("short-rows", "fill", "fail").Default("fill"),
+		service.NewStringField("separator").Default(auto).
+			Description("`auto` detects a comma, semicolon, tab or `|`, or follows Excel's `sep=;`. Otherwise `tab`, any character, or "+
+				"`none` for a file with one column."),
+		service.NewStringEnumField("quotes", "standard", "loose", none).Default("standard").
+			Description("`loose` and `none` are for files with [stray quotes](#quotes)."),
+		service.NewAnyField("header-row").Default(auto).
+			Description("The line of the header, counted from 1 with empty lines included. The lines above it may contain any text."),
+		service.NewBoolField("units-row").Default(false).Description("`true` leaves out the first row below the header."),
+		service.NewAnyField("footer").Default(auto).
+			Description("How many rows to leave out at the end, not counting empty ones. `none` keeps all rows. `total` leaves out the last "+
+				"row if it is labelled as a total and has the sum of a column. If that may be a coincidence, as with `Total "+
+				"Fitness,0`, the file fails."),
+		service.NewStringListField("columns").Default([]any{}).
+			Description("The names for a file without a header. Together with `header-row`, they replace the header."),
+		service.NewStringListField("numbers").Default([]any{}).
+			Description("The columns that become [numbers](#numbers). All other cells are strings."),
+		service.NewStringField("decimal").Default("").Description("The decimal mark, `.` or `,`; by default `.`."),
+		service.NewBoolField("trim").Default(true).
+			Description("Removes white space around names and unquoted cells. A quoted cell is always kept exactly."),
+		service.NewStringEnumField("empty-rows", "skip", "keep").Default("skip").
+			Description("`keep` turns rows such as `,,` into objects. In a file with one column, it also keeps empty lines."),
+		service.NewStringEnumField("short-rows", "fill", "fail").Default("fill").
+			Description("`fill` makes missing cells empty strings. `fail` refuses the file, which also detects most truncated files."),
 	)
 }
 

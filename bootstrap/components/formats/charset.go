@@ -13,9 +13,11 @@ const metaCharset = "charset"
 
 func charsetSpec() *service.ConfigSpec {
 	return service.NewConfigSpec().Summary("Converts text from one character encoding to another.").Fields(
-		service.NewStringField("from").Default(charset.Auto),
-		service.NewStringField("fallback").Default(""),
-		service.NewStringField("to").Default("utf-8"),
+		service.NewStringField("from").Default(charset.Auto).
+			Description("The encoding of the content, with the same values as `charset` of the `fs` consumer."),
+		service.NewStringField("fallback").Default("").
+			Description("With `auto`, the encoding of a text that is not recognized."),
+		service.NewStringField("to").Default("utf-8").Description("The encoding of the result."),
 	)
 }
 

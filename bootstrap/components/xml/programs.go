@@ -17,21 +17,29 @@ import (
 
 func programSpec(name string) *service.ConfigSpec {
 	return service.NewConfigSpec().Fields(
-		service.NewStringField("program").Default(name),
-		service.NewDurationField("timeout").Default("1m"),
+		service.NewStringField("program").Default(name).Description("The name or path of the program."),
+		service.NewDurationField("timeout").Default("1m").Description("The time for one message."),
 	)
 }
 
 func xsdSpec() *service.ConfigSpec {
-	return programSpec("xmllint").Summary("Validates a document against an XML Schema, with xmllint.").Field(service.NewStringField("schema"))
+	return programSpec("xmllint").Summary("Validates a document against an XML Schema, with xmllint.").Fields(
+		service.NewStringField("schema").
+			Description("The schema file. What it imports or includes must be local files."),
+	)
 }
 
 func xsltSpec() *service.ConfigSpec {
 	return programSpec("xsltproc").Summary("Transforms a document with an XSLT 1.0 stylesheet, with xsltproc.").Fields(
-		service.NewStringField("stylesheet"),
-		service.NewInterpolatedStringMapField("parameters").Default(map[string]any{}),
-		noResultField("if-empty"),
-		service.NewBoolField("trust-paths").Default(false),
+		service.NewStringField("stylesheet").
+			Description("The stylesheet file. What it imports or includes must be local files."),
+		service.NewInterpolatedStringMapField("parameters").Default(map[string]any{}).
+			Description("String values for `xsl:param`, with `${! }`; at most 16 KiB together."),
+		noResultField("if-empty").
+			Description("If the output is empty, `fail` fails the message, and `filter` drops it."),
+		service.NewBoolField("trust-paths").Default(false).
+			Description("Accept a stylesheet that computes the argument of `document()` or calls `dyn:evaluate`. A document could then "+
+				"choose a file to read."),
 	)
 }
 

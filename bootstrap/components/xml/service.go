@@ -21,14 +21,20 @@ const (
 
 func xmlSpec() *service.ConfigSpec {
 	return service.NewConfigSpec().Summary("Converts XML to JSON and back, or splits a document.").Fields(
-		service.NewStringEnumField("operator", operatorToJSON, operatorFromJSON, operatorSplit).Default(operatorToJSON),
-		service.NewStringEnumField("form", string(xmljson.Simple), string(xmljson.Ordered), string(xmljson.Lossy)).Default(string(xmljson.Simple)),
-		service.NewBoolField("cast").Default(false),
-		service.NewStringListField("lists").Default([]any{}),
-		service.NewStringField("path").Default(""),
-		service.NewStringMapField("namespaces").Default(map[string]any{}),
-		noResultField("if-none"),
-		service.NewStringField("indent").Default(""),
+		service.NewStringEnumField("operator", operatorToJSON, operatorFromJSON, operatorSplit).Default(operatorToJSON).Description("What the service does."),
+		service.NewStringEnumField("form", string(xmljson.Simple), string(xmljson.Ordered), string(xmljson.Lossy)).Default(string(xmljson.Simple)).Description("For `to_json`. See [XML in JSON](#xml-in-json)."),
+		service.NewBoolField("cast").Default(false).
+			Description("For `to_json`. Convert numbers, `true` and `false` from text."),
+		service.NewStringListField("lists").Default([]any{}).
+			Description("For `to_json`. Elements that are a list even if there is only one."),
+		service.NewStringField("path").Default("").
+			Description("Required for `split`. An XPath expression. Each element that it selects becomes a part."),
+		service.NewStringMapField("namespaces").Default(map[string]any{}).
+			Description("For `split`. The namespaces of the prefixes in `path`: `{o: 'urn:orders'}`."),
+		noResultField("if-none").
+			Description("For `split`. If `path` selects nothing, `fail` names the namespaces that the document uses, and `filter` drops the message."),
+		service.NewStringField("indent").Default("").
+			Description("For `from_json`. White space for each level, such as two spaces. Elements that contain text are not indented inside."),
 	)
 }
 
