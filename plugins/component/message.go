@@ -17,7 +17,8 @@ import (
 type Message struct {
 	// Content may be shared with other messages: replace the slice, but never write to it.
 	Content []byte
-	// Metadata belongs to this part, but the lists and objects in it may be shared. It is not nil in a part that comes from the node.
+	// Metadata is not nil in a part that comes from the node. A service may change the map, but not the lists and objects in it. The
+	// parts that a producer gets may share one map.
 	Metadata map[string]any
 
 	// The node sets the following fields for services and producers.

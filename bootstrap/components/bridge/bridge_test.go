@@ -86,6 +86,24 @@ func TestProducerGetsIdentityAndEvaluatedOptions(t *testing.T) {
 	}
 }
 
+func TestPartsShareOnlyEqualMetadata(t *testing.T) {
+	batch := batchOf("a", "b", "c", "d", "e")
+	messages := batch.Messages()
+	messages[2].MetaSetMut("k", 1)
+	messages[3].MetaSetMut("k", 2)
+	var got []string
+	distinct := map[string]bool{}
+	err := build(t, component.KindProducer, &fake{produce: func(parts []*component.Message) error {
+		for _, part := range parts {
+			got, distinct[fmt.Sprintf("%p", part.Metadata)] = append(got, part.Meta("k")), true
+		}
+		return nil
+	}}, "{}").Producer().Produce(t.Context(), batch)
+	if err != nil || !slices.Equal(got, []string{"", "", "1", "2", ""}) || len(distinct) != 4 {
+		t.Errorf("%q in %d maps, %v", got, len(distinct), err)
+	}
+}
+
 func TestFailuresKeepTheirClass(t *testing.T) {
 	bad := component.Content(errors.New("bad"))
 	for name, test := range map[string]struct {

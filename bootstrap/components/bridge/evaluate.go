@@ -73,7 +73,7 @@ func (in *Instance) Sample(from *component.Message) *component.Message {
 	m := service.NewMessage(from.Content)
 	setMetadata(m, from.Metadata)
 	m.MetaSetMut(adapter.MetaMessageID, "0")
-	part := in.export(m, 0)
+	part := in.export(m, 0, metadataOf(m))
 	part.Key, part.Total = part.ID, 1
 	in.evaluate(service.MessageBatch{m}, []*component.Message{part})
 	return part

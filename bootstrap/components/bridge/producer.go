@@ -2,6 +2,7 @@ package bridge
 
 import (
 	"context"
+	"reflect"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
@@ -27,12 +28,15 @@ func (p *producer) Produce(ctx context.Context, batch adapter.Batch) error {
 		return p.failure(err)
 	}
 	parts := make([]*component.Message, len(messages))
+	var metadata map[string]any
 	for i, m := range messages {
-		key := message.PartID(messages, i, adapter.NewestForms)
+		if metadata == nil || !hasMetadata(m, metadata) { // the parts of a large split have the same, and a producer only reads it
+			metadata = metadataOf(m)
+		}
+		part, key := p.in.export(m, i, metadata), message.PartID(messages, i, adapter.NewestForms)
 		if name := p.in.Spec.KeyMetadata; name != "" {
 			m.MetaSetMut(name, key)
 		}
-		part := p.in.export(m, i)
 		part.Key, part.PossibleDuplicate = key, message.MetaText(m, adapter.MetaPossibleDuplicate) == "true"
 		part.Index, part.Total = message.PlaceOf(messages, i)
 		if part.Term, err = parseTerm(message.MetaText(m, adapter.MetaTerm)); err != nil {
@@ -48,16 +52,39 @@ func (p *producer) Produce(ctx context.Context, batch adapter.Batch) error {
 func (p *producer) Idempotent() bool { return p.capabilities().RemovesDuplicates }
 
 // export converts part i of a batch. The content is shared, not copied.
-func (in *Instance) export(m *service.Message, i int) *component.Message {
-	part := &component.Message{ID: message.MetaText(m, adapter.MetaMessageID), Origin: i, Metadata: map[string]any{}}
+func (in *Instance) export(m *service.Message, i int, metadata map[string]any) *component.Message {
+	part := &component.Message{ID: message.MetaText(m, adapter.MetaMessageID), Origin: i, Metadata: metadata}
 	if !in.Spec.IgnoresContent {
 		part.Content, _ = m.AsBytes() // Benthos never returns an error
 	}
+	return part
+}
+
+func metadataOf(m *service.Message) map[string]any {
+	metadata := map[string]any{}
 	_ = m.MetaWalkMut(func(key string, value any) error { // the walk ends with the first error, and there is none
-		part.Metadata[key] = value
+		metadata[key] = value
 		return nil
 	})
-	return part
+	return metadata
+}
+
+// hasMetadata reports whether a message has exactly this metadata.
+func hasMetadata(m *service.Message, metadata map[string]any) bool {
+	keys, same := 0, true
+	_ = m.MetaWalkMut(func(key string, value any) error { // as above
+		other, found := metadata[key]
+		keys, same = keys+1, same && found && equal(value, other)
+		return nil
+	})
+	return same && keys == len(metadata)
+}
+
+func equal(a, b any) bool {
+	if text, is := a.(string); is {
+		return b == text
+	}
+	return reflect.DeepEqual(a, b)
 }
 
 func parseTerm(text string) (component.Term, error) {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"reflect"
 	"strconv"
 	"sync/atomic"
 
@@ -92,7 +91,7 @@ func (s *serviceStep) exportAll(attempt adapter.Attempt, given service.MessageBa
 	}
 	parts := make([]*component.Message, len(given))
 	for i, m := range given {
-		part := s.in.export(m, i)
+		part := s.in.export(m, i, metadataOf(m))
 		part.Index, part.Total = attempt.Before+i, attempt.Before+len(given)
 		part.Term, part.PossibleDuplicate = term, attempt.Repeated
 		if attempt.MessageID != "" {
@@ -182,7 +181,7 @@ func setMetadata(m *service.Message, metadata map[string]any) {
 		m.MetaDelete(key)
 	}
 	for key, value := range metadata {
-		if before, found := m.MetaGetMut(key); !found || !reflect.DeepEqual(before, value) {
+		if before, found := m.MetaGetMut(key); !found || !equal(before, value) {
 			m.MetaSetMut(key, value)
 		}
 	}
