@@ -47,10 +47,11 @@ type replica struct {
 	follows bool
 	// waiting are the changes of the writer that are not settled, in the order of the log.
 	waiting []waiting
-	// fault is why the servers cannot be used, for people; full: they have had no room since fullSince.
-	fault     string
-	full      bool
-	fullSince time.Time
+	// fault is why the servers cannot be used, for people; full: they have no room.
+	fault string
+	full  bool
+	// jam is how long the safe steps of room.go have not helped.
+	jam jam
 	// refusedBy is a later term that was found in the stream.
 	refusedBy cluster.Term
 	// progressed is closed at the next change of any kind, roleChanged when the role or the readiness changes; nil if no goroutine waits.
@@ -135,7 +136,7 @@ func (r *replica) setFaultLocked(err error) {
 			r.log.Warn("the mirror's stream cannot be used, trying again", "stream", r.config.stream, "error", err)
 		}
 		if !r.full {
-			r.fullSince = time.Now()
+			r.jam = jam{}
 		}
 		r.fault, r.full = err.Error(), errors.Is(err, errFull)
 	}

@@ -16,13 +16,31 @@ import (
 //  2. Delete the frames that earlier masters have abandoned.
 //  3. Purge all but the last message, and write a checkpoint. Until that is complete, only the memory of the nodes has the messages in flight.
 
-// fullPatience is how long the servers must have had no room before step 3.
-const fullPatience = 2 * time.Second
+// jam counts the refusals in a row for which steps 1 and 2 had nothing to offer.
+type jam struct {
+	since    time.Time
+	refusals int
+}
+
+// Step 3 needs a jam of this length and this many refusals: one refusal may be from before a purge that has made room since.
+const (
+	jamTime     = 2 * time.Second
+	jamRefusals = 3
+)
+
+// persists counts a refusal, and reports whether step 3 is due.
+func (j *jam) persists() bool {
+	if j.refusals++; j.refusals == 1 {
+		j.since = time.Now()
+	}
+	return j.refusals >= jamRefusals && time.Since(j.since) >= jamTime
+}
 
 // makeRoom takes the next step for a writer whose frame found no room in the stream.
 func (r *replica) makeRoom(writer *streamlog.Writer, found end) {
 	r.mu.Lock()
 	if r.writer != writer || !r.full || found.Sequence != writer.Last() || max(found.First, 1) < writer.Needed() {
+		r.jam = jam{}
 		r.mu.Unlock()
 		return // settle has started step 1, if there is anything to do.
 	}
@@ -53,10 +71,11 @@ func (r *replica) makeRoomForFence(found end, full error) {
 	r.mu.Lock()
 	r.setFaultLocked(full)
 	needed := r.reader.Needed()
-	rewrite := r.reader.Complete() && r.mustRewriteLocked(r.reader.Table(), found)
+	replaced := max(found.First, 1) < needed
+	rewrite := !replaced && r.reader.Complete() && r.mustRewriteLocked(r.reader.Table(), found)
 	r.mu.Unlock()
 	switch {
-	case max(found.First, 1) < needed:
+	case replaced:
 		r.discard(needed)
 	case rewrite:
 		r.purgeAll(found)
@@ -68,7 +87,7 @@ func (r *replica) mustRewriteLocked(table *ledger.Table, found end) bool {
 	frame, room := r.stream.limits()
 	size := int64(table.Bytes() + table.FinishedBytes())
 	size += size/8 + min(int64(frame), found.bytes/2) // for headers, and for the message that stays
-	return r.full && time.Since(r.fullSince) >= fullPatience && size <= found.bytes && (room == 0 || size <= room) && found.Sequence > max(found.First, 1)
+	return r.jam.persists() && size <= found.bytes && (room == 0 || size <= room) && found.Sequence > max(found.First, 1)
 }
 
 // removeAll is step 2. It begins with the last frame, so that no frame is left whose record lacks its beginning.

@@ -61,6 +61,9 @@ func wantKept(t *testing.T, properties []string, count int) {
 // watched is a stream that records how it was recovered, and that stops storing before it exceeds a size.
 type watched struct {
 	stream
+	node *node
+	// purged is the sequence before which the stream is known to be purged.
+	purged uint64
 	// stopAt is that size; 0 for none. stopped is closed when it is reached.
 	stopAt  int64
 	stopped chan struct{}
@@ -70,12 +73,40 @@ type watched struct {
 	emptied atomic.Bool
 }
 
-func (w *watched) open(c config, client string, log *slog.Logger) (_ stream, err error) {
-	w.stream, err = connect(c, client, log)
-	return w, err
+func (w *watched) join(t *testing.T, id string, properties []string) *node {
+	t.Helper()
+	w.node = join(t, id, func(c config, client string, log *slog.Logger) (_ stream, err error) {
+		w.stream, err = connect(c, client, log)
+		return w, err
+	}, properties...)
+	return w.node
+}
+
+// awaitPurge waits for the purge after a checkpoint, so that the size of the stream does not depend on timing.
+func (w *watched) awaitPurge(ctx context.Context) error {
+	r, needed := w.node.replica, uint64(0)
+	r.mu.Lock()
+	if r.writer != nil {
+		needed = r.writer.Needed()
+	}
+	r.mu.Unlock()
+	for w.purged < needed {
+		found, err := w.end(ctx)
+		if err != nil {
+			return err
+		}
+		w.purged = found.First
+		if found.Sequence+1 == needed {
+			w.purged = needed // The writer has restarted, and purges only after its checkpoint.
+		}
+	}
+	return nil
 }
 
 func (w *watched) store(ctx context.Context, f *streamlog.Frame) error {
+	if err := w.awaitPurge(ctx); err != nil {
+		return err
+	}
 	if w.stopAt > 0 {
 		found, err := w.end(ctx)
 		if err != nil {
@@ -116,7 +147,14 @@ func TestAccountQuota(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := &watched{}
-	a := join(t, "a", w.open, properties...)
+	a := w.join(t, "a", properties)
+	await(t, "the quota is known", func() error {
+		_, err := w.end(t.Context())
+		if _, room := w.limits(); err == nil && room == 0 {
+			err = errors.New("no limit")
+		}
+		return err
+	})
 	a.lead(1)
 	for i := range 12 {
 		a.commit(contract.OpReceived, fmt.Sprint("kept-", i), order)
@@ -165,7 +203,7 @@ func TestHalfWrittenCheckpoint(t *testing.T) {
 			}
 			const kept = 35
 			dying := &watched{stopAt: limit * 3 / 4, stopped: make(chan struct{})}
-			a := join(t, "a", dying.open, properties...)
+			a := dying.join(t, "a", properties)
 			a.lead(1)
 			for i := range kept {
 				a.commit(contract.OpReceived, fmt.Sprint("kept-", i), order)
@@ -186,7 +224,7 @@ func TestHalfWrittenCheckpoint(t *testing.T) {
 			working.Wait()
 
 			w := &watched{}
-			b := join(t, "b", w.open, properties...)
+			b := w.join(t, "b", properties)
 			for _, e := range b.lead(2).Entries[kept:] {
 				b.commit(contract.OpDone, e.MessageID, nil)
 			}
@@ -233,7 +271,7 @@ func TestServerLimit(t *testing.T) {
 	}
 	_, properties := startSmall(t, func(o *natsserver.Options) { o.JetStreamMaxStore, o.JetStreamMaxMemory = limit, limit })
 	w := &watched{}
-	a := join(t, "a", w.open, properties...)
+	a := w.join(t, "a", properties)
 	a.lead(1)
 	a.commit(contract.OpReceived, "kept-0", order)
 	a.pass("m", 120)
