@@ -61,13 +61,15 @@ func OnlyIPv6() bool {
 	return len(all) > 0 && !slices.ContainsFunc(all, func(n NIC) bool { return n.Address.Is4() })
 }
 
-// ListNICs returns each address of each interface that is up, in the system's order.
+// ListNICs returns each address of each interface that is up, in the system's order. It leaves out floating addresses, which
+// move to other nodes.
 func ListNICs() ([]NIC, error) {
 	devices, err := net.Interfaces()
 	if err != nil {
 		return nil, fmt.Errorf("list the network interfaces: %w", err)
 	}
 	var all []NIC
+	floating := floatingAddresses()
 	for _, device := range devices {
 		if device.Flags&net.FlagUp == 0 {
 			continue
@@ -82,7 +84,8 @@ func ListNICs() ([]NIC, error) {
 			}
 		}
 	}
-	return all, nil
+	floating = append(floating, floatingAddresses()...) // one may have been assigned meanwhile
+	return slices.DeleteFunc(all, func(nic NIC) bool { return slices.Contains(floating, nic.Address) }), nil
 }
 
 // FindNICs returns all that ChooseNIC chooses from, at least one, the best first. all is what the machine has.

@@ -29,6 +29,7 @@ var overridden = map[string]struct{ value, with string }{
 	"failover.check": {`curl -f "http://localhost/a b"`, ""}, "failover.check.on": {"master", ""}, "failover.check.interval": {"1s", ""},
 	"failover.check.timeout": {"500", ""}, "failover.check.rise": {"4", ""}, "failover.check.fall": {"5", ""},
 	"failover.check.cooldown": {"0", ""}, "hooks.on.role": {"/opt/move address", ""}, "hooks.timeout": {"1m", ""},
+	"failover.floating.address": {"192.0.2.10", ""},
 
 	"nats.url": {"nats://10.0.0.7:4222", ""}, "nats.bucket": {"roles", ""}, "nats.replicas": {"1", ""},
 	"nats.mirror":           {"true", "-Dprofiler.plugin.factory=nats"},
@@ -49,6 +50,8 @@ var overridden = map[string]struct{ value, with string }{
 	"workload.command": {`/usr/bin/postgres -D "some data"`, ""}, "workload.dir": {"some data", ""}, "workload.stop.signal": {"SIGINT", ""},
 	"workload.stop.timeout": {"1s", ""}, "workload.restart": {"never", ""}, "workload.restart.max": {"1", ""},
 	"workload.restart.window": {"2m", ""}, "workload.cooldown": {"1s", ""}, "workload.cgroup": {"false", ""},
+	"workload.promote": {"SIGUSR1", ""}, "workload.promote.timeout": {"5s", ""}, "workload.demote": {"SIGUSR2", ""},
+	"workload.demoted": {"test ! -e active", ""}, "workload.ready": {"http://localhost/ready", ""},
 
 	"management.token.file": {"a file", "-Dmanagement.listen=127.0.0.1:0"},
 	"management.tls.cert":   {"a file", "-Dmanagement.tls.key=file"}, "management.tls.key": {"a file", "-Dmanagement.tls.cert=file"},

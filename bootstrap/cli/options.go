@@ -18,7 +18,7 @@ var startOptions = []startOption{
 	{"-witness", "", "votes in a cluster with failover.members, never leads; needs no adapter and no mirror"},
 	{"-configcheck", "", "checks the configuration and the plugins' files, starts nothing"},
 	{"-plugin-debug", " NAME", "says how to run a plugin under a debugger, starts nothing"},
-	{"--", " PROGRAM ARGS", "runs a program while this node is master, in place of an adapter; as workload.command"},
+	{"--", " PROGRAM ARGS", "runs a program while this node is master, as workload.command does"},
 	{"-version", "", "says the version"},
 	{"-help", "", "prints this text"},
 }

@@ -260,7 +260,8 @@ func dropLine(dropped map[string]uint64) string {
 func printWorkload(t *rows, s *controlv1.StatusResponse) {
 	if s.Program != nil {
 		printProgram(t, s.Program)
-	} else if s.AdapterId != "" {
+	}
+	if s.AdapterId != "" && (s.Program == nil || len(s.Workflows) > 0) {
 		t.row("adapter", "%s  %s", s.AdapterId, s.AdapterState)
 	}
 	if m := s.Mirror; m != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/child"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs/fileoutput"
 	"github.com/understudy-ha/understudy/bootstrap/components/guard"
@@ -51,6 +52,8 @@ type Options struct {
 	TokenDir string
 	// Registry has components beside the built-in ones and those of component.Default, such as those of plugins. It may be nil.
 	Registry *component.Registry
+	// Launcher starts the programs of workflows. Default: without a shim.
+	Launcher child.Launcher
 	// Secrets are hidden in errors and logs, in addition to those that the factory finds.
 	Secrets []string
 	// After is the factory of the file before, if this one is for a reload: what both files have alike goes on.
@@ -96,6 +99,9 @@ var _ adapter.Factory = (*Factory)(nil)
 func New(options Options) (*Factory, error) {
 	if options.Logger == nil {
 		options.Logger = slog.New(slog.DiscardHandler)
+	}
+	if options.Launcher == nil {
+		options.Launcher = child.Direct()
 	}
 	if options.LookupEnv == nil {
 		options.LookupEnv = os.LookupEnv

@@ -48,7 +48,7 @@ func (f *Factory) resolve(spec adapter.Spec) (*yaml.Node, []error) {
 // extend puts components of ours in the place of Benthos's.
 func (f *Factory) extend(environment *service.Environment, files fs.FS) error {
 	return errors.Join(
-		processors.Register(environment),
+		processors.Register(environment, f.options.Launcher),
 		fileoutput.Register(environment),
 		httpclient.Register(environment, files, f.clients, f.options.Logger),
 		httpserver.Register(environment, f.mux, f.options.Memory, f.options.Logger))

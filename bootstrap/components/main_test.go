@@ -31,8 +31,6 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	leaktest.Main(m,
-		// Benthos's subprocess input never asks how its process has ended.
-		goleak.IgnoreTopFunction("os/exec.(*Cmd).watchCtx"),
 		// An input of its can miss that it is to end, see awaitQuiet.
 		goleak.IgnoreAnyFunction("github.com/redpanda-data/benthos/v4/internal/component/input.(*AsyncPreserver).ReadBatch"),
 		// Its socket_server waits for the end of a listener that it never had.

@@ -136,8 +136,12 @@ type Config struct {
 	// one on the search path. Empty if there is none.
 	EhcacheFile string
 
-	// Workload is a program that runs in place of an adapter. With one AdapterFile is empty.
+	// Workload is a program that the node runs.
 	Workload Workload
+	// FloatingAddress is the text of failover.floating.address.
+	FloatingAddress string
+	// WithoutAdapter is true if the node has only a program or floating addresses. AdapterFile is empty then.
+	WithoutAdapter bool
 
 	settings map[string]setting
 	secrets  []string

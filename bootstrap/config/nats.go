@@ -13,7 +13,7 @@ func (l *loader) resolveMirror() {
 	if !l.config.NATSMirror {
 		return
 	}
-	if l.config.Workload.Enabled() {
+	if l.config.WithoutAdapter {
 		l.config.NATSMirror = false // There are no messages to mirror.
 		return
 	}

@@ -29,8 +29,8 @@ func (l *loader) resolvePaths(witness bool) {
 		delete(l.config.settings, weaveKey)
 		return
 	}
-	if l.config.Workload.Enabled() {
-		l.withoutAdapter()
+	if l.config.WithoutAdapter {
+		delete(l.config.settings, adapterKey)
 	} else {
 		l.config.AdapterFile = l.searched(adapterKey)
 	}

@@ -43,12 +43,16 @@ func (c *Config) take(v property.Values) {
 	c.RoleHook = v.Words("hooks.on.role")
 	c.HookTimeout = v.Duration("hooks.timeout")
 
+	c.FloatingAddress = v.String("failover.floating.address")
+
 	c.Workload = Workload{
 		Command:    v.Words(workloadKey),
 		StopSignal: v.String("workload.stop.signal"), StopTimeout: v.Duration("workload.stop.timeout"),
 		Restart: v.String("workload.restart"), RestartMax: v.Int("workload.restart.max"),
 		RestartWindow: v.Duration("workload.restart.window"), CoolDown: v.Duration("workload.cooldown"),
-		Cgroup: Toggle(v.String("workload.cgroup")),
+		Cgroup:  Toggle(v.String("workload.cgroup")),
+		Promote: v.Words("workload.promote"), PromoteTimeout: v.Duration("workload.promote.timeout"), Ready: v.Words("workload.ready"),
+		Demote: v.Words("workload.demote"), Demoted: v.Words("workload.demoted"),
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/property"
 )
 
-// Workload is a program that runs in place of an adapter. It is off without a Command.
+// Workload is a program that the node runs. It is off without a Command.
 type Workload struct {
 	// Command is the program and its arguments.
 	Command []string
@@ -25,6 +25,10 @@ type Workload struct {
 	CoolDown      time.Duration
 	// Cgroup: auto for a control group if one can be made.
 	Cgroup Toggle
+
+	// The actions of a warm program, as words.
+	Promote, Demote, Ready, Demoted []string
+	PromoteTimeout                  time.Duration
 }
 
 // Enabled reports whether there is a program.
@@ -54,11 +58,11 @@ func (l *loader) resolveWorkload(program []string) {
 		w.Dir = s.value
 		l.config.settings[workloadDirKey] = s
 	}
+	l.config.WithoutAdapter = !l.runsAdapter()
+	if l.config.WithoutAdapter && l.config.CacheSyncEnabled == ToggleAuto {
+		l.config.CacheSyncEnabled = ToggleOff // there are no messages to mirror
+	}
 	if w.Enabled() {
-		// There are no messages to mirror.
-		if l.config.CacheSyncEnabled == ToggleAuto {
-			l.config.CacheSyncEnabled = ToggleOff
-		}
 		return
 	}
 	*w = Workload{}
@@ -74,14 +78,20 @@ func (l *loader) resolveWorkload(program []string) {
 	}
 }
 
-// withoutAdapter is about an adapter file beside a program: there is one workload.
-func (l *loader) withoutAdapter() {
+// runsAdapter reports whether the node has an adapter. Beside a program that takes an explicit adapter.config. A node with floating
+// addresses has none if the default file does not exist.
+func (l *loader) runsAdapter() bool {
 	s := l.config.settings[adapterKey]
 	if !s.from.isDefault() {
-		l.faultIn(s, adapterKey, "a node has one workload, and workload.command is set (%s); remove one of them",
-			l.config.settings[workloadKey].from)
-	} else if path, _ := find(s.value, l.search); path != "" {
-		l.warnAt(l.config.settings[workloadKey].from, workloadKey, "%s is not read: the program is this node's workload", filepath.Base(path))
+		return true
 	}
-	delete(l.config.settings, adapterKey)
+	path, _ := find(s.value, l.search)
+	if !l.config.Workload.Enabled() {
+		return path != "" || l.config.FloatingAddress == ""
+	}
+	if path != "" {
+		l.warnAt(l.config.settings[workloadKey].from, workloadKey, "%s is not read: the program is this node's workload; set adapter.config to run both",
+			filepath.Base(path))
+	}
+	return false
 }

@@ -57,7 +57,7 @@ func TestProgram(t *testing.T) {
 
 func TestWorkloadFaults(t *testing.T) {
 	for _, test := range []struct{ text, want string }{
-		{"workload.command=x\nadapter.config=a.yaml", "adapter.config: a node has one workload, and workload.command is set"},
+		{"workload.command=x\nadapter.config=a.yaml", `adapter.config: "a.yaml" was not found`},
 		{"workload.command='x", "is not closed"},
 		{"workload.command=x\nworkload.restart=maybe", "want always, on-failure or never"},
 		{"workload.command=x\nworkload.stop.timeout=0", "is too short"},

@@ -86,7 +86,9 @@ type health struct {
 	digest string
 	// checkFault is why the node's own check says no; empty if it does not.
 	checkFault string
-	setbacks   setbacks
+	// unready is why the warm program cannot be promoted; empty if it can, or if there is none.
+	unready  string
+	setbacks setbacks
 	// stranger is a master that only the mirror hears.
 	stranger strangeMaster
 }
@@ -130,6 +132,8 @@ func (e *election) standLocked(now time.Duration) (bool, string) {
 		return false, h.mirror.fault
 	case h.mirror.state().Stalled:
 		return false, mirrorStalled
+	case h.unready != "":
+		return false, h.unready
 	case h.checkFault != "":
 		return false, h.checkFault
 	case setback != "":

@@ -200,24 +200,36 @@ func (h *hooks) exec(ctx context.Context, e HookEvent) {
 	h.log.Debug("the role hook was run", "event", e.Number, "hook_role", string(e.Role), "took", time.Since(began).String())
 }
 
-// CommandHook runs a program: role, term and master are its last arguments, and all of the event is in its
-// environment, as UNDERSTUDY_ROLE and so on. Its output goes to the log. When ctx ends its process group is killed.
+// HookCommand returns the command line and the environment of a hook. Role, term and master are its last arguments.
+func HookCommand(words []string, node, cluster string, e HookEvent) (command, env []string) {
+	term := ""
+	if !e.Term.IsZero() {
+		term = e.Term.String()
+	}
+	return append(words[:len(words):len(words)], string(e.Role), term, e.Master), []string{
+		"UNDERSTUDY_ROLE=" + string(e.Role), "UNDERSTUDY_TERM=" + term, "UNDERSTUDY_MASTER=" + e.Master,
+		"UNDERSTUDY_NODE_ID=" + node, "UNDERSTUDY_CLUSTER=" + cluster,
+		"UNDERSTUDY_CONFIRMED=" + strconv.FormatBool(e.Confirmed),
+		"UNDERSTUDY_EVENT=" + strconv.FormatUint(e.Number, 10), "UNDERSTUDY_REASON=" + e.Reason,
+	}
+}
+
+// RepeatHook runs the latest role hook again, because another process has run the hook for a role that may not be this node's.
+func (n *Node) RepeatHook() {
+	if h := n.hooks; h != nil {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		if h.last.Number > 0 {
+			h.queueLocked(h.last)
+		}
+	}
+}
+
+// CommandHook runs a program as HookCommand describes. Its output goes to the log. When ctx ends its process group is killed.
 func CommandHook(words []string, node, cluster string, log *slog.Logger) func(ctx context.Context, event HookEvent) error {
 	return func(ctx context.Context, e HookEvent) error {
-		term := ""
-		if !e.Term.IsZero() {
-			term = e.Term.String()
-		}
-		err := program{
-			words: append(words[:len(words):len(words)], string(e.Role), term, e.Master),
-			env: []string{
-				"UNDERSTUDY_ROLE=" + string(e.Role), "UNDERSTUDY_TERM=" + term, "UNDERSTUDY_MASTER=" + e.Master,
-				"UNDERSTUDY_NODE_ID=" + node, "UNDERSTUDY_CLUSTER=" + cluster,
-				"UNDERSTUDY_CONFIRMED=" + strconv.FormatBool(e.Confirmed),
-				"UNDERSTUDY_EVENT=" + strconv.FormatUint(e.Number, 10), "UNDERSTUDY_REASON=" + e.Reason,
-			},
-			line: func(text string) { log.Info("hook: "+text, "event", e.Number) },
-		}.run(ctx)
+		command, env := HookCommand(words, node, cluster, e)
+		err := program{words: command, env: env, line: func(text string) { log.Info("hook: "+text, "event", e.Number) }}.run(ctx)
 		if err != nil {
 			return fmt.Errorf("%s: %w", words[0], err)
 		}

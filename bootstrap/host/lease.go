@@ -24,6 +24,11 @@ type Cooling interface {
 	CoolDown() time.Duration
 }
 
+// SetUnready keeps this node from standing for election for a reason, until it is called with "". It may be called at any time.
+func (n *Node) SetUnready(reason string) {
+	n.election.set(func(h *health) { h.unready = reason })
+}
+
 // failures is where a workload says that it has failed; nil if it never does.
 func failures(w Workload) <-chan error {
 	if f, ok := w.(Failing); ok {

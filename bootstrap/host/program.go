@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"runtime"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -41,6 +42,8 @@ func (p program) run(ctx context.Context) error {
 	ownGroup(cmd)
 	output := &lineWriter{line: p.line}
 	cmd.Stdout, cmd.Stderr = output, output // one writer for both, so they are written one after the other
+	runtime.LockOSThread()                  // the parent-death signal is tied to the thread
+	defer runtime.UnlockOSThread()
 	err := cmd.Run()
 	output.flush()
 	switch {

@@ -33,12 +33,11 @@ func (r *runner) Aspects(context.Context, *controlv1.AspectsRequest) (*controlv1
 
 // components returns the components of the workload, which agents can hook. A witness has none.
 func (r *runner) components() []adapter.Component {
-	if program, ok := r.setup.programConfig(); ok {
-		id := programID(program)
-		return []adapter.Component{{Kind: profiler.KindAdapter, ID: id, Type: "adapter", Path: id}}
-	}
 	if cfg := r.engine.Config(); cfg != nil {
 		return cfg.Components()
+	}
+	if id := r.setup.workloadID(); id != "" {
+		return []adapter.Component{{Kind: profiler.KindAdapter, ID: id, Type: "adapter", Path: id}}
 	}
 	return nil
 }

@@ -16,6 +16,8 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/config"
+	"github.com/understudy-ha/understudy/bootstrap/floating"
+	"github.com/understudy-ha/understudy/bootstrap/supervisor"
 	"github.com/understudy-ha/understudy/internal/property"
 	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -24,7 +26,9 @@ import (
 
 // setup is everything that files and the command line say. Making it starts nothing.
 type setup struct {
-	options Options
+	// floating are the addresses of failover.floating.address.
+	floating []floating.Address
+	options  Options
 	// checkOnly: the configuration is checked, and nothing will be started. More is looked at then.
 	checkOnly bool
 	cfg       *config.Config
@@ -58,7 +62,7 @@ func configure(ctx context.Context, options Options, checkOnly bool) (*setup, er
 	reattach, _ := options.Env(contract.EnvReattach)
 	s.reattach, err = contract.ParseReattach(reattach)
 	faults = append(faults, err)
-	faults = append(faults, s.checkPrograms(), s.checkWitness(), s.checkProgram(), s.checkAgents(), s.readWeaves())
+	faults = append(faults, s.checkPrograms(), s.checkWitness(), s.checkProgram(), s.checkFloating(), s.checkAgents(), s.readWeaves())
 	faults = append(faults, s.checkAspects(s.hasElection()), s.checkOneElection())
 	faults = append(faults, s.checkLeased())
 	s.warnOfQuorumWithoutElection()
@@ -290,17 +294,17 @@ func readWeave(file string) (profiler.Weave, []string, error) {
 }
 
 // factory makes the components of an adapter file, which comes after that of another factory in a reload.
-func (s *setup) factory(cfg *adapter.Config, log *slog.Logger, after *components.Factory) (*components.Factory, error) {
+func (s *setup) factory(cfg *adapter.Config, log *slog.Logger, jobs supervisor.Launcher, after *components.Factory) (*components.Factory, error) {
 	return components.New(components.Options{
 		File: cfg.File, Resources: cfg.Resources, HTTP: cfg.HTTP, Logger: log, LookupEnv: os.LookupEnv,
 		StateDir: filepath.Join(s.cfg.DataDir, "schedules"), TokenDir: filepath.Join(s.cfg.DataDir, "oauth2"), After: after,
-		Memory: s.budget, MemoryLimit: s.memory.bytes, MaxMirrored: s.maxMirrored(), Secrets: cfg.Secrets,
+		Memory: s.budget, MemoryLimit: s.memory.bytes, MaxMirrored: s.maxMirrored(), Secrets: cfg.Secrets, Launcher: jobs,
 	})
 }
 
 func (s *setup) checkComponents(ctx context.Context) error {
 	// A factory with broken resources can check the rest all the same.
-	factory, err := s.factory(s.adapter, slog.New(slog.DiscardHandler), nil)
+	factory, err := s.factory(s.adapter, slog.New(slog.DiscardHandler), nil, nil)
 	if err = errors.Join(err, adapter.Check(s.adapter, factory)); err == nil {
 		s.surveySources(s.adapter, factory)
 		err = s.survey(factory) //nolint:contextcheck // what it builds ends with the factory

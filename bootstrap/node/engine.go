@@ -20,6 +20,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
 	"github.com/understudy-ha/understudy/bootstrap/control"
 	"github.com/understudy-ha/understudy/bootstrap/host"
+	"github.com/understudy-ha/understudy/bootstrap/supervisor"
 	"github.com/understudy-ha/understudy/profiler"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
@@ -34,6 +35,8 @@ type engine struct {
 	log    *slog.Logger
 	// host returns the host, which exists before the first adapter is built.
 	host func() *host.Node
+	// jobs starts the programs of workflows. It is set together with the host.
+	jobs supervisor.Launcher
 
 	adapter atomic.Pointer[adapter.Adapter]
 	// first is the factory that adapter was built with; nil before.
@@ -85,7 +88,7 @@ func (e *engine) FailedStore() (*failedstore.Store, error) {
 }
 
 // buildAdapter makes the adapter of one mastership, with components of its own.
-func (e *engine) buildAdapter(weaver *profiler.Weaver) (host.Workload, error) {
+func (e *engine) buildAdapter(weaver *profiler.Weaver) (*workload, error) {
 	e.changing.Lock()
 	defer e.changing.Unlock()
 	cfg := e.Config()
@@ -93,7 +96,7 @@ func (e *engine) buildAdapter(weaver *profiler.Weaver) (host.Workload, error) {
 	if err != nil {
 		return nil, err
 	}
-	factory, err := e.setup.factory(cfg, e.log, nil)
+	factory, err := e.setup.factory(cfg, e.log, e.jobs, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -122,13 +125,9 @@ type workload struct {
 var (
 	_ host.Workload  = (*workload)(nil)
 	_ host.Failing   = (*workload)(nil)
-	_ host.Pausable  = (*workload)(nil)
 	_ host.Taker     = (*workload)(nil)
 	_ host.Concluder = (*workload)(nil)
 )
-
-// PausesAtGate implements host.Pausable: an adapter's messages wait at the gate.
-func (w *workload) PausesAtGate() bool { return true }
 
 // Close implements host.Workload.
 func (w *workload) Close(ctx context.Context) error {
@@ -236,7 +235,7 @@ func (e *engine) surveyReload(dryRun bool, old, cfg *adapter.Config, fresh *comp
 func (e *engine) useConfig(cfg *adapter.Config, factory *components.Factory) {
 	e.setup.surveySources(cfg, factory)
 	e.config.Store(cfg)
-	e.host().Reloaded(cfg.Digest)
+	e.host().Reloaded(e.setup.workloadDigest(cfg))
 }
 
 // ReloadTimeout is what all workflows together may take to be stopped, and what is new to be started.
@@ -250,7 +249,7 @@ func (e *engine) readAdapter(ctx context.Context, file string, before *component
 	if cfg == nil {
 		return nil, nil, err
 	}
-	factory, broken := e.setup.factory(cfg, e.log, before)
+	factory, broken := e.setup.factory(cfg, e.log, e.jobs, before)
 	if err = errors.Join(err, broken, adapter.Check(cfg, factory)); err != nil {
 		return nil, nil, errors.Join(err, factory.Close(ctx))
 	}

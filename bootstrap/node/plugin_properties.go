@@ -97,11 +97,6 @@ func (s *setup) premain(nodeID string) contract.Premain {
 		properties["failover.witness"] = nodeID
 	}
 	premain := contract.Premain{NodeID: nodeID, Cluster: s.cluster(), DataDir: s.cfg.DataDir, Properties: properties}
-	if s.adapter != nil {
-		premain.AdapterDigest = s.adapter.Digest
-	}
-	if program, ok := s.programConfig(); ok {
-		premain.AdapterDigest = programDigest(program)
-	}
+	premain.AdapterDigest = s.workloadDigest(s.adapter)
 	return premain
 }

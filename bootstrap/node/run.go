@@ -23,6 +23,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/control"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/bootstrap/management"
+	"github.com/understudy-ha/understudy/bootstrap/supervisor"
 	"github.com/understudy-ha/understudy/failover"
 	"github.com/understudy-ha/understudy/failover/tcp"
 	"github.com/understudy-ha/understudy/internal/boottime"
@@ -43,13 +44,7 @@ func Check(ctx context.Context, options Options) error {
 	for _, warning := range slices.Concat(s.warnings, s.sourceWarnings()) {
 		fmt.Fprintln(options.Stdout, "warning:", warning)
 	}
-	what := "a witness without an adapter"
-	if program, ok := s.programConfig(); ok {
-		what = fmt.Sprintf("program %q", s.hideAll(program.Command))
-	} else if s.adapter != nil {
-		what = fmt.Sprintf("adapter %s (%s)", s.adapter.ID, s.adapter.File)
-	}
-	_, err = fmt.Fprintf(options.Stdout, "configuration is sound: %s, cluster %s\n", what, s.cluster())
+	_, err = fmt.Fprintf(options.Stdout, "configuration is sound: %s, cluster %s\n", s.describeWorkload(), s.cluster())
 	return err
 }
 
@@ -94,8 +89,8 @@ type runner struct {
 	logContext atomic.Pointer[profiler.LogContext]
 	// gated reports whether one of the plugins holds an election, for which the start of the workload waits.
 	gated bool
-	// program is the workload of this mastership, if that is a program.
-	program atomic.Pointer[program]
+	// resources are the floating addresses and the programs.
+	resources resources
 	// node is nil until the plugins have been introduced.
 	node atomic.Pointer[host.Node]
 	// engine is the adapter of this mastership, and the store of failed messages.
@@ -138,6 +133,9 @@ func (r *runner) run(ctx context.Context, dir *DataDir) (err error) {
 	}
 	closeControl := sync.OnceValue(socket.Close)
 	defer func() { err = errors.Join(err, closeControl()) }()
+	if err := supervisor.AwaitPrevious(ctx, supervisor.Options{DataDir: dir.path, Log: r.log}); err != nil {
+		return ignoreIfStopped(ctx, err)
+	}
 	premain := r.premain()
 	var growing sync.WaitGroup
 	if r.hasLiveness() {
@@ -163,6 +161,9 @@ func (r *runner) run(ctx context.Context, dir *DataDir) (err error) {
 	r.weaver = r.plugins.weaver(r.setup.weave, r.log)
 	r.logContext.Store(r.weaver.LogContext())
 	node := r.newNode(TakeoversOf(dir.path)) //nolint:contextcheck // the names of peers are looked up within a time of their own
+	r.openResources(ctx, node)
+	defer func() { err = errors.Join(err, r.resources.close(ctx)) }()
+	r.engine.jobs = r.resources.jobs
 	r.node.Store(node)
 	if err := r.plugins.attach(node, premain); err != nil {
 		return err
@@ -200,7 +201,7 @@ func (r *runner) warnAboutMissingParts() {
 		r.warn("no profiler.plugin.factory with an election is set: this node starts at once and alone, without failover")
 		return
 	}
-	if r.plugins.mirror() == nil && !cfg.Witness && !cfg.Workload.Enabled() {
+	if r.plugins.mirror() == nil && !cfg.Witness && !cfg.WithoutAdapter {
 		why := cfg.LibDir + " has no cachesync plugin (put it there, or say that it is meant: cachesync.enabled=false)"
 		if cfg.CacheSyncEnabled == config.ToggleOff {
 			why = "cachesync.enabled=false"
@@ -304,15 +305,10 @@ func (r *runner) part() host.Part {
 	return host.Candidate
 }
 
-// workload describes the program or the adapter that this node runs as master.
+// workload describes what this node runs as master.
 func (r *runner) workload() host.WorkloadOptions {
-	workload := host.WorkloadOptions{Build: r.build, StopTimeout: r.setup.cfg.StopTimeout}
-	if program, ok := r.setup.programConfig(); ok {
-		workload.ID, workload.Outlives = programID(program), true
-	} else if r.setup.adapter != nil {
-		workload.ID = r.setup.adapter.ID
-	}
-	return workload
+	_, hasProgram := r.setup.programConfig()
+	return host.WorkloadOptions{ID: r.setup.workloadID(), Build: r.build, Outlives: hasProgram, StopTimeout: r.setup.cfg.StopTimeout}
 }
 
 // hasLiveness reports whether this node has a liveness socket, by which the others notice that its process has died. A witness needs none.
@@ -375,10 +371,14 @@ func (r *runner) hook() *host.HookConfig {
 // labelInterval is how often the hook pod-label runs again. A wrong label sends the Service's requests to a standby.
 const labelInterval = 10 * time.Second
 
-// build makes the workload of one mastership: a program, or the adapter with components of its own.
+// build makes the workload of one term.
 func (r *runner) build() (host.Workload, error) {
-	if program, ok := r.setup.programConfig(); ok {
-		return r.buildProgram(program)
+	if r.setup.adapter == nil {
+		return r.resources.forTerm(nil), nil
 	}
-	return r.engine.buildAdapter(r.weaver)
+	workflows, err := r.engine.buildAdapter(r.weaver)
+	if err != nil {
+		return nil, err
+	}
+	return r.resources.forTerm(workflows), nil
 }

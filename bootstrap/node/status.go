@@ -56,7 +56,7 @@ func (r *runner) OwnStatus(ctx context.Context) *controlv1.StatusResponse {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("this node gave the role up %s ago: %s", Age(int64(s.SetbackAge)), control.Text(s.Setback)))
 	}
 	if cfg := r.engine.Config(); cfg != nil {
-		out.AdapterDigest = cfg.Digest
+		out.AdapterDigest = r.setup.workloadDigest(cfg)
 	}
 	if s.Adapter != nil {
 		out.AdapterState = s.Adapter.State.String()
@@ -75,7 +75,7 @@ func (r *runner) OwnStatus(ctx context.Context) *controlv1.StatusResponse {
 			out.Figures = append(out.Figures, &controlv1.Figure{Name: control.Text(f.Name), Kind: f.Kind, Labels: labels, Value: f.Value, Count: f.Count})
 		}
 	}
-	r.programStatus(out)
+	out.Program = r.resources.programStatus()
 	r.pluginStatus(out)
 	r.askPlugins(ctx, node, out)
 	if r.setup.cfg.Interlok == nil { // its members have no mirrors of ours

@@ -35,6 +35,11 @@ type shimProcess struct {
 	ended, deaf chan struct{}
 	deafOnce    sync.Once
 	reading     sync.WaitGroup
+	// writing keeps concurrent orders apart.
+	writing sync.Mutex
+	// destroying guards destroyed, which is set when the shim and all its processes are gone.
+	destroying sync.Mutex
+	destroyed  bool
 }
 
 // How a program is known to be a program's.
@@ -58,7 +63,7 @@ const (
 )
 
 // launchShim starts a shim and waits until it is ready.
-func launchShim(ctx context.Context, opt Options, lock *os.File, say speaker) (_ *shimProcess, err error) {
+func launchShim(ctx context.Context, opt Options, kind shimKind, lock *os.File, say speaker) (_ *shimProcess, err error) {
 	var theirs []*os.File // the shim's ends, which are closed here in any case
 	defer func() { closeAll(theirs) }()
 	ours, control, err := socketPair()
@@ -67,7 +72,7 @@ func launchShim(ctx context.Context, opt Options, lock *os.File, say speaker) (_
 	}
 	theirs = append(theirs, control)
 	s := &shimProcess{
-		mark: newMark(opt.DataDir), lock: openPath(lock), control: ours, events: make(chan event), ended: make(chan struct{}), deaf: make(chan struct{}),
+		mark: newMark(kind, opt.DataDir), lock: openPath(lock), control: ours, events: make(chan event), ended: make(chan struct{}), deaf: make(chan struct{}),
 	}
 	output, outputTheirs, err := os.Pipe()
 	if err != nil {
@@ -80,7 +85,7 @@ func launchShim(ctx context.Context, opt Options, lock *os.File, say speaker) (_
 	theirs = append(theirs, outputTheirs)
 	files := []*os.File{control, outputTheirs}
 	with := setup{
-		StopSignal: opt.Config.StopSignal, StopTimeout: opt.Config.StopTimeout, Margin: killMargin(opt.Lease),
+		Kind: kind, StopSignal: opt.Config.StopSignal, StopTimeout: opt.Config.StopTimeout, Margin: kind.margin(opt.Lease),
 	}
 	hold := func(f *os.File) {
 		files = append(files, f)
@@ -101,7 +106,7 @@ func launchShim(ctx context.Context, opt Options, lock *os.File, say speaker) (_
 			hold(listener)
 		}
 	}
-	if !opt.Config.NoCgroup {
+	if kind.runsProgram() && !opt.Config.NoCgroup {
 		if s.cgroup, err = makeCgroup(cgroupName(s.mark)); err != nil {
 			opt.Log.Debug("there is no control group for the program: descent alone tells what belongs to it", "reason", err)
 		}
@@ -120,6 +125,10 @@ func launchShim(ctx context.Context, opt Options, lock *os.File, say speaker) (_
 
 // fork starts the process of a shim, with files as its standard error and what comes after it.
 func fork(opt Options, mark string, files []*os.File) (*os.Process, error) {
+	command, err := opt.Shim()
+	if err != nil {
+		return nil, err
+	}
 	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	if err != nil {
 		return nil, err
@@ -138,11 +147,11 @@ func fork(opt Options, mark string, files []*os.File) (*os.Process, error) {
 		}
 		attr.Files = append(attr.Files, fd)
 	}
-	argv := slices.Concat(opt.Shim, []string{"of", opt.NodeID})
-	pid, err := syscall.ForkExec(opt.Shim[0], argv, attr)
+	argv := slices.Concat(command, []string{"of", opt.NodeID})
+	pid, err := syscall.ForkExec(command[0], argv, attr)
 	runtime.KeepAlive(files)
 	if err != nil {
-		return nil, &os.PathError{Op: "start", Path: opt.Shim[0], Err: err}
+		return nil, &os.PathError{Op: "start", Path: command[0], Err: err}
 	}
 	return os.FindProcess(pid) // our child, whose number is its own until we wait for it
 }
@@ -224,6 +233,8 @@ func (s *shimProcess) order(o order) error {
 	if err != nil {
 		return err
 	}
+	s.writing.Lock()
+	defer s.writing.Unlock()
 	// Once more if nothing went: if this process has stood still, the time was over before the write began.
 	for again := true; ; again = false {
 		if err := s.control.SetWriteDeadline(time.Now().Add(orderTimeout)); err != nil {
@@ -234,6 +245,33 @@ func (s *shimProcess) order(o order) error {
 			return err
 		}
 	}
+}
+
+// send is order for a shim that may be busy: it waits up to shimTimeout. The shim receives duplicates of files.
+func (s *shimProcess) send(o order, files ...*os.File) error {
+	data, err := encode(o)
+	if err != nil {
+		return err
+	}
+	var rights []byte
+	if len(files) > 0 {
+		fds := make([]int, len(files))
+		for i, f := range files {
+			fds[i] = int(f.Fd())
+		}
+		rights = unix.UnixRights(fds...)
+	}
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if err := s.control.SetWriteDeadline(time.Now().Add(shimTimeout)); err != nil {
+		return err
+	}
+	n, _, err := s.control.WriteMsgUnix(data, rights, nil)
+	runtime.KeepAlive(files)
+	if err == nil && n < len(data) {
+		_, err = s.control.Write(data[n:])
+	}
+	return err
 }
 
 // end ends a shim whose program does not run.
@@ -263,6 +301,11 @@ const destroyTimeout = 5 * time.Second
 // destroy ends the shim and everything of its program, by our own hand, and forgets it. It may be called after the
 // shim has ended by itself, and more than once. An error names what is left.
 func (s *shimProcess) destroy() error {
+	s.destroying.Lock()
+	defer s.destroying.Unlock()
+	if s.destroyed {
+		return nil // the processes that hold the lock now belong to a later shim
+	}
 	s.deafOnce.Do(func() { close(s.deaf) })
 	_ = s.process.Kill()
 	<-s.ended
@@ -270,17 +313,23 @@ func (s *shimProcess) destroy() error {
 	err := killMarked(trace{name: markName, mark: s.mark, lock: s.lock}, s.cgroup, destroyTimeout)
 	s.cgroup.remove()
 	s.reading.Wait()
+	s.destroyed = err == nil
 	return err
 }
 
 // socketPair returns our end of a new connection, and the file of the other.
 func socketPair() (*net.UnixConn, *os.File, error) {
+	// A process that inherited our end would hide the exit of the host from the shim.
+	syscall.ForkLock.RLock()
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
+	if err == nil {
+		syscall.CloseOnExec(fds[0])
+		syscall.CloseOnExec(fds[1])
+	}
+	syscall.ForkLock.RUnlock()
 	if err != nil {
 		return nil, nil, os.NewSyscallError("socketpair", err)
 	}
-	syscall.CloseOnExec(fds[0])
-	syscall.CloseOnExec(fds[1])
 	ours, theirs := os.NewFile(uintptr(fds[0]), "shim"), os.NewFile(uintptr(fds[1]), "shim")
 	defer ours.Close()
 	conn, err := net.FileConn(ours) // a duplicate
@@ -306,16 +355,20 @@ type trace struct {
 	lock string
 }
 
-// newMark returns a value that no other shim has. Its first part is the same for all of one data folder.
-func newMark(dataDir string) string { return markPrefix(dataDir) + rand.Text() }
+// newMark returns a value that no other shim has. Its prefix is the same for all shims of one kind and data folder.
+func newMark(kind shimKind, dataDir string) string { return markPrefix(kind, dataDir) + rand.Text() }
 
 // markPrefix names a data folder by what it is, not by its path, which may mean other folders to other processes.
-func markPrefix(dataDir string) string {
+func markPrefix(kind shimKind, dataDir string) string {
+	prefix := ""
+	if !kind.runsProgram() {
+		prefix = string(kind) + "."
+	}
 	var st unix.Stat_t
 	if err := unix.Stat(dataDir, &st); err != nil {
-		return "unknown." // it was there a moment ago
+		return prefix + "unknown." // it was there a moment ago
 	}
-	return fmt.Sprintf("%x-%x.", st.Dev, st.Ino)
+	return fmt.Sprintf("%s%x-%x.", prefix, st.Dev, st.Ino)
 }
 
 func cgroupName(mark string) string { return "understudy-" + mark }

@@ -19,17 +19,18 @@ const (
 	byDescent = "descent"
 )
 
-func launchShim(context.Context, Options, *os.File, speaker) (*shimProcess, error) {
+func launchShim(context.Context, Options, shimKind, *os.File, speaker) (*shimProcess, error) {
 	return nil, Supported()
 }
 
-func takeOver(context.Context, string, time.Duration, *slog.Logger) (*os.File, error) {
+func takeOver(context.Context, shimKind, string, time.Duration, *slog.Logger) (*os.File, error) {
 	return nil, Supported()
 }
 
-func (*shimProcess) alive() bool                  { return false }
-func (*shimProcess) contained() string            { return "" }
-func (*shimProcess) order(order) error            { return Supported() }
-func (*shimProcess) end(context.Context) error    { return nil }
-func (*shimProcess) destroy() error               { return nil }
-func (*shimProcess) endProgram(time.Duration) int { return 0 }
+func (*shimProcess) alive() bool                   { return false }
+func (*shimProcess) contained() string             { return "" }
+func (*shimProcess) order(order) error             { return Supported() }
+func (*shimProcess) send(order, ...*os.File) error { return Supported() }
+func (*shimProcess) end(context.Context) error     { return nil }
+func (*shimProcess) destroy() error                { return nil }
+func (*shimProcess) endProgram(time.Duration) int  { return 0 }

@@ -1,19 +1,20 @@
-// Package supervisor is the other workload: one external program that runs while its node is master.
+// Package supervisor runs external programs for a node, and stops them before another node may take over.
 //
-// A program cannot ask the gate. So a process of its own, the shim, stands between the host and the program: it
-// starts the program, holds the moment until which the mastership is valid, and ends the program and everything
-// that the program has started before that moment, whatever becomes of the host. See README.md.
+// A program cannot check the gate. So a separate process, the shim, starts it, keeps the end of the lease, and kills the program and all
+// its descendants before that moment, even if the host has crashed or is frozen. See README.md.
 //
-// Workload is the host's side, ShimMain the shim's. What the shim does when is decided by guard, which has neither
-// clock nor process.
+// The host's side is Workload for a program that runs on the master only, Warm for one that runs on every node, Jobs for the programs of
+// workflows, and Role for floating addresses and the role hook. ShimMain is the other side.
 package supervisor
 
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -57,6 +58,8 @@ type Config struct {
 	RestartWindow time.Duration
 	// CoolDown is how long the node then does not stand for election.
 	CoolDown time.Duration
+
+	Warm WarmConfig
 }
 
 // Validate reports the faults that the table of properties cannot know, each with its property key.
@@ -88,7 +91,7 @@ func (c Config) Validate() error {
 	if _, err := stopSignal(c.StopSignal); err != nil {
 		fault("workload.stop.signal", "%w", err)
 	}
-	return errors.Join(faults...)
+	return errors.Join(append(faults, c.validateWarm())...)
 }
 
 // Find looks for the program on this machine, and returns its full path. The error has the property key.
@@ -100,14 +103,28 @@ func (c Config) Find() (string, error) {
 			return "", fmt.Errorf("workload.dir: %s is no folder", c.Dir)
 		}
 	}
-	program, err := exec.LookPath(c.Command[0])
+	program, err := findProgram(c.Command[0])
 	if err != nil {
 		return "", fmt.Errorf("workload.command: %w", err)
 	}
-	if program, err = filepath.Abs(program); err != nil {
-		return "", fmt.Errorf("workload.command: %w", err)
+	actions := c.Warm.Actions()
+	for _, key := range slices.Sorted(maps.Keys(actions)) {
+		if name := actions[key].Program(); name != "" {
+			if _, err := findProgram(name); err != nil {
+				return "", fmt.Errorf("%s: %w", key, err)
+			}
+		}
 	}
 	return program, nil
+}
+
+// findProgram returns the absolute path of a program. A relative path starts at the working directory of the node.
+func findProgram(name string) (string, error) {
+	path, err := exec.LookPath(name)
+	if err != nil {
+		return "", err
+	}
+	return filepath.Abs(path)
 }
 
 // Name is what the program is called where a short name is wanted: the last part of its path.

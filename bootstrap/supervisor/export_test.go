@@ -11,7 +11,7 @@ import (
 
 type Guard = guard
 
-type Action = action
+type GuardAction = action
 
 const (
 	AskMain        = askMain
@@ -28,16 +28,16 @@ func NewGuard(stopTimeout, margin time.Duration) *Guard {
 	return &guard{stopTimeout: stopTimeout, margin: margin}
 }
 
-func (g *guard) Run(now time.Duration) error         { return g.run(now) }
-func (g *guard) NotStarted() []Action                { return g.notStarted() }
-func (g *guard) Renew(until time.Duration)           { g.renew(until) }
-func (g *guard) Stop(now, by time.Duration) []Action { return g.stop(now, by, "asked") }
-func (g *guard) HostGone(now time.Duration) []Action { return g.hostGone(now) }
-func (g *guard) MainExited(now time.Duration) []Action {
+func (g *guard) Run(now time.Duration) error              { return g.run(now) }
+func (g *guard) NotStarted() []GuardAction                { return g.notStarted() }
+func (g *guard) Renew(until time.Duration)                { g.renew(until) }
+func (g *guard) Stop(now, by time.Duration) []GuardAction { return g.stop(now, by, "asked") }
+func (g *guard) HostGone(now time.Duration) []GuardAction { return g.hostGone(now) }
+func (g *guard) MainExited(now time.Duration) []GuardAction {
 	return g.mainExited(now)
 }
-func (g *guard) Empty() []Action                      { return g.empty() }
-func (g *guard) Tick(now time.Duration) []Action      { return g.tick(now) }
+func (g *guard) Empty() []GuardAction                 { return g.empty() }
+func (g *guard) Tick(now time.Duration) []GuardAction { return g.tick(now) }
 func (g *guard) Next(now time.Duration) time.Duration { return g.next(now) }
 func (g *guard) Idle() bool                           { return g.phase == idle }
 func (g *guard) Patient() bool                        { return g.phase == running || g.phase == stopping }

@@ -79,6 +79,11 @@ func (g *group) kill() {
 	if !g.reaped {
 		_ = unix.Kill(-g.main, unix.SIGKILL)
 	}
+	killChildren()
+}
+
+// killChildren kills the children of this process, including the orphans that it has adopted.
+func killChildren() {
 	for _, c := range children() {
 		_ = unix.Kill(c.pid, unix.SIGKILL)
 	}

@@ -14,6 +14,9 @@ import (
 // adopt: without a system that hands us orphans, what leaves the process group gets away.
 func adopt() error { return nil }
 
+// killChildren has nothing to do, because no orphans are adopted here.
+func killChildren() {}
+
 // reap waits for the first process, and then for the end of its group.
 func (g *group) reap() {
 	var status unix.WaitStatus

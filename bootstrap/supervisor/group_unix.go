@@ -94,7 +94,7 @@ func (g *group) spawn(r *runOrder) (pid int, remark string, err error) {
 	}
 	defer closeAll(theirs[:])
 	attr := &syscall.ProcAttr{
-		Dir: r.Dir, Env: append(os.Environ(), r.Env...),
+		Dir: r.Dir, Env: withEnvironment(r.Env),
 		Files: append([]uintptr{null.Fd(), theirs[0].Fd(), theirs[1].Fd()}, g.keptOpen...),
 	}
 	g.mu.Lock()
@@ -176,6 +176,15 @@ func (g *group) askMain() {
 	if g.main != 0 && !g.reaped {
 		_ = unix.Kill(g.main, g.stopSignal)
 		_ = unix.Kill(g.main, unix.SIGCONT)
+	}
+}
+
+// signalMain sends a signal to the first process.
+func (g *group) signalMain(signal syscall.Signal) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.main != 0 && !g.reaped {
+		_ = unix.Kill(g.main, signal)
 	}
 }
 

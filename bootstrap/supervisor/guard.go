@@ -45,8 +45,11 @@ type guard struct {
 	// stopTimeout is how long the program may take to end, margin how long before until it is killed.
 	stopTimeout, margin time.Duration
 
+	// warm: the host demotes the program before the lease ends, so the guard sends no stop signal then, and only kills.
+	warm bool
+
 	phase phase
-	// until is the moment at which nothing of the program may be left. It never goes back.
+	// until is the moment at which nothing of the program may be left. Only limit moves it back.
 	until time.Duration
 	// killAt is when patience with a program that is stopping ends.
 	killAt time.Duration
@@ -99,7 +102,12 @@ func (g *guard) notStarted() []action {
 }
 
 // soft is when a running program is asked to end.
-func (g *guard) soft() time.Duration { return before(g.until, g.stopTimeout+g.margin) }
+func (g *guard) soft() time.Duration {
+	if g.warm {
+		return g.hard()
+	}
+	return before(g.until, g.stopTimeout+g.margin)
+}
 
 // hard is when nothing may be waited for any more.
 func (g *guard) hard() time.Duration { return before(g.until, g.margin) }
@@ -115,6 +123,19 @@ func before(t, d time.Duration) time.Duration {
 // renew moves the end of the mastership on. A program that is being stopped already is stopped all the same, but may
 // take the time that it was given.
 func (g *guard) renew(until time.Duration) { g.until = max(g.until, until) }
+
+// limit sets the deadline of a warm program: the end of the lease before a promotion, and forever after a confirmed demotion.
+func (g *guard) limit(until time.Duration) { g.until = until }
+
+// abort kills the program without a stop signal.
+func (g *guard) abort(why string) []action {
+	if g.phase != running && g.phase != stopping {
+		return nil
+	}
+	g.phase, g.why = killing, why
+	g.rounds++
+	return []action{kill}
+}
 
 // stop has the program ended by deadline at the latest.
 func (g *guard) stop(now, deadline time.Duration, why string) []action {

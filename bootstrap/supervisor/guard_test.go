@@ -28,7 +28,7 @@ func running(t *testing.T, until time.Duration) *supervisor.Guard {
 	return g
 }
 
-func wantActions(t *testing.T, got []supervisor.Action, want ...supervisor.Action) {
+func wantActions(t *testing.T, got []supervisor.GuardAction, want ...supervisor.GuardAction) {
 	t.Helper()
 	if !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)

@@ -56,7 +56,7 @@ func hostMain() {
 	log := &journal{}
 	w := supervisor.New(supervisor.Options{
 		Config: c, NodeID: "node-1", DataDir: cfg.DataDir, Lease: cfg.Lease, Clock: supervisor.BootTime,
-		Shim:     []string{os.Args[0], supervisor.ShimArgument},
+		Shim:     testShim,
 		Liveness: func() (*os.File, error) { return listener.(*net.TCPListener).File() },
 		Log:      slog.New(slog.NewTextHandler(log, nil)),
 	})

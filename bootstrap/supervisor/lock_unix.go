@@ -23,30 +23,30 @@ const (
 	lockPatience = time.Second
 )
 
-// takeOver locks command.lock in the data folder. The lock lives as long as the shim and anything of the program that
+// takeOver locks the lock file of a kind of shim in the data folder. The lock lives as long as the shim and anything of the program that
 // has not closed it, also when the host has long gone: so that a node which is started anew cannot start the program
 // while the one of its former life is still being stopped. Of the other nodes it says nothing: only the election
 // does.
 //
 // What a host and a shim that were killed together have left of the program is killed first.
-func takeOver(ctx context.Context, dataDir string, within time.Duration, log *slog.Logger) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dataDir, "command.lock"), os.O_CREATE|os.O_RDWR, 0o600)
+func takeOver(ctx context.Context, kind shimKind, dataDir string, within time.Duration, log *slog.Logger) (*os.File, error) {
+	f, err := os.OpenFile(filepath.Join(dataDir, kind.lock()), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	if err := waitForLock(ctx, f, dataDir, within+lockPatience, log); err != nil {
+	prefix := markPrefix(kind, dataDir)
+	if err := waitForLock(ctx, f, prefix, within+lockPatience, log); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	awaitLastWords(ctx, dataDir)
+	awaitShimExit(ctx, prefix)
 	// Programs that close what they inherit hold no lock.
-	if err := clearAway(f, dataDir, log); err != nil {
+	if err := killLeftovers(f, prefix, log); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
 }
 
-func waitForLock(ctx context.Context, f *os.File, dataDir string, patience time.Duration, log *slog.Logger) error {
-	prefix := markPrefix(dataDir)
+func waitForLock(ctx context.Context, f *os.File, prefix string, patience time.Duration, log *slog.Logger) error {
 	said := false
 	for deadline := boottime.Now() + patience; ; {
 		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
@@ -59,7 +59,7 @@ func waitForLock(ctx context.Context, f *os.File, dataDir string, patience time.
 			log.Info("a former life of this node is still stopping its program; waiting for it", "shim", shims)
 		}
 		if late := boottime.Now() >= deadline; len(shims) == 0 || late {
-			if err := clearAway(f, dataDir, log); err != nil {
+			if err := killLeftovers(f, prefix, log); err != nil {
 				return err
 			}
 			if late && boottime.Now() >= deadline+lockPatience {
@@ -74,17 +74,16 @@ func waitForLock(ctx context.Context, f *os.File, dataDir string, patience time.
 	}
 }
 
-// awaitLastWords gives a shim that has let the lock go the time to end by itself: it still hands on what its program has said last.
-func awaitLastWords(ctx context.Context, dataDir string) {
-	shim := trace{name: shimName, mark: markPrefix(dataDir)}
+// awaitShimExit gives a shim that has released the lock time to exit: it may still forward output, or run the role hook.
+func awaitShimExit(ctx context.Context, prefix string) {
+	shim := trace{name: shimName, mark: prefix}
 	for deadline := boottime.Now() + destroyTimeout; len(marked(shim)) > 0 && boottime.Now() < deadline && ctx.Err() == nil; {
 		time.Sleep(lockPause)
 	}
 }
 
-// clearAway kills what former lives of the node have left: frozen shims and orphans.
-func clearAway(lock *os.File, dataDir string, log *slog.Logger) error {
-	prefix := markPrefix(dataDir)
+// killLeftovers kills what earlier processes of this node have left: frozen shims and orphans.
+func killLeftovers(lock *os.File, prefix string, log *slog.Logger) error {
 	var faults []error
 	for _, t := range []trace{{name: shimName, mark: prefix}, {name: markName, mark: prefix, lock: openPath(lock)}} {
 		if old := marked(t); len(old) > 0 {

@@ -295,9 +295,11 @@ func options(t testing.TB, kind, tag string, log *slog.Logger) supervisor.Option
 	cfg.StopTimeout = 10 * time.Second
 	return supervisor.Options{
 		Config: cfg, NodeID: "node-1", Cluster: "test", DataDir: t.TempDir(), Clock: supervisor.BootTime,
-		Shim: []string{os.Args[0], supervisor.ShimArgument}, Log: log,
+		Shim: testShim, Log: log,
 	}
 }
+
+func testShim() ([]string, error) { return []string{os.Args[0], supervisor.ShimArgument}, nil }
 
 // tagEnv marks every process of a program.
 const tagEnv = "TEST_TAG"

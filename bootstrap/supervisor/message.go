@@ -3,9 +3,9 @@ package supervisor
 import (
 	"bufio"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
+	"syscall"
 	"time"
 )
 
@@ -23,6 +23,13 @@ type order struct {
 	// stop: Deadline is when patience ends.
 	Deadline time.Duration `json:"deadline,omitempty"`
 	Why      string        `json:"why,omitempty"`
+	// signal: the name of the signal.
+	Signal string `json:"signal,omitempty"`
+	// spawn: Number identifies the job, also in kill and in the events. files are its standard streams, which arrive beside the JSON.
+	Spawn *spawnOrder `json:"spawn,omitempty"`
+	files []int
+	// limit, for the role shim: what to do when Until passes or the host exits.
+	Cleanup *cleanup `json:"cleanup,omitempty"`
 }
 
 // The orders.
@@ -32,10 +39,18 @@ const (
 	opRenew = "renew"
 	opStop  = "stop"
 	opEnd   = "end"
+	// opLimit is opRenew, but may also move the deadline back.
+	opLimit  = "limit"
+	opKill   = "kill"
+	opSignal = "signal"
+	opSpawn  = "spawn"
+	// opPing is answered with evRenewed.
+	opPing = "ping"
 )
 
 // setup is what does not change while the shim lives.
 type setup struct {
+	Kind        shimKind      `json:"kind"`
 	StopSignal  string        `json:"stop_signal"`
 	StopTimeout time.Duration `json:"stop_timeout"`
 	Margin      time.Duration `json:"margin"`
@@ -55,6 +70,16 @@ type runOrder struct {
 	Until time.Duration `json:"until"`
 }
 
+// spawnOrder starts a job.
+type spawnOrder struct {
+	// Path and Args are bytes, because they may come from a message and JSON strings cannot hold invalid UTF-8.
+	Path   []byte   `json:"path"`
+	Args   [][]byte `json:"args"`
+	Dir    string   `json:"dir,omitempty"`
+	Env    []string `json:"env,omitempty"`
+	Drains bool     `json:"drains,omitempty"`
+}
+
 // event is what the shim tells the host.
 type event struct {
 	Ev     string `json:"ev"`
@@ -67,6 +92,9 @@ type event struct {
 	// Left is how many processes the first one left behind, Killed whether anything had to be killed.
 	Left   int  `json:"left,omitempty"`
 	Killed bool `json:"killed,omitempty"`
+	// Errno is why a job could not be started, and Job how it has exited.
+	Errno syscall.Errno `json:"errno,omitempty"`
+	Job   *Exit         `json:"job,omitempty"`
 }
 
 // The events.
@@ -79,6 +107,8 @@ const (
 	evStopping   = "stopping"
 	evEnded      = "ended"
 	evNote       = "note"
+	// evExpired: the role shim has cleaned up, because the lease was not renewed.
+	evExpired = "expired"
 )
 
 // maxMessage bounds a line: arguments and environment of a program fit into it on every system that we know.
@@ -101,13 +131,15 @@ func receive[T any](from io.Reader, take func(T)) error {
 	return io.EOF
 }
 
+var errTooLong = fmt.Errorf("arguments and environment of the program: %w", syscall.E2BIG)
+
 func encode(message any) ([]byte, error) {
 	data, err := json.Marshal(message)
 	if err != nil {
 		return nil, err
 	}
 	if len(data) >= maxMessage {
-		return nil, errors.New("arguments and environment of the program are too long")
+		return nil, errTooLong
 	}
 	return append(data, '\n'), nil
 }

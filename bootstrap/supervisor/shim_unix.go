@@ -5,30 +5,25 @@ package supervisor
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/signal"
+	"sync"
 	"syscall"
-	"time"
 
-	"github.com/understudy-ha/understudy/internal/boottime"
+	"golang.org/x/sys/unix"
 )
 
-// The files that the host hands to its shim, beside those that setup names.
+// The descriptors that every shim inherits, in addition to those that setup lists.
 const (
 	controlFile = 3
 	outputFile  = 4
 )
 
-// ShimMain is the whole life of a shim; the result is its exit code. The binary calls it when its first argument is
-// ShimArgument. It ends when the host has gone or says so, after everything of the program has ended, and not
-// before.
+// ShimMain runs a shim and returns its exit code. The binary calls it when its first argument is ShimArgument. It returns when the host
+// has exited or has ordered the end, and all processes that the shim started are gone.
 func ShimMain() int {
-	s, err := newShim()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "shim:", err)
-		return 1
-	}
-	if err := s.live(); err != nil {
+	if err := serve(); err != nil {
 		fmt.Fprintln(os.Stderr, "shim:", err)
 		return 1
 	}
@@ -37,40 +32,65 @@ func ShimMain() int {
 
 var errNotOurs = errors.New("this is a part of bootstrap, which starts it by itself for a workload.command")
 
-// shim does what its guard decides. All of it happens in live's goroutine.
-type shim struct {
-	control *os.File
-	orders  chan order
-	outbox  chan event
+func serve() error {
+	s, err := newShim()
+	if err != nil {
+		return err
+	}
+	first, ok := <-s.orders
+	if !ok {
+		return nil // the host has exited already
+	}
+	if first.Op != opSetup || first.Setup == nil {
+		return errors.New("the first order is not the setup")
+	}
+	s.setup = *first.Setup
+	for _, fd := range s.setup.KeptOpen {
+		syscall.CloseOnExec(fd) // a program gets a duplicate
+	}
+	s.report(event{Ev: evReady, PID: os.Getpid()})
+	switch s.setup.Kind {
+	case jobsShim:
+		return serveJobs(s)
+	case roleShim:
+		return serveRole(s)
+	default:
+		return serveProgram(s)
+	}
+}
 
-	alarm    *alarm
-	guard    guard
-	group    *group
-	outlet   *outlet
-	keptOpen []*os.File
-	// exited is how the first process of this run ended; nil while it lives.
-	exited *exit
-	left   int
-	// written is closed when all output has been sent.
-	done, written chan struct{}
+// shim is what all kinds of shim have in common: the connection to the host, and the alarm.
+type shim struct {
+	setup   setup
+	control *net.UnixConn
+	// orders is closed when the host has exited.
+	orders chan order
+	alarm  *alarm
+
+	mu sync.Mutex
+	// unsent are the events that wait for the host; guarded by mu. An order causes only a few events, so a frozen host cannot make it grow.
+	unsent []event
+	wake   chan struct{}
 }
 
 func newShim() (*shim, error) {
 	if os.Getenv(shimName) == "" {
 		return nil, errNotOurs
 	}
-	for _, fd := range []int{controlFile, outputFile} {
-		syscall.CloseOnExec(fd)
-		// Not blocking, so that the runtime waits for it without a thread.
-		if err := syscall.SetNonblock(fd, true); err != nil {
-			return nil, fmt.Errorf("%w: %w", errNotOurs, err)
-		}
+	syscall.CloseOnExec(outputFile)
+	file := os.NewFile(controlFile, "control")
+	defer file.Close()
+	conn, err := net.FileConn(file)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errNotOurs, err)
 	}
-	// To end the program is the host's matter; the shim itself ends last. The signals are taken and not
-	// ignored, because the program would inherit that.
-	taken := make(chan os.Signal, 1)
-	signal.Notify(taken, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2)
-	// The program is none.
+	control, ok := conn.(*net.UnixConn)
+	if !ok {
+		return nil, errNotOurs
+	}
+	// The shim exits last. The signals are caught instead of ignored, because programs would inherit an ignored signal.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2)
+	// Programs must not be mistaken for shims.
 	if err := os.Unsetenv(shimName); err != nil {
 		return nil, err
 	}
@@ -81,185 +101,92 @@ func newShim() (*shim, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &shim{
-		control: os.NewFile(controlFile, "control"), orders: make(chan order), outbox: make(chan event, 1024),
-		alarm: alarm, outlet: newOutlet(), done: make(chan struct{}), written: make(chan struct{}),
-	}
-	output := os.NewFile(outputFile, "output")
-	go func() {
-		defer close(s.written)
-		s.outlet.write(output, s.done)
-	}()
-	go s.read()
-	go s.say()
+	s := &shim{control: control, orders: make(chan order), alarm: alarm, wake: make(chan struct{}, 1)}
+	go s.readOrders()
+	go s.writeEvents()
 	return s, nil
 }
 
-// read takes the host's orders until it has gone.
-func (s *shim) read() {
+func (s *shim) readOrders() {
 	defer close(s.orders)
-	_ = receive(s.control, func(o order) { s.orders <- o })
-}
-
-// say sends events to the host, in a goroutine of its own: a frozen host takes nothing.
-func (s *shim) say() {
-	for e := range s.outbox {
-		if data, err := encode(e); err == nil {
-			_, _ = s.control.Write(data) // a host that has gone needs no event
+	in := &rightsReader{conn: s.control}
+	_ = receive(in, func(o order) {
+		if o.Op == opSpawn {
+			o.files = in.take(standardStreams)
 		}
-	}
+		s.orders <- o
+	})
 }
 
-// tell queues an event. A host that has not taken a thousand of them is frozen, and will see the end of it all.
-func (s *shim) tell(e event) {
+// report queues an event. It never blocks, because the host may be frozen.
+func (s *shim) report(e event) {
+	s.mu.Lock()
+	s.unsent = append(s.unsent, e)
+	s.mu.Unlock()
 	select {
-	case s.outbox <- e:
+	case s.wake <- struct{}{}:
 	default:
 	}
 }
 
-func (s *shim) live() error {
-	first, ok := <-s.orders
-	if !ok {
-		return nil // the host has gone before it said anything
-	}
-	if first.Op != opSetup || first.Setup == nil {
-		return errors.New("the first order is not the setup")
-	}
-	if err := s.setUp(*first.Setup); err != nil {
-		return err
-	}
-	s.tell(event{Ev: evReady, PID: os.Getpid()})
-	for {
-		if err := s.alarm.set(s.guard.next(boottime.Now())); err != nil {
-			return err
-		}
-		var actions []action
-		select {
-		case o, ok := <-s.orders:
-			if ok {
-				actions = s.obey(o)
-			} else {
-				s.orders = nil
-				actions = s.guard.hostGone(boottime.Now())
+func (s *shim) writeEvents() {
+	for range s.wake {
+		s.mu.Lock()
+		events := s.unsent
+		s.unsent = nil
+		s.mu.Unlock()
+		for _, e := range events {
+			if data, err := encode(e); err == nil {
+				_, _ = s.control.Write(data) // a host that has exited needs no event
 			}
-		case e := <-s.group.events:
-			actions = s.note(e)
-		case <-s.alarm.ring:
-			actions = s.guard.tick(boottime.Now())
-		}
-		if s.do(actions) {
-			s.leave()
-			return nil
 		}
 	}
 }
 
-func (s *shim) setUp(with setup) error {
-	stop, err := stopSignal(with.StopSignal)
+// release closes the lock and the liveness socket, which shows other processes that nothing of this shim is working any more.
+func (s *shim) release() {
+	closeDescriptors(s.setup.KeptOpen)
+	s.setup.KeptOpen = nil
+}
+
+func closeDescriptors(fds []int) {
+	for _, fd := range fds {
+		_ = unix.Close(fd)
+	}
+}
+
+const standardStreams = 3
+
+// rightsReader reads from a socket, and queues the descriptors that arrive with the data.
+type rightsReader struct {
+	conn    *net.UnixConn
+	control [256]byte
+	fds     []int
+}
+
+func (r *rightsReader) Read(data []byte) (int, error) {
+	n, size, flags, _, err := r.conn.ReadMsgUnix(data, r.control[:])
 	if err != nil {
-		return err
+		return 0, err
 	}
-	s.guard = guard{stopTimeout: with.StopTimeout, margin: with.Margin}
-	var keptOpen []uintptr
-	for _, fd := range with.KeptOpen {
-		syscall.CloseOnExec(fd) // the program gets a duplicate
-		s.keptOpen = append(s.keptOpen, os.NewFile(uintptr(fd), "kept open"))
-		keptOpen = append(keptOpen, uintptr(fd))
+	messages, _ := unix.ParseSocketControlMessage(r.control[:size])
+	var received []int
+	for _, message := range messages {
+		fds, _ := unix.ParseUnixRights(&message)
+		received = append(received, fds...)
 	}
-	s.group = newGroup(cgroup{dir: with.GroupDir}, keptOpen, stop, s.outlet)
-	return nil
+	// Out of descriptors: keep the queue aligned with the orders. The start of that job fails.
+	for flags&unix.MSG_CTRUNC != 0 && len(received) < standardStreams {
+		received = append(received, -1)
+	}
+	r.fds = append(r.fds, received...)
+	return n, nil
 }
 
-func (s *shim) obey(o order) []action {
-	now := boottime.Now()
-	switch o.Op {
-	case opRun:
-		return s.run(now, o.Run)
-	case opRenew:
-		s.guard.renew(o.Until)
-		s.tell(event{Ev: evRenewed, Number: o.Number})
-	case opStop:
-		return s.guard.stop(now, o.Deadline, o.Why)
-	case opEnd:
-		return s.guard.end(now)
-	}
-	return nil
-}
-
-func (s *shim) run(now time.Duration, r *runOrder) []action {
-	if r == nil || len(r.Command) == 0 {
-		s.tell(event{Ev: evNotStarted, Text: "there is no program to start"})
-		return nil
-	}
-	s.guard.renew(r.Until)
-	if err := s.guard.run(now); err != nil {
-		s.tell(event{Ev: evNotStarted, Text: err.Error(), Short: errors.Is(err, errShort)})
-		return nil
-	}
-	s.exited, s.left = nil, 0
-	pid, remark, err := s.group.start(r)
-	if err != nil {
-		s.tell(event{Ev: evNotStarted, Text: err.Error()})
-		return s.guard.notStarted()
-	}
-	if remark != "" {
-		s.tell(event{Ev: evNote, Text: remark})
-	}
-	s.tell(event{Ev: evStarted, PID: pid})
-	return nil
-}
-
-// note takes what has happened to the program.
-func (s *shim) note(e groupEvent) []action {
-	if e.exit != nil {
-		s.exited, s.left = e.exit, e.left
-		s.tell(event{Ev: evExited, Exit: e.exit, Left: e.left})
-		return s.guard.mainExited(boottime.Now())
-	}
-	actions := s.guard.empty()
-	for _, a := range actions {
-		if a == reportEnded {
-			s.tell(event{Ev: evEnded, Text: s.guard.why, Exit: s.exited, Left: s.left, Killed: e.killed})
-		}
-	}
-	return actions
-}
-
-// do carries actions out, and reports whether the shim is to end.
-func (s *shim) do(actions []action) (end bool) {
-	for _, a := range actions {
-		switch a {
-		case askMain:
-			s.group.askMain()
-		case askRest:
-			s.group.askRest()
-		case kill:
-			s.group.kill()
-		case reportStopping:
-			s.tell(event{Ev: evStopping, Text: s.guard.why})
-		case quit:
-			end = true
-		}
-	}
-	return end
-}
-
-// lastWords is how long the shim waits for its output to be taken, after it has let everything go.
-const lastWords = 200 * time.Millisecond
-
-// leave lets the listener go, last of all: from here on a connection to it is refused, and nothing is left that could
-// work.
-func (s *shim) leave() {
-	closeAll(s.keptOpen)
-	s.group.cgroup.remove()
-	s.alarm.close()
-	go func() {
-		s.group.output.Wait()
-		close(s.done)
-	}()
-	select {
-	case <-s.written:
-	case <-time.After(lastWords):
-	}
+// take removes up to n descriptors from the queue.
+func (r *rightsReader) take(n int) []int {
+	n = min(n, len(r.fds))
+	taken := r.fds[:n:n]
+	r.fds = r.fds[n:]
+	return taken
 }

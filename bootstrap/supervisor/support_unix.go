@@ -4,6 +4,8 @@ package supervisor
 
 import (
 	"fmt"
+	"os"
+	"os/exec"
 	"strings"
 	"syscall"
 
@@ -12,6 +14,17 @@ import (
 
 // Supported reports why a command cannot be a workload on this system; nil if it can.
 func Supported() error { return nil }
+
+// killAsGroup starts a command in a new session, and kills its whole process group when its context ends.
+func killAsGroup(cmd *exec.Cmd) {
+	cmd.SysProcAttr = attributes(nil)
+	cmd.Cancel = func() error {
+		if unix.Kill(-cmd.Process.Pid, unix.SIGKILL) != nil {
+			return os.ErrProcessDone
+		}
+		return nil
+	}
+}
 
 // stopSignal returns the signal of that name, with or without SIG.
 func stopSignal(name string) (syscall.Signal, error) {

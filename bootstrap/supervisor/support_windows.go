@@ -1,6 +1,9 @@
 package supervisor
 
-import "errors"
+import (
+	"errors"
+	"os/exec"
+)
 
 // Supported reports why a command cannot be a workload on this system; nil if it can.
 func Supported() error {
@@ -10,6 +13,9 @@ func Supported() error {
 
 // stopSignal knows no signals here, and Supported says why.
 func stopSignal(string) (int, error) { return 0, nil }
+
+// killAsGroup has nothing to do: there are no process groups here.
+func killAsGroup(*exec.Cmd) {}
 
 // ShimMain is never reached, because a configuration with a command is refused.
 func ShimMain() int { return 1 }

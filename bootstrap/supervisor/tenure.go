@@ -112,13 +112,7 @@ func (t *tenure) run() {
 
 // until is the end of the mastership by the boot clock.
 func (t *tenure) until() (until time.Duration, renewed <-chan struct{}) {
-	if t.mastership.Lease == nil {
-		return forever, nil
-	}
-	// The clocks are read in this order so that a pause between the two makes it earlier, never later.
-	now := boottime.Now()
-	end, renewed := t.mastership.Lease.Until()
-	return now + end - t.w.opt.Clock(), renewed
+	return t.mastership.until(t.w.opt.Clock)
 }
 
 // begin has the program started.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"strconv"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,23 +26,12 @@ type Options struct {
 	Lease time.Duration
 	// Clock is the one in which Mastership.Lease speaks.
 	Clock func() time.Duration
-	// Shim is the command line of the shim: this binary and ShimArgument.
-	Shim []string
+	// Shim returns the command line of a shim: this binary and ShimArgument.
+	Shim func() ([]string, error)
 	// Liveness gives a duplicate of the liveness listener, which is the caller's, or nil if there is none. The shim
 	// and the program hold it, so that a connection is refused only when nothing of the program is left.
 	Liveness func() (*os.File, error)
 	Log      *slog.Logger
-}
-
-// Mastership is what a program runs under.
-type Mastership struct {
-	// Term is the number of the mastership, TermNode the node that holds it; 0 and empty without an election.
-	Term     uint64
-	TermNode string
-	// Lease says until when; nil without an election.
-	Lease Lease
-	// Context ends when the mastership is lost.
-	Context context.Context
 }
 
 // State is what a program is doing.
@@ -57,6 +46,13 @@ const (
 	StateFinished   State = "finished"
 	StateStopping   State = "stopping"
 	StateFailed     State = "failed"
+
+	// A warm program has these states as well.
+	StateNotReady  State = "running, not ready"
+	StateReady     State = "running, ready for promotion"
+	StatePromoting State = "being promoted"
+	StatePromoted  State = "promoted"
+	StateDemoting  State = "being demoted"
 )
 
 // Status is how a program is.
@@ -123,7 +119,7 @@ func (w *Workload) Init(ctx context.Context) error {
 		return err
 	}
 	// Without an election it is not a lease that ends the program of a former life.
-	if w.lock, err = takeOver(ctx, w.opt.DataDir, max(w.opt.Lease, w.opt.Config.StopTimeout), w.log); err != nil {
+	if w.lock, err = takeOver(ctx, programShim, w.opt.DataDir, max(w.opt.Lease, w.opt.Config.StopTimeout), w.log); err != nil {
 		return fmt.Errorf("workload.command: %w", err)
 	}
 	return w.launch(ctx)
@@ -141,7 +137,7 @@ func (w *Workload) launch(ctx context.Context) error {
 		}
 		w.shim = nil
 	}
-	shim, err := launchShim(ctx, w.opt, w.lock, w.say)
+	shim, err := launchShim(ctx, w.opt, programShim, w.lock, outputLogger(w.log, w.Status))
 	if err != nil {
 		return fmt.Errorf("start the shim of the program: %w", err)
 	}
@@ -228,31 +224,26 @@ func (w *Workload) change(f func(*Status)) {
 
 // environment is what the program gets beside the node's own environment.
 func (w *Workload) environment(m Mastership) []string {
-	return append(append([]string(nil), w.opt.Config.Env...),
-		"UNDERSTUDY_TERM="+strconv.FormatUint(m.Term, 10),
-		"UNDERSTUDY_TERM_NODE="+m.TermNode,
-		"UNDERSTUDY_NODE_ID="+w.opt.NodeID,
-		"UNDERSTUDY_CLUSTER="+w.opt.Cluster,
-		"UNDERSTUDY_DATA_DIR="+w.opt.DataDir,
-		markName+"="+w.shim.mark,
-	)
+	return slices.Concat(w.opt.Config.Env, m.environment(), w.opt.environment(w.shim.mark))
 }
 
 // speaker takes a line of the program, or the number of lines that were lost.
 type speaker func(l line, dropped uint64)
 
-// say logs a line of the program.
-func (w *Workload) say(l line, dropped uint64) {
-	if dropped > 0 {
-		w.log.Warn("lines of the program were lost, because the log did not take them in time", "lines", dropped)
-		return
+// outputLogger logs the output of the program that status describes.
+func outputLogger(log *slog.Logger, status func() Status) speaker {
+	return func(l line, dropped uint64) {
+		if dropped > 0 {
+			log.Warn("lines of the program were lost, because the log did not take them in time", "lines", dropped)
+			return
+		}
+		attrs := []any{"stream", l.stream.String()}
+		if pid := status().PID; pid != 0 {
+			attrs = append(attrs, "pid", pid)
+		}
+		if l.more {
+			attrs = append(attrs, "cut", true)
+		}
+		log.Info(string(l.text), attrs...)
 	}
-	attrs := []any{"stream", l.stream.String()}
-	if pid := w.Status().PID; pid != 0 {
-		attrs = append(attrs, "pid", pid)
-	}
-	if l.more {
-		attrs = append(attrs, "cut", true)
-	}
-	w.log.Info(string(l.text), attrs...)
 }

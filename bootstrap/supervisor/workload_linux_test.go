@@ -236,7 +236,7 @@ func TestShimThatDoesNotComeUp(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			log := &journal{}
 			opt := options(t, "polite", newTag(t), slog.New(slog.NewTextHandler(log, nil)))
-			opt.Shim = []string{"/bin/sh", "-c", "echo pid=$$ >&2; " + test.shim}
+			opt.Shim = func() ([]string, error) { return []string{"/bin/sh", "-c", "echo pid=$$ >&2; " + test.shim}, nil }
 			w := supervisor.New(opt)
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()

@@ -88,9 +88,9 @@ func nodeSection() Section {
 
 func programSection() Section {
 	return Section{
-		Title: "A program in place of workflows",
-		Text: "The program runs on the master and nowhere else. It has to stay in the foreground. `cluster.name` must be set with it, and `adapter.config` " +
-			"must not. `workload.env.NAME=value` sets an environment variable of the program, one a line. " +
+		Title: "A program",
+		Text: "The [program](program.md) works on the master and nowhere else. It has to stay in the foreground. Set `adapter.config` to run workflows " +
+			"beside it, or else `cluster.name`. `workload.env.NAME=value` sets an environment variable of the program, one a line. " +
 			"`bootstrap [options] bootstrap.properties -- PROGRAM ARGUMENTS` names the program on the command line.",
 		Properties: []Property{
 			{
@@ -127,6 +127,30 @@ func programSection() Section {
 			{
 				Key: "workload.cooldown", Type: Duration, Min: "0s", Max: "24h", Default: "30s", Users: []string{Host},
 				Help: "How long the node does not stand for election after its program has cost it the mastership.",
+			},
+			{
+				Key: "workload.promote", Type: Command, Users: []string{Host},
+				Help: "The action that makes a [warm program](program.md#warm-standby) work: a command, a URL or the name of a signal.",
+				Note: "With it the program runs on every node, and `workload.demote` and `workload.ready` are required. A URL gets a POST, unless a method precedes it.",
+			},
+			{
+				Key: "workload.promote.timeout", Type: Duration, Min: "10ms", Max: "24h", Default: "30s", Users: []string{Host},
+				Help: "How long `workload.promote` may take; then the program is killed, and the node gives up the role.",
+			},
+			{
+				Key: "workload.demote", Type: Command, Users: []string{Host},
+				Help: "The action that makes a warm program stop working: a command, a URL or the name of a signal.",
+				Note: "A program that has not confirmed it within `workload.stop.timeout`, or `stop.timeout` in a handover, is killed.",
+			},
+			{
+				Key: "workload.demoted", Type: Command, Users: []string{Host},
+				Help: "A command or URL that succeeds when a warm program has stopped working.",
+				Note: "It is repeated after `workload.demote`. Without it, the success of that action is the confirmation.",
+			},
+			{
+				Key: "workload.ready", Type: Command, Users: []string{Host},
+				Help: "A command or URL that succeeds when a warm program can be promoted.",
+				Note: "A standby cannot lead while it fails. It runs at `failover.check.interval`, more often while it fails, and may take `failover.check.timeout`.",
 			},
 			{
 				Key: "workload.cgroup", Type: Choice, Choices: []string{"auto", "false"}, Default: "auto", Users: []string{Host},
@@ -222,8 +246,13 @@ func healthSection() Section {
 				Note: "With `failover.check.on=always` the time ends early when the node is healthy again and no node leads.",
 			},
 			{
+				Key: "failover.floating.address", Type: Text, Users: []string{Host},
+				Help: "IPv4 or IPv6 addresses that [move with the master](floating-address.md), separated by commas; each is `ADDRESS[/LENGTH] [dev INTERFACE]`.",
+				Note: "Linux only. The node needs CAP_NET_ADMIN and CAP_NET_RAW.",
+			},
+			{
 				Key: "hooks.on.role", Type: Command, Users: []string{Host},
-				Help: "A program with its arguments that runs at each change of this node's role, and once at the start; say, to move an address.",
+				Help: "A program with its arguments that runs at each change of this node's role, once at the start, and after a crash.",
 				Note: "Its last arguments are the role (master, standby, stopped), the term and the id of the master. Its environment has all of it: UNDERSTUDY_ROLE, _TERM, " +
 					"_MASTER, _NODE_ID, _CLUSTER, _EVENT (a number that counts up), _REASON and _CONFIRMED (true when another master of a conflict has stood down). " +
 					"One runs at a time, in order, beside the work. Its output goes to the log, and a failure is a warning.",

@@ -229,7 +229,7 @@ var importRules = []importRule{
 		packages: []string{"bootstrap/node"},
 		ours: []string{
 			"bootstrap/config", "bootstrap/control", "bootstrap/host", "bootstrap/loader", "bootstrap/management", "bootstrap/adapter", "bootstrap/supervisor",
-			"bootstrap/budget", "bootstrap/components/...", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
+			"bootstrap/budget", "bootstrap/components/...", "bootstrap/floating", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
 			"proto/gen/...", "internal/boottime", "internal/durable", "internal/property",
 		},
 		anyThird: true,
@@ -270,9 +270,14 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/supervisor"},
-		ours:     []string{"internal/boottime", "internal/pipe"},
+		ours:     []string{"bootstrap/floating", "internal/boottime", "internal/pipe", "internal/shimlock"},
 		third:    []string{"golang.org/x/sys/...", "github.com/cenkalti/backoff/v5"},
 		why:      "the shim knows a program and the time; what a mastership is comes in through an interface of its own",
+	},
+	{
+		packages: []string{"bootstrap/floating"},
+		third:    []string{"github.com/vishvananda/netlink", "golang.org/x/net/ipv6", "golang.org/x/sys/..."},
+		why:      "it assigns and announces addresses; the supervisor decides when",
 	},
 	{
 		packages: []string{"bootstrap/budget"},
@@ -286,7 +291,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/components/..."},
-		ours:     []string{"bootstrap/components/...", "bootstrap/adapter", "bootstrap/budget", "plugins/component/...", "profiler", "proto/gen/...", "internal/spelling", "internal/durable"},
+		ours:     []string{"bootstrap/components/...", "bootstrap/adapter", "bootstrap/budget", "bootstrap/supervisor", "plugins/component/...", "profiler", "proto/gen/...", "internal/spelling", "internal/durable"},
 		third: []string{
 			"github.com/redpanda-data/benthos/v4/...", "google.golang.org/protobuf/...", "gopkg.in/yaml.v3", "golang.org/x/sys/...",
 			"golang.org/x/text/encoding/...", "golang.org/x/text/cases", "golang.org/x/text/language", "golang.org/x/text/transform",

@@ -285,7 +285,7 @@ func TestProgramConfiguration(t *testing.T) {
 			[]string{"-Dworkload.stop.timeout=10s", "bootstrap.properties", "--", "/bin/true"}},
 		{"cluster.name: a program has no id", []string{"-Dcluster.name=", "bootstrap.properties", "--", "/bin/true"}},
 		{"-- needs a program", []string{"bootstrap.properties", "--"}},
-		{"a node has one workload", []string{"-Dadapter.config=adapter.yaml", "bootstrap.properties", "--", "/bin/true"}},
+		{"workload.ready: is not set", []string{"-Dworkload.promote=SIGUSR1", "bootstrap.properties", "--", "/bin/true"}},
 		{`workload.stop.signal: "SIGNONE" is no signal`, []string{"-Dworkload.stop.signal=SIGNONE", "bootstrap.properties", "--", "/bin/true"}},
 	} {
 		from := node.Log.Len()

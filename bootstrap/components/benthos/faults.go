@@ -86,11 +86,8 @@ func isExternal(err error) bool {
 	return errors.As(err, &external) || errors.As(err, &network) || errors.As(err, &path) ||
 		errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) ||
 		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, service.ErrNotConnected) ||
-		errors.Is(err, service.ErrKeyNotFound) || strings.HasSuffix(err.Error(), programEnded)
+		errors.Is(err, service.ErrKeyNotFound)
 }
-
-// programEnded is the error of a subprocess whose program has ended. Benthos does not export it.
-const programEnded = "type was closed"
 
 // partErrors returns which parts of a batch an output has refused, if the output says so. index was taken from the batch before the
 // write.

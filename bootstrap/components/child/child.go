@@ -1,22 +1,26 @@
-// Package child runs a program for one message, and bounds what it writes by the limit for the result of a step.
+// Package child runs the programs of workflows through a launcher, and bounds what a program writes for one message by the limit for the
+// result of a step.
 package child
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"io"
-	"os"
-	"os/exec"
 	"sync"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/bootstrap/supervisor"
 )
 
 // Command describes one run of a program.
 type Command struct {
-	Name string
-	Args []string
+	// Launcher starts the program; nil starts it without a shim.
+	Launcher Launcher
+	Name     string
+	Args     []string
 	// Dir is the working directory; "" is that of the node.
 	Dir   string
 	Input []byte
@@ -32,38 +36,88 @@ type Command struct {
 type Result struct {
 	// Stdout and Stderr are nil if the program was killed for the reason in Killed.
 	Stdout, Stderr []byte
-	// State is nil if the program has not started.
-	State *os.ProcessState
+	// Exit is nil if the program has not started, or was killed by its shim.
+	Exit *supervisor.Exit
 	// Killed is why the run was ended early: a *budget.LimitError, the reason of Watch, or the cause of the context.
 	Killed error
 }
 
-// Run runs the program to its end. The error is that of exec.Cmd.Run.
+var errOutputOpen = errors.New("the program has exited, but a process that it started keeps its output open")
+
+// Run runs the program to its end. The error is nil only if it has exited with 0 and all its output has been read.
 func (c Command) Run(ctx context.Context) (Result, error) {
 	running, kill := context.WithCancelCause(ctx)
 	defer kill(nil)
+	p, err := Start(running, c.Launcher, supervisor.Job{Name: c.Name, Args: c.Args, Dir: c.Dir})
+	if err != nil {
+		return Result{Killed: context.Cause(running)}, err
+	}
+	stopKilling := context.AfterFunc(running, func() {
+		p.Kill()
+		p.ClosePipes()
+	})
 
 	stdout, stderr := &limitedOutput{exceeded: kill}, &limitedOutput{exceeded: kill}
-	cmd := exec.CommandContext(running, c.Name, c.Args...)
-	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = c.Dir, bytes.NewReader(c.Input), stdout, stderr, c.PipeDelay
+	var errorOutput io.Writer = stderr
 	if c.Stderr != nil {
-		cmd.Stderr = c.Stderr
+		errorOutput = c.Stderr
 	}
-	var watching sync.WaitGroup
-	err := cmd.Start()
+	var reading, helpers sync.WaitGroup
+	var stdoutErr, stderrErr error
+	reading.Go(func() { stdoutErr = drain(stdout, p.Stdout) })
+	reading.Go(func() { stderrErr = drain(errorOutput, p.Stderr) })
+	helpers.Go(func() {
+		_, _ = p.Stdin.Write(c.Input) // a program need not read its input
+		_ = p.Stdin.Close()
+	})
+	if c.Watch != nil {
+		helpers.Go(func() { c.Watch(running, p.PID(), kill) })
+	}
+	exit, err := p.Wait()
+	if c.PipeDelay > 0 {
+		defer time.AfterFunc(c.PipeDelay, p.ClosePipes).Stop()
+	}
+	reading.Wait()
+	stopKilling()
+	result := Result{Killed: context.Cause(running)}
+	kill(nil)
+	p.ClosePipes()
+	helpers.Wait()
+
 	if err == nil {
-		if c.Watch != nil {
-			watching.Go(func() { c.Watch(running, cmd.Process.Pid, kill) })
+		result.Exit = &exit
+		if exit.Code != 0 {
+			err = errors.New(exit.String())
+		} else if stdoutErr != nil || stderrErr != nil {
+			err = cmp.Or(result.Killed, errOutputOpen)
 		}
-		err = cmd.Wait()
 	}
-	result := Result{State: cmd.ProcessState, Killed: context.Cause(running)}
 	if err == nil || result.Killed == nil {
 		result.Stdout, result.Stderr = bytes.Join(stdout.chunks, nil), bytes.Join(stderr.chunks, nil)
 	}
-	kill(nil)
-	watching.Wait()
 	return result, err
+}
+
+// drain is io.Copy with a buffer that starts small, because most programs write little.
+func drain(to io.Writer, from io.Reader) error {
+	const largest = 64 << 10
+	for buffer := make([]byte, 2048); ; {
+		n, err := from.Read(buffer)
+		if n > 0 {
+			if _, err := to.Write(buffer[:n]); err != nil {
+				return err
+			}
+		}
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if n == len(buffer) && n < largest {
+			buffer = make([]byte, largest)
+		}
+	}
 }
 
 // minChunk keeps a program that writes single bytes from making a chunk of each.

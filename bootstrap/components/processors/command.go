@@ -19,7 +19,8 @@ import (
 
 // command replaces Benthos's processor of that name, which collects any amount of output and does not say whether a retry can help.
 type command struct {
-	name *service.InterpolatedString
+	launcher child.Launcher
+	name     *service.InterpolatedString
 	// args is nil for a program without arguments.
 	args *bloblang.Executor
 	// temporary reports whether an exit code is one of temporary_exit_codes. It is nil without that option.
@@ -41,8 +42,9 @@ func commandSpec() *service.ConfigSpec {
 		service.NewAnyField(temporaryField).Optional())
 }
 
-func newCommand(parsed *service.ParsedConfig, _ *service.Resources) (service.Processor, error) {
-	c := &command{}
+func newCommand(parsed *service.ParsedConfig, launcher child.Launcher) (service.Processor, error) {
+	launcher.Prepare()
+	c := &command{launcher: launcher}
 	var nameErr, argsErr, codesErr error
 	c.name, nameErr = parsed.FieldInterpolatedString("name")
 	if parsed.Contains("args_mapping") {
@@ -94,6 +96,7 @@ func (c *command) Process(ctx context.Context, m *service.Message) (service.Mess
 }
 
 func (c *command) commandFor(m *service.Message) (run child.Command, err error) {
+	run.Launcher = c.launcher
 	if run.Name, err = c.name.TryString(m); err != nil {
 		return run, fmt.Errorf("name interpolation error: %w", err)
 	}
@@ -145,13 +148,13 @@ func (c *command) failure(ctx context.Context, result child.Result, err error) e
 	}
 	err = fmt.Errorf("execution error: %w: %s", err, result.Stderr[:min(len(result.Stderr), maxQuotedStderr)])
 	var content bool
-	switch state := result.State; {
+	switch exit := result.Exit; {
 	case result.Killed != nil:
-	case state == nil: // arguments that are too long or have a NUL byte never work
+	case exit == nil: // arguments that are too long or have a NUL byte never work
 		content = errors.Is(err, syscall.E2BIG) || errors.Is(err, syscall.EINVAL)
-	case !state.Exited(), state.Success(), slices.Contains(alwaysTemporary, state.ExitCode()):
+	case exit.Code <= 0, slices.Contains(alwaysTemporary, exit.Code):
 	case c.temporary != nil:
-		content = !c.temporary(state.ExitCode())
+		content = !c.temporary(exit.Code)
 	default:
 		content = !adapter.RetriesServices(ctx)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/child"
 	"github.com/understudy-ha/understudy/bootstrap/components/processors"
 )
 
@@ -31,7 +32,7 @@ func must[T any](value T, err error) T {
 
 func ours() *service.Environment {
 	environment := service.NewEnvironment()
-	return must(environment, processors.Register(environment))
+	return must(environment, processors.Register(environment, child.Direct()))
 }
 
 func processor(t *testing.T, environment *service.Environment, config string) *service.OwnedProcessor {

@@ -43,17 +43,19 @@ func xsltSpec() *service.ConfigSpec {
 	)
 }
 
-func programConfig(parsed *service.ParsedConfig, dir string) (program.Config, error) {
+func programConfig(parsed *service.ParsedConfig, base program.Config) (program.Config, error) {
 	name, nameErr := parsed.FieldString("program")
 	timeout, timeoutErr := parsed.FieldDuration("timeout")
 	if timeoutErr == nil && timeout <= 0 {
 		timeoutErr = errors.New("timeout must be positive")
 	}
-	return program.Config{Program: name, Dir: dir, Timeout: timeout}, errors.Join(nameErr, timeoutErr)
+	base.Program, base.Timeout = name, timeout
+	base.Launcher.Prepare()
+	return base, errors.Join(nameErr, timeoutErr)
 }
 
-func newXSD(parsed *service.ParsedConfig, dir string) (processor, error) {
-	config, configErr := programConfig(parsed, dir)
+func newXSD(parsed *service.ParsedConfig, base program.Config) (processor, error) {
+	config, configErr := programConfig(parsed, base)
 	file, fileErr := parsed.FieldString("schema")
 	if err := errors.Join(configErr, fileErr); err != nil {
 		return nil, err
@@ -82,8 +84,8 @@ type transformer struct {
 	filter bool
 }
 
-func newXSLT(parsed *service.ParsedConfig, dir string) (processor, error) {
-	config, configErr := programConfig(parsed, dir)
+func newXSLT(parsed *service.ParsedConfig, base program.Config) (processor, error) {
+	config, configErr := programConfig(parsed, base)
 	file, fileErr := parsed.FieldString("stylesheet")
 	parameters, parametersErr := parsed.FieldInterpolatedStringMap("parameters")
 	filter, filterErr := filters(parsed, "if-empty")

@@ -9,13 +9,16 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/child"
+	"github.com/understudy-ha/understudy/bootstrap/components/xml/program"
+
 	"github.com/understudy-ha/understudy/bootstrap/components/xml/dom"
 )
 
 // Register adds the XML services to an environment. Relative paths of schemas and stylesheets start at dir.
-func Register(environment *service.Environment, dir string) error {
+func Register(environment *service.Environment, dir string, launcher child.Launcher) error {
 	var errs []error
-	for name, d := range definitions(dir) {
+	for name, d := range definitions(program.Config{Dir: dir, Launcher: launcher}) {
 		errs = append(errs, environment.RegisterProcessor(name, d.spec, func(parsed *service.ParsedConfig, _ *service.Resources) (service.Processor, error) {
 			return d.build(parsed)
 		}))
@@ -28,11 +31,11 @@ type definition struct {
 	build func(*service.ParsedConfig) (processor, error)
 }
 
-func definitions(dir string) map[string]definition {
+func definitions(base program.Config) map[string]definition {
 	return map[string]definition{
 		"xml":  {xmlSpec(), newXML},
-		"xsd":  {xsdSpec(), func(parsed *service.ParsedConfig) (processor, error) { return newXSD(parsed, dir) }},
-		"xslt": {xsltSpec(), func(parsed *service.ParsedConfig) (processor, error) { return newXSLT(parsed, dir) }},
+		"xsd":  {xsdSpec(), func(parsed *service.ParsedConfig) (processor, error) { return newXSD(parsed, base) }},
+		"xslt": {xsltSpec(), func(parsed *service.ParsedConfig) (processor, error) { return newXSLT(parsed, base) }},
 	}
 }
 

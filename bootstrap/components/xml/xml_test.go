@@ -10,6 +10,9 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/child"
+	"github.com/understudy-ha/understudy/bootstrap/components/xml/program"
+
 	_ "github.com/redpanda-data/benthos/v4/public/components/pure"
 )
 
@@ -30,7 +33,7 @@ func run(t *testing.T, config, content string) []string {
 // build makes a service as it is written in an adapter file.
 func build(dir, config string) (processor, error) {
 	name, options, _ := strings.Cut(config, ": ")
-	d := definitions(dir)[name]
+	d := definitions(program.Config{Dir: dir, Launcher: child.Direct()})[name]
 	parsed, err := d.spec.ParseYAML(options, nil)
 	if err != nil {
 		return nil, err

@@ -19,6 +19,7 @@ var notRun = []excuse{
 	{"node-1# apt install", "it needs root and two machines with systemd", "packaging/check", "understudy init --join"},
 	{"$ podman load", "it needs an engine for containers and a registry; only the image itself is tested", "packaging/check-image", "bwrap"},
 	{"#!/bin/sh\ncase", "ip and arping need root and a real network; only the script's syntax is checked", "", ""},
+	{"[Service]\nAmbientCapabilities=CAP_NET_ADMIN", "it needs root and systemd", "", ""},
 	{"        node-1 (master)", "a picture", "", ""},
 	{"go test ./test/e2e/compat/... -run", "it takes minutes", ".ci/run", "make compat"},
 	{"memory budget limit-bytes=", "a log line", "", ""},

@@ -40,6 +40,8 @@ type Config struct {
 	// Dir is where relative paths start; "" is the working directory.
 	Dir     string
 	Timeout time.Duration
+	// Launcher starts the program; nil starts it without a shim.
+	Launcher child.Launcher
 }
 
 const (
@@ -75,9 +77,9 @@ func (c *Config) prepare(file, packages string) (path string, err error) {
 	return path, err
 }
 
-// forCheck returns the configuration for a run at the start.
+// forCheck returns the configuration for a run at the start, which also happens outside of a term.
 func (c Config) forCheck() Config {
-	c.Timeout = max(c.Timeout, checkTimeout)
+	c.Timeout, c.Launcher = max(c.Timeout, checkTimeout), nil
 	return c
 }
 
@@ -102,22 +104,24 @@ func (c Config) run(ctx context.Context, input []byte, args ...string) (result, 
 	defer cancel()
 
 	stderr := &report{}
-	command := child.Command{Name: c.Program, Args: args, Dir: c.Dir, Input: input, Stderr: stderr, PipeDelay: pipeDelay, Watch: c.watchMemory}
+	command := child.Command{
+		Launcher: c.Launcher, Name: c.Program, Args: args, Dir: c.Dir, Input: input, Stderr: stderr, PipeDelay: pipeDelay, Watch: c.watchMemory,
+	}
 	r, err := command.Run(limited)
-	switch _, exited := errors.AsType[*exec.ExitError](err); {
+	switch {
 	case err == nil:
-	case r.State == nil:
+	case r.Exit == nil:
 		return result{}, fmt.Errorf("cannot start %s: %w", name, err)
 	case ctx.Err() != nil:
 		return result{}, ctx.Err()
 	case errors.Is(r.Killed, errTimeout):
-		return result{}, c.timeoutError(r.State.UserTime())
+		return result{}, c.timeoutError(r.Exit.UserTime)
 	case r.Killed != nil: // it has taken too much memory, or written too much
 		return result{}, &DocumentError{r.Killed}
-	case !exited || !r.State.Exited():
+	case r.Exit.Code <= 0:
 		return result{}, fmt.Errorf("%s crashed: %w", name, err)
 	}
-	return result{exitCode: r.State.ExitCode(), output: r.Stdout, report: stderr}, nil
+	return result{exitCode: r.Exit.Code, output: r.Stdout, report: stderr}, nil
 }
 
 // timeoutError blames the document only if the process was computing. Otherwise the machine was busy or paused.

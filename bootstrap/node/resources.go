@@ -1,0 +1,125 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync/atomic"
+
+	"github.com/understudy-ha/understudy/bootstrap/host"
+	"github.com/understudy-ha/understudy/bootstrap/supervisor"
+	"github.com/understudy-ha/understudy/internal/boottime"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+)
+
+// resources are the parts of a node that run under shims.
+type resources struct {
+	setup   *setup
+	options supervisor.Options
+	jobs    *supervisor.Jobs
+	// role is nil without floating addresses and a role hook, and warm is nil without a warm program.
+	role *supervisor.Role
+	warm *supervisor.Warm
+	// program is that of the latest term, if the node has one that runs on the master only.
+	program atomic.Pointer[supervisor.Workload]
+}
+
+// openResources prepares the resources of a node that has not begun to run. It starts only the shim of the role.
+func (r *runner) openResources(ctx context.Context, node *host.Node) {
+	cfg, res := r.setup.cfg, &r.resources
+	res.setup, res.options = r.setup, supervisor.Options{
+		NodeID: r.nodeID, Cluster: r.setup.cluster(), DataDir: cfg.DataDir, Clock: boottime.Now, Shim: shimCommand,
+		Liveness: node.LivenessFile, Log: r.log,
+	}
+	if r.gated {
+		res.options.Lease = cfg.FailoverLease()
+	}
+	res.options.Config, _ = r.setup.programConfig()
+	res.jobs = supervisor.NewJobs(res.options) //nolint:contextcheck // it lives until Close
+	if res.options.Config.Warm.Enabled() {
+		res.warm = supervisor.NewWarm(res.options, node.SetUnready)
+	}
+	role := supervisor.RoleConfig{
+		Addresses: r.setup.floating, RepeatHook: node.RepeatHook, ConflictsWon: func() uint64 { return node.Role().ConflictsWon },
+	}
+	if len(cfg.RoleHook) > 0 {
+		hook := func(e host.HookEvent) *supervisor.Hook {
+			words, env := host.HookCommand(cfg.RoleHook, r.nodeID, r.setup.cluster(), e)
+			return &supervisor.Hook{Command: words, Env: env, Timeout: cfg.HookTimeout}
+		}
+		role.Expired = hook(host.HookEvent{Role: host.HookStandby, Reason: "the node is frozen, and its lease has ended"})
+		role.Crashed = hook(host.HookEvent{Role: host.HookStopped, Reason: "the node has crashed"})
+	}
+	if len(role.Addresses) > 0 || role.Crashed != nil {
+		res.role = supervisor.NewRole(res.options, role)
+		res.role.Open(ctx)
+	}
+}
+
+// forTerm returns the workload of one term. workflows is nil on a node without an adapter.
+func (res *resources) forTerm(workflows *workload) host.Workload {
+	w := &termWork{id: res.setup.workloadID(), adapter: workflows}
+	if res.role != nil { // first, so that the program and the consumers can listen on the addresses
+		w.resources = append(w.resources, res.role)
+	}
+	if cfg, ok := res.setup.programConfig(); ok {
+		w.minStopTime = cfg.StopTimeout
+		if res.warm != nil {
+			w.resources = append(w.resources, res.warm)
+		} else {
+			w.program = supervisor.New(res.options)
+			w.resources = append(w.resources, w.program)
+			res.program.Store(w.program)
+		}
+	}
+	if workflows != nil {
+		w.resources = append(w.resources, res.jobs)
+	}
+	return w.forHost()
+}
+
+// close stops a warm program, and ends the shims.
+func (res *resources) close(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), res.setup.cfg.StopTimeout)
+	defer cancel()
+	if res.role != nil {
+		err = res.role.Close(ctx)
+	}
+	err = errors.Join(err, res.jobs.Close(ctx))
+	if res.warm != nil {
+		err = errors.Join(err, res.warm.Close(ctx))
+	}
+	return err
+}
+
+// programStatus describes the program; nil if there is none.
+func (res *resources) programStatus() *controlv1.ProgramStatus {
+	var s supervisor.Status
+	if res.warm != nil {
+		s = res.warm.Status()
+	} else if p := res.program.Load(); p != nil {
+		s = p.Status()
+	} else {
+		return nil
+	}
+	return &controlv1.ProgramStatus{
+		Command: s.Command, State: string(s.State), Pid: int32(s.PID), ShimPid: int32(s.Shim), Restarts: uint32(s.Restarts),
+		LastExit: s.LastExit, ContainedBy: s.Contained,
+	}
+}
+
+// shimCommand returns the command line of a shim. It is this binary; on Linux the one that runs, even if an upgrade has replaced the file.
+func shimCommand() ([]string, error) {
+	path, err := os.Executable()
+	if err != nil {
+		return nil, fmt.Errorf("find this binary, which is the shim of the program as well: %w", err)
+	}
+	const self = "/proc/self/exe"
+	if running, err := os.Stat(self); err == nil {
+		if named, err := os.Stat(path); err != nil || !os.SameFile(running, named) {
+			path = self
+		}
+	}
+	return []string{path, supervisor.ShimArgument}, nil
+}
