@@ -260,7 +260,9 @@ func (k *link) detach() {
 	k.r.mu.Lock()
 	defer k.r.mu.Unlock()
 	k.pulse.endStream(time.Now(), k.followsLocked())
-	k.stalls.endStream(k.underway.bytes)
+	if k.stream != nil && k.stream.closing { // The master has given up waiting; a stream that breaks has not stalled.
+		k.stalls.endStream(k.underway.bytes)
+	}
 	k.set.cancelJoin()
 	k.stream, k.snapshot = nil, nil
 	if k.r.reign == k.reign {

@@ -1,7 +1,11 @@
 package cachesync
 
-// onePacket is the size of a message that fits into one packet on any network: IPv6 requires an MTU of 1280 bytes.
-const onePacket = 1000
+const (
+	// onePacket is the size of a message that fits into one packet on any network: IPv6 requires an MTU of 1280 bytes.
+	onePacket = 1000
+	// severalPackets is the size of a message that fills a packet on any network, even one with jumbo frames.
+	severalPackets = 32 << 10
+)
 
 // largeStalls is the part of a link that detects a path which drops large packets, as one with a wrong MTU does. On such a path a stream
 // stalls at a large message, and the standby answers the small hello of the next stream all the same.
@@ -31,9 +35,9 @@ func (s *largeStalls) beginStream() {
 	s.count++
 }
 
-// acknowledge notes a message that has arrived. The suspicion ends if it is as large as one that has stalled.
+// acknowledge notes a message that has arrived. The suspicion ends if it was as large as one that has stalled, or has filled a packet.
 func (s *largeStalls) acknowledge(bytes int) {
-	if bytes >= s.smallest {
+	if bytes >= min(s.smallest, severalPackets) {
 		s.count = 0
 	}
 }

@@ -74,7 +74,7 @@ func (r *Replicator) Status() Status {
 	}
 	for _, k := range g.links {
 		p := PeerStatus{ID: k.peer, Connected: k.stream != nil, InSync: k.countedOnLocked(time.Now()), Acknowledged: k.progress.position}
-		p.LargeMessagesStall = !p.InSync && k.stalls.suspected()
+		p.LargeMessagesStall = k.stalls.suspected()
 		p.LagEntries = g.log.last() - min(g.log.last(), r.table.Log().Shared(k.progress.position))
 		switch {
 		case p.LagEntries == 0:

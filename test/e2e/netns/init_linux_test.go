@@ -180,10 +180,19 @@ func TestStatusNamesMTUMismatch(t *testing.T) {
 	}
 	s.startQuickly()
 	master := s.settled()
-	if err := s.Feed("large", make([]byte, 100<<10)); err != nil {
-		t.Fatal(err)
-	}
-	s.awaitWarning(master, "MTU mismatch")
+	// The master continues alone after each large message, and the standby catches up when the message is done.
+	s.eventually("the master names the cause", func() error {
+		status, err := master.Status(t.Context())
+		if err != nil || strings.Contains(strings.Join(status.GetWarnings(), "\n"), "MTU mismatch") {
+			return err
+		}
+		if waiting, err := s.Waiting(); err == nil && waiting == 0 {
+			if err := s.Feed(fmt.Sprint("large-", s.Fed()), make([]byte, 100<<10)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return fmt.Errorf("its warnings are %q", status.GetWarnings())
+	})
 }
 
 // TestStatusNamesStrandedFiles: each node has its own input folder, and a file is put into the standby's.
