@@ -18,6 +18,7 @@ import (
 	"log/slog"
 	"math/big"
 	"net"
+	"os"
 	"syscall"
 	"time"
 
@@ -241,10 +242,10 @@ func (w *watchedCredentials) ClientHandshake(ctx context.Context, authority stri
 	return secured, info, err
 }
 
-// cutOff reports whether a handshake has failed because the connection ended, which says nothing about the peer's identity:
+// cutOff reports whether a handshake has failed because the connection ended or stalled, which says nothing about the peer's identity:
 // a process that is killed, or a network that fails.
 func cutOff(err error) bool {
-	for _, end := range []error{io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, syscall.ECONNRESET, syscall.ECONNABORTED, syscall.EPIPE} {
+	for _, end := range []error{io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, syscall.ECONNRESET, syscall.ECONNABORTED, syscall.EPIPE, syscall.ETIMEDOUT, os.ErrDeadlineExceeded} {
 		if errors.Is(err, end) {
 			return true
 		}
