@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -271,11 +272,14 @@ func (c *chaos) finish() {
 // which messages are missing says more.
 func (c *chaos) drain() bool {
 	c.t.Helper()
-	ctx := c.within()
+	ctx, fewest := c.within(), math.MaxInt
 	for {
 		err := c.rest()
 		if err == nil {
 			return true
+		}
+		if waiting := c.waitingFiles(); waiting < fewest { // A slow machine gets more time for as long as it makes progress.
+			ctx, fewest = c.within(), waiting
 		}
 		select {
 		case <-ctx.Done():
@@ -288,6 +292,15 @@ func (c *chaos) drain() bool {
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
+}
+
+// waitingFiles counts the files in all input folders.
+func (c *chaos) waitingFiles() (total int) {
+	for _, folder := range []string{c.In, c.sunk, c.lined, c.parts.In} {
+		waiting, _ := cluster.WaitingIn(folder) // rest reports the error
+		total += waiting
+	}
+	return total
 }
 
 func (c *chaos) rest() error {

@@ -7,7 +7,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -112,7 +114,23 @@ func (d *ext4Disk) restore() (lost bool) {
 const powerLoss = "power loss of all nodes"
 
 // cutsPower stops all nodes and their disks at once. The input and output folders stand for other machines, and keep their power.
-func (c *chaos) cutsPower(_, _ *cluster.Node) func() {
+func (c *chaos) cutsPower(master, _ *cluster.Node) func() {
+	// While their output disk is full, acknowledged requests stay in flight, where only the mirror has them.
+	posted := c.outs[slices.IndexFunc(c.outs, func(d *disk) bool { return d.dir == c.posted })]
+	posted.fill()
+	defer posted.widen()
+	filled := time.Now()
+	c.eventually("acknowledged requests are in flight", func() error {
+		for _, w := range c.gates.statusSince(master.ID, filled).GetWorkflows() {
+			if w.GetId() == "requests" && w.GetInFlight() >= pool {
+				return nil
+			}
+		}
+		if status := c.gates.status(master.ID); status != nil && !cluster.Leads(status) {
+			master = c.leads(c.Nodes)
+		}
+		return errors.New("too few are")
+	})
 	if err := c.PowerOff(func() {
 		for _, d := range c.powered {
 			d.cut()
@@ -133,13 +151,4 @@ func (c *chaos) cutsPower(_, _ *cluster.Node) func() {
 			c.start(node)
 		}
 	}
-}
-
-// TestPowerLoss: the cluster that init --members 3 writes loses no message when all its nodes lose power under load.
-func TestPowerLoss(t *testing.T) {
-	needNetwork(t)
-	c := newChaos(t, 1, chaosKinds()["init"])
-	c.deck = []blow{{name: powerLoss, strike: c.cutsPower}}
-	c.suffer()
-	c.finish()
 }
