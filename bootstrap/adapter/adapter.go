@@ -1,7 +1,5 @@
-// Package adapter is the engine: channels of workflows, each taking messages from a consumer through services to a producer, with their
-// life cycle. Between any two steps stand the gate (may this node still work?), the mirror (what the next master must know) and the
-// hooks of the agents. It does no I/O of its own but to read the adapter file; components come in through the interfaces of this
-// package.
+// Package adapter runs the workflows of an adapter file: it builds their components, takes them through their life cycle, reloads them,
+// and answers the calls of operators. README.md explains how it and the packages below it make up the message engine.
 package adapter
 
 import (
@@ -13,6 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -25,7 +26,7 @@ type Options struct {
 	// RestartDrain is how long a workflow that is restarted may take to finish what is under way; 0 means 30 s.
 	RestartDrain time.Duration
 	// Failed is this node's store of failed messages; nil: on-error: store is a fault, and nothing is kept.
-	Failed FailedStore
+	Failed ports.FailedStore
 	// RemoveFinished removes from Failed the messages that, as the mirror proves, another node has finished. It is called after a
 	// takeover, before the store is read. It reports whether another node led when the store was last compared with the mirror. It is
 	// nil if there is no mirror to ask.
@@ -52,9 +53,6 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// ErrStopping is what a source is told about a message that was not finished because the adapter is stopping.
-var ErrStopping = errors.New("the adapter is stopping")
-
 // Adapter runs the workflows of one adapter file for one mastership: New, Init, Start, Stop, Close. It cannot be started twice, because
 // closed components cannot be opened again: the next mastership builds another Adapter.
 //
@@ -65,18 +63,20 @@ var ErrStopping = errors.New("the adapter is stopping")
 // close: no hook can keep a node at work that no longer leads.
 type Adapter struct {
 	id      string
-	cfg     *Config // guarded by lifecycle
-	codec   Codec
+	cfg     *spec.Config // guarded by lifecycle
+	codec   ports.Codec
 	options Options
 	log     *slog.Logger
 	root    *node
 	done    chan struct{}
 	failed  chan error
-	builder *builder // guarded by lifecycle
-	weaver  Weaver   // nil without
+	builder *builder     // guarded by lifecycle
+	weaver  ports.Weaver // nil without
 
-	mu       sync.RWMutex
-	channels []*channel // guarded by mu for writing, together with lifecycle
+	mu sync.RWMutex
+	// channels, and byID with their workflows, are guarded by mu, and for writing by lifecycle too.
+	channels []*channel
+	byID     map[string]*unit
 	// onError are the adapter's own on-errors, errorNodes their nodes. Guarded by lifecycle.
 	onError    []*errorHandler
 	errorNodes []*node
@@ -88,8 +88,8 @@ type Adapter struct {
 	// stuck is why components cannot be closed: work is still under way in them.
 	stuck error
 
-	// strays counts entries of the mirror that belong to no workflow of this file.
-	strays counter
+	// table has the messages in flight.
+	table inflight.Table
 
 	// current is the run, for methods that may be called without the lifecycle lock; nil when nothing runs.
 	current atomic.Pointer[run]
@@ -126,7 +126,7 @@ func (a *Adapter) Init(ctx context.Context) error {
 // Start decides about the messages in flight, opens producers, then consumers, and lets the workflows run. It
 // needs an initialised adapter and an open gate; a gate that shuts ends it. On an error everything that was
 // opened is stopped again, and only Close is left.
-func (a *Adapter) Start(ctx context.Context, with Run) error {
+func (a *Adapter) Start(ctx context.Context, with ports.Run) error {
 	a.lock()
 	defer a.unlock()
 	if s := a.root.State(); s != StateInitialised {
@@ -139,19 +139,21 @@ func (a *Adapter) Start(ctx context.Context, with Run) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	//nolint:contextcheck // the opening hangs on two contexts: the caller's, and the gate's
-	defer context.AfterFunc(r.ctx, func() { cancel(ErrGateShut) })()
+	defer context.AfterFunc(r.Work, func() { cancel(ports.ErrGateShut) })()
 
-	inFlight := r.takeMarks(with.InFlight)
-	r.offerMemory(a.builder.factory)
+	inFlight, onTrial := r.takeMarks(with.InFlight)
+	if user, is := a.builder.factory.(ports.MemoryUser); is {
+		user.UseMemory(r.memory)
+	}
 	units := a.units()
 	for _, u := range units {
 		if r.stopMarks[u.cfg.ID] {
 			a.leaveStopped(ctx, u)
 			continue
 		}
-		u.loop = r.prepare(u)
+		r.prepare(u)
 	}
-	err := a.takeOver(ctx, r, inFlight)
+	err := r.takeOver(ctx, inFlight, onTrial)
 	if err == nil {
 		err = a.root.start(r.consumerContext(ctx))
 	}
@@ -160,7 +162,7 @@ func (a *Adapter) Start(ctx context.Context, with Run) error {
 		err = errors.Join(shut, err, a.root.stop(ctx))
 	}
 	if err != nil {
-		r.cancel(ErrStopping)
+		r.Cancel(ports.ErrStopping)
 		a.forgetLoops(r)
 		return fmt.Errorf("start adapter %s: %w", a.id, err)
 	}
@@ -168,7 +170,7 @@ func (a *Adapter) Start(ctx context.Context, with Run) error {
 	a.current.Store(r)
 	for _, u := range units {
 		if u.loop != nil {
-			r.launch(u.loop)
+			r.launch(u)
 		}
 	}
 	r.runStartupTasks()
@@ -178,8 +180,7 @@ func (a *Adapter) Start(ctx context.Context, with Run) error {
 func (a *Adapter) forgetLoops(r *run) {
 	for _, u := range a.units() {
 		if u.loop != nil {
-			r.withdraw(u.loop)
-			u.loop = nil
+			r.withdraw(u)
 		}
 	}
 }
@@ -199,7 +200,7 @@ func (a *Adapter) Stop(ctx context.Context) error {
 // interrupt cancels an operation that has the lifecycle lock while the adapter runs, say the restart of a workflow.
 func (a *Adapter) interrupt() {
 	if r := a.current.Load(); r != nil {
-		r.stopReceiving()
+		r.StopReceiving()
 	}
 }
 
@@ -211,7 +212,7 @@ func (a *Adapter) stopLocked(ctx context.Context) error {
 		a.draining.Store(a.run)
 		defer a.draining.Store(nil)
 		a.current.Store(nil)
-		if err := a.run.drain(ctx, a.options.Grace); err != nil {
+		if err := a.run.drain(ctx); err != nil {
 			a.stuck = fmt.Errorf("stop adapter %s: %w", a.id, err)
 			return a.stuck
 		}

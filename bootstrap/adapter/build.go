@@ -5,14 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
 // New builds all components of cfg. It asks the weaver for hooks and sinks, once per component. weaver and logger may be nil. After an
 // error everything that was built has been closed again.
-func New(cfg *Config, factory Factory, weaver Weaver, logger *slog.Logger, options Options) (*Adapter, error) {
+func New(cfg *spec.Config, factory ports.Factory, weaver ports.Weaver, logger *slog.Logger, options Options) (*Adapter, error) {
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
 	}
@@ -27,7 +30,7 @@ func New(cfg *Config, factory Factory, weaver Weaver, logger *slog.Logger, optio
 		c := &cfg.Channels[i]
 		ch := b.channel(a.root, c, a.onError)
 		for k := range c.Workflows {
-			b.unit(ch, &c.Workflows[k], &counters{})
+			b.unit(ch, &c.Workflows[k], &stats.Workflow{})
 		}
 		ch.attach()
 		a.channels = append(a.channels, ch)
@@ -43,15 +46,15 @@ func New(cfg *Config, factory Factory, weaver Weaver, logger *slog.Logger, optio
 
 // builder makes components and their nodes, and gathers what fails.
 type builder struct {
-	factory Factory
-	weaver  Weaver
+	factory ports.Factory
+	weaver  ports.Weaver
 	log     *slog.Logger
 	options Options
 	errs    []error
 }
 
 // channel builds a channel. The caller attaches it to the adapter.
-func (b *builder) channel(root *node, cfg *ChannelConfig, outer []*errorHandler) *channel {
+func (b *builder) channel(root *node, cfg *spec.ChannelConfig, outer []*errorHandler) *channel {
 	c := &channel{
 		id: cfg.ID, cfg: cfg, node: b.node(profiler.KindChannel, cfg.ID, root.at.Path+"/"+cfg.ID, "Channel("+cfg.ID+")", "channel"),
 	}
@@ -62,17 +65,15 @@ func (b *builder) channel(root *node, cfg *ChannelConfig, outer []*errorHandler)
 }
 
 // unit makes a workflow of a channel.
-func (b *builder) unit(c *channel, cfg *WorkflowConfig, counts *counters) *unit {
+func (b *builder) unit(c *channel, cfg *spec.WorkflowConfig, counts *stats.Workflow) *unit {
 	u := newUnit(c, cfg, counts)
-	w := b.workflow(c.node, cfg, c.onError)
-	w.channel, w.counters = c.id, counts
-	u.set(w)
+	u.set(b.workflow(c, cfg, counts))
 	c.units = append(c.units, u)
 	return u
 }
 
 // withFactory returns a new builder, without errors, that uses this factory.
-func (b *builder) withFactory(factory Factory) *builder {
+func (b *builder) withFactory(factory ports.Factory) *builder {
 	return &builder{factory: factory, weaver: b.weaver, log: b.log, options: b.options}
 }
 
@@ -90,180 +91,126 @@ func (b *builder) child(parent *node, kind profiler.Kind, id, title, typ string)
 	return n
 }
 
-// joinpoint returns the sink and the hook for the steps of a component.
-func (b *builder) joinpoint(n *node, typ string) joinpoint {
-	var j joinpoint
-	if b.weaver != nil {
-		j.sink = b.weaver.Steps(n.at.Kind, n.at.Path, typ)
-	}
-	j.messageHook = b.messageHook(n.at.Kind, n.at.Path, typ)
-	j.event = profiler.StepEvent{StepName: typ, StepInstanceID: n.at.ID, StepType: n.at.Kind}
-	return j
-}
-
-// workflow builds a workflow. The caller attaches it to the channel. Its children are in the order of starting: the producers first,
-// the consumer last.
-func (b *builder) workflow(channel *node, cfg *WorkflowConfig, handlers []*errorHandler) *workflow {
-	name := cfg.typeName()
-	w := &workflow{cfg: cfg}
-	w.node = b.node(profiler.KindWorkflow, cfg.ID, channel.at.Path+"/"+cfg.ID, name+"("+cfg.ID+")", name)
-	w.joinpoint = b.joinpoint(w.node, name)
-	w.log = b.log.With("workflow", cfg.ID)
-	w.errorPolicy = b.errorPolicy(append(b.onError(w.node, cfg.OnError), handlers...), cfg)
-	w.producer = b.producer(w.node, cfg.Producer)
-	w.stepIndex = make(map[string]int, len(cfg.Services))
-	for i := range cfg.Services {
-		w.services = append(w.services, b.service(w.node, &cfg.Services[i]))
-		w.stepIndex[cfg.Services[i].ID] = i
-	}
-	if w.consumer = b.consumer(w.node, cfg.Consumer); w.consumer != nil {
-		w.source = b.source(w)
-	}
-	w.gathers = b.traits(cfg.Producer).Gathers
-	w.rewinds, w.exposure = w.mayRewind(), b.exposure(w)
-	return w
-}
-
-// source describes the source of a workflow whose consumer and error policy are built.
-func (b *builder) source(w *workflow) source {
-	traits := b.traits(w.cfg.Consumer)
-	s := source{transient: traits.Transient, redelivers: w.consumer.Redelivers(), earlyAck: b.earlyAck(w.cfg, w.errorPolicy.handlers)}
-	lateResult := w.cfg.Acknowledge == AcknowledgeLate && w.errorPolicy.untilSuccess // with an on-error the file says how a failure ends
-	switch {
-	case !traits.Forgets:
-		s.sender = senderAbsent
-	case !traits.Transient && (b.answers(w.cfg) || lateResult):
-		s.sender = senderWantsResult
-	default:
-		s.sender = senderWaits
-	}
-	return s
-}
-
-// earlyAck says whether the source is acknowledged as soon as the mirror has a message.
-func (b *builder) earlyAck(cfg *WorkflowConfig, handlers []*errorHandler) bool {
-	if cfg.Acknowledge != AcknowledgeByKind {
-		return cfg.Acknowledge == AcknowledgeEarly
-	}
-	return b.traits(cfg.Consumer).Forgets && !b.answers(cfg) && !slices.ContainsFunc(handlers, func(h *errorHandler) bool { return h.answers })
-}
-
-// answers says whether a message that does not fail has an answer.
-func (b *builder) answers(cfg *WorkflowConfig) bool {
-	return b.traits(cfg.Producer).Answers ||
-		slices.ContainsFunc(cfg.Services, func(s ServiceConfig) bool { return b.traits(s.Spec).Answers })
-}
-
-func (b *builder) traits(spec Spec) (traits Traits) {
+func (b *builder) traits(c ports.Spec) (traits ports.Traits) {
 	var failed error
 	defer func() {
 		if failed != nil {
 			b.errs = append(b.errs, failed)
 		}
 	}()
-	defer recovered("reading of "+spec.Path, &failed)
-	return b.factory.Traits(spec)
+	defer ports.Recover("reading of "+c.Path, &failed)
+	return b.factory.Traits(c)
 }
 
-func (b *builder) consumer(parent *node, spec Spec) Consumer {
-	n := b.child(parent, spec.Kind, spec.ID, title(spec), spec.Type)
-	c, err := build(spec, b.factory.Consumer)
+func (b *builder) consumer(parent *node, c ports.Spec) ports.Consumer {
+	n := b.child(parent, c.Kind, c.ID, title(c), c.Type)
+	consumer, err := build(c, b.factory.Consumer)
 	if err != nil {
 		b.errs = append(b.errs, err)
 		return nil
 	}
-	n.open, n.release = guarded(spec, "open", c.Open), guarded(spec, "close", c.Close)
-	return c
+	n.open, n.release = guarded(c, "open", consumer.Open), guarded(c, "close", consumer.Close)
+	return consumer
 }
 
-func (b *builder) service(parent *node, cfg *ServiceConfig) serviceStep {
-	spec := cfg.Spec
-	n := b.child(parent, spec.Kind, spec.ID, title(spec), spec.Type)
-	s, err := build(spec, b.factory.Service)
-	if err != nil {
-		b.errs = append(b.errs, err)
-		return serviceStep{}
+// step returns what agents attach to the steps of a component.
+func (b *builder) step(n *node, typ string) worker.Step {
+	s := worker.Step{ID: n.at.ID}
+	s.Probe.Event = profiler.StepEvent{StepName: typ, StepInstanceID: n.at.ID, StepType: n.at.Kind}
+	if b.weaver != nil {
+		s.Probe.Sink = b.weaver.Steps(n.at.Kind, n.at.Path, typ)
 	}
-	n.release = guarded(spec, "close", s.Close)
-	pure, ok := s.(PureService)
-	merging, merges := s.(MergingService)
-	return serviceStep{
-		Service: s, id: spec.ID, checkpoint: cfg.Checkpoint, pure: ok && pure.Pure(), merges: merges && merging.Merges(),
-		joinpoint: b.joinpoint(n, spec.Type),
+	if weaver, is := b.weaver.(ports.MessageWeaver); is {
+		s.Hook = weaver.Messages(n.at.Kind, n.at.Path, typ)
 	}
+	return s
 }
 
-func (b *builder) producer(parent *node, spec Spec) *producerStep {
-	n := b.child(parent, spec.Kind, spec.ID, title(spec), spec.Type)
-	p, err := build(spec, b.factory.Producer)
+func (b *builder) service(parent *node, c ports.Spec) worker.Service {
+	n := b.child(parent, c.Kind, c.ID, title(c), c.Type)
+	s, err := build(c, b.factory.Service)
 	if err != nil {
 		b.errs = append(b.errs, err)
-		return nil
+		return worker.Service{}
 	}
-	n.open, n.release = guarded(spec, "open", p.Open), guarded(spec, "close", p.Close)
-	return &producerStep{
-		Producer: p, id: spec.ID,
-		joinpoint: b.joinpoint(n, spec.Type),
+	n.release = guarded(c, "close", s.Close)
+	return worker.Service{Service: s, Step: b.step(n, c.Type)}
+}
+
+func (b *builder) producer(parent *node, c ports.Spec) worker.Producer {
+	n := b.child(parent, c.Kind, c.ID, title(c), c.Type)
+	p, err := build(c, b.factory.Producer)
+	if err != nil {
+		b.errs = append(b.errs, err)
+		return worker.Producer{}
 	}
+	n.open, n.release = guarded(c, "open", p.Open), guarded(c, "close", p.Close)
+	return worker.Producer{Producer: p, Step: b.step(n, c.Type)}
+}
+
+// errorHandler is an on-error as it was built. producer is zero unless cfg has one.
+type errorHandler struct {
+	cfg      *spec.ErrorHandler
+	producer worker.Producer
 }
 
 // onError builds the on-error of one level, if that has one.
-func (b *builder) onError(parent *node, cfg *ErrorHandler) []*errorHandler {
+func (b *builder) onError(parent *node, cfg *spec.ErrorHandler) []*errorHandler {
 	switch {
 	case cfg == nil:
 		return nil
 	case cfg.Store && b.options.Failed == nil:
 		b.errs = append(b.errs, fmt.Errorf("%s: on-error: store: this node keeps no failed messages", parent.at.Path))
 		return nil
-	case cfg.Store:
-		return []*errorHandler{{}}
-	case cfg.Source:
-		return []*errorHandler{{word: wordSource}}
-	case cfg.Pass:
-		return []*errorHandler{{word: wordPass}}
+	case cfg.HasProducer():
+		return []*errorHandler{{cfg: cfg, producer: b.producer(parent, cfg.Spec)}}
 	}
-	return []*errorHandler{{producer: b.producer(parent, cfg.Spec), spec: cfg.Spec, answers: b.traits(cfg.Spec).Answers}}
-}
-
-// errorPolicy returns the policy for a workflow's failed messages. all are the on-errors of the file, the nearest first.
-func (b *builder) errorPolicy(all []*errorHandler, cfg *WorkflowConfig) errorPolicy {
-	if len(all) == 0 || all[0].word == wordPass {
-		f := errorPolicy{pass: len(all) > 0 || b.catches(cfg)}
-		if b.options.Failed != nil {
-			f.handlers, f.untilSuccess = []*errorHandler{{}}, true
-		}
-		return f
-	}
-	// On-errors beyond source or pass are not asked.
-	if end := slices.IndexFunc(all, func(h *errorHandler) bool { return h.word != "" }); end >= 0 {
-		all = all[:end]
-	}
-	return errorPolicy{handlers: all}
-}
-
-// catches reports whether the workflow handles failed parts itself, as Benthos's dead-letter patterns do.
-func (b *builder) catches(cfg *WorkflowConfig) bool {
-	return b.traits(cfg.Producer).Catches ||
-		slices.ContainsFunc(cfg.Services, func(s ServiceConfig) bool { return b.traits(s.Spec).Catches })
+	return []*errorHandler{{cfg: cfg}}
 }
 
 // build calls the factory, and makes an error of a panic.
-func build[T any](spec Spec, make func(Spec) (T, error)) (component T, err error) {
-	defer recovered("build of "+spec.Path, &err)
-	component, err = make(spec)
+func build[T any](c ports.Spec, make func(ports.Spec) (T, error)) (component T, err error) {
+	defer ports.Recover("build of "+c.Path, &err)
+	component, err = make(c)
 	if err == nil && any(component) == nil {
 		err = errors.New("the factory returned no component and no error")
 	}
 	if err != nil {
-		err = fmt.Errorf("%s: %w", spec.Path, err)
+		err = fmt.Errorf("%s: %w", c.Path, err)
 	}
 	return component, err
 }
 
 // guarded returns call with its panics turned into errors.
-func guarded(spec Spec, what string, call func(context.Context) error) func(context.Context) error {
+func guarded(c ports.Spec, what string, call func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) (err error) {
-		defer recovered(what+" of "+spec.Path, &err)
+		defer ports.Recover(what+" of "+c.Path, &err)
 		return call(ctx)
 	}
+}
+
+// title is the name by which log lines call a component: FsConsumer(in), MappingService(stamp).
+func title(c ports.Spec) string {
+	name := make([]byte, 0, len(c.Type)+8)
+	upper := true
+	for _, c := range []byte(c.Type) {
+		if c == '_' || c == '-' || c == '.' {
+			upper = true
+			continue
+		}
+		if upper && 'a' <= c && c <= 'z' {
+			c -= 'a' - 'A'
+		}
+		upper = false
+		name = append(name, c)
+	}
+	switch c.Kind {
+	case profiler.KindConsumer:
+		name = append(name, "Consumer"...)
+	case profiler.KindService:
+		name = append(name, "Service"...)
+	default:
+		name = append(name, "Producer"...)
+	}
+	return string(name) + "(" + c.ID + ")"
 }

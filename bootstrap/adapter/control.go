@@ -25,7 +25,7 @@ func (a *Adapter) StopWorkflows(ctx context.Context, id string) ([]WorkflowStatu
 			if err := r.mark(ctx, u); err != nil {
 				errs = append(errs, err)
 			}
-			if err := a.stopUnit(ctx, u); err != nil {
+			if err := r.stopUnit(ctx, u); err != nil {
 				errs = append(errs, fmt.Errorf("stop workflow %s: %w", u.cfg.ID, err))
 				if u.loop != nil {
 					continue // it does not stop
@@ -47,7 +47,7 @@ func (a *Adapter) StartWorkflows(ctx context.Context, id string) ([]WorkflowStat
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		//nolint:contextcheck // the opening hangs on two contexts: the caller's, and the run's
-		defer context.AfterFunc(r.receiving, cancel)()
+		defer context.AfterFunc(r.Receiving, cancel)()
 		if c != nil && c.node.State() == StateStopped {
 			if err := c.node.change(ctx, profiler.TransitionStart, StateStarted, nothing); err != nil {
 				return err
@@ -62,9 +62,9 @@ func (a *Adapter) StartWorkflows(ctx context.Context, id string) ([]WorkflowStat
 				continue
 			}
 			u.budget = restartBudget{}
-			u.counters.lastError.Store(nil) // the operator knows the old error, and wants to see whether there is a new one
+			u.stats.ClearFailure() // the operator knows the old error, and wants to see whether there is a new one
 			if err := a.startUnit(ctx, r, u); err != nil {
-				u.counters.failure(err)
+				u.stats.Failure(err)
 				u.state.Store(uint32(StateStopped))
 				errs = append(errs, fmt.Errorf("start workflow %s: %w", u.cfg.ID, err))
 				continue
@@ -88,7 +88,7 @@ func (a *Adapter) control(
 	}
 	defer a.unlock()
 	r := a.run
-	if r == nil || r.receiving.Err() != nil {
+	if r == nil || r.Receiving.Err() != nil {
 		return nil, ErrNotRunning
 	}
 	c, units := a.find(id)
@@ -98,7 +98,7 @@ func (a *Adapter) control(
 	err := change(r, c, units)
 	status := make([]WorkflowStatus, len(units))
 	for i, u := range units {
-		status[i] = u.status()
+		status[i] = a.statusOf(u)
 	}
 	return status, err
 }

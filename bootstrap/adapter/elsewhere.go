@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // Concluded is what has become of messages in flight that another node had finished.
@@ -29,10 +31,10 @@ func (a *Adapter) FinishedElsewhere(ctx context.Context, node string, ids []stri
 	// All orders come first, so that no worker begins with one message while the drop of another is awaited.
 	var all []concluding
 	for _, id := range ids {
-		if IsMark(id) {
+		if ports.IsMark(id) {
 			continue // it is no message
 		}
-		order, _, _ := r.flights.drop(id, &dropOrder{DropOrder: finishedBy(node)})
+		order, _ := r.Table.OrderDrop(id, &inflight.Drop{DropOrder: finishedBy(node)})
 		all = append(all, concluding{id: id, order: order})
 	}
 	// Messages without a worker come next, so that a slow worker does not delay them.
@@ -47,7 +49,7 @@ func (a *Adapter) FinishedElsewhere(ctx context.Context, node string, ids []stri
 // concluding is one such message, with the order for its worker.
 type concluding struct {
 	id    string
-	order *dropOrder
+	order *inflight.Drop
 }
 
 // conclusion gathers the results of FinishedElsewhere.
@@ -63,8 +65,8 @@ func (c *conclusion) drop(ctx context.Context, all []concluding) (pending []conc
 	for _, m := range all {
 		d, err := c.adapter.Drop(ctx, m.id, finishedBy(c.node))
 		switch {
-		case errors.Is(err, ErrNoSuchInFlight) && m.order.dropped:
-			d = m.order.result // its flight was over before
+		case errors.Is(err, ErrNoSuchInFlight) && m.order.Result != nil:
+			d = *m.order.Result // its worker has dropped it already
 		case errors.Is(err, ErrNoSuchInFlight):
 			c.adapter.log.Warn("a message was finished here before it was known that another node had finished it: a possible duplicate",
 				"message-id", m.id, "finished-by", c.node)
@@ -85,23 +87,6 @@ func (c *conclusion) drop(ctx context.Context, all []concluding) (pending []conc
 	return pending
 }
 
-// conclude records a message as done that the previous master knew to be finished by another node.
-func (a *Adapter) conclude(ctx context.Context, r *run, e Entry) error {
-	a.log.Warn("a message in flight is done: another node had finished it by itself", "message-id", e.MessageID, "workflow", e.WorkflowID,
-		"step", e.Step, "possible-duplicate", e.PossibleDuplicate)
-	return r.write(ctx, a.log, e.MessageID, "done", func(ctx context.Context) error { return r.Mirror.Done(ctx, e.MessageID) })
-}
-
 func finishedBy(node string) DropOrder {
 	return DropOrder{Force: true, Mirrored: true, FinishedBy: node}
-}
-
-// logDrop writes a drop to the log.
-func (o *DropOrder) logDrop(log *slog.Logger, id string, possibleDuplicate bool, attrs ...any) {
-	attrs = append([]any{"message-id", id, "possible-duplicate", possibleDuplicate}, attrs...)
-	if o.FinishedBy != "" {
-		log.Warn("a message in flight is done: another node had finished it by itself", append(attrs, "finished-by", o.FinishedBy)...)
-		return
-	}
-	log.Warn("a message in flight was dropped, as somebody has asked for", append(attrs, "by", o.Who, "why", o.Why)...)
 }

@@ -1,54 +1,92 @@
 package adapter
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"time"
+	"fmt"
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
-// Failed is a message that could not be finished, as the failed-message store keeps it.
-type Failed struct {
-	MessageID, Channel, Workflow string
-	// Step is the last service that Payload has passed; a retry continues after it. It is "" if Payload is the message as it was
-	// received: a retry then begins at the start.
-	Step string
-	// ErrorStep is the step that failed, Error why.
-	ErrorStep, Error string
-	Received, Failed time.Time
-	// Attempts is how often it has come to the store.
-	Attempts int
-	// Term is the mastership that it failed in.
-	Term string
-	// PossibleDuplicate: a receiver may have the message, or a part of it.
-	PossibleDuplicate bool
-	// Receipt lets the engine recognize a repeat of the message; the store keeps it as it is.
-	Receipt string
-	// Payload is the message as the Codec has encoded it; nil in a list.
-	Payload []byte
-	// Bytes is the size of what is kept.
-	Bytes int64
-	// Source is the file that the message came from; "" if it was none, or is not known. The store finds it in the metadata.
-	Source string
+// FailedMessage is a message that waits for an operator.
+type FailedMessage struct {
+	ports.Failed
+	// Held: it has not failed, but cannot go on; the mirror keeps it, not the store. Error says why.
+	Held bool
+	// Mirrored: the mirror has it, so it is not lost with this node.
+	Mirrored bool
 }
 
-// What a FailedStore answers when it cannot.
-var (
-	// ErrNoSuchFailed: there is no message with this id.
-	ErrNoSuchFailed = errors.New("no failed message has this id")
-	// ErrStoreFull: the message would exceed the limits of the store.
-	ErrStoreFull = errors.New("the failed-message store is full")
-)
+// FailedMessages returns the messages that wait for an operator, in the order of failing: those in this node's store, and, on a running
+// node, those that the mirror holds. An error beside the list is about messages that cannot be read, or that another node may have
+// finished.
+func (a *Adapter) FailedMessages(ctx context.Context) ([]FailedMessage, error) {
+	var list []ports.Failed
+	var err error
+	if a.options.Failed != nil {
+		list, err = a.options.Failed.List(ctx)
+	}
+	out := make([]FailedMessage, 0, len(list))
+	waiting := map[string]inflight.Waiting{}
+	if r := a.current.Load(); r != nil {
+		r.Table.Each(func(id string, w *inflight.Waiting, _ inflight.Owner) {
+			if w != nil && w.Status.ForOperator() {
+				waiting[id] = *w
+			}
+		})
+		err = errors.Join(err, r.storeScan.unprovenWarning(waiting))
+	}
+	for _, f := range list {
+		w, found := waiting[f.MessageID]
+		out = append(out, FailedMessage{Failed: f, Mirrored: found && !w.StoreOnly})
+		delete(waiting, f.MessageID)
+	}
+	for _, w := range waiting {
+		m := failedMessage(w)
+		m.Payload = nil
+		out = append(out, m)
+	}
+	slices.SortStableFunc(out, func(x, y FailedMessage) int {
+		return cmp.Or(x.Failed.Failed.Compare(y.Failed.Failed), cmp.Compare(x.MessageID, y.MessageID))
+	})
+	return out, err
+}
 
-// FailedStore keeps messages that have failed on this node's disk. All methods may be called from several goroutines.
-type FailedStore interface {
-	// Put returns when the message will survive a power cut. With an error nothing is kept. A message that is in the store already
-	// keeps its payload, and gets the new error and counts.
-	Put(ctx context.Context, failed Failed) error
-	// Get returns a message with its payload, or ErrNoSuchFailed.
-	Get(ctx context.Context, messageID string) (Failed, error)
-	// List returns all messages, without payload, in the order of their failing. An error beside the list is about messages that cannot
-	// be read.
-	List(ctx context.Context) ([]Failed, error)
-	// Remove forgets a message; an unknown id is no error.
-	Remove(ctx context.Context, messageID string) error
+// failedMessage returns the message as an operator sees it.
+func failedMessage(r inflight.Waiting) FailedMessage {
+	m := FailedMessage{Held: r.Status != flow.InStore, Mirrored: true}
+	m.Failed = ports.Failed{
+		MessageID: r.MessageID, Workflow: r.WorkflowID, Step: r.Step, Error: r.Reason, Received: r.Received, Failed: r.Changed,
+		PossibleDuplicate: r.PossibleDuplicate, Payload: r.Payload, Bytes: int64(len(r.Payload)), Receipt: r.Receipt,
+	}
+	if r.Changed.IsZero() {
+		m.Failed.Failed = r.Received
+	}
+	if f, ok := flow.ParseReason(r.Reason); ok {
+		m.ErrorStep, m.Error, m.Attempts = f.Step, f.Text, f.Attempts
+	}
+	return m
+}
+
+// FailedMessage returns one waiting message with its payload.
+func (a *Adapter) FailedMessage(ctx context.Context, id string) (FailedMessage, error) {
+	var w inflight.Waiting
+	if a.current.Load() != nil {
+		w = a.table.Get(id)
+	}
+	found := w.Status.ForOperator()
+	if a.options.Failed != nil {
+		f, err := a.options.Failed.Get(ctx, id)
+		if !errors.Is(err, ports.ErrNoSuchFailed) {
+			return FailedMessage{Failed: f, Mirrored: found && !w.StoreOnly}, err
+		}
+	}
+	if found {
+		return failedMessage(w), nil
+	}
+	return FailedMessage{}, fmt.Errorf("%w: %q", ports.ErrNoSuchFailed, id)
 }

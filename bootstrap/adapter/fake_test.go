@@ -325,7 +325,7 @@ func stop(t *testing.T, a *adapter.Adapter) {
 	if err := a.Close(ctx); err != nil {
 		t.Error(err)
 	}
-	if w := lastWorld; w != nil && strings.Contains(w.logged(), "in a way that must not be") {
+	if w := lastWorld; w != nil && strings.Contains(w.logged(), "illegal transition") {
 		t.Error(w.logged())
 	}
 }

@@ -1,162 +1,84 @@
 package adapter
 
 import (
-	"context"
-	"sync"
+	"cmp"
+	"errors"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// flights makes sure that a message id is under way only once: a source may deliver a message again before its first delivery has
-// ended. To enter a flight is to lock the id.
-type flights struct {
-	mu sync.Mutex
-	// open has the ids under way. Guarded by mu.
-	open map[string]flight
+// ErrNoSuchInFlight says that there is no message in flight with this id.
+var ErrNoSuchInFlight = errors.New("no message in flight has this id")
+
+// ErrBusy says that a worker has the message, so it is not dropped without force.
+var ErrBusy = errors.New("is being worked on")
+
+// Activity is what a running adapter does with a message in flight.
+type Activity string
+
+// The activities.
+const (
+	// ActivityWorking: a worker has it.
+	ActivityWorking Activity = "working"
+	// ActivityQueued: it goes on when a worker is free.
+	ActivityQueued Activity = "queued"
+	// ActivityAwaited: it goes on when its source delivers it again.
+	ActivityAwaited Activity = "awaited"
+	// ActivityStopped: it goes on when its workflow is started.
+	ActivityStopped Activity = "stopped"
+	// ActivityHeld: an operator has to release or drop it.
+	ActivityHeld Activity = "held"
+	// ActivityFailed: it has failed, and the failed-message store has it, or the mirror for it.
+	ActivityFailed Activity = "failed"
+)
+
+// Flight is a message in flight as a running adapter has it. What the adapter does not know is zero; the mirror has it.
+type Flight struct {
+	MessageID, Workflow string
+	Activity            Activity
+	// At is the service or producer that works on it now, "" for none; Producing: a produce is under way, or was.
+	At        string
+	Producing bool
+	// Step is the last service that has finished, Reason why the message is held, has failed, or waits at its step.
+	Step, Reason string
+	Received     time.Time
+	// Bytes is the size of what waits, PossibleDuplicate: a receiver may have it.
+	Bytes             int64
+	PossibleDuplicate bool
+	// Unmirrored: the failed-message store alone has it.
+	Unmirrored bool
 }
 
-// flight is an id under way.
-type flight struct {
-	// ended is closed when the flight ends. The first goroutine that waits for that makes it.
-	ended chan struct{}
-	// carried is the message; nil as long as no worker has it. interrupt cancels the work on it, or its wait for a worker; it may be
-	// nil.
-	carried   *message
-	interrupt func()
-	// drop is the order to drop the message; nil without.
-	drop *dropOrder
-	// producedElsewhere says that a receiver may have the message from another node.
-	producedElsewhere bool
-}
-
-// enter waits until id is free and takes it. It returns false if ctx ended first.
-func (f *flights) enter(ctx context.Context, id string) bool {
-	for {
-		ended := f.tryEnter(id)
-		if ended == nil {
-			return true
-		}
-		select {
-		case <-ended:
-		case <-ctx.Done():
-			return false
-		}
-	}
-}
-
-// tryEnter takes id and returns nil, or returns a channel that is closed when id is free.
-func (f *flights) tryEnter(id string) <-chan struct{} { return f.tryCarry(id, nil, nil) }
-
-// tryCarry is tryEnter for a worker that has the message already.
-func (f *flights) tryCarry(id string, m *message, interrupt func()) <-chan struct{} {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	fl, busy := f.open[id]
-	if !busy {
-		if f.open == nil {
-			f.open = map[string]flight{}
-		}
-		f.open[id] = flight{carried: m, interrupt: interrupt}
+// Flights returns the messages in flight by their ids, nil if the adapter does not work.
+func (a *Adapter) Flights() map[string]Flight {
+	r := cmp.Or(a.current.Load(), a.draining.Load())
+	if r == nil {
 		return nil
 	}
-	if fl.ended == nil {
-		fl.ended = make(chan struct{})
-		f.open[id] = fl
-	}
-	return fl.ended
+	found := map[string]Flight{}
+	r.Table.Each(func(id string, w *inflight.Waiting, owner inflight.Owner) {
+		switch {
+		case owner != nil:
+			p := owner.Progress()
+			found[id] = Flight{
+				MessageID: id, Workflow: p.Workflow, Activity: ActivityWorking, At: p.At, Producing: p.Producing, Step: p.Step, Reason: p.Reason,
+				Received: p.Received,
+			}
+		case w != nil:
+			found[id] = Flight{
+				MessageID: id, Workflow: w.WorkflowID, Activity: activities[w.Status], Producing: w.State == cluster.EntryProducing, Step: w.Step,
+				Reason: w.Reason, Received: w.Received, Bytes: int64(len(w.Payload)), PossibleDuplicate: w.PossibleDuplicate, Unmirrored: w.StoreOnly,
+			}
+		default:
+			found[id] = Flight{MessageID: id, Activity: ActivityQueued}
+		}
+	})
+	return found
 }
 
-// carry says that a worker has the message whose flight has been entered. An order to drop it may have come before.
-func (f *flights) carry(m *message, interrupt func()) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	fl := f.open[m.id]
-	fl.carried, fl.interrupt = m, interrupt
-	f.open[m.id] = fl
-	if fl.drop != nil {
-		m.drop.Store(fl.drop)
-	}
-	if fl.producedElsewhere {
-		m.producedElsewhere.Store(true)
-	}
-}
-
-// await says that the message whose flight has been entered waits for a worker, until interrupt is called.
-func (f *flights) await(id string, interrupt func()) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	fl := f.open[id]
-	fl.interrupt = interrupt
-	f.open[id] = fl
-	if fl.drop != nil { // a drop has come first
-		interrupt()
-	}
-}
-
-// digestOf returns the digest of the message that a worker has under this id; "" if there is none.
-func (f *flights) digestOf(id string) string {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if m := f.open[id].carried; m != nil {
-		return m.digest
-	}
-	return ""
-}
-
-// markDuplicate notes that a receiver may have the message of a flight. It reports whether there is such a flight.
-func (f *flights) markDuplicate(id string) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	fl, open := f.open[id]
-	if !open {
-		return false
-	}
-	fl.producedElsewhere = true
-	f.open[id] = fl
-	if fl.carried != nil {
-		fl.carried.producedElsewhere.Store(true)
-	}
-	return true
-}
-
-// leave frees id. From then on no drop interrupts the worker that had it.
-func (f *flights) leave(id string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if ended := f.open[id].ended; ended != nil {
-		close(ended)
-	}
-	delete(f.open, id)
-}
-
-// drop passes an order to the owner of a flight, and returns the effective order, which may be an earlier one. A message that a worker
-// has is not dropped without force: then busy is true, and at is the step that works on it.
-func (f *flights) drop(id string, order *dropOrder) (effective *dropOrder, busy bool, at string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	fl, open := f.open[id]
-	switch {
-	case !open:
-		return order, false, "" // it has just been left
-	case fl.drop != nil:
-		order = fl.drop
-	case fl.carried != nil && !order.Force:
-		return nil, true, fl.carried.currentStep()
-	}
-	fl.drop = order
-	f.open[id] = fl
-	if fl.carried != nil {
-		fl.carried.drop.Store(order)
-	}
-	if fl.interrupt != nil {
-		fl.interrupt()
-	}
-	return order, false, ""
-}
-
-// list calls see for each id under way, with its message if a worker has that.
-func (f *flights) list(see func(id string, carried *message)) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for id, fl := range f.open {
-		see(id, fl.carried)
-	}
+var activities = [flow.Statuses]Activity{
+	flow.Awaited: ActivityAwaited, flow.OnHold: ActivityHeld, flow.InStore: ActivityFailed, flow.Leftover: ActivityStopped, flow.Undecided: ActivityStopped,
 }

@@ -42,10 +42,10 @@ func TestStopWhileAPartIsStored(t *testing.T) {
 		account adapter.Account
 	}{
 		"the mirror is slow": {
-			map[string][]error{"mirror held m!1.2": always(errors.New("later"))}, adapter.Account{Received: 5, Produced: 4, Repeated: 1},
+			map[string][]error{"mirror held m!1.2": always(errors.New("later"))}, adapter.Account{Received: 6, Produced: 5, Repeated: 1},
 		},
 		"the disk is full": {
-			map[string][]error{"store put m!1.2": always(errDisk)}, adapter.Account{Received: 5, Produced: 4, Repeated: 1},
+			map[string][]error{"store put m!1.2": always(errDisk)}, adapter.Account{Received: 6, Produced: 5, Repeated: 1},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -171,7 +173,7 @@ func (n *node) dispose(ctx context.Context) error {
 	if n.release == nil {
 		return nil
 	}
-	ctx, cancel := extended(ctx, n.grace)
+	ctx, cancel := worker.Extended(ctx, n.grace)
 	defer cancel()
 	return n.named(n.release(ctx))
 }
@@ -204,28 +206,6 @@ func (n *node) walk(visit func(*node)) {
 	visit(n)
 	for _, c := range n.children {
 		c.walk(visit)
-	}
-}
-
-// extended moves the deadline of ctx by grace, so that work which must not be left half done can end after the deadline, too.
-func extended(ctx context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
-	deadline, ok := ctx.Deadline()
-	if !ok && ctx.Err() == nil {
-		return context.WithCancel(ctx)
-	}
-	if now := time.Now(); ctx.Err() != nil || deadline.Before(now) {
-		deadline = now
-	}
-	return context.WithDeadline(context.WithoutCancel(ctx), deadline.Add(grace))
-}
-
-// outlasting returns a context that ends a while after ctx, for what must not be cut off in the middle.
-func outlasting(ctx context.Context, by time.Duration) (context.Context, context.CancelFunc) {
-	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(ctx, func() { time.AfterFunc(by, cancel) })
-	return longer, func() {
-		stop()
-		cancel()
 	}
 }
 
@@ -272,14 +252,14 @@ func (n *node) before(ctx context.Context, at profiler.Joinpoint) error {
 }
 
 func (n *node) callBefore(ctx context.Context, at profiler.Joinpoint) (veto, panicked error) {
-	defer recovered("hook before "+at.Transition.String(), &panicked)
+	defer ports.Recover("hook before "+at.Transition.String(), &panicked)
 	return n.hook.Before(ctx, at), nil
 }
 
 func (n *node) after(ctx context.Context, at profiler.Joinpoint, failure error) {
 	var panicked error
 	func() {
-		defer recovered("hook after "+at.Transition.String(), &panicked)
+		defer ports.Recover("hook after "+at.Transition.String(), &panicked)
 		n.hook.After(ctx, at, failure)
 	}()
 	if panicked != nil {

@@ -200,9 +200,9 @@ func TestWhoAsksTheGate(t *testing.T) {
 		want             string
 	}{
 		"mirrored": {want: "check, mirror received a, check, process up a, check, mirror stepped a up changed wait, check, process same A, " +
-			"check, mirror stepped a same unchanged, check, check, mirror producing a, check, produce files/w/producer A as a, check, mirror done a, check, settle a ok"},
+			"check, mirror stepped a same unchanged, check, mirror producing a, check, produce files/w/producer A as a, check, mirror done a, check, settle a ok"},
 		"mirrored, pure": {pure: true, want: "check, mirror received a, process up a, check, mirror stepped a up changed wait, process same A, " +
-			"check, mirror stepped a same unchanged, check, check, mirror producing a, check, produce files/w/producer A as a, check, mirror done a, check, settle a ok"},
+			"check, mirror stepped a same unchanged, check, mirror producing a, check, produce files/w/producer A as a, check, mirror done a, check, settle a ok"},
 		"unmirrored":       {unmirrored: true, want: "mirror received a, check, process up a, check, process same A, check, produce files/w/producer A as a, mirror done a, check, settle a ok"},
 		"unmirrored, pure": {pure: true, unmirrored: true, want: "mirror received a, process up a, process same A, check, produce files/w/producer A as a, mirror done a, check, settle a ok"},
 	} {

@@ -7,7 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"gopkg.in/yaml.v3"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
 )
 
 // Change is what differs between the adapter that was built and another file, by the ids of workflows.
@@ -19,7 +22,7 @@ type Change struct {
 func (c Change) None() bool { return len(c.Changed)+len(c.Added)+len(c.Removed) == 0 }
 
 // Compare says what Reload would do.
-func (a *Adapter) Compare(cfg *Config, factory Factory) Change {
+func (a *Adapter) Compare(cfg *spec.Config, factory ports.Factory) Change {
 	a.lock()
 	defer a.unlock()
 	change, _ := a.compare(cfg, a.builder.withFactory(factory))
@@ -27,7 +30,7 @@ func (a *Adapter) Compare(cfg *Config, factory Factory) Change {
 }
 
 // compare also returns the workflows that can stay, by their ids. b is the builder for cfg.
-func (a *Adapter) compare(cfg *Config, b *builder) (change Change, stay map[string]*unit) {
+func (a *Adapter) compare(cfg *spec.Config, b *builder) (change Change, stay map[string]*unit) {
 	stay = map[string]*unit{}
 	all := !a.sameHandler(a.cfg.OnError, cfg.OnError, b)
 	old := map[string]*unit{}
@@ -60,55 +63,37 @@ func (a *Adapter) compare(cfg *Config, b *builder) (change Change, stay map[stri
 }
 
 // fingerprint is the same for workflows that do the same, with the same resources. Where they stand in the file does not count.
-func (b *builder) fingerprint(w *WorkflowConfig) string {
+func (b *builder) fingerprint(w *spec.WorkflowConfig) string {
 	var out strings.Builder
-	fmt.Fprintln(&out, w.ID, w.Pool, w.OnTakeover, w.MaxTakeovers, w.Acknowledge, Canonical(w.Consumer.MessageID), w.Throttle, w.Metrics, w.Retry, w.Restart)
-	spec := func(s Spec) { fmt.Fprintln(&out, s.ID, s.Type, Canonical(s.Node), b.traits(s)) }
-	spec(w.Consumer)
+	fmt.Fprintln(&out, w.ID, w.Pool, w.Window, w.OnTakeover, w.MaxTakeovers, w.Acknowledge, spec.Canonical(w.Consumer.MessageID), w.Throttle, w.Metrics, w.Retry, w.Restart)
+	add := func(s ports.Spec) { fmt.Fprintln(&out, s.ID, s.Type, spec.Canonical(s.Node), b.traits(s)) }
+	add(w.Consumer)
 	for _, s := range w.Services {
-		spec(s.Spec)
+		add(s.Spec)
 		fmt.Fprintln(&out, s.Checkpoint)
 	}
-	spec(w.Producer)
+	add(w.Producer)
 	out.WriteString(b.handlerText(w.OnError))
 	return out.String()
 }
 
 // sameHandler compares an on-error that the adapter has with the on-error that b would build.
-func (a *Adapter) sameHandler(old, new *ErrorHandler, b *builder) bool {
+func (a *Adapter) sameHandler(old, new *spec.ErrorHandler, b *builder) bool {
 	return a.builder.handlerText(old) == b.handlerText(new)
 }
 
-func (b *builder) handlerText(h *ErrorHandler) string {
+func (b *builder) handlerText(h *spec.ErrorHandler) string {
 	switch {
 	case h == nil:
 		return "none"
 	case h.Store:
-		return wordStore
+		return spec.WordStore
 	case h.Source:
-		return wordSource
+		return spec.WordSource
 	case h.Pass:
-		return wordPass
+		return spec.WordPass
 	}
-	return fmt.Sprintln(h.Spec.ID, Canonical(h.Spec.Node), b.traits(h.Spec))
-}
-
-// Canonical is the same text for nodes that say the same, whatever their lines, styles and comments are.
-func Canonical(n *yaml.Node) string {
-	if n == nil {
-		return ""
-	}
-	var out strings.Builder
-	writeCanonical(&out, n)
-	return out.String()
-}
-
-func writeCanonical(out *strings.Builder, n *yaml.Node) {
-	fmt.Fprintf(out, "%d %q %q [", n.Kind, n.ShortTag(), n.Value)
-	for _, c := range n.Content {
-		writeCanonical(out, c)
-	}
-	out.WriteByte(']')
+	return fmt.Sprintln(h.Spec.ID, spec.Canonical(h.Spec.Node), b.traits(h.Spec))
 }
 
 // Reload changes what differs between the adapter and cfg, which has been checked. factory was made for cfg. After Reload the caller
@@ -118,7 +103,7 @@ func writeCanonical(out *strings.Builder, n *yaml.Node) {
 // are then stopped, each within Options.RestartDrain and all until ctx ends, and the new ones are started. Unchanged workflows run all
 // the while. If a new workflow does not start, the change is rolled back, and the error says why. With ErrStopping nothing has changed,
 // and change says what the next adapter will differ in.
-func (a *Adapter) Reload(ctx context.Context, cfg *Config, factory Factory) (change Change, faults []error, err error) {
+func (a *Adapter) Reload(ctx context.Context, cfg *spec.Config, factory ports.Factory) (change Change, faults []error, err error) {
 	if err := a.lockUntil(ctx); err != nil {
 		return change, nil, err
 	}
@@ -130,7 +115,7 @@ func (a *Adapter) Reload(ctx context.Context, cfg *Config, factory Factory) (cha
 		return change, nil, a.stuck
 	case a.root.State() == StateStopped || a.root.disposed || a.stopping():
 		change, _ := a.compare(cfg, a.builder.withFactory(factory))
-		return change, nil, ErrStopping
+		return change, nil, ports.ErrStopping
 	}
 	oldCfg, oldFactory := a.cfg, a.builder.factory
 	n, err := a.plan(ctx, cfg, factory, nil)
@@ -158,11 +143,11 @@ func (a *Adapter) Reload(ctx context.Context, cfg *Config, factory Factory) (cha
 }
 
 // stopping says whether all workflows are being stopped.
-func (a *Adapter) stopping() bool { return a.run != nil && a.run.receiving.Err() != nil }
+func (a *Adapter) stopping() bool { return a.run != nil && a.run.Receiving.Err() != nil }
 
 // rollBack undoes a change that has been applied. Old workflows that do not start any more, either, are restarted.
-func (a *Adapter) rollBack(ctx context.Context, cfg *Config, factory Factory, failed *reloadPlan) error {
-	ctx, cancel := extended(ctx, a.options.Grace)
+func (a *Adapter) rollBack(ctx context.Context, cfg *spec.Config, factory ports.Factory, failed *reloadPlan) error {
+	ctx, cancel := worker.Extended(ctx, a.options.Grace)
 	defer cancel()
 	n, err := a.plan(ctx, cfg, factory, failed.retired)
 	if err != nil {
@@ -179,7 +164,7 @@ type reloadPlan struct {
 	change Change
 	// rebuildAll says that the adapter's own on-error differs, which every workflow uses.
 	rebuildAll bool
-	cfg        *Config
+	cfg        *spec.Config
 	builder    *builder
 	onError    []*errorHandler
 	errorNodes []*node
@@ -206,7 +191,7 @@ func (n *reloadPlan) unstarted() error {
 }
 
 // plan builds what is new. A workflow keeps the counters that it has in the adapter or, in a rollback, had in earlier.
-func (a *Adapter) plan(ctx context.Context, cfg *Config, factory Factory, earlier []*unit) (*reloadPlan, error) {
+func (a *Adapter) plan(ctx context.Context, cfg *spec.Config, factory ports.Factory, earlier []*unit) (*reloadPlan, error) {
 	b := a.builder.withFactory(factory)
 	change, stay := a.compare(cfg, b)
 	n := &reloadPlan{change: change, cfg: cfg, builder: b, onError: a.onError, errorNodes: a.errorNodes, failures: map[*unit]error{}}
@@ -219,14 +204,14 @@ func (a *Adapter) plan(ctx context.Context, cfg *Config, factory Factory, earlie
 		n.retiredNodes = append(n.retiredNodes, a.errorNodes...)
 	}
 	old := map[string]*channel{}
-	counts := map[string]*counters{}
+	counts := map[string]*stats.Workflow{}
 	for _, u := range earlier {
-		counts[u.cfg.ID] = u.counters
+		counts[u.cfg.ID] = u.stats
 	}
 	for _, c := range a.channels {
 		old[c.id] = c
 		for _, u := range c.units {
-			counts[u.cfg.ID] = u.counters
+			counts[u.cfg.ID] = u.stats
 			if stay[u.cfg.ID] == nil {
 				n.retired = append(n.retired, u)
 			}
@@ -245,7 +230,7 @@ func (a *Adapter) plan(ctx context.Context, cfg *Config, factory Factory, earlie
 	if len(b.errs) == 0 {
 		return n, nil
 	}
-	ctx, cancel := extended(ctx, a.options.Grace)
+	ctx, cancel := worker.Extended(ctx, a.options.Grace)
 	defer cancel()
 	errs := b.errs
 	for _, u := range n.built {
@@ -258,7 +243,7 @@ func (a *Adapter) plan(ctx context.Context, cfg *Config, factory Factory, earlie
 }
 
 // channel makes a channel anew, with what can stay of the old one.
-func (n *reloadPlan) channel(a *Adapter, cfg *ChannelConfig, old *channel, stay map[string]*unit, counts map[string]*counters) {
+func (n *reloadPlan) channel(a *Adapter, cfg *spec.ChannelConfig, old *channel, stay map[string]*unit, counts map[string]*stats.Workflow) {
 	var c *channel
 	if old != nil && !n.rebuildAll && a.sameHandler(old.cfg.OnError, cfg.OnError, n.builder) {
 		// The node stays, and with it what is open.
@@ -278,7 +263,7 @@ func (n *reloadPlan) channel(a *Adapter, cfg *ChannelConfig, old *channel, stay 
 		}
 		count := counts[w.ID]
 		if count == nil {
-			count = &counters{}
+			count = &stats.Workflow{}
 		}
 		u := n.builder.unit(c, w, count)
 		n.built = append(n.built, u)
@@ -320,7 +305,7 @@ func (a *Adapter) apply(ctx context.Context, n *reloadPlan) (faults []error) {
 		case stopped[u.cfg.ID]:
 			u.state.Store(uint32(StateStopped))
 		default:
-			u.counters.lastError.Store(nil) // it belongs to the old workflow
+			u.stats.ClearFailure() // it belongs to the old workflow
 			if err := a.startBuilt(ctx, a.run, u); err != nil {
 				n.failures[u] = err
 			}
@@ -340,12 +325,14 @@ func (a *Adapter) finishReload(ctx context.Context, n *reloadPlan) (faults []err
 		if err == nil {
 			continue
 		}
-		u.counters.failure(err)
+		u.stats.Failure(err)
 		u.state.Store(uint32(StateRestarting))
-		r.background.Go(func() { a.restartUntilStarted(r, u, err) })
+		r.Background.Go(func() { a.restartUntilStarted(r, u, err) })
 		faults = append(faults, fmt.Errorf("workflow %s does not start, and is tried again: %w", u.cfg.ID, err))
 	}
-	a.holdLeftovers(ctx, n.change.Removed)
+	for _, workflow := range n.change.Removed {
+		r.holdLeftovers(ctx, workflow)
+	}
 	r.checkEnd()
 	return append(faults, n.nodeFailures...)
 }
@@ -358,7 +345,7 @@ func (a *Adapter) retire(ctx context.Context, u *unit) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.options.RestartDrain)
 	defer cancel()
-	return a.stopUnit(ctx, u)
+	return a.run.stopUnit(ctx, u)
 }
 
 // swap puts the new channels and workflows in the places of the old ones. Those that cannot be stopped keep theirs.
@@ -402,37 +389,9 @@ func (a *Adapter) startNode(ctx context.Context, n *node) error {
 	return n.start(ctx)
 }
 
-// holdLeftovers keeps, for an operator, the messages that removed workflows have left unfinished.
-func (a *Adapter) holdLeftovers(ctx context.Context, removed []string) {
-	r := a.run
-	if r == nil {
-		return
-	}
-	for _, id := range removed {
-		left := slices.Concat(r.backlog.takeLeftovers(id), r.backlog.takeUndecided(id))
-		for _, waiting := range r.idle.awaited(id) { // no workflow reads its source any more
-			if e, found := r.idle.claim(waiting, id); found == idleAwaited {
-				left = append(left, e)
-			}
-		}
-		if err := r.unmark(ctx, id); err != nil {
-			a.log.Warn("a mark of a removed workflow stays in the mirror", "workflow", id, "error", err)
-		}
-		for _, e := range left {
-			e.Reason = fmt.Sprintf("the workflow %q was removed", id)
-			a.strays.Add(1)
-			r.idle.add(e, idleHeld)
-			err := r.write(ctx, a.log, e.MessageID, "held", func(ctx context.Context) error {
-				return r.Mirror.Hold(ctx, e.MessageID, e.Reason)
-			})
-			a.log.Warn("a message is held for an operator", "message-id", e.MessageID, "reason", e.Reason, "error", err)
-		}
-	}
-}
-
 // dispose closes on-errors that no workflow uses any more.
 func (a *Adapter) dispose(ctx context.Context, nodes []*node) (faults []error) {
-	ctx, cancel := extended(ctx, a.options.Grace)
+	ctx, cancel := worker.Extended(ctx, a.options.Grace)
 	defer cancel()
 	for _, n := range slices.Backward(nodes) {
 		faults = append(faults, n.stop(ctx), n.close(ctx))

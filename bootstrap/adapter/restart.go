@@ -3,69 +3,46 @@ package adapter
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
-
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
 	"github.com/understudy-ha/understudy/internal/redact"
 )
-
-// Restart says when a workflow is built anew because its consumer or producer fails, and what happens if that does not
-// help.
-type Restart struct {
-	// After is how many failures in a row are too many: of a consumer to receive, or of a producer to take a message
-	// that no on-error takes either, after all retries. 0: never.
-	After int
-	// Delay is the first pause before a restart; each later one is twice as long, up to MaxDelay. A workflow that
-	// works for Window begins again with the first.
-	Delay, MaxDelay time.Duration
-	// Max is how many restarts there may be within Window; 0 is any number.
-	Max    int
-	Window time.Duration
-	// GiveUp: a workflow that has used them up is a failure of the adapter (Adapter.Failed), which lets another node
-	// try. Else it stays stopped, and the others go on.
-	GiveUp bool
-}
-
-func (r *Restart) exceeded(failures int) bool { return r.After > 0 && failures >= r.After }
 
 // restartBudget counts restarts.
 type restartBudget struct {
 	restarts []time.Time
-	pauses   *backoff.ExponentialBackOff
+	// inARow is the number of restarts since the workflow last worked for a whole window.
+	inARow int
 }
 
 // next returns the pause before the next restart, or false if there were too many.
-func (b *restartBudget) next(r *Restart, now time.Time) (time.Duration, bool) {
-	recent := b.restarts[:0]
-	for _, t := range b.restarts {
-		if now.Sub(t) < r.Window {
-			recent = append(recent, t)
-		}
+func (b *restartBudget) next(r *spec.Restart, now time.Time) (time.Duration, bool) {
+	if b.restarts = slices.DeleteFunc(b.restarts, func(t time.Time) bool { return now.Sub(t) >= r.Window }); len(b.restarts) == 0 {
+		b.inARow = 0
 	}
-	if b.restarts = recent; len(recent) == 0 || b.pauses == nil {
-		b.pauses = growing(r.Delay, 2, r.MaxDelay)
-	}
-	if r.Max > 0 && len(recent) >= r.Max {
+	if r.Max > 0 && len(b.restarts) >= r.Max {
 		return 0, false
 	}
-	b.restarts = append(b.restarts, now)
-	return b.pauses.NextBackOff(), true
+	b.restarts, b.inARow = append(b.restarts, now), b.inARow+1
+	return worker.Pauses{First: r.Delay, Longest: r.MaxDelay, Factor: 2}.After(b.inARow - 1), true
 }
 
 // restart builds a broken workflow anew, unless the run ends or an operator stops the workflow.
-func (a *Adapter) restart(r *run, u *unit, broken *loop, cause error) {
-	if a.lockUntil(r.receiving) != nil {
+func (a *Adapter) restart(r *run, u *unit, broken *worker.Loop, cause error) {
+	if a.lockUntil(r.Receiving) != nil {
 		return
 	}
 	if u.loop != broken {
 		a.unlock()
 		return // an operator or a reload has stopped it
 	}
-	ctx, cancel := context.WithTimeout(r.receiving, a.options.RestartDrain)
-	err := a.stopUnit(ctx, u)
+	ctx, cancel := context.WithTimeout(r.Receiving, a.options.RestartDrain)
+	err := r.stopUnit(ctx, u)
 	cancel()
-	if r.receiving.Err() != nil {
+	if r.Receiving.Err() != nil {
 		a.unlock()
 		return
 	}
@@ -87,27 +64,27 @@ func (a *Adapter) restartUntilStarted(r *run, u *unit, cause error) {
 		if !a.pauseRestart(r, u, cause) {
 			return
 		}
-		if a.lockUntil(r.receiving) != nil {
+		if a.lockUntil(r.Receiving) != nil {
 			return
 		}
 		if State(u.state.Load()) != StateRestarting {
 			a.unlock()
 			return // an operator or a reload has started or stopped it
 		}
-		err := a.startUnit(r.receiving, r, u)
+		err := a.startUnit(r.Receiving, r, u)
 		a.unlock()
 		if err == nil {
 			a.log.Info("the workflow works again", "workflow", u.cfg.ID)
 			return
 		}
-		u.counters.failure(err)
+		u.stats.Failure(err)
 		cause = err
 	}
 }
 
 // pauseRestart waits before a restart. It returns false if there will be none.
 func (a *Adapter) pauseRestart(r *run, u *unit, cause error) bool {
-	if a.lockUntil(r.receiving) != nil {
+	if a.lockUntil(r.Receiving) != nil {
 		return false
 	}
 	policy := u.cfg.Restart
@@ -131,9 +108,9 @@ func (a *Adapter) pauseRestart(r *run, u *unit, cause error) bool {
 		}
 		return false
 	}
-	u.counters.restarts.Add(1)
+	u.stats.Restarted()
 	a.log.Warn("a workflow failed and is restarted", "workflow", u.cfg.ID, "pause", pause, "cause", cause)
-	return sleep(r.receiving, pause)
+	return worker.Sleep(r.Receiving, pause)
 }
 
 // fail reports that the adapter cannot do its work.

@@ -2,10 +2,12 @@ package adapter
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"sync"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -32,7 +34,7 @@ func (s *storeScan) noteUnproven(id string) {
 }
 
 // unprovenWarning warns of waiting messages that another node may have finished; nil if there are none.
-func (s *storeScan) unprovenWarning(waiting map[string]idleMessage) error {
+func (s *storeScan) unprovenWarning(waiting map[string]inflight.Waiting) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	count, first := 0, ""
@@ -67,93 +69,73 @@ func (s *storeScan) hasStored(id string) bool {
 	return s.storedSince[id]
 }
 
-// adopt takes over a failed message that only the mirror has: it failed on another node.
-func (r *run) adopt(u *unit, e Entry) {
-	r.idle.add(e, idleStored)
-	u.counters.stored.Add(1)
-	channel := u.channel.id
-	r.afterStart(func() { r.withStored(e.MessageID, func(ctx context.Context) { r.storeAdopted(ctx, channel, e) }) })
-}
-
-// storeAdopted copies a failed message from the mirror into this node's store, or updates its last failure there. The mirror keeps a
-// message that the store cannot take.
-func (r *run) storeAdopted(ctx context.Context, channel string, e Entry) {
-	if r.options.Failed == nil {
+// storeAdopted copies a message that has failed on another node from the mirror into this node's store, or updates its last failure
+// there. The mirror keeps a message that the store cannot take.
+func (r *run) storeAdopted(channel string, record flow.Record) {
+	if r.Store == nil {
 		return
 	}
-	adopted := idleMessage{Entry: e, status: idleStored}.failedMessage().Failed
-	if known, err := r.options.Failed.Get(ctx, e.MessageID); err == nil && known.Attempts >= adopted.Attempts {
-		r.idle.dropPayload(e.MessageID)
-		return
-	}
+	adopted := failedMessage(inflight.Waiting{Record: record, Status: flow.InStore}).Failed
 	adopted.Channel = channel
-	err := r.storeFailed(ctx, adopted)
-	if err != nil {
-		r.adapter.log.Error("a failed message of another node could not be stored here, the mirror alone has it",
-			"workflow", e.WorkflowID, "message-id", e.MessageID, "error", err)
-		return
+	if known, err := r.Store.Get(r.Receiving, record.MessageID); err != nil || known.Attempts < adopted.Attempts {
+		if err := r.StoreFailed(r.Receiving, adopted); err != nil {
+			r.Log.Error("a failed message of another node could not be stored here, the mirror alone has it",
+				"workflow", record.WorkflowID, "message-id", record.MessageID, "error", err)
+			return
+		}
 	}
-	r.idle.dropPayload(e.MessageID)
+	r.Table.DropPayload(record.MessageID)
 }
 
-// withStored runs do with the flight of a message entered, if the message is still stored.
-func (r *run) withStored(id string, do func(context.Context)) {
-	// The takeover may still have the flight for a moment, and so may a retry of an operator.
-	if !r.flights.enter(r.receiving, id) {
+// withStored runs do with the claim of a message, if the message is still stored.
+func (r *run) withStored(id string, do func(*inflight.Claim)) {
+	claim := r.Table.Claim(r.Receiving, id) // an operator's retry may have it
+	if claim == nil {
 		return
 	}
-	defer r.flights.leave(id)
-	if r.idle.statusOf(id) == idleStored {
-		do(r.receiving)
+	defer claim.Release()
+	if r.Table.Get(id).Status == flow.InStore {
+		do(claim)
 	}
 }
 
 // takeOverStored compares this node's store with entries, the mirror's content at the takeover. The function that it returns removes
 // messages that another node has dealt with meanwhile, and gives the mirror those that it has lost. With a mirror this runs after the
 // workflows have started, because a disk takes longer to read thousands of messages than a takeover may take.
-func (a *Adapter) takeOverStored(r *run, entries map[string]Entry) (settle func()) {
+func (r *run) takeOverStored(entries map[string]ports.Entry) (settle func()) {
 	succeeds := r.Succeeds
-	if !r.Unmirrored && a.options.RemoveFinished != nil {
-		succeeds = a.options.RemoveFinished(r.receiving) || succeeds
+	if removeFinished := r.adapter.options.RemoveFinished; !r.Unmirrored && removeFinished != nil {
+		succeeds = removeFinished(r.Receiving) || succeeds
 	}
-	list, err := r.options.Failed.List(r.receiving)
-	if r.receiving.Err() != nil {
+	list, err := r.Store.List(r.Receiving)
+	if r.Receiving.Err() != nil {
 		return func() {}
 	}
 	if err != nil {
-		a.log.Error("some messages of the failed-message store cannot be read", "error", err)
+		r.Log.Error("some messages of the failed-message store cannot be read", "error", err)
 	}
 	var rest []func()
 	for _, f := range list {
 		if r.storeScan.hasStored(f.MessageID) {
 			continue // it failed just now, and is known
 		}
-		l := r.loops.get(f.Workflow)
 		e, mirrored := entries[f.MessageID]
-		f.Receipt = cmp.Or(e.Receipt, f.Receipt)
+		f.Receipt, f.PossibleDuplicate = cmp.Or(e.Receipt, f.Receipt), f.PossibleDuplicate || e.PossibleDuplicate
 		if !mirrored && succeeds {
 			f.PossibleDuplicate = true
 			r.storeScan.noteUnproven(f.MessageID)
 		}
 		// It was tried again on another node, or its source has delivered it again before this node knew it.
-		if mirrored && e.State != cluster.EntryHeld || r.flights.tryEnter(f.MessageID) != nil {
-			rest = append(rest, func() { r.background.Go(func() { a.forgetUnlessStored(r, f.MessageID) }) })
-			continue
+		if mirrored && e.State != cluster.EntryHeld || !r.putStored(&f, mirrored) {
+			rest = append(rest, func() { r.Background.Go(func() { r.forgetUnlessStored(f.MessageID) }) })
+		} else if !mirrored && r.loops.get(f.Workflow) != nil {
+			rest = append(rest, func() { r.withStored(f.MessageID, func(claim *inflight.Claim) { r.remirror(claim, f) }) })
 		}
-		switch {
-		case l == nil && !mirrored && a.unit(f.Workflow) != nil: // it is stopped, and its messages wait
-		case l == nil && !mirrored:
-			a.strays.Add(1)
-		case !mirrored:
-			rest = append(rest, func() { r.withStored(f.MessageID, func(context.Context) { a.remirror(l, f) }) })
-		}
-		r.putStored(idleMessage{Entry: f.entry(), status: idleStored, storeOnly: !mirrored})
-		r.flights.leave(f.MessageID)
 	}
 	close(r.storeScan.listed)
 	return func() {
 		for _, do := range rest {
-			if r.receiving.Err() != nil {
+			if r.Receiving.Err() != nil {
 				return
 			}
 			do()
@@ -161,52 +143,63 @@ func (a *Adapter) takeOverStored(r *run, entries map[string]Entry) (settle func(
 	}
 }
 
-// forgetUnlessStored waits for the end of a message that is under way, and then removes it from the store, unless it has failed again.
-func (a *Adapter) forgetUnlessStored(r *run, id string) {
-	if !r.flights.enter(r.receiving, id) {
-		return
+// putStored makes a message wait as a stored one, whatever its status was before. It returns false if the message is under way.
+func (r *run) putStored(f *ports.Failed, mirrored bool) bool {
+	claim, _ := r.Table.TryClaim(f.MessageID)
+	if claim == nil {
+		return false
 	}
-	defer r.flights.leave(id)
-	if r.idle.statusOf(id) != idleStored {
-		a.forgetStored(r.ctx, r, id)
+	defer claim.Release()
+	r.countLeft(r.Table.Get(f.MessageID), flow.PartStored)
+	r.Table.Put(inflight.Waiting{Record: flow.RecordOf(f), Status: flow.InStore, StoreOnly: !mirrored})
+	return true
+}
+
+// countLeft counts the end of a waiting message. The parts of a stored message have left the account before.
+func (r *run) countLeft(w inflight.Waiting, how flow.Fate) {
+	if u := r.adapter.unit(w.WorkflowID); u != nil && w.Status != flow.InStore {
+		u.stats.Count(how, w.Parts)
 	}
 }
 
-// putStored makes a message idle as a stored one, whatever its status was before.
-func (r *run) putStored(idle idleMessage) {
-	before, was := r.idle.takeWaiting(idle.MessageID)
-	r.idle.put(idle)
-	if was {
-		r.gauge(before).Add(-1)
-		r.partsLeft(before, partStored)
+// forgetUnlessStored waits for the end of a message that is under way, and then removes it from the store, unless it has failed again.
+func (r *run) forgetUnlessStored(id string) {
+	claim := r.Table.Claim(r.Receiving, id)
+	if claim == nil {
+		return
 	}
-	r.gauge(idle).Add(1)
+	defer claim.Release()
+	if r.Table.Get(id).Status != flow.InStore {
+		r.forgetStored(id)
+	}
+}
+
+func (r *run) forgetStored(id string) {
+	if err := r.Store.Remove(r.Work, id); err != nil {
+		r.Log.Error("a message could not be removed from the failed-message store", "message-id", id, "error", err)
+	}
 }
 
 // remirror gives the mirror a message that only the store has, unless the mirror knows that it is done.
-func (a *Adapter) remirror(l *loop, f Failed) {
-	r := l.run
-	whole, err := r.options.Failed.Get(r.ctx, f.MessageID)
+func (r *run) remirror(claim *inflight.Claim, f ports.Failed) {
+	whole, err := r.Store.Get(r.Work, f.MessageID)
 	if err != nil {
-		l.workflow.log.Error("a message of the failed-message store cannot be read", "message-id", f.MessageID, "error", err)
+		r.Log.Error("a message of the failed-message store cannot be read", "workflow", f.Workflow, "message-id", f.MessageID, "error", err)
 		return
 	}
 	whole.PossibleDuplicate = f.PossibleDuplicate
-	entry := whole.entry()
-	entry.Payload = whole.Payload
-	done, err := l.intoMirror(r.ctx, entry)
+	record := flow.RecordOf(&whole)
+	done, err := r.writer().Insert(r.Work, record.Entry, false)
 	switch {
 	case err != nil:
 		return // this node stops leading, and tries again in its next term
 	case done:
-		a.log.Info("a failed message was finished by another node", "message-id", f.MessageID)
-		if idle, found := r.idle.takeWaiting(f.MessageID); found {
-			r.gauge(idle).Add(-1)
-		}
-		a.forgetStored(r.ctx, r, f.MessageID)
+		r.Log.Info("a failed message was finished by another node", "message-id", f.MessageID)
+		claim.Take(flow.InStore)
+		r.forgetStored(f.MessageID)
 		return
 	}
-	if mirrored, err := l.mirrorFailed(f.MessageID, entry.Reason); err == nil && mirrored {
-		r.idle.put(idleMessage{Entry: f.entry(), status: idleStored})
+	if mirrored, _ := r.writer().HoldFailed(r.Work, f.MessageID, record.Reason); mirrored {
+		r.Table.Put(inflight.Waiting{Record: flow.RecordOf(&f), Status: flow.InStore})
 	}
 }

@@ -3,256 +3,184 @@ package adapter
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
-
-// takeOver decides what becomes of each message in flight, before anything new can come in.
-func (a *Adapter) takeOver(ctx context.Context, r *run, entries []Entry) error {
-	r.idle.begin(entries)
-	byID := make(map[string]Entry, len(entries))
-	for _, e := range entries {
-		byID[e.MessageID] = e
-		r.splitParts.add(e.MessageID)
-	}
-	switch {
-	case r.options.Failed == nil:
-	case r.Unmirrored: // only the store can recognize a stored message that its source delivers again, so it is read first
-		settle := a.takeOverStored(r, byID)
-		r.afterStart(settle)
-	default:
-		r.afterStart(func() { a.takeOverStored(r, byID)() })
-	}
-	entries = slices.Clone(entries)
-	if err := a.holdOnTrial(ctx, r, entries); err != nil {
-		return err
-	}
-	r.suspectAll(entries)
-	slices.SortStableFunc(entries, func(x, y Entry) int { return x.Received.Compare(y.Received) })
-	var writing errgroup.Group
-	writing.SetLimit(takeoverWrites)
-	for _, e := range entries {
-		l := r.loops.get(e.WorkflowID)
-		switch {
-		case e.FinishedElsewhere:
-			writing.Go(func() error { return a.conclude(ctx, r, e) })
-		case l != nil && l.workflow.neverReplays(e):
-			writing.Go(func() error { return l.takeOver(ctx, e) })
-		case l != nil: // replays keep their order
-			if err := l.takeOver(ctx, e); err != nil {
-				return cmp.Or(writing.Wait(), err)
-			}
-		case a.unit(e.WorkflowID) != nil:
-			r.postpone(a.unit(e.WorkflowID), e)
-		default:
-			writing.Go(func() error { return a.holdStray(ctx, r, e) })
-		}
-	}
-	return writing.Wait()
-}
 
 // takeoverWrites is how many messages a takeover holds or drops at once. Their changes share the round trips to the standbys, which no
 // workflow starts before.
 const takeoverWrites = 256
 
-// neverReplays reports whether on-takeover will hold or drop a message, which is a write to the mirror.
-func (w *workflow) neverReplays(e Entry) bool {
-	return w.cfg.OnTakeover != TakeoverReplay && e.State != cluster.EntryHeld && !e.Released
-}
-
-// holdStray holds a message for an operator whose workflow is not in this adapter file.
-func (a *Adapter) holdStray(ctx context.Context, r *run, e Entry) error {
-	a.strays.Add(1)
-	if e.State == cluster.EntryHeld {
-		r.idle.add(e, idleHeld)
-		return nil
+// takeOver decides what becomes of each message in flight, before anything new can come in. onTrial has the reason for holding each
+// message that the last master left on trial.
+func (r *run) takeOver(ctx context.Context, records []flow.Record, onTrial map[string]string) error {
+	byID := make(map[string]ports.Entry, len(records))
+	for i := range records {
+		byID[records[i].MessageID] = records[i].Entry
+		r.Table.Inherit(records[i].MessageID)
 	}
-	e.Reason = fmt.Sprintf("this adapter has no workflow %q", e.WorkflowID)
-	r.idle.add(e, idleHeld)
-	a.log.Error("a message is held for an operator", "message-id", e.MessageID, "reason", e.Reason)
-	return r.write(ctx, a.log, e.MessageID, "held", func(ctx context.Context) error {
-		return r.Mirror.Hold(ctx, e.MessageID, e.Reason)
-	})
-}
-
-func (l *loop) takeOver(ctx context.Context, e Entry) error {
-	l.run.countParts(l.unit, &e)
-	replay, err := l.decide(ctx, e)
-	// Entered now, so that a delivery of the same message waits for the end of the replay.
-	if replay && l.run.flights.tryEnter(e.MessageID) == nil {
-		l.replays = append(l.replays, e)
-	}
-	return err
-}
-
-// decide says whether the message is to be replayed, and takes care of it if not.
-func (l *loop) decide(ctx context.Context, e Entry) (replay bool, err error) {
-	w := l.workflow
 	switch {
-	case e.State == cluster.EntryHeld && isFailed(e):
-		l.run.adopt(l.unit, e)
-		return false, nil
-	case e.State == cluster.EntryHeld:
-		w.counters.held.Add(1)
-		l.run.idle.add(e, idleHeld)
-		return false, nil
-	case w.cfg.OnTakeover == TakeoverDrop:
-		w.log.Warn("a message in flight is dropped, as on-takeover says", "message-id", e.MessageID, "step", e.Step)
-		w.counters.parts.left[partDropped].Add(uint64(e.parts))
-		return false, l.run.write(ctx, w.log, e.MessageID, "done", func(ctx context.Context) error {
-			return l.run.Mirror.Done(ctx, e.MessageID)
-		})
-	case w.cfg.OnTakeover == TakeoverHold && (!e.Released || e.State == cluster.EntryProducing): // an operator has decided, but not about a repeat
-		return false, l.holdEntry(ctx, e, "on-takeover is hold")
-	case !w.knows(e.Step):
-		return false, l.holdEntry(ctx, e, noSuchStep(e.Step))
-	case w.source.deliversAgain() && !e.Released && !isPart(e.MessageID):
-		l.run.idle.add(e, idleAwaited)
-		return false, nil
+	case r.Store == nil:
+	case r.Unmirrored: // only the store can recognize a stored message that its source delivers again, so it is read first
+		r.afterStart(r.takeOverStored(byID))
+	default:
+		r.afterStart(func() { r.takeOverStored(byID)() })
 	}
-	return true, nil
-}
-
-// knows reports whether a message can continue after a step, which a reload may have renamed. "" is the start of the workflow.
-func (w *workflow) knows(step string) bool {
-	_, known := w.stepIndex[step]
-	return known || step == ""
-}
-
-func noSuchStep(step string) string {
-	return fmt.Sprintf("the workflow has no service %q, which was the last to finish", step)
-}
-
-func isFailed(e Entry) bool {
-	_, ok := parseReason(e.Reason)
-	return ok
-}
-
-func (l *loop) holdEntry(ctx context.Context, e Entry, reason string) error {
-	l.workflow.log.Warn("a message in flight is held for an operator", "message-id", e.MessageID, "reason", reason)
-	err := l.write(ctx, e.MessageID, "held", func(ctx context.Context) error {
-		return l.run.Mirror.Hold(ctx, e.MessageID, reason)
-	})
-	if err != nil {
+	if err := r.holdOnTrial(ctx, records, onTrial); err != nil {
 		return err
 	}
-	l.workflow.counters.held.Add(1)
-	e.Reason = reason
-	l.run.idle.add(e, idleHeld)
+	r.suspectAll(records)
+	slices.SortStableFunc(records, func(a, b flow.Record) int { return flow.ByArrival(&a, &b) })
+	var writing errgroup.Group
+	writing.SetLimit(takeoverWrites)
+	for _, record := range records {
+		if d := r.decide(record); d.verdict.Commits() {
+			writing.Go(func() error { return r.enact(ctx, d) })
+		} else if err := r.enact(ctx, d); err != nil { // replays keep their order
+			return cmp.Or(writing.Wait(), err)
+		}
+	}
+	return writing.Wait()
+}
+
+// decision is the verdict on one message of an earlier term. unit is nil if the adapter file lacks its workflow.
+type decision struct {
+	record  flow.Record
+	unit    *unit
+	verdict flow.Verdict
+	reason  string
+}
+
+// decide asks the core about a message, and counts its parts. Those of a failed message count when it is tried again.
+func (r *run) decide(record flow.Record) decision {
+	d := decision{record: record, unit: r.adapter.unit(record.WorkflowID)}
+	var policy *flow.Policy
+	if l := r.loops.get(record.WorkflowID); l != nil {
+		policy = &l.Workflow.Policy
+	}
+	d.verdict, d.reason = flow.TakeOver(&record, policy, d.unit != nil)
+	if d.unit != nil && record.Parts == 0 && d.verdict != flow.KeepFailed && d.verdict != flow.Conclude {
+		d.record.Parts = r.Codec.Parts(record.Payload)
+		d.unit.stats.Count(flow.PartReceived, d.record.Parts)
+	}
+	return d
+}
+
+// waitsAs is the status of a message after each verdict that does not end it. A replay waits for the launch of its loop.
+var waitsAs = map[flow.Verdict]flow.Status{
+	flow.Replay: flow.Leftover, flow.AwaitSource: flow.Awaited, flow.AwaitStart: flow.Undecided, flow.KeepFailed: flow.InStore,
+	flow.KeepHeld: flow.OnHold, flow.PutOnHold: flow.OnHold,
+}
+
+// enact carries out a decision. The caller has the message's claim, or no worker runs yet.
+func (r *run) enact(ctx context.Context, d decision) error {
+	record, id := d.record, d.record.MessageID
+	log := r.Log.With("workflow", record.WorkflowID)
+	switch d.verdict {
+	case flow.Conclude:
+		log.Warn("a message in flight is done: another node had finished it by itself", "message-id", id, "step", record.Step,
+			"possible-duplicate", record.PossibleDuplicate)
+		_, err := r.Writer(log).Done(ctx, id)
+		return err
+	case flow.Discard:
+		log.Warn("a message in flight is dropped, as on-takeover says", "message-id", id, "step", record.Step)
+		d.unit.stats.Count(flow.PartDropped, record.Parts)
+		_, err := r.Writer(log).Done(ctx, id)
+		return err
+	case flow.PutOnHold:
+		if d.unit == nil {
+			log.Error("a message is held for an operator", "message-id", id, "reason", d.reason)
+		} else {
+			log.Warn("a message in flight is held for an operator", "message-id", id, "reason", d.reason)
+		}
+		if err := r.Writer(log).Hold(ctx, id, d.reason); err != nil {
+			return err
+		}
+		record.Reason = d.reason
+	}
+	r.Table.Put(inflight.Waiting{Record: record, Status: waitsAs[d.verdict]})
+	if d.verdict == flow.KeepFailed {
+		channel := d.unit.channel.id
+		r.afterStart(func() { r.withStored(id, func(*inflight.Claim) { r.storeAdopted(channel, record) }) })
+	}
 	return nil
 }
 
-// resume continues with a mirrored message after its last mirrored step.
-func (l *loop) resume(m *message, e Entry) {
-	l.workflow.counters.resumed.Add(1)
-	m.saved, m.arrived, m.resumed = snapshot{encoded: e.Payload}, e.Received, true
-	m.forms, m.receipt = l.run.adapter.codec.Forms(e.Payload), receipt(e.Receipt)
-	m.become(stateReceived)
-	m.setArrival(e.Received)
-	if e.Step != "" {
-		m.lastStep.Store(&e.Step)
-	} else {
-		m.original = m.saved
-	}
-	if e.State == cluster.EntryProducing {
-		m.become(stateProducing)
-	}
-	m.possibleDuplicate = m.state == stateProducing || e.PossibleDuplicate
-	m.produceTried, m.mirrorBehind, m.diverted = m.produceTried || e.produceTried, e.mirrorBehind, e.diverted
-	m.maybeDeduplicated = m.maybeDeduplicated || l.workflow.producer.Idempotent() // the mirror does not record a produce that may be repeated
-	err := l.rewind(m)
-	m.multipart = e.Step != "" || partsOf(m.batches) > 1
-	m.parts, m.firstAttempt = e.parts, firstAttemptOf(m.id, m.batches)
-	if uncounted := partsOf(m.batches) - m.parts; uncounted > 0 { // they are new in this term, or had left the account and will leave it again
-		l.workflow.counters.parts.enter(m, uncounted)
-	}
-	switch {
-	case !l.workflow.knows(e.Step):
-		err = errors.New(noSuchStep(e.Step))
-	case e.Step != "":
-		m.next = l.workflow.stepIndex[e.Step] + 1
-	}
-	if err != nil {
-		if err = l.hold(m, err.Error()); !errors.Is(err, errHeld) {
-			l.giveBack(m, err)
-		}
-		return
-	}
-	m.scope.Set(m.id, parentOf(m.id, m.batches[0]))
-	if m.suspect = l.isSuspect(e); m.suspect {
-		l.awaitStandby(m)
-	}
-	l.workflow.log.Info("a message in flight is taken up", "message-id", m.id, "step", e.Step, "possible-duplicate", m.possibleDuplicate)
-	l.runToEnd(m)
-}
-
-// arrivalDelay is far longer than a delivery takes from its consumer to idleMessages.arrive.
-const arrivalDelay = 100 * time.Millisecond
-
-// awaitSource replays messages that the source does not deliver again, once it has offered all that it has.
-func (l *loop) awaitSource(ctx context.Context) {
-	if len(l.run.idle.awaited(l.workflow.cfg.ID)) == 0 {
-		return
-	}
-	if r, ok := l.workflow.consumer.(Rescanner); ok {
-		select {
-		case <-r.Rescanned():
-			// The last delivery may still be on its way.
-			if sleep(ctx, arrivalDelay) {
-				l.replayLater(l.giveUpWaiting("the source has offered everything it has, but not this"))
+// decideUndecided decides about the messages that were in flight while a workflow was stopped, before its loop is launched.
+func (r *run) decideUndecided(u *unit) {
+	for _, id := range r.Table.Pending(u.cfg.ID, flow.Undecided) {
+		r.withWaiting(id, flow.Undecided, func(w inflight.Waiting) {
+			if err := r.enact(r.Work, r.decide(w.Record)); err != nil {
+				u.workflow.Log.Info("a message is left as it is", "message-id", id, "reason", err)
 			}
-		case <-ctx.Done():
-		}
-		return
-	}
-	if sleep(ctx, l.run.options.RedeliveryWait) {
-		l.replayLater(l.giveUpWaiting("the source has not delivered it again within " + l.run.options.RedeliveryWait.String()))
+		})
 	}
 }
 
-// giveUpWaiting returns the awaited messages that have not arrived, in the order of their reception, with their flights entered.
-// Should the source deliver one after all, the mirror knows its id.
-func (l *loop) giveUpWaiting(reason string) []Entry {
-	var missing []Entry
-	for _, id := range l.run.idle.awaited(l.workflow.cfg.ID) {
-		if !l.run.idle.isMissing(id) {
+// withWaiting claims a message and, if it still has this status, ends its wait and calls do.
+func (r *run) withWaiting(id string, status flow.Status, do func(inflight.Waiting)) {
+	claim := r.Table.Claim(r.Receiving, id)
+	if claim == nil {
+		return
+	}
+	defer claim.Release()
+	if w, found := claim.Take(status); found {
+		do(w)
+	}
+}
+
+// holdOnTrial holds the messages that were on trial when the last term ended, and updates records accordingly.
+func (r *run) holdOnTrial(ctx context.Context, records []flow.Record, onTrial map[string]string) error {
+	for i := range records {
+		e := &records[i].Entry.Entry
+		reason, found := onTrial[e.MessageID]
+		if !found || e.State == cluster.EntryHeld || e.FinishedElsewhere {
 			continue
 		}
-		if !l.run.flights.enter(l.receiving, id) {
-			break
+		r.Log.Error("a message is held for an operator", "workflow", e.WorkflowID, "message-id", e.MessageID, "reason", reason)
+		if err := r.writer().Hold(ctx, e.MessageID, reason); err != nil {
+			return err
 		}
-		// It may have come in the meantime.
-		e, found := l.run.idle.claim(id, l.workflow.cfg.ID)
-		if found != idleAwaited {
-			l.run.flights.leave(id)
-			continue
-		}
-		l.workflow.log.Info("a message in flight is replayed from the mirror", "message-id", id, "reason", reason)
-		missing = append(missing, e)
+		e.PossibleDuplicate = flow.MayBeSent(e)
+		e.State, e.Reason = cluster.EntryHeld, reason
 	}
-	slices.SortStableFunc(missing, func(x, y Entry) int { return x.Received.Compare(y.Received) })
-	return missing
+	for id := range onTrial {
+		r.EndTrial(ctx, id)
+	}
+	return nil
 }
 
-// replayLater hands entries, whose flights have been entered, to the workers one by one.
-func (l *loop) replayLater(entries []Entry) {
-	if len(entries) == 0 {
-		return
-	}
-	l.run.background.Go(func() {
-		for i, e := range entries {
-			select {
-			case l.injected <- job{entry: e}:
-			case <-l.receiving.Done():
-				l.leaveReplays(entries[i:])
-				return
-			}
-		}
+// suspectAll makes all messages in flight suspects if one of them is. The last master had them all, and otherwise the real poison could
+// crash this node while an innocent message is on trial.
+func (r *run) suspectAll(records []flow.Record) {
+	suspected := slices.ContainsFunc(records, func(record flow.Record) bool {
+		l := r.loops.get(record.WorkflowID)
+		return l != nil && record.State != cluster.EntryHeld && l.Workflow.Policy.IsSuspect(&record)
 	})
+	for i := range records {
+		records[i].Suspect = suspected && records[i].State != cluster.EntryHeld
+	}
+}
+
+// holdLeftovers keeps, for an operator, the messages that a removed workflow has left unfinished.
+func (r *run) holdLeftovers(ctx context.Context, workflow string) {
+	if err := r.unmark(ctx, workflow); err != nil {
+		r.Log.Warn("a mark of a removed workflow stays in the mirror", "workflow", workflow, "error", err)
+	}
+	for _, status := range []flow.Status{flow.Leftover, flow.Undecided, flow.Awaited} {
+		for _, id := range r.Table.Pending(workflow, status) {
+			r.withWaiting(id, status, func(w inflight.Waiting) {
+				w.Status, w.Reason = flow.OnHold, fmt.Sprintf("the workflow %q was removed", workflow)
+				r.Table.Put(w)
+				r.Log.Warn("a message is held for an operator", "message-id", id, "reason", w.Reason, "error", r.writer().Hold(ctx, id, w.Reason))
+			})
+		}
+	}
 }

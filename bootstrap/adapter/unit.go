@@ -6,15 +6,19 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
 )
 
 // channel is a channel of the file.
 type channel struct {
 	id   string
-	cfg  *ChannelConfig
+	cfg  *spec.ChannelConfig
 	node *node
 	// errorNodes are the nodes of the channel's own on-error.
 	errorNodes []*node
@@ -31,27 +35,31 @@ func (c *channel) attach() {
 	}
 }
 
-// attach makes the adapter's parts its node's children.
+// attach makes the adapter's parts its node's children. The caller has mu, or the adapter is new.
 func (a *Adapter) attach() {
 	if a.errorNodes == nil {
 		a.errorNodes = append([]*node{}, a.root.children...)
 	}
 	a.root.children = slices.Clone(a.errorNodes)
+	a.byID = map[string]*unit{}
 	for _, c := range a.channels {
 		a.root.children = append(a.root.children, c.node)
+		for _, u := range c.units {
+			a.byID[u.cfg.ID] = u
+		}
 	}
 }
 
 // unit is a workflow of the file, through all its restarts in one adapter. Its fields are guarded by the adapter's
 // lifecycle lock.
 type unit struct {
-	channel  *channel
-	cfg      *WorkflowConfig
-	counters *counters
+	channel *channel
+	cfg     *spec.WorkflowConfig
+	stats   *stats.Workflow
 	// workflow is what was built last; after a stop it is closed.
 	workflow *workflow
 	// loop is at work, nil if the unit is stopped.
-	loop *loop
+	loop *worker.Loop
 	// state is StateStopped, StateRestarting or StateFailed for a unit that does not run. It is StateClosed while the unit runs, or
 	// before its first start.
 	state atomic.Uint32
@@ -63,13 +71,12 @@ type unit struct {
 	limiter *rate.Limiter
 }
 
-func newUnit(c *channel, cfg *WorkflowConfig, counts *counters) *unit {
-	u := &unit{channel: c, cfg: cfg, counters: counts}
+func newUnit(c *channel, cfg *spec.WorkflowConfig, counts *stats.Workflow) *unit {
+	u := &unit{channel: c, cfg: cfg, stats: counts}
 	if t := cfg.Throttle; t.Count > 0 {
 		u.limiter = rate.NewLimiter(rate.Limit(float64(t.Count)/t.Per.Seconds()), t.Burst)
 	}
-	counts.times.configure(cfg.Metrics)
-	counts.hour.begin(time.Now())
+	counts.Configure(cfg.Metrics.Slice, cfg.Metrics.Slices)
 	return u
 }
 
@@ -91,52 +98,44 @@ func (a *Adapter) units() []*unit {
 
 // unit returns the workflow with this id, or nil.
 func (a *Adapter) unit(id string) *unit {
-	for _, u := range a.units() {
-		if u.cfg.ID == id {
-			return u
-		}
-	}
-	return nil
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+	return a.byID[id]
 }
-
-// errWorkflowStopping is what a source is told about a message that was not finished because its workflow is stopped
-// while the adapter goes on.
-var errWorkflowStopping = errors.New("the workflow is stopping")
 
 // stopUnit ends a workflow at work: no new messages, then what is under way is finished until ctx ends, then it is
 // cancelled and given back. Everything of it is closed. The error of components that do not give up leaves the unit as
 // it is; it cannot be started again.
-func (a *Adapter) stopUnit(ctx context.Context, u *unit) error {
+func (r *run) stopUnit(ctx context.Context, u *unit) error {
 	l := u.loop
 	if l == nil {
 		return nil
 	}
-	l.stopReceiving()
+	l.StopReceiving()
 	select {
-	case <-l.finished:
+	case <-l.Finished():
 	case <-ctx.Done():
-	case <-l.run.receiving.Done():
-		return ErrStopping // the whole adapter stops, with a deadline of its own
+	case <-r.Receiving.Done():
+		return ports.ErrStopping // the whole adapter stops, with a deadline of its own
 	}
-	l.cancel(errWorkflowStopping)
-	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.options.Grace)
+	l.Cancel()
+	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.Grace)
 	defer cancel()
 	select {
-	case <-l.finished:
+	case <-l.Finished():
 	case <-grace.Done():
-		return stuck(a.options.Grace, []string{u.cfg.ID})
+		return stuck(r.Grace, []string{u.cfg.ID})
 	}
-	ctx, release := extended(ctx, a.options.Grace)
+	r.giveBackParked(ctx, u.cfg.ID, ports.ErrWorkflowStopping)
+	r.withdraw(u)
+	ctx, release := worker.Extended(ctx, r.Grace)
 	defer release()
-	l.run.parked.giveBack(ctx, u.cfg.ID, errWorkflowStopping)
-	l.run.withdraw(l)
-	u.loop = nil
 	return errors.Join(u.workflow.node.stop(ctx), u.workflow.node.close(ctx))
 }
 
 // startUnit builds a stopped workflow anew, opens it and lets it work.
 func (a *Adapter) startUnit(ctx context.Context, r *run, u *unit) error {
-	w, err := a.rebuild(ctx, u.channel, u.cfg, u.counters)
+	w, err := a.rebuild(ctx, u.channel, u.cfg, u.stats)
 	if err != nil {
 		return err
 	}
@@ -157,27 +156,26 @@ func (a *Adapter) startBuilt(ctx context.Context, r *run, u *unit) error {
 	if err != nil {
 		return a.abandon(ctx, w, err)
 	}
-	u.loop = r.prepare(u)
+	r.prepare(u)
 	u.state.Store(uint32(StateClosed))
-	u.loop.decideAll()
-	r.launch(u.loop)
+	r.decideUndecided(u)
+	r.launch(u)
 	return nil
 }
 
 // abandon closes a workflow that could not be started.
 func (a *Adapter) abandon(ctx context.Context, w *workflow, failure error) error {
-	ctx, cancel := extended(ctx, a.options.Grace)
+	ctx, cancel := worker.Extended(ctx, a.options.Grace)
 	defer cancel()
 	return errors.Join(failure, w.node.close(ctx))
 }
 
 // rebuild makes the components of a workflow. Its node has no place in the tree yet.
-func (a *Adapter) rebuild(ctx context.Context, c *channel, cfg *WorkflowConfig, counters *counters) (*workflow, error) {
+func (a *Adapter) rebuild(ctx context.Context, c *channel, cfg *spec.WorkflowConfig, counts *stats.Workflow) (*workflow, error) {
 	b := a.builder.withFactory(a.builder.factory)
-	w := b.workflow(c.node, cfg, c.onError)
-	w.channel, w.counters = c.id, counters
+	w := b.workflow(c, cfg, counts)
 	if len(b.errs) > 0 {
-		ctx, cancel := extended(ctx, a.options.Grace)
+		ctx, cancel := worker.Extended(ctx, a.options.Grace)
 		defer cancel()
 		return nil, fmt.Errorf("build workflow %s: %w", cfg.ID, errors.Join(append(b.errs, w.node.close(ctx))...))
 	}

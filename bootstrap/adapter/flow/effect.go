@@ -1,0 +1,211 @@
+package flow
+
+// Effect is work whose result does not matter to the core.
+type Effect interface{ isEffect() }
+
+type effect struct{}
+
+func (effect) isEffect() {}
+
+// Effects on the payload.
+type (
+	// Remove takes parts out: out of a batch by their indexes, or out of the Draft by their numbers.
+	Remove struct {
+		effect
+		Batch int
+		Parts []int
+	}
+	// Advance makes the snapshot of the last Save the one that Rewind restores. Step is the service that has finished.
+	Advance struct {
+		effect
+		Step string
+	}
+	// ForgetOriginal discards the payload as it was received, because that contains a part which has been split off.
+	ForgetOriginal struct{ effect }
+)
+
+// Effects on the table of messages in flight, the source, the store and other messages.
+type (
+	// Rest makes the message wait in the table. The worker adds the times and, unless the status is InStore, the payload.
+	Rest struct {
+		effect
+		Status Status
+		Record Record
+		// StoreOnly says that the mirror does not have the message.
+		StoreOnly bool
+	}
+	// PutBack makes a message wait as it did before an operator sent it. Parts, if not 0, is its share of the parts in flight.
+	PutBack struct {
+		effect
+		Duplicate bool
+		Parts     int
+	}
+	// Park keeps the delivery open until an operator decides.
+	Park struct{ effect }
+	// GiveBack settles the delivery with a failure.
+	GiveBack struct {
+		effect
+		Err error
+	}
+	// RememberReturned notes that a receiver may have a message which the mirror forgets. If its sender repeats it, it is marked.
+	RememberReturned struct{ effect }
+	// RecordSplit notes that this message is split off its parent or, with Undo, that it is not any more.
+	RecordSplit struct {
+		effect
+		Undo bool
+	}
+	// ForgetSplits forgets which parts were split off this message.
+	ForgetSplits struct{ effect }
+	// FinishParts commits that split-off parts are done.
+	FinishParts struct {
+		effect
+		IDs []string
+	}
+	// RemoveStored removes the message from the failed-message store.
+	RemoveStored struct{ effect }
+	// AwaitStandby waits a limited time until another node is in sync.
+	AwaitStandby struct{ effect }
+	// ReportDrop answers the order to drop the message. SentHere and MaybeSent say whether this node, or any, may have delivered it.
+	ReportDrop struct {
+		effect
+		SentHere, MaybeSent bool
+	}
+)
+
+// Effects that report.
+type (
+	// Begin opens a Span. Step is the step on trial. A produce goes to the workflow's producer or, with OnError, to the on-error whose index
+	// in the policy is Handler.
+	Begin struct {
+		effect
+		Span    Span
+		Step    string
+		OnError bool
+		Handler int
+	}
+	// Close ends a Span. Left says that the work has ended with the outcome Left.
+	Close struct {
+		effect
+		Span         Span
+		Failed, Left bool
+	}
+	// Count adds parts to the account of the workflow.
+	Count struct {
+		effect
+		Fate  Fate
+		Parts int
+	}
+	// Note is something that has happened, for counters and the log. The comment of each kind names the other fields that it sets.
+	Note struct {
+		effect
+		Kind      NoteKind
+		Err       error
+		Step      string
+		Text      string
+		Attempts  int
+		Duplicate bool
+	}
+)
+
+// Span is a part of the work on a message that takes several requests.
+type Span uint8
+
+// The spans.
+const (
+	// SpanWork lasts from the first step until the message has an outcome.
+	SpanWork Span = 1 << iota
+	// SpanProduce lasts while the batches go to one producer.
+	SpanProduce
+	// SpanTrial lasts while a component works on a message that may crash nodes. The mirror has a mark of it meanwhile.
+	SpanTrial
+)
+
+// NoteKind is the kind of a Note.
+type NoteKind uint8
+
+// The kinds of notes.
+const (
+	// NoteIllegal is a bug of the engine. Err.
+	NoteIllegal NoteKind = iota
+	// NoteRepeat, NoteAlreadyStored, NoteAlreadyHeld and NoteOtherWorkflow are about a delivery whose id is known; NoteReused about one whose
+	// id belongs to other content.
+	NoteRepeat
+	NoteAlreadyStored
+	NoteAlreadyHeld
+	NoteOtherWorkflow
+	NoteReused
+	// NoteResumed: the message continues from a record. NoteTakenUp follows when that has been read. Step, Duplicate.
+	NoteResumed
+	NoteTakenUp
+	// NoteRetried and NoteReleased: an operator has sent a failed or a held message. Step; Text is why it was held.
+	NoteRetried
+	NoteReleased
+	NoteFiltered
+	NoteProduced
+	// NoteFailed is the first failure of a message. NoteError is any failure. Err.
+	NoteFailed
+	NoteError
+	// NoteProducerFailed: the producer has not taken the message after all retries. Err.
+	NoteProducerFailed
+	// NoteNobodyWaits: the sender of a replayed request is gone. Step.
+	NoteNobodyWaits
+	// NoteFenced: the receiver knows a newer term. Step, Err.
+	NoteFenced
+	// NoteOnError and NoteOnErrorFailed: an on-error, whose path is Text, has taken the message or has not. Step, Err.
+	NoteOnError
+	NoteOnErrorFailed
+	// NoteStored has Step, Err and Attempts. NoteNotUpdated: the store has kept the earlier failure of the message. Err.
+	NoteStored
+	NoteNotUpdated
+	// NoteHeld has the reason in Text.
+	NoteHeld
+	// NoteReturned: the message has failed and goes back to its source. Err.
+	NoteReturned
+	// NoteLeft: the message stays as it is. Err. NoteStopped: the same because only its workflow stops.
+	NoteLeft
+	NoteStopped
+)
+
+// Fate is a way in which parts enter or leave a workflow. The parts that have entered and not left are in flight.
+type Fate uint8
+
+// The fates. The first two enter, the others leave.
+const (
+	PartReceived Fate = iota
+	PartAdded
+	PartProduced
+	PartFiltered
+	PartMerged
+	PartRepeated
+	PartOnError
+	PartStored
+	PartDropped
+	PartReturned
+	// Fates is their number.
+	Fates
+)
+
+// count moves parts of the message into or out of the account.
+func (m *Message) count(fate Fate, parts int) {
+	if parts == 0 {
+		return
+	}
+	if fate <= PartAdded {
+		m.parts += parts
+	} else {
+		m.parts -= parts
+	}
+	m.emit(Count{Fate: fate, Parts: parts})
+}
+
+// resize counts the difference between the parts that the message had and those that a service has made.
+func (m *Message) resize(parts int, s *Service) {
+	switch {
+	case parts > m.parts:
+		m.count(PartAdded, parts-m.parts)
+	case s.Merges && parts > 0:
+		m.count(PartMerged, m.parts-parts)
+	default:
+		m.count(PartFiltered, m.parts-parts)
+	}
+}

@@ -1,0 +1,129 @@
+package flow
+
+import (
+	"errors"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/redact"
+)
+
+// Event is the result of a request. The comment of each request says which fields it fills.
+type Event struct {
+	Result Result
+	// Err is the reason for any result but OK and Repeat.
+	Err   error
+	Facts Facts
+
+	// Content describes the message after a request that has changed it.
+	Content Content
+	// Made is the result of a service.
+	Made Made
+	// Attempted says that the mirror or the producer was called, whatever the result.
+	Attempted bool
+	// Producing says that the mirror has recorded the produce together with the reception.
+	Producing bool
+	Receipt   Receipt
+}
+
+// Result is the kind of an Event.
+type Result uint8
+
+// The results.
+const (
+	OK Result = iota
+	// Failed: the component or the store has returned an error.
+	Failed
+	// Refused: the mirror will never take the change.
+	Refused
+	// Repeat: the id is finished already, or under way as another message.
+	Repeat
+	// Halted: this node may not continue with the message, because it does not lead, the workflow stops, or the mirror has refused a change
+	// that the message needs.
+	Halted
+	// DropOrdered: an operator wants the message gone.
+	DropOrdered
+)
+
+func (e *Event) interrupted() bool { return e.Result == Halted || e.Result == DropOrdered }
+
+// Facts are the circumstances at the time of an event.
+type Facts struct {
+	// Forms are the newest forms that every node understands.
+	Forms ports.Forms
+	// Standby says that another node gets what the mirror commits.
+	Standby bool
+	// Continues says that a message which is left in the mirror now is continued, by the next master or the next start of its workflow.
+	Continues bool
+	// Idempotent says that the workflow's producer removes duplicates.
+	Idempotent bool
+	// Dropping says that an operator has ordered the message to be dropped.
+	Dropping bool
+	// SentElsewhere says that another node has turned out to have produced the message.
+	SentElsewhere bool
+	// Blocked is not nil if an ordered workflow that stops has left an earlier message, which this one must not overtake.
+	Blocked error
+}
+
+// Content is what the core knows of a payload.
+type Content struct {
+	// Sizes has the number of parts of each batch.
+	Sizes []int
+	// Forms and FirstAttempt, the metadata MetaFirstAttempt, are filled by Load only.
+	Forms        ports.Forms
+	FirstAttempt string
+}
+
+// Made is what a service has made of a message. It is a draft until Keep.
+type Made struct {
+	Parts int
+	// Failed are the parts that the service has failed, in order.
+	Failed []FailedPart
+}
+
+// Reason joins the failures of the parts.
+func (m *Made) Reason() error {
+	if len(m.Failed) == 1 {
+		return m.Failed[0].Err
+	}
+	all := make([]error, len(m.Failed))
+	for i, p := range m.Failed {
+		all[i] = p.Err
+	}
+	return errors.Join(all...)
+}
+
+// FailedPart is a part that a service or a receiver has failed.
+type FailedPart struct {
+	// Number counts the parts through all batches, from 1.
+	Number int
+	// Index is Attempt.Before of the part for a service, and the index in its batch for a producer.
+	Index int
+	Err   error
+}
+
+// Failure is the failure of one step.
+type Failure struct {
+	Step string
+	Err  error
+	// Rewind says that the step may have left the payload in any state, so it has to be restored from the snapshot.
+	Rewind bool
+	// ByAgent says that an agent refused the message, or could not be asked. The step itself has not run.
+	ByAgent bool
+}
+
+// Error names the step and the reason.
+func (f *Failure) Error() string { return f.Step + ": " + f.Reason() }
+
+// Unwrap returns Err.
+func (f *Failure) Unwrap() error { return f.Err }
+
+// Reason is the text of Err. It is bounded, because an error can quote the whole message.
+func (f *Failure) Reason() string { return redact.ErrorText(f.Err) }
+
+// failureOf returns err if it is a Failure, and else makes it a failure of the step that leaves the payload undefined.
+func failureOf(step string, err error) *Failure {
+	if f, is := err.(*Failure); is { //nolint:errorlint // one that a component has wrapped belongs to another message
+		return f
+	}
+	return &Failure{Step: step, Err: err, Rewind: true}
+}

@@ -1,0 +1,180 @@
+package flow
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/redact"
+)
+
+// failures is what has gone wrong with a message.
+type failures struct {
+	// fault is Delivery.Fault.
+	fault error
+	// failed says that the message has been counted as failed. attempts counts its ways through the steps that no on-error has ended.
+	failed   bool
+	attempts int
+	// suspect says that it may be what crashes nodes.
+	suspect bool
+	// splitOff are its parts that have become messages of their own. diverted are the ids of those that an on-error has taken and that the
+	// mirror still has.
+	splitOff Splits
+	diverted []string
+}
+
+// attemptsBeforeStore is how often an owned message goes through a failing service before it is stored. With the pauses between them the
+// attempts take about a minute.
+const attemptsBeforeStore = 10
+
+// noteFailure counts a message once, however often it fails.
+func (m *Message) noteFailure(f *Failure) {
+	m.note(NoteError, f)
+	if !m.failed {
+		m.failed = true
+		m.note(NoteFailed, f)
+	}
+}
+
+// fail gives the undelivered rest of a message to its on-errors.
+func (m *Message) fail(f *Failure) {
+	m.noteFailure(f)
+	m.divert(f, m.finish, func(err error) { m.unhandled(f, err) })
+}
+
+// divert offers the message to the nearest on-error, and to the next one if that fails. taken is called if a producer has the message,
+// untaken with the failures of all on-errors if none has. If the store takes the message, it ends there.
+func (m *Message) divert(f *Failure, taken func(Outcome), untaken func(error)) {
+	handlers := m.handlers(f)
+	var offer func(i int, all error)
+	offer = func(i int, all error) {
+		if i == len(handlers) {
+			untaken(all)
+			return
+		}
+		h := handlers[i]
+		if m.senderError = nil; m.policy.Source.Sender == SenderWantsResult && !h.Answers {
+			m.senderError = f
+		}
+		next := func(err error) {
+			all := fmt.Errorf("%w; and on-error failed: %s: %w", all, h.Path, err)
+			m.note(NoteError, all)
+			m.emit(Note{Kind: NoteOnErrorFailed, Text: h.Path, Err: err})
+			offer(i+1, all)
+		}
+		if h == StoreHandler {
+			m.store(f, next)
+			return
+		}
+		m.produce(&target{step: h.ID, handler: i, cause: f, refused: func(f *Failure) { next(f) }, taken: func() {
+			m.emit(Note{Kind: NoteOnError, Step: f.Step, Err: f.Err, Text: h.Path})
+			m.count(PartOnError, m.parts)
+			taken(Outcome{Kind: OnError, Err: f})
+		}})
+	}
+	if f.Rewind {
+		m.rewind(func() { offer(0, f) })
+		return
+	}
+	offer(0, f)
+}
+
+// handlers returns the on-errors for a failure. The store comes last, so that no message is lost because the receiver of failed messages
+// is down. There are none if the sender gets the failure and sends the message again.
+func (m *Message) handlers(f *Failure) []Handler {
+	p := &m.policy.Errors
+	n := len(p.Handlers)
+	switch {
+	case m.policy.Endless() && m.isWaitedFor() && !ports.IsContent(f.Err):
+		return nil
+	case p.HasStore && (n > 0 && p.Handlers[n-1] != StoreHandler || n == 0 && m.isFromStore()):
+		return append(slices.Clone(p.Handlers), StoreHandler)
+	}
+	return p.Handlers
+}
+
+func (m *Message) isFromStore() bool { return m.order != nil && m.order.Stored }
+
+// unhandled continues with a failed message that no on-error has taken. An owned message is tried again. If a service keeps failing it, it
+// is stored, so that other messages can continue. One that has reached the producer is sound, and keeps waiting for the receiver.
+func (m *Message) unhandled(f *Failure, err error) {
+	atProducer := f.Step == m.policy.Producer
+	if atProducer && !f.ByAgent {
+		m.note(NoteProducerFailed, err)
+	}
+	m.attempts++
+	switch {
+	case !m.owned || m.order != nil:
+		m.conclude(Outcome{Kind: Returned, Err: err})
+	case m.attempts >= attemptsBeforeStore && m.policy.Errors.HasStore && !atProducer:
+		m.store(f, func(error) { m.attemptAgain(err) })
+	default:
+		m.attemptAgain(err)
+	}
+}
+
+// attemptAgain continues after a pause from the last snapshot.
+func (m *Message) attemptAgain(failure error) {
+	m.await(Pause{Kind: BeforeAttempt, Err: failure}, func(Event) {
+		m.rewind(func() {
+			if m.next < len(m.policy.Services) { // an on-error may have taken batches, but the service makes new ones
+				m.batch, m.offset = 0, 0
+			}
+			if m.partly { // the snapshot has parts that had left the account
+				m.count(PartReceived, max(0, sum(m.sizes[min(m.batch, len(m.sizes)):])-m.parts))
+			}
+			m.advance()
+		})
+	})
+}
+
+// store ends a failed message in the failed-message store: on this node's disk first, then in the mirror, so that it is not lost with the
+// node. Only then is its source acknowledged. If the store does not take it, nothing has changed, and untaken is called.
+func (m *Message) store(f *Failure, untaken func(error)) {
+	failed := ports.Failed{
+		MessageID: m.id, ErrorStep: f.Step, Error: f.Reason(), Attempts: 1, Receipt: string(m.result()),
+		PossibleDuplicate: m.keptAsSent() || len(m.splitOff) > 0, // the store outlives the knowledge of which parts to leave out
+	}
+	if m.order != nil {
+		failed.Attempts += m.order.Attempts
+	}
+	m.await(Store{Failed: failed}, func(e Event) {
+		switch {
+		case e.Result == OK:
+		case m.isFromStore():
+			m.note(NoteNotUpdated, e.Err)
+		default:
+			untaken(e.Err)
+			return
+		}
+		reason := FailedReason{Step: f.Step, Text: failed.Error, Attempts: failed.Attempts}.String()
+		m.recordResult(func() {
+			m.await(HoldFailed{Reason: reason}, func(e Event) {
+				m.emit(Note{Kind: NoteStored, Step: f.Step, Err: f.Err, Attempts: failed.Attempts})
+				m.count(PartStored, m.parts)
+				m.emit(Rest{Status: InStore, Record: m.record(cluster.EntryHeld, reason), StoreOnly: e.Result != OK})
+				m.become(stageEnded)
+				m.acknowledge(Outcome{Kind: Stored, Err: f})
+			})
+		})
+	})
+}
+
+// hold keeps the message for an operator: in the mirror and, if a delivery is open, at the source.
+func (m *Message) hold(reason string) {
+	reason = redact.Shorten(reason, maxReason)
+	m.emit(Note{Kind: NoteHeld, Text: reason})
+	m.await(Hold{Reason: reason}, func(Event) {
+		status := OnHold
+		if m.isFromStore() {
+			status = InStore
+			m.count(PartStored, m.parts)
+		}
+		m.rest(status, reason)
+		m.become(stageEnded)
+		m.park()
+		m.conclude(Outcome{Kind: Held, Err: errors.New(reason)})
+	})
+}

@@ -1,0 +1,135 @@
+// Package flow makes every decision about a message: which step comes next, what a failure means, when the source is acknowledged,
+// and whether a receiver may have the message already.
+//
+// It is a pure state machine without I/O, clock, randomness or goroutines, and it never sees a payload. [Message.Step] takes the result
+// of the last request and returns effects and the next request. Package worker carries them out.
+package flow
+
+import "fmt"
+
+// Message is the state of one message in one workflow. It is made by [Delivered], [Untaken], [Replayed] or [Retried], and is not safe
+// for concurrent use.
+type Message struct {
+	id       string
+	policy   *Policy
+	stage    stage
+	exposure Exposure
+	// parts is this message's share of the parts in flight, see Fate.
+	parts int
+	origin
+	position
+	sending
+	failures
+	machine
+}
+
+// origin is where a message comes from, and who waits for its end.
+type origin struct {
+	// open says that a delivery has not been settled yet.
+	open bool
+	// owned says that no source will deliver the message again, so the engine has to finish it.
+	owned bool
+	// receipt is what the mirror keeps with the id.
+	receipt Receipt
+	// senderError is what the sender gets in place of its answer when an on-error or the store has the message.
+	senderError error
+	// order is set if an operator has sent the message, separation while it is being split off another message.
+	order      *Order
+	separation *separation
+}
+
+// machine connects one call of Step with the next.
+type machine struct {
+	facts   Facts
+	effects []Effect
+	request Request
+	// then continues with the result of the request. If interruptible is set, it is not called for Halted and DropOrdered.
+	then          func(Event)
+	interruptible bool
+	// spans are those that have begun and not ended.
+	spans Span
+}
+
+// ID returns the id of the message.
+func (m *Message) ID() string { return m.id }
+
+// Step continues with the result of the last request; the first call gets the result OK. The caller performs the effects in order, and
+// then the request. The last request is an [End]. The effects are valid until the next call.
+//
+// A result that the request does not allow is a bug of the caller. It is reported as [NoteIllegal], and the message is left as it is.
+func (m *Message) Step(e Event) ([]Effect, Request) {
+	m.effects, m.facts = m.effects[:0], e.Facts
+	if !m.request.allows(e.Result) {
+		illegal := fmt.Errorf("the request %T has the result %d", m.request, e.Result)
+		m.note(NoteIllegal, illegal)
+		m.end(Outcome{Kind: Left, Err: illegal})
+		return m.effects, m.request
+	}
+	if e.Facts.SentElsewhere {
+		m.expose(MaybeSent)
+	}
+	if m.interruptible && e.interrupted() {
+		m.interrupt(e)
+	} else {
+		m.then(e)
+	}
+	return m.effects, m.request
+}
+
+// startWith sets what the first Step does.
+func (m *Message) startWith(first func()) *Message {
+	m.awaitAny(start{}, func(Event) { first() })
+	return m
+}
+
+// await makes a request. If that is interrupted, the message ends and then is not called.
+func (m *Message) await(r Request, then func(Event)) {
+	m.request, m.then, m.interruptible = r, then, true
+}
+
+// awaitAny is await for a continuation that handles interruptions itself.
+func (m *Message) awaitAny(r Request, then func(Event)) {
+	m.request, m.then, m.interruptible = r, then, false
+}
+
+func (m *Message) emit(e Effect) { m.effects = append(m.effects, e) }
+
+func (m *Message) note(kind NoteKind, err error) { m.emit(Note{Kind: kind, Err: err}) }
+
+func (m *Message) begin(b Begin) {
+	m.spans |= b.Span
+	m.emit(b)
+}
+
+// close ends a span if it is open.
+func (m *Message) close(c Close) {
+	if m.spans&c.Span != 0 {
+		m.spans &^= c.Span
+		m.emit(c)
+	}
+}
+
+// stage is what the mirror has recorded of a message.
+type stage uint8
+
+const (
+	// stageNew: only its source and its worker have it.
+	stageNew stage = iota
+	// stageReceived: the mirror has it.
+	stageReceived
+	// stageProducing: the mirror has recorded that a receiver may get it.
+	stageProducing
+	// stageEnded: it is done, dropped, stored, held or released. A retry makes a new Message.
+	stageEnded
+)
+
+// isMirrored reports whether the next master would continue with a message at this stage.
+func (s stage) isMirrored() bool { return s == stageReceived || s == stageProducing }
+
+// become moves to a later stage. Any other move is a bug of this package.
+func (m *Message) become(next stage) {
+	if next <= m.stage {
+		m.note(NoteIllegal, fmt.Errorf("stage %d follows stage %d", next, m.stage))
+	}
+	m.stage = next
+}

@@ -1,0 +1,162 @@
+package flow
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// Policy is what the core has to know of a workflow. It does not change.
+type Policy struct {
+	// Consumer and Producer are the ids of these steps.
+	Consumer, Producer string
+	Services           []Service
+	Source             Source
+	Retry              Retry
+	Errors             ErrorPolicy
+	// Agents says that agents see each message before the produce.
+	Agents bool
+	// Windowed says that the mirror records the produce of several messages ahead.
+	Windowed bool
+	// Public has the ids of the steps whose errors a sender may see. It is nil if the workflow has no sender.
+	Public map[string]bool
+	// HoldOnTakeover and DropOnTakeover are the setting on-takeover; with neither, messages are replayed.
+	HoldOnTakeover, DropOnTakeover bool
+	// MaxTakeovers is how many masters may crash with a message before it is suspect; 0 is any number.
+	MaxTakeovers int
+}
+
+// Service is one service of a workflow.
+type Service struct {
+	ID string
+	// Checkpoint says that the standbys get its result before the next step begins.
+	Checkpoint bool
+	// Pure says that it has no effect but its result, Merges that it may put several parts into one.
+	Pure, Merges bool
+}
+
+// Source describes where the messages of a workflow come from.
+type Source struct {
+	Sender Sender
+	// Transient says that the source may lose a message that is given back to it. Its sender never wants a result.
+	Transient bool
+	// Redelivers says that the source delivers an unacknowledged message again, on any node.
+	Redelivers bool
+	// EarlyAck says that the source is acknowledged before the work if another node has the message; with AlwaysEarly also if none has.
+	EarlyAck, AlwaysEarly bool
+}
+
+// Sender is what the sender of a message expects of the workflow. Each value includes the one before.
+type Sender uint8
+
+// The kinds of senders.
+const (
+	// SenderAbsent: the message lies in a folder, a table or a queue.
+	SenderAbsent Sender = iota
+	// SenderWaits: the sender waits for an acknowledgement.
+	SenderWaits
+	// SenderWantsResult: the sender gets a failure even if an on-error or the store has taken the message.
+	SenderWantsResult
+)
+
+// Waits reports whether the sender of a message waits for an acknowledgement.
+func (s Source) Waits() bool { return s.Sender >= SenderWaits }
+
+// deliversAgain reports whether the source redelivers what was in flight at a takeover, so that the next master waits for it.
+func (s Source) deliversAgain() bool { return s.Redelivers && !s.EarlyAck }
+
+// forgets reports whether the mirror may have the only copy of a message, even if the source has delivered it a second time.
+func (s Source) forgets() bool { return s.EarlyAck || s.Transient || s.Waits() }
+
+// Retry says how often a failed step is repeated before an on-error gets the message.
+type Retry struct {
+	Max int
+	// Explicit says that the adapter file sets retry. Services says that Max applies to services too.
+	Explicit, Services bool
+}
+
+// ErrorPolicy says what becomes of failed messages:
+//
+//	on-error of the file   Handlers                     UntilSuccess   Pass
+//	producers, store       these                        no             no
+//	source                 those of nearer levels       no             no
+//	pass                   the store, if there is one   with a store   yes
+//	none                   the store, if there is one   with a store   if a step handles failures, as catch does
+type ErrorPolicy struct {
+	// Handlers get failed messages, the nearest first. Without any, failed messages go back to their source.
+	Handlers []Handler
+	// HasStore says that this node has a failed-message store.
+	HasStore bool
+	// UntilSuccess says that a temporary failure is repeated until the step works, unless the file sets retry.
+	UntilSuccess bool
+	// Pass says that a part which a service has failed continues with its error on it.
+	Pass bool
+}
+
+// Handler is an on-error: a producer, or the failed-message store.
+type Handler struct {
+	// ID and Path are those of the producer. ID is empty for the store.
+	ID, Path string
+	// Answers says that the producer sends an answer to the sender of the message.
+	Answers bool
+}
+
+// StoreHandler is the failed-message store as an on-error.
+var StoreHandler = Handler{Path: "store"}
+
+// Endless reports whether temporary failures are repeated without a limit.
+func (p *Policy) Endless() bool { return p.Errors.UntilSuccess && !p.Retry.Explicit }
+
+// ShouldRetry reports whether a failed step is repeated. tries is the number of retries so far, and persistent says that the message is
+// tried until it succeeds.
+func (p *Policy) ShouldRetry(f *Failure, tries int, persistent bool) bool {
+	counted := p.Retry.Services || f.Step == p.Producer
+	_, givenUp := errors.AsType[*GivenUpError](f.Err)
+	switch {
+	case givenUp, len(p.Errors.Handlers) > 0 && ports.IsContent(f.Err):
+		return false
+	case counted && tries < p.Retry.Max:
+		return true
+	}
+	return persistent && !f.ByAgent && (!counted || !p.Retry.Explicit)
+}
+
+// GivenUpError is a failure that a producer has repeated as often as the policy allows.
+type GivenUpError struct{ Err error }
+
+// Error is that of Err.
+func (e *GivenUpError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *GivenUpError) Unwrap() error { return e.Err }
+
+// After returns the index of the service that follows a step; "" is the start of the workflow. known is false if the workflow has no
+// such service, for example because a reload has renamed it.
+func (p *Policy) After(step string) (next int, known bool) {
+	next = 1 + slices.IndexFunc(p.Services, func(s Service) bool { return s.ID == step })
+	return next, next > 0 || step == ""
+}
+
+// isWaitedFor reports whether a sender waits for the result of the message, and will send it again if it fails.
+func (m *Message) isWaitedFor() bool {
+	return m.open && m.policy.Source.Waits() && !m.policy.Source.Transient
+}
+
+// isPersistent reports whether the message is tried until it succeeds, unless its content is at fault. That is so if the file has no
+// on-error for it, and neither a sender nor an operator waits for the result.
+func (m *Message) isPersistent() bool {
+	return m.policy.Errors.UntilSuccess && m.order == nil && !m.isWaitedFor()
+}
+
+// splits reports whether a failed part becomes a message of its own. It does not with on-error: source, which takes whole messages, nor
+// beside nodes of version 0.1.0, which would repeat the part with its parent.
+func (m *Message) splits() bool {
+	return len(m.policy.Errors.Handlers) > 0 && m.facts.Forms >= ports.PartForms
+}
+
+// mayLeave reports whether the message may be left to the next master while it waits. It may not if a receiver has a part of it, the
+// mirror lacks its last step, or its sender waits.
+func (m *Message) mayLeave() bool {
+	return m.stage.isMirrored() && m.isWhole() && m.mirrored != payloadRefused && (!m.open || !m.policy.Source.Waits())
+}

@@ -1,0 +1,130 @@
+package flow
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+// Record is a message in flight that no worker has: its entry in the mirror, and what only this term knows of it.
+type Record struct {
+	ports.Entry
+	// Parts is its share of the parts in flight; 0 if it has not been counted in this term.
+	Parts int
+	// SentHere says that a producer was given the message in this term.
+	SentHere bool
+	// Suspect says that the message may be what crashes nodes.
+	Suspect  bool
+	mirrored mirroredPayload
+	diverted []string
+}
+
+// Status is what a message without a worker waits for.
+type Status uint8
+
+// The statuses.
+const (
+	NotWaiting Status = iota
+	// Awaited: its source is expected to deliver it again.
+	Awaited
+	// OnHold: an operator has to release or drop it.
+	OnHold
+	// InStore: it has failed, and is in the failed-message store, or in the mirror on its way there.
+	InStore
+	// Leftover: its workflow was stopped in this term, and replays it at its next start.
+	Leftover
+	// Undecided: it is from an earlier term, and its workflow is stopped. The next start applies on-takeover to it.
+	Undecided
+	// Statuses is their number.
+	Statuses
+)
+
+// ForOperator reports whether a message with this status waits for an operator.
+func (s Status) ForOperator() bool { return s == OnHold || s == InStore }
+
+// record returns the message as a Record, without what the worker adds.
+func (m *Message) record(state cluster.EntryState, reason string) Record {
+	r := Record{Parts: m.parts, SentHere: m.sentHere, Suspect: m.suspect, mirrored: m.mirrored}
+	r.MessageID, r.State, r.Step, r.Reason = m.id, state, m.step, reason
+	r.PossibleDuplicate, r.Receipt = m.exposure == MaybeSent, string(m.receipt)
+	if state == cluster.EntryHeld {
+		r.PossibleDuplicate = m.keptAsSent()
+	}
+	return r
+}
+
+// rest makes the message wait, with its payload.
+func (m *Message) rest(status Status, reason string) {
+	state := cluster.EntryReceived
+	switch {
+	case status.ForOperator():
+		state = cluster.EntryHeld
+	case m.stage == stageProducing && m.exposure == MaybeSent:
+		state = cluster.EntryProducing
+	}
+	r := m.record(state, reason)
+	r.diverted, m.diverted = m.diverted, nil // the payload may still contain these parts
+	m.emit(Rest{Status: status, Record: r})
+}
+
+// ByArrival orders records as their messages came in. The mirror keeps times in milliseconds, so its log decides among equal ones.
+func ByArrival(a, b *Record) int {
+	return cmp.Or(a.Received.Compare(b.Received), cmp.Compare(a.Arrival.Index, b.Arrival.Index))
+}
+
+// The reason of an entry that is held because its message has failed is "failed: STEP: TEXT", followed by a line "attempt N" if it has
+// failed more than once. Older nodes show that line as a part of the text.
+const (
+	failedPrefix = "failed: "
+	attemptsLine = "\nattempt "
+	// maxReason bounds a reason; the mirror has a higher limit.
+	maxReason = 4096
+)
+
+// FailedReason is what the reason of a held entry says about a failed message.
+type FailedReason struct {
+	Step, Text string
+	Attempts   int
+}
+
+// String returns the reason for the mirror.
+func (f FailedReason) String() string {
+	reason := failedPrefix + f.Step + ": " + f.Text
+	if len(reason) > maxReason {
+		reason = reason[:maxReason]
+	}
+	if f.Attempts > 1 {
+		reason += attemptsLine + strconv.Itoa(f.Attempts)
+	}
+	return strings.ToValidUTF8(reason, "?")
+}
+
+// ParseReason is the inverse of FailedReason.String. ok is false for an entry that is held for another reason.
+func ParseReason(reason string) (f FailedReason, ok bool) {
+	rest, failed := strings.CutPrefix(reason, failedPrefix)
+	f.Step, f.Text, ok = strings.Cut(rest, ": ")
+	f.Attempts = 1
+	if i := strings.LastIndex(f.Text, attemptsLine); i >= 0 {
+		if n, err := strconv.Atoi(f.Text[i+len(attemptsLine):]); err == nil && n > 1 {
+			f.Text, f.Attempts = f.Text[:i], n
+		}
+	}
+	return f, ok && failed
+}
+
+// HasFailed reports whether the record is that of a failed message.
+func (r *Record) HasFailed() bool {
+	_, failed := ParseReason(r.Reason)
+	return failed && r.State == cluster.EntryHeld
+}
+
+// RecordOf returns a message of the store as the mirror would hold it.
+func RecordOf(f *ports.Failed) Record {
+	return Record{Entry: ports.Entry{Entry: cluster.Entry{
+		MessageID: f.MessageID, WorkflowID: f.Workflow, State: cluster.EntryHeld, Step: f.Step, Payload: f.Payload, Received: f.Received,
+		Changed: f.Failed, PossibleDuplicate: f.PossibleDuplicate, Reason: FailedReason{f.ErrorStep, f.Error, f.Attempts}.String(), Receipt: f.Receipt,
+	}}}
+}

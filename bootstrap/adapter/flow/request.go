@@ -1,0 +1,223 @@
+package flow
+
+import "github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+
+// Request is work whose result the core waits for.
+type Request interface {
+	// allows reports whether the request can have this result.
+	allows(Result) bool
+}
+
+// The sets of results that requests can have. A request embeds one of them.
+type (
+	// local work is done in memory.
+	local struct{}
+	// commit is a change of the mirror, which is repeated until it succeeds or the message is halted.
+	commit struct{}
+	// insert is a commit that the mirror may refuse, or find done already.
+	insert struct{}
+	// call is a call of a component or the store, or a pause.
+	call struct{}
+)
+
+func (local) allows(r Result) bool  { return r == OK || r == Failed }
+func (commit) allows(r Result) bool { return r == OK || r == Halted }
+func (insert) allows(r Result) bool { return r != DropOrdered }
+func (call) allows(r Result) bool   { return r != Refused && r != Repeat }
+
+type start struct{ local }
+
+// Requests about the payload.
+type (
+	// Load takes the payload from the delivery or, with FromRecord, from the record, and makes the first snapshot. It fills Content.
+	Load struct {
+		local
+		FromRecord bool
+	}
+	// Keep makes the draft of a service the payload. It fills Content.
+	Keep struct{ local }
+	// Rewind restores the payload from the last snapshot, if there is one. It fills Content.
+	Rewind struct{ local }
+)
+
+// Requests to the mirror.
+type (
+	// Receive commits a new message. With Producing the same commit may record the produce. It fills Attempted and Producing.
+	Receive struct {
+		insert
+		Producing bool
+	}
+	// ReceiveAtStop is Receive for a workflow that has been cancelled.
+	ReceiveAtStop struct{ insert }
+	// Insert commits a message that has progress already: a split-off part, or a message from the store. The worker adds the payload.
+	Insert struct {
+		insert
+		Record Record
+	}
+	// ReadReceipt fills Receipt with that of a finished message.
+	ReadReceipt struct{ local }
+	// WriteReceipt replaces the receipt of the message.
+	WriteReceipt struct {
+		commit
+		Receipt Receipt
+	}
+	// Save takes a snapshot after a service and sends it to the mirror: with Whole even if it has not changed. It waits for the commit
+	// only after a checkpoint. The snapshot counts from the effect Advance.
+	Save struct {
+		insert
+		Service int
+		Whole   bool
+	}
+	// RecordProducing commits that a receiver may get the message.
+	RecordProducing struct{ call }
+	// Finish commits that the message is done.
+	Finish struct{ commit }
+	// Drop commits that the message is done, because an operator has dropped it.
+	Drop struct{ commit }
+	// Release removes the message from the mirror without remembering its id. With AtStop it does so although the workflow has been cancelled.
+	Release struct {
+		commit
+		AtStop bool
+	}
+	// Withdraw is Release for a part that returns into its parent.
+	Withdraw struct{ commit }
+	// Hold commits that the message waits for an operator.
+	Hold struct {
+		commit
+		Reason string
+	}
+	// HoldFailed is Hold for a message that the store has. If the result is Refused, the mirror has released the message.
+	HoldFailed struct {
+		insert
+		Reason string
+	}
+	// Resume commits that the hold of the message has ended. Step is its last finished service.
+	Resume struct {
+		commit
+		Step string
+	}
+)
+
+// Requests to components, agents and the store. An error of a service or an agent is a *Failure.
+type (
+	// Serve asks the agents and runs a service. It fills Made.
+	Serve struct {
+		call
+		Service int
+		Attempt ports.Attempt
+	}
+	// ServePart runs a service again for a part that it has failed. With the result OK the new parts take its place in the draft.
+	ServePart struct {
+		call
+		Service int
+		Attempt ports.Attempt
+		Part    FailedPart
+	}
+	// Consult asks the agents before the produce, about the batches from this index on.
+	Consult struct {
+		call
+		From int
+	}
+	// Produce gives a batch to the producer of the open SpanProduce. It fills Attempted.
+	Produce struct {
+		call
+		// Cause is why the batch goes to an on-error; nil for the workflow's producer.
+		Cause *Failure
+		Batch int
+		// ID is the id of the batch. Place, if not nil, is that of its only part. Receivers derive the keys of parts from both.
+		ID    string
+		Place *Place
+		Forms ports.Forms
+		// Duplicate says that the batch is marked as a possible duplicate.
+		Duplicate bool
+		// MayLeave says that a stop of the workflow may end a wait for the connection.
+		MayLeave bool
+		// Persistent says that the message is tried until it is delivered.
+		Persistent bool
+	}
+	// SplitOff runs the state machine Child to its end for a failed part. The result is Repeat if the id is under way or waiting already.
+	SplitOff struct {
+		insert
+		Child *Message
+		Part  FailedPart
+		// Batch is the index of the batch that has the part, or Draft.
+		Batch int
+		// First, if not nil, goes into the metadata of the part. For a batch, the worker adds the place of the part.
+		First *FirstAttempt
+	}
+	// Store puts the message into the failed-message store. The worker adds the payload, the times and the names of the workflow.
+	Store struct {
+		call
+		Failed ports.Failed
+	}
+	// Acknowledge settles the delivery as safe. SenderError, if not nil, is what its sender gets in place of an answer.
+	Acknowledge struct {
+		commit
+		SenderError error
+	}
+	// Pause waits before the next attempt. Err is why, and Try counts the pauses before this one.
+	Pause struct {
+		call
+		Kind PauseKind
+		Err  error
+		Try  int
+		// MayLeave says that a stop of the workflow may end a pause of the kind BeforeRetry.
+		MayLeave bool
+	}
+)
+
+// Draft is the value of a field Batch that means the draft of a service.
+const Draft = -1
+
+// Place is the index of a part in a batch of Total parts.
+type Place struct{ Index, Total int }
+
+// PauseKind says what follows a Pause, and so how long it is and what ends it early.
+type PauseKind uint8
+
+// The kinds of pauses.
+const (
+	// BeforeRetry: a step is repeated. Pause.Err is a *Failure.
+	BeforeRetry PauseKind = iota
+	// BeforeAttempt: a message that no on-error has taken goes through its steps again.
+	BeforeAttempt
+	// BeforeOffer: a split-off part is offered to the on-errors again. Operators are served meanwhile: their retries make room in the store.
+	BeforeOffer
+	// BeforeReturn: the message goes back to a source that may deliver it again at once. A stop shortens this pause without halting.
+	BeforeReturn
+)
+
+// End is the last request, and has no result.
+type End struct{ Outcome Outcome }
+
+func (End) allows(Result) bool { return false }
+
+// Outcome is how the work on a message has ended.
+type Outcome struct {
+	Kind OutcomeKind
+	// Err is the failure, or why the message was held or left.
+	Err error
+}
+
+// OutcomeKind says where a message is after its End.
+type OutcomeKind uint8
+
+// The outcomes.
+const (
+	// Done: it was produced or filtered.
+	Done OutcomeKind = iota
+	// Repeated: its id was finished, held or stored before. Nothing was done.
+	Repeated
+	// OnError: it failed, and an on-error has it.
+	OnError
+	// Stored: it failed, and the failed-message store has it.
+	Stored
+	// Held: it waits for an operator.
+	Held
+	// Dropped: an operator has dropped it.
+	Dropped
+	// Returned: it failed, and its source has it again; for a split-off part, its parent.
+	Returned
+	// Left: it is unfinished, in the mirror or with its source, for the next master or the next start of its workflow.
+	Left
+)

@@ -1,0 +1,126 @@
+package inflight
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+)
+
+// Claim is the lock on the id of a message. Its holder alone works on the message.
+type Claim struct {
+	table *Table
+	id    string
+	// released is made by the first goroutine that waits for the claim. It, owner and interrupt are guarded by the table's lock.
+	released  chan struct{}
+	owner     Owner
+	interrupt func()
+
+	drop          atomic.Pointer[Drop]
+	sentElsewhere atomic.Bool
+}
+
+// Owner is the work on a message. Its methods are called from any goroutine, under the table's lock.
+type Owner interface {
+	// Digest is Delivery.Digest of the message.
+	Digest() string
+	Progress() Progress
+}
+
+// Progress is how far a worker has come with a message.
+type Progress struct {
+	Workflow string
+	// At is the step that has the message now, Step the last service that has finished. Either may be empty.
+	At, Step string
+	// Producing says that a produce is under way, or was.
+	Producing bool
+	// Reason is why the message makes no progress; empty if nothing hinders it.
+	Reason   string
+	Received time.Time
+}
+
+// TryClaim claims an id. If that is claimed already, it returns nil and a channel that is closed when the id is free.
+func (t *Table) TryClaim(id string) (claim *Claim, released <-chan struct{}) {
+	t.edit(id, func(r *row) {
+		if r.claim == nil {
+			claim = &Claim{table: t, id: id}
+			r.claim = claim
+			return
+		}
+		if r.claim.released == nil {
+			r.claim.released = make(chan struct{})
+		}
+		released = r.claim.released
+	})
+	return claim, released
+}
+
+// Claim waits until an id is free, and claims it. It returns nil if ctx ends first.
+func (t *Table) Claim(ctx context.Context, id string) *Claim {
+	for {
+		claim, released := t.TryClaim(id)
+		if claim != nil {
+			return claim
+		}
+		select {
+		case <-released:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// Release frees the id. From then on no drop interrupts the holder.
+func (c *Claim) Release() {
+	c.table.editKnown(c.id, func(r *row) {
+		if c.released != nil {
+			close(c.released)
+		}
+		r.claim = nil
+	})
+}
+
+// Carry says who has the message, and how a drop interrupts the work on it. owner is nil while the message waits for a worker. interrupt
+// may be nil; it is called at once if a drop has come first.
+func (c *Claim) Carry(owner Owner, interrupt func()) {
+	c.table.mu.Lock()
+	defer c.table.mu.Unlock()
+	if c.owner, c.interrupt = owner, interrupt; interrupt != nil && c.drop.Load() != nil {
+		interrupt()
+	}
+}
+
+// Dropping returns the order to drop the message, or nil.
+func (c *Claim) Dropping() *Drop { return c.drop.Load() }
+
+// SentElsewhere reports whether Table.MarkSent was called during the claim.
+func (c *Claim) SentElsewhere() bool { return c.sentElsewhere.Load() }
+
+// Take ends the wait of the message and returns it, if it has one of these statuses. Otherwise found is false, and w has its status.
+func (c *Claim) Take(statuses ...flow.Status) (w Waiting, found bool) {
+	c.table.editKnown(c.id, func(r *row) {
+		if r.waiting == nil {
+			return
+		}
+		if w, found = *r.waiting, slices.Contains(statuses, r.waiting.Status); found {
+			c.table.setWaitingLocked(r, nil)
+		}
+	})
+	return w, found
+}
+
+// Admit returns what is known of a message that a workflow's source has delivered. If that workflow awaits the message, its wait ends.
+func (c *Claim) Admit(workflow string) (known flow.Known) {
+	c.table.editKnown(c.id, func(r *row) {
+		known.Returned, known.Splits = r.returned, r.splits.Clone()
+		if w := r.waiting; w != nil {
+			known.Status, known.Record, known.Elsewhere = w.Status, w.Record, w.WorkflowID != workflow
+			if w.Status == flow.Awaited && !known.Elsewhere {
+				c.table.setWaitingLocked(r, nil)
+			}
+		}
+	})
+	return known
+}

@@ -1,0 +1,140 @@
+package inflight
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+)
+
+// This file has what the table knows about the sources of messages, and about their split-off parts.
+
+// Inherit notes a message that was in flight when the term began.
+func (t *Table) Inherit(id string) {
+	t.edit(id, func(r *row) { r.undelivered = true })
+	t.AddPart(id)
+}
+
+// Undelivered reports whether a message was in flight when the term began, and no source has delivered it since.
+func (t *Table) Undelivered(id string) (undelivered bool) {
+	t.editKnown(id, func(r *row) { undelivered = r.undelivered })
+	return undelivered
+}
+
+// Arrive notes that a source has delivered a message, so that it is not replayed from the mirror before a worker has the delivery.
+func (t *Table) Arrive(id string) {
+	t.editKnown(id, func(r *row) {
+		if r.undelivered = false; r.waiting != nil && r.waiting.Status == flow.Awaited {
+			r.waiting.arrived = true
+		}
+	})
+}
+
+// maxReturned bounds how many returned messages are remembered: not every sender tries again.
+const maxReturned = 10_000
+
+// RememberReturned notes that a message went back to its sender although a receiver may have it.
+func (t *Table) RememberReturned(id string) {
+	t.edit(id, func(r *row) {
+		if t.returned++; t.returned > maxReturned {
+			for id, other := range t.rows {
+				if other.returned = false; other != r {
+					t.pruneLocked(id, other)
+				}
+			}
+			t.returned = 1
+		}
+		r.returned = true
+	})
+}
+
+// Settle ends a delivery, as ports.Delivery.Settle does.
+type Settle = func(ctx context.Context, failure error) error
+
+type delivery struct {
+	workflow string
+	settle   Settle
+}
+
+// Park keeps a delivery of a held message open.
+func (t *Table) Park(id, workflow string, settle Settle) {
+	t.edit(id, func(r *row) { r.deliveries = append(r.deliveries, delivery{workflow, settle}) })
+}
+
+// Unpark removes the open deliveries of a message, and returns the function that settles them; nil if there are none.
+func (t *Table) Unpark(id string) Settle {
+	var all []delivery
+	t.editKnown(id, func(r *row) { all, r.deliveries = r.deliveries, nil })
+	return settleAll(all)
+}
+
+// UnparkAll is Unpark for all messages of a workflow or, with "", of every workflow.
+func (t *Table) UnparkAll(workflow string) Settle {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var all []delivery
+	for id, r := range t.rows {
+		r.deliveries = slices.DeleteFunc(r.deliveries, func(d delivery) bool {
+			if workflow != "" && d.workflow != workflow {
+				return false
+			}
+			all = append(all, d)
+			return true
+		})
+		t.pruneLocked(id, r)
+	}
+	return settleAll(all)
+}
+
+func settleAll(all []delivery) Settle {
+	if len(all) == 0 {
+		return nil
+	}
+	return func(ctx context.Context, failure error) error {
+		errs := make([]error, len(all))
+		for i, d := range all {
+			errs[i] = d.settle(ctx, failure)
+		}
+		return errors.Join(errs...)
+	}
+}
+
+// editSplits changes the splits of the parent of a part. It ignores any other id.
+func (t *Table) editSplits(id string, change func(*flow.Splits, flow.PartID)) {
+	if part, is := flow.ParsePartID(id); is {
+		t.edit(part.Parent, func(r *row) { change(&r.splits, part) })
+	}
+}
+
+// AddPart notes that a message, if it is a part, was split off its parent.
+func (t *Table) AddPart(id string) { t.editSplits(id, (*flow.Splits).Add) }
+
+// AddFailedPart is AddPart for a part that has just failed.
+func (t *Table) AddFailedPart(id string) {
+	t.editSplits(id, func(s *flow.Splits, p flow.PartID) { s.AddFailed(p) })
+}
+
+// RemovePart undoes AddPart.
+func (t *Table) RemovePart(id string) { t.editSplits(id, (*flow.Splits).Remove) }
+
+// Splits returns a copy of the parts that were split off a message.
+func (t *Table) Splits(id string) (splits flow.Splits) {
+	t.editKnown(id, func(r *row) { splits = r.splits.Clone() })
+	return splits
+}
+
+// ForgetSplits forgets the parts of a message that is finished.
+func (t *Table) ForgetSplits(id string) { t.editKnown(id, func(r *row) { r.splits = nil }) }
+
+// ActiveParents returns the ancestors of a part that may be unfinished, and do not wait for an operator.
+func (t *Table) ActiveParents(id string) (parents []string) {
+	for part, is := flow.ParsePartID(id); is; part, is = flow.ParsePartID(part.Parent) {
+		t.editKnown(part.Parent, func(r *row) {
+			if len(r.splits) > 0 && (r.waiting == nil || !r.waiting.Status.ForOperator()) {
+				parents = append(parents, part.Parent)
+			}
+		})
+	}
+	return parents
+}

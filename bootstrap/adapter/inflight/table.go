@@ -1,0 +1,203 @@
+// Package inflight is the table of the messages in flight on a master.
+//
+// A message has one row, under its id. It is either claimed, and then only the holder of the [Claim] works on it, or it waits: for its
+// source, for an operator, or for the start of its workflow. Moving a waiting message needs its claim, so no id is under way twice and no
+// operator races with a worker.
+package inflight
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+)
+
+// Table is safe for concurrent use. The zero value is empty.
+type Table struct {
+	mu   sync.Mutex // guards the other fields and all rows
+	rows map[string]*row
+	// counts has the number of waiting messages by workflow and status.
+	counts map[string]*[flow.Statuses]int
+	// puts numbers the waiting messages, and returned counts the rows that have that flag.
+	puts, returned int
+}
+
+// row is everything that is known about one id. A row with nothing in it is removed.
+type row struct {
+	claim   *Claim
+	waiting *Waiting
+	// deliveries are open until an operator decides about the message, or their workflow stops.
+	deliveries []delivery
+	splits     flow.Splits
+	// undelivered says that the message was in flight when the term began, and no source has delivered it since. It may be done by now.
+	undelivered bool
+	// returned says that the message went back to its sender, and left the mirror, although a receiver may have it.
+	returned bool
+}
+
+// Waiting is a message that no worker has.
+type Waiting struct {
+	flow.Record
+	Status flow.Status
+	// StoreOnly says that the failed-message store has the message, and the mirror does not.
+	StoreOnly bool
+	// arrived says that its source has delivered it, and the delivery is on its way to a worker.
+	arrived bool
+	number  int
+}
+
+// edit changes the row of an id under the lock. The row exists during the call.
+func (t *Table) edit(id string, change func(*row)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.rows[id]
+	if r == nil {
+		if t.rows == nil {
+			t.rows, t.counts = map[string]*row{}, map[string]*[flow.Statuses]int{}
+		}
+		r = &row{}
+		t.rows[id] = r
+	}
+	change(r)
+	t.pruneLocked(id, r)
+}
+
+// editKnown is edit for an id that has a row; for any other it does nothing.
+func (t *Table) editKnown(id string, change func(*row)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r := t.rows[id]; r != nil {
+		change(r)
+		t.pruneLocked(id, r)
+	}
+}
+
+func (t *Table) pruneLocked(id string, r *row) {
+	if r.claim == nil && r.waiting == nil && len(r.deliveries) == 0 && len(r.splits) == 0 && !r.undelivered && !r.returned {
+		delete(t.rows, id)
+	}
+}
+
+// setWaitingLocked is the only place that changes what a row waits for, so that the counts cannot drift.
+func (t *Table) setWaitingLocked(r *row, w *Waiting) {
+	if old := r.waiting; old != nil {
+		t.counts[old.WorkflowID][old.Status]--
+	}
+	if r.waiting = w; w != nil {
+		if t.counts[w.WorkflowID] == nil {
+			t.counts[w.WorkflowID] = new([flow.Statuses]int)
+		}
+		t.counts[w.WorkflowID][w.Status]++
+	}
+}
+
+// Put makes a message wait, whatever it waited for before. The caller has its claim, or no worker runs yet.
+func (t *Table) Put(w Waiting) {
+	t.edit(w.MessageID, func(r *row) {
+		t.puts++
+		w.arrived, w.number = false, t.puts
+		t.setWaitingLocked(r, &w)
+	})
+}
+
+// Get returns a waiting message. Its status is NotWaiting if there is none.
+func (t *Table) Get(id string) (w Waiting) {
+	t.editKnown(id, func(r *row) {
+		if r.waiting != nil {
+			w = *r.waiting
+		}
+	})
+	return w
+}
+
+// DropPayload frees the payload of a message that the failed-message store has.
+func (t *Table) DropPayload(id string) {
+	t.editKnown(id, func(r *row) {
+		if r.waiting != nil && r.waiting.Status == flow.InStore {
+			r.waiting.Payload = nil
+		}
+	})
+}
+
+// Count returns how many messages of a workflow have a status.
+func (t *Table) Count(workflow string, status flow.Status) int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if counts := t.counts[workflow]; counts != nil {
+		return counts[status]
+	}
+	return 0
+}
+
+// Workflows returns the ids of the workflows that have had waiting messages.
+func (t *Table) Workflows() []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Collect(maps.Keys(t.counts))
+}
+
+// Pending returns the ids of a workflow's messages with a status, in the order of their arrival, except those whose delivery is on its
+// way to a worker.
+func (t *Table) Pending(workflow string, status flow.Status) []string {
+	if t.Count(workflow, status) == 0 {
+		return nil
+	}
+	var found []Waiting
+	t.Each(func(_ string, w *Waiting, _ Owner) {
+		if w != nil && w.WorkflowID == workflow && w.Status == status && !w.arrived {
+			found = append(found, *w)
+		}
+	})
+	slices.SortFunc(found, func(a, b Waiting) int { return cmp.Or(flow.ByArrival(&a.Record, &b.Record), a.number-b.number) })
+	ids := make([]string, len(found))
+	for i := range found {
+		ids[i] = found[i].MessageID
+	}
+	return ids
+}
+
+// Each calls see under the table's lock for every message that waits or is claimed. w is nil unless it waits, and owner is nil unless a
+// worker has it.
+func (t *Table) Each(see func(id string, w *Waiting, owner Owner)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for id, r := range t.rows {
+		switch {
+		case r.claim != nil:
+			see(id, r.waiting, r.claim.owner)
+		case r.waiting != nil:
+			see(id, r.waiting, nil)
+		}
+	}
+}
+
+// HasWorker reports whether a worker has the message.
+func (t *Table) HasWorker(id string) (has bool) {
+	t.editKnown(id, func(r *row) { has = r.claim != nil && r.claim.owner != nil })
+	return has
+}
+
+// MarkSent notes that another node may have delivered a message. It reports whether the message waits or is claimed.
+func (t *Table) MarkSent(id string) (found bool) {
+	t.editKnown(id, func(r *row) {
+		if r.waiting != nil {
+			r.waiting.PossibleDuplicate, found = true, true
+		}
+		if r.claim != nil {
+			r.claim.sentElsewhere.Store(true)
+			found = true
+		}
+	})
+	return found
+}
+
+// Differs reports whether the id belongs to a message with other content, which waits or is with a worker.
+func (t *Table) Differs(id, digest string) (differs bool) {
+	t.editKnown(id, func(r *row) {
+		differs = r.waiting != nil && flow.Differ(digest, flow.Receipt(r.waiting.Receipt).Digest()) ||
+			r.claim != nil && r.claim.owner != nil && flow.Differ(digest, r.claim.owner.Digest())
+	})
+	return differs
+}

@@ -1,0 +1,106 @@
+package ports
+
+import (
+	"errors"
+
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// Batch is what travels from step to step: one or more parts that belong together. Only the components
+// know what is inside. A batch is used by one goroutine at a time.
+type Batch interface {
+	// Parts is the number of parts.
+	Parts() int
+	// Meta returns the metadata value of the first part, "" if there is none.
+	Meta(key string) string
+	// SetMeta sets a metadata value on every part.
+	SetMeta(key, value string)
+	// Failures returns the errors that a service has left on single parts, in the order of the parts; nil if there are none. (Benthos
+	// marks a failed part and passes it on.)
+	Failures() []PartFailure
+	// Err joins these errors.
+	Err() error
+	// ClearErr removes these errors, before the batch goes to an on-error.
+	ClearErr()
+	// Part returns a part as a batch of its own, which can be changed without changing this one.
+	Part(i int) Batch
+	// Place returns the index that a part had in its batch, and the size of that batch, before other parts were removed. Receivers derive
+	// the part's key from them. A batch that Part returns has the place 0 of 1.
+	Place(i int) (index, total int)
+	// SetPlace sets the place of a batch that has one part.
+	SetPlace(index, total int)
+	// Replace changes the parts whose indexes are the keys of with: all parts of the batches there take the place of each, and without
+	// batches it is removed. It costs as much as the batch has parts, so one call is for all changes.
+	Replace(with map[int][]Batch)
+	// Copy returns a batch that can be changed without changing this one.
+	Copy() Batch
+}
+
+// Codec turns batches into the bytes that the mirror holds, and back. A message is a list of batches: a
+// service may split one into several.
+type Codec interface {
+	// Marshal uses no format that is newer than forms.
+	Marshal(batches []Batch, forms Forms) ([]byte, error)
+	Unmarshal(payload []byte) ([]Batch, error)
+	// Forms returns the forms that the payload was written with.
+	Forms(payload []byte) Forms
+	// Parts counts the parts in a payload; 0 if the payload is not valid.
+	Parts(payload []byte) int
+}
+
+// The metadata that the engine sets on batches.
+const (
+	// MetaMessageID is the message's id. If a service has split the message, batchID names the second batch and those after it, so that
+	// no receiver takes one batch for a repeat of another.
+	MetaMessageID = "message-id"
+	// MetaTerm is the mastership that produces, see Gate.Term.
+	MetaTerm = "term"
+	// MetaPossibleDuplicate is "true" if the same batch may have been produced before.
+	MetaPossibleDuplicate = "possible-duplicate"
+	// MetaError and MetaErrorStep tell on-error what failed, and the id of the step.
+	MetaError     = "error"
+	MetaErrorStep = "error-step"
+)
+
+// MetaParentID is the metadata key for the id of the message that this message came from.
+const MetaParentID = profiler.LogParentID
+
+// HeaderMessageID is the metadata with the id of a message that another workflow has sent over JetStream.
+const HeaderMessageID = "Understudy-Message-Id"
+
+// Readable is a Batch that such an agent can be shown.
+type Readable interface {
+	// Metadata returns a copy of the first part's.
+	Metadata() map[string]string
+	// Contents returns the content of each part, which must not be changed.
+	Contents() ([][]byte, error)
+	// RemoveMeta removes a metadata value from every part.
+	RemoveMeta(key string)
+}
+
+// Sized is a Batch that reports its size for the memory budget. It is found by assertion.
+type Sized interface {
+	// Size returns about how many bytes of content the parts have.
+	Size() int64
+}
+
+// ErrPayloadTooLarge is the error of BoundedCodec.MarshalUpTo.
+var ErrPayloadTooLarge = errors.New("the encoded message is too large")
+
+// BoundedCodec is a Codec that can refuse a payload before it allocates it. It is found by assertion.
+type BoundedCodec interface {
+	// MarshalUpTo is Marshal, but returns ErrPayloadTooLarge if the payload would have more than limit bytes.
+	MarshalUpTo(batches []Batch, forms Forms, limit int64) ([]byte, error)
+}
+
+// CredentialCarrier is a Batch whose metadata may contain credentials of its sender. It is found by assertion.
+type CredentialCarrier interface {
+	// DropCredentials removes all but those with these lower-case names, and reports whether it has removed any.
+	DropCredentials(except map[string]bool) bool
+}
+
+// CredentialCodec is a Codec of such batches. It is found by assertion.
+type CredentialCodec interface {
+	// WithoutCredentials returns a payload without the credentials of its sender.
+	WithoutCredentials(payload []byte) ([]byte, error)
+}

@@ -1,0 +1,46 @@
+package ports
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+// A mark is an entry of the mirror that is not a message, but a note for the next master. Marks are replicated and stored like messages.
+
+// The ids of marks.
+const (
+	// StopPrefix is followed by the id of a workflow that an operator has stopped.
+	StopPrefix = "understudy/stopped/"
+	// markPrefix begins the ids of all other marks: no path of a workflow has two slashes in a row.
+	markPrefix = "understudy//"
+	// TrialPrefix is followed by the id of a message that may crash nodes, while a component works on it.
+	TrialPrefix = markPrefix + "trial/"
+	// MemoryPrefix is followed by the path of a component, see Memory.
+	MemoryPrefix = markPrefix + "memory/"
+	// SurvivedMark lists, one a line, the terms of masters that stopped cleanly with messages in flight. These terms do not count against
+	// the messages.
+	SurvivedMark = markPrefix + "survived"
+)
+
+// IsMark reports whether an entry of the mirror is a mark: no message, but a note for the next master.
+func IsMark(messageID string) bool {
+	return strings.HasPrefix(messageID, StopPrefix) || strings.HasPrefix(messageID, markPrefix)
+}
+
+// WriteMark puts a text into the mirror under the id of a mark, in place of the text before.
+func WriteMark(ctx context.Context, mirror Mirror, id, text string) error {
+	err := mirror.Step(ctx, id, "written", []byte(text), true)
+	if errors.Is(err, ErrRefused) { // it is the first time
+		_, err = mirror.Receive(ctx, Entry{Entry: cluster.Entry{MessageID: id, State: cluster.EntryReceived, Payload: []byte(text), Received: time.Now()}})
+	}
+	return err
+}
+
+// StopMark says whether an entry of the mirror is the mark of a workflow that an operator has stopped, and of which.
+func StopMark(messageID string) (workflow string, ok bool) {
+	return strings.CutPrefix(messageID, StopPrefix)
+}

@@ -1,0 +1,34 @@
+package ports
+
+import (
+	"context"
+	"time"
+)
+
+// Run is what an adapter is started with: one mastership.
+type Run struct {
+	Gate   Gate
+	Mirror Mirror
+	// Unmirrored says that Mirror keeps nothing. Messages are not encoded for it then, and its entries have no Payload.
+	Unmirrored bool
+	// Shared reports whether another node now gets what Mirror commits, so that a message is not lost with this node. nil means that
+	// none does. It may be called at any time, from any goroutine.
+	Shared func() bool
+	// Forms returns the newest forms that every node of the cluster understands now. nil means that there are no other nodes. It may be
+	// called at any time, from any goroutine.
+	Forms func() Forms
+	// InFlight is what the mirror held when the term was sealed.
+	InFlight []Entry
+	// Finished reports whether the mirror remembers a message as done, and changes nothing. nil means that it remembers none.
+	Finished func(ctx context.Context, messageID string) (bool, error)
+	// Receipt returns the receipt of a message that the mirror remembers as done; "" if it has none. nil means that it keeps none.
+	Receipt func(ctx context.Context, messageID string) (string, error)
+	// VacantSince is the last sign of life of the previous master; zero if there was none. No node is known to have worked since.
+	VacantSince time.Time
+	// Succeeds says that another node led last. That node may have finished messages of this node's store so long ago that the mirror
+	// has forgotten their ids.
+	Succeeds bool
+	// AtRest is called by Stop when no message is under way any more and Mirror will not be written again, before the components are
+	// stopped. It must not block. It may be nil.
+	AtRest func()
+}

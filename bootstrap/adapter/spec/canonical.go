@@ -1,0 +1,26 @@
+package spec
+
+import (
+	"fmt"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+)
+
+// Canonical is the same text for nodes that say the same, whatever their lines, styles and comments are.
+func Canonical(n *yaml.Node) string {
+	if n == nil {
+		return ""
+	}
+	var out strings.Builder
+	writeCanonical(&out, n)
+	return out.String()
+}
+
+func writeCanonical(out *strings.Builder, n *yaml.Node) {
+	fmt.Fprintf(out, "%d %q %q [", n.Kind, n.ShortTag(), n.Value)
+	for _, c := range n.Content {
+		writeCanonical(out, c)
+	}
+	out.WriteByte(']')
+}

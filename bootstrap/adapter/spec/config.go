@@ -1,0 +1,244 @@
+// Package spec reads and checks the adapter file.
+package spec
+
+import (
+	"cmp"
+	"errors"
+	"time"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// Takeover says what becomes of a workflow's messages that were in flight when another node led.
+type Takeover uint8
+
+// The policies of on-takeover.
+const (
+	// TakeoverReplay goes on after the last mirrored step. It is the default.
+	TakeoverReplay Takeover = iota
+	// TakeoverHold keeps them for an operator.
+	TakeoverHold
+	// TakeoverDrop forgets them.
+	TakeoverDrop
+)
+
+// String gives the word of the adapter file.
+func (t Takeover) String() string {
+	switch t {
+	case TakeoverReplay:
+		return "replay"
+	case TakeoverHold:
+		return "hold"
+	case TakeoverDrop:
+		return "drop"
+	}
+	return "unknown"
+}
+
+// Acknowledge says when a source is told that its message is safe.
+type Acknowledge uint8
+
+// The words of acknowledge.
+const (
+	// AcknowledgeByKind, the default: early if the source cannot deliver the message again (Traits.Forgets), another node has it
+	// (Run.Shared), and no sender waits for an answer; else late.
+	AcknowledgeByKind Acknowledge = iota
+	// AcknowledgeLate: after the produce.
+	AcknowledgeLate
+	// AcknowledgeEarly: as soon as the mirror has the message, which is replayed from there.
+	AcknowledgeEarly
+)
+
+// String gives the word of the adapter file, "" for the default.
+func (a Acknowledge) String() string {
+	switch a {
+	case AcknowledgeLate:
+		return "late"
+	case AcknowledgeEarly:
+		return "early"
+	case AcknowledgeByKind:
+	}
+	return ""
+}
+
+// Config is an adapter file that has been read and found sound. It does not change.
+type Config struct {
+	// File is the name that Load was given, Digest the SHA-256 of the file's bytes in hex.
+	File, Digest string
+	ID           string
+	// Resources is for the Factory, as it stands in the file; nil if there is none.
+	Resources *yaml.Node
+	// HTTP is for the Factory, too: the server that several consumers share.
+	HTTP *yaml.Node
+	// OnError takes failed messages that neither their workflow nor its channel takes; nil if there is none.
+	OnError *ErrorHandler
+	// Failed are the limits of the failed-message store.
+	Failed   FailedConfig
+	Channels []ChannelConfig
+	// Warnings name sections of Benthos files that have no meaning in a workflow.
+	Warnings []error
+	// Secrets are the credentials that environment variables have put into included files, where components cannot recognize them.
+	Secrets []string
+}
+
+// ErrorHandler says what becomes of messages that have failed: one of its words, or the producer that Spec describes.
+type ErrorHandler struct {
+	// Store: the failed-message store takes them.
+	Store bool
+	// Source: they go back to where they came from, which delivers them again.
+	Source bool
+	// Pass: a part that a service has failed goes on to the next one with its error on it, as in Benthos.
+	Pass bool
+	Spec ports.Spec
+}
+
+// HasProducer reports whether failed messages go to a producer of their own.
+func (h *ErrorHandler) HasProducer() bool { return h != nil && !h.Store && !h.Source && !h.Pass }
+
+// FailedConfig bounds the failed-message store. A message that would exceed a limit is not stored, and so not
+// acknowledged.
+type FailedConfig struct {
+	MaxMessages int
+	MaxBytes    int64
+	// DefaultBytes says that the file does not set MaxBytes, so a node with little memory may lower it.
+	DefaultBytes bool
+}
+
+// Restart says when a workflow is built anew because its consumer or producer fails, and what happens if that does not
+// help.
+type Restart struct {
+	// After is how many failures in a row are too many: of a consumer to receive, or of a producer to take a message
+	// that no on-error takes either, after all retries. 0: never.
+	After int
+	// Delay is the first pause before a restart; each later one is twice as long, up to MaxDelay. A workflow that
+	// works for Window begins again with the first.
+	Delay, MaxDelay time.Duration
+	// Max is how many restarts there may be within Window; 0 is any number.
+	Max    int
+	Window time.Duration
+	// GiveUp: a workflow that has used them up is a failure of the adapter (Adapter.Failed), which lets another node
+	// try. Else it stays stopped, and the others go on.
+	GiveUp bool
+}
+
+// Exceeded reports whether so many failures in a row restart the workflow.
+func (r *Restart) Exceeded(failures int) bool { return r.After > 0 && failures >= r.After }
+
+// Throttle lets Count messages be received Per time, evenly, and up to Burst at once after a lull.
+type Throttle struct {
+	Count, Burst int
+	Per          time.Duration
+}
+
+// MetricsConfig keeps the figures of the last Slices slices of time.
+type MetricsConfig struct {
+	Slice  time.Duration
+	Slices int
+}
+
+// Retry says how a failed step is tried again before an on-error gets the message.
+type Retry struct {
+	// Max is how often; 0 is never.
+	Max int
+	// Explicit says that the file sets retry. Without that, and without an on-error, a step that can still succeed is tried until it
+	// does.
+	Explicit bool
+	// Delay is the first pause; each later one is Factor times as long, up to MaxDelay. Each is up to 50 % longer or shorter by chance,
+	// so that workers and nodes do not keep in step.
+	Delay, MaxDelay time.Duration
+	Factor          float64
+	// Services: services are tried again, too, not only the producer.
+	Services bool
+	// Timeout is how long one produce may take before it counts as failed; 0 is as long as the producer wants.
+	Timeout time.Duration
+}
+
+// ChannelConfig is a group of workflows that start and stop together.
+type ChannelConfig struct {
+	ID        string
+	OnError   *ErrorHandler
+	Workflows []WorkflowConfig
+}
+
+// WorkflowConfig is one way from a consumer through services to a producer. Its id is unique in the
+// adapter, because the mirror and the step events know a workflow by it.
+type WorkflowConfig struct {
+	ID string
+	// Pool is how many messages may be in flight; 1 keeps their order.
+	Pool int
+	// Window is how many messages one round of commits to the mirror may cover; 1 commits each message before the next one begins.
+	Window     int
+	OnTakeover Takeover
+	// MaxTakeovers is how many masters may crash while they have a message, without recording progress of it, before the message is put
+	// on trial. 0 is any number.
+	MaxTakeovers int
+	// Acknowledge says when the source is told that the message is safe.
+	Acknowledge Acknowledge
+	// Throttle bounds how fast messages are received; the zero value does not.
+	Throttle Throttle
+	// Metrics are kept per slice of time; the zero value keeps none.
+	Metrics  MetricsConfig
+	Retry    Retry
+	Restart  Restart
+	Consumer ports.Spec
+	Services []ServiceConfig
+	Producer ports.Spec
+	// OnError is asked first, then the channel's, then the adapter's.
+	OnError *ErrorHandler
+}
+
+// ServiceConfig is a service and what the engine does after it.
+type ServiceConfig struct {
+	ports.Spec
+	// Checkpoint waits until the standbys have what the service made of the message.
+	Checkpoint bool
+}
+
+// Check asks the factory about every component that has a type, and joins what it finds wrong. Nothing is built.
+func Check(cfg *Config, factory ports.Factory) error {
+	var faults []error
+	for spec := range cfg.Specs {
+		found, err := checkSpec(factory, spec)
+		faults = append(append(faults, found...), err)
+	}
+	return errors.Join(faults...)
+}
+
+func checkSpec(factory ports.Factory, spec ports.Spec) (faults []error, err error) {
+	defer ports.Recover("check of "+spec.Path, &err)
+	return factory.Check(spec), nil
+}
+
+// Specs yields every component, in the order of the file. It leaves out those that are missing or have no type: Load has reported them.
+func (c *Config) Specs(all func(ports.Spec) bool) {
+	yield := func(s ports.Spec) bool { return s.Node == nil || s.Type == "" || all(s) }
+	optional := func(h *ErrorHandler) bool { return !h.HasProducer() || yield(h.Spec) }
+	if !optional(c.OnError) {
+		return
+	}
+	for _, channel := range c.Channels {
+		if !optional(channel.OnError) {
+			return
+		}
+		for _, w := range channel.Workflows {
+			if !yield(w.Consumer) {
+				return
+			}
+			nearest := cmp.Or(w.OnError, channel.OnError, c.OnError)
+			marked := func(s ports.Spec) ports.Spec {
+				s.Marked = nearest == nil || nearest.Pass
+				return s
+			}
+			for _, s := range w.Services {
+				if !yield(marked(s.Spec)) {
+					return
+				}
+			}
+			if !yield(marked(w.Producer)) || !optional(w.OnError) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,212 @@
+package spec
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"slices"
+	"sort"
+	"strconv"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/internal/textfile"
+)
+
+const (
+	// maxFileSize is far above what people write, and low enough that reading it takes no time.
+	maxFileSize = 4 << 20
+	// maxFaults is how many faults are listed: more would not be read.
+	maxFaults = 50
+)
+
+// Load reads an adapter file. The error joins all its faults, each as "file:line: key: what, and what is allowed there". The settings
+// of components are left to Check. Load returns a Config beside an error, too, so that Check can add its faults and all are shown at
+// once. The Config is nil if the file is not YAML at all.
+func Load(file string) (*Config, error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return nil, fmt.Errorf("adapter file: %w", err)
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
+	if err != nil {
+		return nil, fmt.Errorf("adapter file %s: %w", file, err)
+	}
+	return parse(file, text)
+}
+
+func parse(file string, text []byte) (*Config, error) {
+	if len(text) > maxFileSize {
+		return nil, fmt.Errorf("%s:1: the file has more than %d bytes", file, maxFileSize)
+	}
+	if bytes.HasPrefix(bytes.TrimLeft(text, "\uFEFF \t\r\n"), []byte("<")) { // no YAML of ours begins so
+		return nil, fmt.Errorf("%s:1: this is XML, as Interlok has it; an adapter file is YAML here, with components of its own: write one beside it, "+
+			"and name it with adapter.config", file)
+	}
+	decoded, err := textfile.UTF8(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	root, err := document(file, decoded)
+	if err != nil {
+		return nil, withoutSecrets(err, string(decoded))
+	}
+	r := &reader{file: file, texts: []string{string(decoded)}}
+	cfg := r.config(r.expand(root))
+	sum := sha256.Sum256(text)
+	if len(r.included) > 0 {
+		sum = sha256.Sum256(append(sum[:], strings.Join(r.included, " ")...))
+	}
+	cfg.File, cfg.Digest, cfg.Warnings = file, hex.EncodeToString(sum[:]), r.warnings
+	r.addResources(cfg)
+	cfg.Secrets = r.secrets
+	return cfg, withoutSecrets(r.err(), r.texts...)
+}
+
+// yamlLine finds the line in an error of the YAML parser, which has it in the text only.
+var yamlLine = regexp.MustCompile(`^yaml: (?:line (\d+): )?(.*)`)
+
+// document returns the one YAML document in text.
+func document(file string, text []byte) (*yaml.Node, error) {
+	root, err := parseDocument(file, text)
+	if err == nil {
+		return root, nil
+	}
+	// Within { } and [ ] YAML takes the brace of ${NAME:default} for one of its own.
+	if marked := markVariables(text); marked != nil {
+		if root, failed := parseDocument(file, marked); failed == nil {
+			unmarkVariables(root)
+			return root, nil
+		}
+	}
+	return nil, err
+}
+
+// inFlow finds a variable where a value of a mapping or a list begins.
+var inFlow = regexp.MustCompile(`[:\[,][ \t]*(\$\{[0-9A-Za-z_.]+(?::[^}"\n]*)?(?:\|[0-9A-Za-z]+)?\})[ \t]*[,}\]\n]?`)
+
+// markedVariable is the tag of variables that markVariables has put in quotes.
+const markedVariable = "!variable"
+
+// markVariables puts the variables that are the whole of a value within { } or [ ] into quotes; nil if there are none.
+func markVariables(text []byte) []byte {
+	var out []byte
+	rest := text
+	for {
+		at := inFlow.FindSubmatchIndex(rest)
+		if at == nil {
+			break
+		}
+		begin, end := at[2], at[3]
+		out = append(out, rest[:begin]...)
+		if last := rest[at[1]-1]; bytes.IndexByte([]byte(",}]"), last) >= 0 && at[1] > end {
+			out = fmt.Appendf(out, "%s %q", markedVariable, rest[begin:end])
+		} else {
+			out = append(out, rest[begin:end]...)
+		}
+		rest = rest[end:]
+	}
+	if out == nil {
+		return nil
+	}
+	return append(out, rest...)
+}
+
+// unmarkVariables undoes markVariables in the parsed tree.
+func unmarkVariables(n *yaml.Node) {
+	if n.Tag == markedVariable {
+		n.Tag, n.Style = "!!str", 0
+	}
+	for _, child := range n.Content {
+		unmarkVariables(child)
+	}
+}
+
+func parseDocument(file string, text []byte) (*yaml.Node, error) {
+	var doc, second yaml.Node
+	d := yaml.NewDecoder(bytes.NewReader(text))
+	err := d.Decode(&doc)
+	if errors.Is(err, io.EOF) || err == nil && len(doc.Content) == 0 {
+		return nil, fmt.Errorf("%s:1: adapter: the file is empty; want a mapping with the key adapter", file)
+	}
+	if err == nil {
+		err = d.Decode(&second)
+		if errors.Is(err, io.EOF) {
+			return doc.Content[0], nil
+		}
+	}
+	if err == nil {
+		return nil, fmt.Errorf("%s:%d: a second YAML document begins; want one document", file, second.Line)
+	}
+	m := yamlLine.FindStringSubmatch(err.Error())
+	if m == nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	if m[1] != "" {
+		m[1] = strconv.Itoa(brokenAt(text, err.Error()))
+	}
+	place := file
+	if m[1] != "" {
+		place += ":" + m[1]
+	}
+	return nil, fmt.Errorf("%s: this is not YAML: %s%s", place, m[2], usualCause(string(text), m[1], m[2]))
+}
+
+// brokenAt returns the line at which the parser has to give up with this error. In the error itself it names the beginning of the block, which
+// may be many lines above. Without that line and those below it, the text has no such fault.
+func brokenAt(text []byte, fault string) int {
+	lines := bytes.SplitAfter(text, []byte("\n"))
+	return 1 + sort.Search(len(lines)-1, func(i int) bool {
+		var part yaml.Node
+		err := yaml.Unmarshal(bytes.Join(lines[:i+1], nil), &part)
+		return err != nil && err.Error() == fault
+	})
+}
+
+// reader reads the tree of an adapter file and gathers faults.
+type reader struct {
+	file   string
+	faults []error
+	more   int
+	// nodes counts what expand has made; open has the anchors that it is inside of.
+	nodes int
+	open  map[*yaml.Node]bool
+	// unknownValue are settings whose variable has no value, which has been reported.
+	unknownValue []*yaml.Node
+	// included has the digests of the Benthos files. resources and http are their sections that count for the whole adapter.
+	included  []string
+	resources []*yaml.Node
+	http      *yaml.Node
+	warnings  []error
+	// texts are the files that were read. secrets are the credentials that variables have put into the Benthos files.
+	texts, secrets []string
+}
+
+func (r *reader) fault(at *yaml.Node, key, format string, args ...any) {
+	if slices.Contains(r.unknownValue, at) {
+		return
+	}
+	if len(r.faults) == maxFaults {
+		r.more++
+		return
+	}
+	line := 1
+	if at != nil && at.Line > 0 {
+		line = at.Line
+	}
+	r.faults = append(r.faults, fmt.Errorf("%s:%d: %s: %s", r.file, line, key, fmt.Sprintf(format, args...)))
+}
+
+func (r *reader) err() error {
+	if r.more > 0 {
+		r.faults = append(r.faults, fmt.Errorf("%s: and %d more faults", r.file, r.more))
+	}
+	return errors.Join(r.faults...)
+}

@@ -1,0 +1,411 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/agnivade/levenshtein"
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+const (
+	maxPool     = 1024
+	maxWindow   = 4096
+	maxRetries  = 1000
+	maxIDLength = 200
+)
+
+// wholeFile is the path of what has no key.
+const wholeFile = "the file"
+
+// adapterKeys are what the adapter itself has.
+func adapterKeys() []string {
+	return []string{"id", "resources", "http", "on-error", "failed", "channels"}
+}
+
+// values are the settings of one mapping.
+type values map[string]*yaml.Node
+
+func (r *reader) config(root *yaml.Node) *Config {
+	cfg := &Config{}
+	top := r.mapping(root, wholeFile, "adapter", "tests") // the tests are for bootstrap test
+	node, ok := top["adapter"]
+	if !ok {
+		if root.Kind == yaml.MappingNode {
+			r.fault(root, "adapter", "missing; want a mapping with %s", list(adapterKeys()...))
+		}
+		return cfg
+	}
+	const path = "adapter"
+	v := r.mapping(node, path, adapterKeys()...)
+	cfg.ID = r.id(v, path, "")
+	if cfg.ID == "" && v != nil && v["id"] == nil {
+		r.fault(node, "adapter.id", "missing; want a name, which is also the name of the cluster")
+	}
+	cfg.Resources, cfg.HTTP = v["resources"], v["http"]
+	cfg.OnError = r.onError(v, path, cfg.ID)
+	cfg.Failed = r.failed(v, path+".failed")
+	names := &names{channels: map[string]int{}, workflows: map[string]int{}}
+	for i, n := range r.items(node, v, path, "channels", "channels") {
+		cfg.Channels = append(cfg.Channels, r.channel(n, cfg.ID, i, names))
+	}
+	return cfg
+}
+
+// names has the line of each id that was given, and how many workflows there are.
+type names struct {
+	channels, workflows map[string]int
+	count               int
+}
+
+func (r *reader) channel(n *yaml.Node, adapter string, i int, ids *names) ChannelConfig {
+	path := fmt.Sprintf("adapter.channels[%d]", i)
+	v := r.mapping(n, path, "id", "on-error", "workflows")
+	c := ChannelConfig{ID: r.id(v, path, fmt.Sprintf("channel-%d", i+1))}
+	r.unique(ids.channels, c.ID, v["id"], n, path, "channel")
+	place := adapter + "/" + c.ID
+	c.OnError = r.onError(v, path, place)
+	for k, w := range r.items(n, v, path, "workflows", "workflows") {
+		c.Workflows = append(c.Workflows, r.workflow(w, place, fmt.Sprintf("%s.workflows[%d]", path, k), ids))
+	}
+	return c
+}
+
+func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) WorkflowConfig {
+	v := r.mapping(n, path, "id", "pool", "window", "on-takeover", "max-takeovers", "acknowledge", "message-id", "retries", "retry", "restart", "throttle", "metrics", "benthos", "consumer", "services", "producer", "on-error")
+	ids.count++
+	restoreFile := r.pipeline(v, n, path)
+	w := WorkflowConfig{
+		ID:           r.id(v, path, fmt.Sprintf("workflow-%d", ids.count)),
+		Pool:         r.number(v, path, "pool", 1, 1, maxPool),
+		Window:       r.number(v, path, "window", 1, 1, maxWindow),
+		MaxTakeovers: r.number(v, path, "max-takeovers", 2, 0, 100),
+		Retry:        r.retry(v, path), Restart: r.restart(v, path), Throttle: r.throttle(v, path),
+		Metrics: r.metrics(v, path),
+	}
+	r.unique(ids.workflows, w.ID, v["id"], n, path, "workflow")
+	switch r.word(v, path, "on-takeover", "replay", "hold", "drop") {
+	case "hold":
+		w.OnTakeover = TakeoverHold
+	case "drop":
+		w.OnTakeover = TakeoverDrop
+	}
+	switch r.word(v, path, "acknowledge", "", "late", "early") {
+	case "late":
+		w.Acknowledge = AcknowledgeLate
+	case "early":
+		w.Acknowledge = AcknowledgeEarly
+	}
+	place += "/" + w.ID
+	steps := map[string]int{}
+	w.Consumer = r.required(n, v, path, "consumer", profiler.KindConsumer, place, steps)
+	w.Consumer.MessageID = r.expression(v, path, "message-id")
+	for i, s := range r.optionalItems(v, path, "services") {
+		w.Services = append(w.Services, r.service(s, fmt.Sprintf("%s.services[%d]", path, i), i, place, steps))
+	}
+	w.Producer = r.required(n, v, path, "producer", profiler.KindProducer, place, steps)
+	restoreFile()
+	if w.OnError = r.onError(v, path, place); w.OnError.HasProducer() {
+		r.unique(steps, w.OnError.Spec.ID, nil, v["on-error"], path+".on-error", "step")
+	}
+	return w
+}
+
+func (r *reader) service(n *yaml.Node, path string, i int, place string, steps map[string]int) ServiceConfig {
+	named := path
+	if name := idOf(n); name != "" {
+		named += " (" + clip(name) + ")"
+	}
+	spec, v := r.component(n, named, profiler.KindService, place, fmt.Sprintf("service-%d", i+1), "id", "checkpoint")
+	r.unique(steps, spec.ID, v["id"], n, path, "step")
+	s := ServiceConfig{Spec: spec}
+	if c, ok := v["checkpoint"]; ok {
+		if c.Kind != yaml.ScalarNode || c.Tag != "!!bool" || c.Decode(&s.Checkpoint) != nil {
+			r.fault(c, path+".checkpoint", "%s is not allowed; want true or false", show(c))
+		}
+	}
+	return s
+}
+
+// idOf returns the id of a mapping as it stands there; empty if it has none.
+func idOf(n *yaml.Node) string {
+	for i := 0; n.Kind == yaml.MappingNode && i+1 < len(n.Content); i += 2 {
+		if n.Content[i].Value == "id" {
+			return n.Content[i+1].Value
+		}
+	}
+	return ""
+}
+
+func (r *reader) required(at *yaml.Node, v values, path, key string, kind profiler.Kind, place string, steps map[string]int) ports.Spec {
+	n, ok := v[key]
+	if !ok {
+		if v != nil {
+			r.fault(at, path+"."+key, "missing; want one %s, say {fs: {directory: %s}}", key, key)
+		}
+		return ports.Spec{}
+	}
+	spec, own := r.component(n, path+"."+key, kind, place, key, "id")
+	r.unique(steps, spec.ID, own["id"], n, path+"."+key, "step")
+	return spec
+}
+
+// The words that on-error can have in place of a producer.
+const (
+	WordStore  = "store"
+	WordSource = "source"
+	WordPass   = "pass"
+)
+
+func (r *reader) onError(v values, path, place string) *ErrorHandler {
+	n, ok := v["on-error"]
+	if !ok {
+		return nil
+	}
+	if n.Kind == yaml.ScalarNode {
+		switch n.Value {
+		case WordStore:
+			return &ErrorHandler{Store: true}
+		case WordSource:
+			return &ErrorHandler{Source: true}
+		case WordPass:
+			return &ErrorHandler{Pass: true}
+		}
+	}
+	if n.Kind != yaml.MappingNode {
+		r.fault(n, path+".on-error", "%s is not allowed; want store (the failed-message store), or a producer, say {fs: {...}}; "+
+			"or source, which gets the message back, or pass, which lets it go on with its error on it", show(n))
+		return nil
+	}
+	spec, _ := r.component(n, path+".on-error", profiler.KindProducer, place, "on-error", "id")
+	return &ErrorHandler{Spec: spec}
+}
+
+// component reads a mapping with the component's type as the one key that is not the engine's own.
+func (r *reader) component(n *yaml.Node, path string, kind profiler.Kind, place, id string, own ...string) (ports.Spec, values) {
+	if n.Kind != yaml.MappingNode {
+		r.fault(n, path, "%s is not allowed; want a mapping with the type of the %s as key, say {fs: {...}}", show(n), kind)
+		return ports.Spec{}, nil
+	}
+	v, part := values{}, *n
+	part.Content = nil
+	var types []*yaml.Node
+	for i := 0; i+1 < len(n.Content); i += 2 {
+		key := n.Content[i]
+		if key.Kind == yaml.ScalarNode && slices.Contains(own, key.Value) {
+			v[key.Value] = r.setting(n.Content[i+1], path+"."+key.Value)
+			continue
+		}
+		part.Content = append(part.Content, key, n.Content[i+1])
+		if key.Kind != yaml.ScalarNode || key.Value == "" {
+			r.fault(key, path, "%s is not allowed as a key; want the type of the %s", show(key), kind)
+			continue
+		}
+		if slices.Contains(stepKeys, key.Value) {
+			r.fault(key, path+"."+key.Value, "does not belong to the %s; want it beside that, so indent it less", kind)
+			continue
+		}
+		types = append(types, key)
+	}
+	spec := ports.Spec{Kind: kind, ID: r.id(v, path, id), File: r.file, Node: &part}
+	spec.Path = place + "/" + spec.ID
+	switch len(types) {
+	case 1:
+		spec.Type = types[0].Value
+	case 0:
+		r.fault(n, path, "the type of the %s is missing; want it as key, beside %s", kind, list(own...))
+	default:
+		r.severalTypes(types, path, kind, own)
+	}
+	if len(part.Content) > 2 {
+		spec.Type = "" // something is there that the component must not get
+	}
+	return spec, v
+}
+
+// stepKeys are settings of a workflow that hold components. No type of a component is called so.
+var stepKeys = []string{"consumer", "services", "producer", "on-error"}
+
+// severalTypes reports a component with more than one key that could be its type. Mostly the others are settings that are not indented far
+// enough.
+func (r *reader) severalTypes(types []*yaml.Node, path string, kind profiler.Kind, own []string) {
+	var names []string
+	for _, key := range types {
+		names = append(names, key.Value)
+	}
+	hint := fmt.Sprintf("; if %s is a setting of %s, indent it further", clip(names[1]), clip(names[0]))
+	if slices.Contains(names, "processors") {
+		hint = " (processors beside a type, as in Benthos, are services of the workflow here)"
+	}
+	r.fault(types[1], path, "more than one type of %s: %s; want exactly one, beside %s%s", kind, list(names...), list(own...), hint)
+}
+
+// mapping reads a mapping whose keys are all known. nil means that n is none, which has been reported.
+func (r *reader) mapping(n *yaml.Node, path string, allowed ...string) values {
+	if n.Kind != yaml.MappingNode {
+		r.fault(n, path, "%s is not allowed; want a mapping with %s", show(n), list(allowed...))
+		return nil
+	}
+	v := values{}
+	for i := 0; i+1 < len(n.Content); i += 2 {
+		key := n.Content[i]
+		if key.Kind != yaml.ScalarNode || !slices.Contains(allowed, key.Value) {
+			if i > 0 && n.Content[i-1].Tag == "!!null" && slices.Contains(stepKeys, n.Content[i-2].Value) {
+				r.fault(key, path+"."+clip(key.Value), "unknown key; if it belongs to %s, which is empty, indent it further", n.Content[i-2].Value)
+				continue
+			}
+			r.unknown(key, path, allowed)
+			continue
+		}
+		v[key.Value] = r.setting(n.Content[i+1], path+"."+key.Value)
+	}
+	return v
+}
+
+// unknown reports an unknown key, with what was probably meant.
+func (r *reader) unknown(key *yaml.Node, path string, allowed []string) {
+	name := clip(key.Value)
+	nearest := slices.MinFunc(allowed, func(a, b string) int {
+		return cmp.Compare(levenshtein.ComputeDistance(name, a), levenshtein.ComputeDistance(name, b))
+	})
+	switch {
+	case path == wholeFile && slices.Contains(adapterKeys(), name):
+		r.fault(key, name, "stands beside adapter; want it below, so indent it further")
+	case path == wholeFile:
+		r.fault(key, name, "unknown key; want %s", list(allowed...))
+	case levenshtein.ComputeDistance(name, nearest) <= 1+len(nearest)/5:
+		r.fault(key, path+"."+name, "unknown key; did you mean %s? want %s", nearest, list(allowed...))
+	default:
+		r.fault(key, path+"."+name, "unknown key; want %s", list(allowed...))
+	}
+}
+
+// items reads a list that must not be empty.
+func (r *reader) items(at *yaml.Node, v values, path, key, what string) []*yaml.Node {
+	if v == nil {
+		return nil
+	}
+	if n, ok := v[key]; !ok || n.Kind == yaml.SequenceNode && len(n.Content) == 0 {
+		r.fault(at, path+"."+key, "missing; want a list of %s", what)
+		return nil
+	}
+	return r.optionalItems(v, path, key)
+}
+
+func (r *reader) optionalItems(v values, path, key string) []*yaml.Node {
+	n, ok := v[key]
+	if !ok {
+		return nil
+	}
+	if n.Kind != yaml.SequenceNode {
+		r.fault(n, path+"."+key, "%s is not allowed; want a list", show(n))
+		return nil
+	}
+	return n.Content
+}
+
+// id reads a name that becomes a part of a path.
+func (r *reader) id(v values, path, standard string) string {
+	n, ok := v["id"]
+	if !ok {
+		return standard
+	}
+	bad := func(c rune) bool {
+		return c == '/' || unicode.IsControl(c) || unicode.IsSpace(c) || c == unicode.ReplacementChar
+	}
+	if n.Kind != yaml.ScalarNode || n.Tag == "!!null" || n.Value == "" || len(n.Value) > maxIDLength || strings.ContainsFunc(n.Value, bad) {
+		r.fault(n, path+".id", "%s is not allowed; want a name of at most %d bytes without spaces and /", show(n), maxIDLength)
+		return standard
+	}
+	return n.Value
+}
+
+func (r *reader) unique(lines map[string]int, id string, at, or *yaml.Node, path, what string) {
+	if at == nil {
+		at = or
+	}
+	if first, ok := lines[id]; ok {
+		r.fault(at, path+".id", "%q is also the id of the %s on line %d; want each id once", id, what, first)
+		return
+	}
+	lines[id] = at.Line
+}
+
+func (r *reader) number(v values, path, key string, standard, low, high int) int {
+	n, ok := v[key]
+	if !ok {
+		return standard
+	}
+	i, err := strconv.Atoi(n.Value)
+	if n.Kind != yaml.ScalarNode || n.Tag != "!!int" || err != nil || i < low || i > high {
+		r.fault(n, path+"."+key, "%s is not allowed; want a whole number from %d to %d", show(n), low, high)
+		return standard
+	}
+	return i
+}
+
+// expression reads a text that only the components understand; nil if there is none.
+func (r *reader) expression(v values, path, key string) *yaml.Node {
+	n, ok := v[key]
+	if !ok {
+		return nil
+	}
+	if n.Kind != yaml.ScalarNode || strings.TrimSpace(n.Value) == "" || n.Tag == "!!null" {
+		r.fault(n, path+"."+key, "%s is not allowed; want an expression, say meta(\"id\")", show(n))
+		return nil
+	}
+	return n
+}
+
+// word reads one of several words; the first is the default, and "" cannot be written.
+func (r *reader) word(v values, path, key string, allowed ...string) string {
+	n, ok := v[key]
+	standard := allowed[0]
+	if !ok {
+		return standard
+	}
+	if standard == "" {
+		allowed = allowed[1:]
+	}
+	if n.Kind != yaml.ScalarNode || !slices.Contains(allowed, n.Value) {
+		r.fault(n, path+"."+key, "%s is not allowed; want one of %s", show(n), list(allowed...))
+		return standard
+	}
+	return n.Value
+}
+
+// show names a value in a fault.
+func show(n *yaml.Node) string {
+	switch {
+	case n.Kind == yaml.MappingNode:
+		return "a mapping"
+	case n.Kind == yaml.SequenceNode:
+		return "a list"
+	case n.Tag == "!!null":
+		return "an empty value"
+	}
+	return strconv.Quote(clip(n.Value))
+}
+
+func clip(s string) string {
+	const most = 60
+	if len(s) > most {
+		return strings.ToValidUTF8(s[:most], "") + "..."
+	}
+	return s
+}
+
+func list(words ...string) string {
+	shown := make([]string, len(words))
+	for i, w := range words {
+		shown[i] = clip(w)
+	}
+	return strings.Join(shown, ", ")
+}

@@ -1,0 +1,46 @@
+package stats
+
+import (
+	"testing"
+
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// last keeps the last event, as cheap as a sink can be.
+type last struct{ event profiler.StepEvent }
+
+func (l *last) Record(e profiler.StepEvent) { l.event = e }
+
+// sinks are those of a component that nobody hooks, of one whose steps go somewhere, and of one whose steps are added up.
+func sinks() map[string]profiler.Sink {
+	totals := profiler.NewWeaver(profiler.DefaultWeave(), []profiler.WovenAgent{{
+		Interests: []profiler.Interest{{Kind: profiler.KindService, Totals: true}},
+	}})
+	return map[string]profiler.Sink{"bare": nil, "woven": &last{}, "totals": totals.Steps(profiler.KindService, "a/c/w/stamp", "mapping")}
+}
+
+// BenchmarkJoinpoint is the cost of one step's joinpoint, beside the step itself.
+func BenchmarkJoinpoint(b *testing.B) {
+	for name, sink := range sinks() {
+		b.Run(name, func(b *testing.B) {
+			j := &Probe{Sink: sink, Event: profiler.StepEvent{StepName: "mapping", StepInstanceID: "stamp", StepType: profiler.KindService}}
+			w := Stopwatch{MessageID: "id"}
+			b.ReportAllocs()
+			for range b.N { // b.Loop would forbid the inlining that makes bare cheap
+				w.Stop(j, w.Start(j), false)
+			}
+		})
+	}
+}
+
+func TestJoinpointDoesNotAllocate(t *testing.T) {
+	for name, sink := range sinks() {
+		j := &Probe{Sink: sink}
+		w := Stopwatch{MessageID: "id"}
+		if n := testing.AllocsPerRun(100, func() {
+			w.Stop(j, w.Start(j), false)
+		}); n != 0 {
+			t.Errorf("%s: %v allocations", name, n)
+		}
+	}
+}

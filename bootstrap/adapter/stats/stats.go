@@ -1,0 +1,143 @@
+// Package stats has the counters and the step times of workflows. They are fed by the effects of package flow.
+package stats
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/internal/redact"
+)
+
+// Workflow is what a workflow has counted through all its restarts. It is safe for concurrent use.
+type Workflow struct {
+	received, resumed, produced, filtered, failed, duplicates, restarts atomic.Uint64
+
+	working     atomic.Int64
+	parts       [flow.Fates]atomic.Uint64
+	lastError   atomic.Pointer[string]
+	unconnected atomic.Pointer[Unconnected]
+	times       timeSlices
+	hour        lastHour
+}
+
+// Counts are the figures of a workflow at one moment.
+type Counts struct {
+	// Received counts messages from the source, Resumed those that continued from the mirror.
+	Received, Resumed uint64
+	// Produced messages are with the receiver; Filtered ones were ended by a service; Failed ones failed at least once, whatever became
+	// of them; Duplicates had been done before.
+	Produced, Filtered, Failed, Duplicates uint64
+	// Account says where each part of these messages is.
+	Account Account
+	// InFlight is how many messages workers have now.
+	InFlight uint64
+	// Restarts is how often the workflow was built anew because its consumer or producer failed.
+	Restarts uint64
+	// Slices are the figures of the last slices of time, the oldest first, if the workflow keeps them.
+	Slices []Slice
+	// LastHour is how many messages its source has given in each of the last 60 minutes, the current one last; fewer if it is younger.
+	LastHour []uint32
+	// LastError is the last thing that went wrong, "" if nothing has.
+	LastError string
+	// Unconnected is what the workflow waits for, nil if its components are connected.
+	Unconnected *Unconnected
+}
+
+// Unconnected is a component without a connection.
+type Unconnected struct {
+	// Step is its id, Error the last reason.
+	Step  string
+	Since time.Time
+	Error string
+}
+
+// Configure is called for each version of the workflow, before its first message. It keeps so many slices of time of this length.
+func (w *Workflow) Configure(length time.Duration, slices int) {
+	w.times.configure(length, slices)
+	w.hour.begin(time.Now())
+}
+
+// Delivered counts a message from the source.
+func (w *Workflow) Delivered() {
+	w.received.Add(1)
+	w.hour.add(time.Now())
+}
+
+// Work is a worker's time with one message.
+type Work struct {
+	workflow *Workflow
+	// began is zero unless slices of time are kept.
+	began  time.Time
+	failed bool
+}
+
+// Begin counts a message as in flight until Work.End.
+func (w *Workflow) Begin() Work {
+	w.working.Add(1)
+	work := Work{workflow: w}
+	if w.times.enabled.Load() {
+		work.began = time.Now()
+	}
+	return work
+}
+
+// Observe counts what a note says about the message.
+func (w *Work) Observe(n *flow.Note) { w.failed = w.failed || n.Kind == flow.NoteFailed }
+
+// End is called once. bytes is the size of the message as it is mirrored.
+func (w *Work) End(bytes int) {
+	if !w.began.IsZero() {
+		w.workflow.times.add(w.began, bytes, w.failed)
+	}
+	w.workflow.working.Add(-1)
+}
+
+// Observe counts what a note says.
+func (w *Workflow) Observe(n *flow.Note) {
+	switch n.Kind {
+	case flow.NoteResumed:
+		w.resumed.Add(1)
+	case flow.NoteProduced:
+		w.produced.Add(1)
+	case flow.NoteFiltered:
+		w.filtered.Add(1)
+	case flow.NoteFailed:
+		w.failed.Add(1)
+	case flow.NoteRepeat:
+		w.duplicates.Add(1)
+	case flow.NoteError:
+		w.Failure(n.Err)
+	}
+}
+
+// Count adds parts to the account.
+func (w *Workflow) Count(fate flow.Fate, parts int) { w.parts[fate].Add(uint64(parts)) }
+
+// Failure sets the last error.
+func (w *Workflow) Failure(err error) {
+	text := redact.ErrorText(err)
+	w.lastError.Store(&text)
+}
+
+// ClearFailure forgets the last error.
+func (w *Workflow) ClearFailure() { w.lastError.Store(nil) }
+
+// Restarted counts a restart.
+func (w *Workflow) Restarted() { w.restarts.Add(1) }
+
+// SetUnconnected sets the component that the workflow waits for, or nil.
+func (w *Workflow) SetUnconnected(u *Unconnected) { w.unconnected.Store(u) }
+
+// Counts returns the current figures.
+func (w *Workflow) Counts() Counts {
+	c := Counts{
+		Received: w.received.Load(), Resumed: w.resumed.Load(), Produced: w.produced.Load(), Filtered: w.filtered.Load(), Failed: w.failed.Load(),
+		Duplicates: w.duplicates.Load(), Restarts: w.restarts.Load(), InFlight: uint64(max(0, w.working.Load())), Account: w.account(),
+		Slices: w.times.list(), LastHour: w.hour.list(time.Now()), Unconnected: w.unconnected.Load(),
+	}
+	if text := w.lastError.Load(); text != nil {
+		c.LastError = *text
+	}
+	return c
+}

@@ -1,0 +1,82 @@
+package worker
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// consult performs flow.Consult.
+func (t *task) consult(r flow.Consult) flow.Event {
+	if e := t.interruption(); e.Result != flow.OK {
+		return e
+	}
+	w := t.loop.Workflow
+	return t.askAgents(r.From, len(w.Services) == 0, &w.Producer.Step)
+}
+
+// askAgents shows the batches from an index on to the agents that want to see them before a step; before the first step also to those of
+// the workflow. Their refusal is a failure of the step that they asked for.
+func (t *task) askAgents(from int, first bool, step *Step) flow.Event {
+	w := t.loop.Workflow
+	for i, s := range [...]*Step{&w.Step, step} {
+		if s.Hook == nil || i == 0 && !first {
+			continue
+		}
+		t.content.unshare()
+		at := profiler.MessagePoint{Kind: s.Probe.Event.StepType, ID: s.ID, WorkflowID: w.Config.ID, MessageID: t.id}
+		for _, batch := range t.content.batches[from:] {
+			if err := t.loop.showToAgents(s.Hook, at, batch); err != nil {
+				return t.interruptionOr(failed(&flow.Failure{Step: s.ID, Err: err, ByAgent: true}))
+			}
+		}
+		if e := t.interruption(); e.Result != flow.OK { // the answer may have taken longer than the lease
+			return e
+		}
+	}
+	return flow.Event{}
+}
+
+func (l *Loop) showToAgents(hook profiler.MessageHook, at profiler.MessagePoint, batch ports.Batch) (err error) {
+	defer ports.Recover("message hook", &err)
+	readable, ok := batch.(ports.Readable)
+	if !ok {
+		return fmt.Errorf("an agent wants to see the message, and a %T cannot be shown", batch)
+	}
+	return hook.Ahead(l.ctx, at, agentView{batch: batch, Readable: readable})
+}
+
+// agentView is a batch as agents may change it: they cannot touch the metadata that the engine sets.
+type agentView struct {
+	batch ports.Batch
+	ports.Readable
+}
+
+// Parts implements profiler.MessageView.
+func (v agentView) Parts() ([][]byte, error) { return v.Contents() }
+
+// SetMeta implements profiler.MessageView.
+func (v agentView) SetMeta(key, value string) bool {
+	if isEngineMeta(key) {
+		return false
+	}
+	v.batch.SetMeta(key, value)
+	return true
+}
+
+// RemoveMeta implements profiler.MessageView.
+func (v agentView) RemoveMeta(key string) bool {
+	if isEngineMeta(key) {
+		return false
+	}
+	v.Readable.RemoveMeta(key)
+	return true
+}
+
+// isEngineMeta reports whether agents must leave a metadata key alone. That includes the empty key.
+func isEngineMeta(key string) bool {
+	return slices.Contains([]string{"", ports.MetaMessageID, ports.MetaTerm, ports.MetaPossibleDuplicate, ports.MetaError, ports.MetaErrorStep}, key)
+}

@@ -1,0 +1,200 @@
+package worker
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// content is the payload of a message, and the states that it can go back to.
+type content struct {
+	term *Term
+	// encodes says that snapshots are encoded: for the mirror, or for figures that have their size. Otherwise they are only taken if the
+	// message may have to go back, as rewinds says.
+	encodes, rewinds bool
+	forms            ports.Forms
+	// batches are the message. shared says that a snapshot refers to them: call unshare before changing them. Only the metadata of a
+	// produce is set without that, since each produce sets it again.
+	batches []ports.Batch
+	shared  bool
+	// original is the message as it was received; it is empty if that is not known any more. saved is the message after step, the last
+	// service that has finished. latest is the snapshot that becomes saved when the next service has finished.
+	original, saved, latest snapshot
+	step                    string
+	draft                   draft
+}
+
+// snapshot is a message at one moment: either encoded, or the batches themselves, which the message copies before it changes them. The
+// zero value is empty.
+type snapshot struct {
+	encoded []byte
+	batches []ports.Batch
+}
+
+func (s *snapshot) none() bool { return s.encoded == nil && s.batches == nil }
+
+// load performs flow.Load.
+func (t *task) load(r flow.Load) flow.Event {
+	c := &t.content
+	if !r.FromRecord {
+		if err := t.loadDelivery(); err != nil {
+			return failed(err)
+		}
+		return flow.Event{Content: flow.Content{Sizes: sizes(c.batches), Forms: c.forms}}
+	}
+	c.rewinds, c.forms, c.step = true, c.term.Codec.Forms(t.record.Payload), t.record.Step
+	if c.saved = (snapshot{encoded: t.record.Payload}); c.step == "" {
+		c.original = c.saved
+	}
+	t.progress.setReceived(t.record.Received)
+	t.progress.step.Store(&t.record.Step)
+	if err := c.restore(); err != nil {
+		return failed(err)
+	}
+	t.setScope()
+	return flow.Event{Content: flow.Content{Sizes: sizes(c.batches), Forms: c.forms, FirstAttempt: c.batches[0].Meta(flow.MetaFirstAttempt)}}
+}
+
+func (t *task) loadDelivery() (err error) {
+	defer ports.Recover("reading of the delivery", &err)
+	c, batch := &t.content, t.delivery.Batch
+	if batch == nil {
+		return errors.New("the delivery has no content")
+	}
+	t.findParent(batch) // before the id of the sender is replaced
+	batch.SetMeta(ports.MetaMessageID, t.id)
+	t.loop.Workflow.Credentials.dropUnread(0, batch)
+	t.progress.setReceived(time.Now())
+	if err := c.begin(batch, c.term.Understood()); err != nil {
+		return fmt.Errorf("encode for the mirror: %w", err)
+	}
+	c.original = c.saved
+	return nil
+}
+
+// begin makes a batch the payload, and takes the first snapshot.
+func (c *content) begin(batch ports.Batch, forms ports.Forms) (err error) {
+	c.batches, c.forms = []ports.Batch{batch}, forms
+	c.saved, err = c.snapshot()
+	return err
+}
+
+func sizes(batches []ports.Batch) []int {
+	sizes := make([]int, len(batches))
+	for i, b := range batches {
+		sizes[i] = b.Parts()
+	}
+	return sizes
+}
+
+// snapshot returns the message as it is now, or an empty snapshot if none is needed.
+func (c *content) snapshot() (snapshot, error) {
+	switch {
+	case c.encodes:
+		payload, err := c.encode(snapshot{batches: c.batches})
+		return snapshot{encoded: payload}, err
+	case c.rewinds:
+		c.shared = true
+		return snapshot{batches: c.batches}, nil
+	}
+	return snapshot{}, nil
+}
+
+// takeSnapshot sets latest. A result that the mirror would refuse is kept without encoding it, and the error is ErrPayloadTooLarge: each
+// part has its own copy of the metadata in a payload, so that of a large split is many times larger than the message.
+func (c *content) takeSnapshot() (err error) {
+	codec, bounded := c.term.Codec.(ports.BoundedCodec)
+	if !bounded || c.term.Unmirrored || c.term.MaxMirrored == 0 {
+		c.latest, err = c.snapshot()
+		return err
+	}
+	defer ports.Recover("encoding for the mirror", &err)
+	c.latest = snapshot{}
+	if c.latest.encoded, err = codec.MarshalUpTo(c.batches, c.forms, c.term.MaxMirrored); errors.Is(err, ports.ErrPayloadTooLarge) {
+		c.latest, c.shared = snapshot{batches: c.batches}, true
+	}
+	return err
+}
+
+func (c *content) advance(step string) { c.saved, c.latest, c.step = c.latest, snapshot{}, step }
+
+// encode returns a snapshot as the mirror would have it; nil if it is empty.
+func (c *content) encode(s snapshot) (payload []byte, err error) {
+	if s.encoded != nil || s.batches == nil {
+		return s.encoded, nil
+	}
+	defer ports.Recover("encoding for the mirror", &err)
+	return c.term.Codec.Marshal(s.batches, c.forms)
+}
+
+// size is that of the encoded message, 0 if it has not been encoded.
+func (c *content) size() int { return max(len(c.original.encoded), len(c.saved.encoded)) }
+
+// unshare copies the batches if a snapshot refers to them.
+func (c *content) unshare() {
+	if !c.shared {
+		return
+	}
+	batches := make([]ports.Batch, len(c.batches))
+	for i, b := range c.batches {
+		batches[i] = b.Copy()
+	}
+	c.batches, c.shared = batches, false
+}
+
+// rewind performs flow.Rewind. A message without a snapshot can only go back to its source, so its payload does not matter.
+func (c *content) rewind() flow.Event {
+	if c.draft = (draft{}); c.saved.none() {
+		return flow.Event{}
+	}
+	if err := c.restore(); err != nil {
+		return failed(err)
+	}
+	return flow.Event{Content: flow.Content{Sizes: sizes(c.batches)}}
+}
+
+func (c *content) restore() (err error) {
+	c.batches, err = c.savedBatches()
+	c.shared = c.saved.batches != nil
+	return err
+}
+
+// savedBatches returns the batches as the last finished service left them.
+func (c *content) savedBatches() (batches []ports.Batch, err error) {
+	if c.saved.batches != nil {
+		return c.saved.batches, nil
+	}
+	defer ports.Recover("decoding of the mirrored message", &err)
+	switch batches, err = c.term.Codec.Unmarshal(c.saved.encoded); {
+	case err != nil:
+		return nil, fmt.Errorf("the mirrored message cannot be decoded: %w", err)
+	case len(batches) == 0:
+		return nil, errors.New("the mirrored message is empty")
+	}
+	return batches, nil
+}
+
+// keep performs flow.Keep.
+func (c *content) keep() flow.Event {
+	c.batches, c.shared, c.draft = c.draft.result(), false, draft{}
+	return flow.Event{Content: flow.Content{Sizes: sizes(c.batches)}}
+}
+
+// remove performs flow.Remove.
+func (c *content) remove(e flow.Remove) {
+	if e.Batch == flow.Draft {
+		for _, number := range e.Parts {
+			c.draft.replace(number, nil)
+		}
+		return
+	}
+	removed := make(map[int][]ports.Batch, len(e.Parts))
+	for _, i := range e.Parts {
+		removed[i] = nil
+	}
+	c.unshare()
+	c.batches[e.Batch].Replace(removed)
+}

@@ -1,0 +1,57 @@
+package worker
+
+import (
+	"maps"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+)
+
+// Credentials says how far the credentials of a sender travel: no further than the last step that reads them. The zero value is that of a
+// workflow without a sender.
+type Credentials struct {
+	// readFrom[i] has the names that service i or any later step reads; its last element is for the producer. All elements include
+	// readOnError, the names that the on-errors and the consumer's answer read.
+	readFrom    []map[string]bool
+	readOnError map[string]bool
+}
+
+// Inspect returns the Credentials and the flow.Policy.Public of a workflow with a sender. A step is public if it and every step before it
+// are self-contained, so that its errors contain nothing but what the sender has sent.
+func Inspect(inspector ports.Inspector, cfg *spec.WorkflowConfig, onErrors []ports.Spec) (c Credentials, public map[string]bool) {
+	c.readOnError, public = map[string]bool{}, map[string]bool{}
+	for _, component := range append(onErrors, cfg.Consumer) {
+		maps.Copy(c.readOnError, inspector.Inspect(component).Names)
+	}
+	var steps []ports.Spec
+	for _, s := range cfg.Services {
+		steps = append(steps, s.Spec)
+	}
+	selfContained := true
+	for _, step := range append(steps, cfg.Producer) {
+		found := inspector.Inspect(step)
+		selfContained = selfContained && found.SelfContained
+		public[step.ID] = selfContained
+		c.readFrom = append(c.readFrom, maps.Clone(c.readOnError))
+		for _, names := range c.readFrom {
+			maps.Copy(names, found.Names)
+		}
+	}
+	return c, public
+}
+
+// dropUnread removes the credentials that no step from this index on reads, and reports whether there were any.
+func (c *Credentials) dropUnread(step int, batches ...ports.Batch) (dropped bool) {
+	if c.readFrom == nil {
+		return false
+	}
+	for _, b := range batches {
+		dropped = dropCredentials(b, c.readFrom[step]) || dropped
+	}
+	return dropped
+}
+
+func dropCredentials(b ports.Batch, except map[string]bool) bool {
+	carrier, is := b.(ports.CredentialCarrier)
+	return is && carrier.DropCredentials(except)
+}

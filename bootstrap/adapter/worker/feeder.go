@@ -1,0 +1,171 @@
+package worker
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+	"golang.org/x/time/rate"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// feeder is the goroutine of a loop that receives.
+type feeder struct {
+	loop    *Loop
+	limiter *rate.Limiter
+	// random is where ids come from. It is buffered, to save a system call for each id.
+	random *bufio.Reader
+	// left is set when no worker has taken a delivery, because the workflow stops.
+	left bool
+}
+
+// run hands the replays to the workers, then the consumer's deliveries. It returns true at the end of the input.
+func (f *feeder) run(replays []Replay) (endOfInput bool) {
+	f.random = bufio.NewReaderSize(rand.Reader, 1024)
+	endOfInput = f.loop.replay(replays, f.loop.queue.fed) && f.feed()
+	if !endOfInput && f.loop.Workflow.Policy.Source.Transient {
+		f.drain()
+	}
+	return endOfInput
+}
+
+func (f *feeder) feed() (endOfInput bool) {
+	l, w := f.loop, f.loop.Workflow
+	for failed := 0; ; {
+		if err := l.halted(); err != nil {
+			w.Log.Info("receiving has ended", "reason", err)
+			return false
+		}
+		if f.limiter != nil && f.limiter.Wait(l.receiving) != nil {
+			return false
+		}
+		delivery, err := f.receive(l.receiving)
+		switch {
+		case err == nil:
+			if failed = 0; !f.dispatch(delivery) {
+				return false
+			}
+		case errors.Is(err, ports.ErrEndOfInput):
+			w.Log.Info("end of input")
+			return true
+		case l.receiving.Err() == nil:
+			w.Stats.Failure(err)
+			if failed++; w.Config.Restart.Exceeded(failed) {
+				l.requestRestart(fmt.Errorf("the consumer failed %d times in a row, last with: %w", failed, err))
+				return false
+			}
+			pause := outagePauses.After(failed - 1)
+			w.Log.Warn("receiving failed, trying again", "error", err, "pause", pause)
+			Sleep(l.receiving, pause)
+		}
+		if l.receiving.Err() != nil {
+			return false
+		}
+	}
+}
+
+// drainTimeout is far longer than a consumer takes to return a message that it has read already.
+const drainTimeout = 100 * time.Millisecond
+
+// drain hands out the messages that a transient consumer has read ahead: no source would deliver them again.
+func (f *feeder) drain() {
+	for f.loop.halted() == nil {
+		ctx, cancel := context.WithTimeout(ports.WithLast(f.loop.ctx), drainTimeout)
+		delivery, err := f.receive(ctx)
+		cancel()
+		if err != nil {
+			return
+		}
+		f.dispatch(delivery)
+	}
+}
+
+// receive returns the next delivery when the memory budget has room for it. When ctx ends, a delivery that has been read is returned
+// without a reservation: a workflow that stops has to settle it.
+func (f *feeder) receive(ctx context.Context) (d *ports.Delivery, err error) {
+	defer ports.Recover("receive", &err)
+	if d, err = f.loop.Workflow.Consumer.Receive(ctx); err != nil {
+		return nil, err
+	}
+	if d == nil {
+		return nil, errors.New("the consumer returned no message and no error")
+	}
+	d.MessageID = f.messageID(d.MessageID)
+	if sized, is := d.Batch.(ports.Sized); is && d.Memory == nil && f.loop.term.Memory != nil {
+		d.Memory, _ = f.loop.term.Memory.Reserve(ctx, sized.Size())
+	}
+	return d, nil
+}
+
+// messageID returns the id of a message whose source has given it this one, or none.
+func (f *feeder) messageID(id string) string {
+	term := f.loop.term
+	if id == "" {
+		return uuid.Must(uuid.NewRandomFromReader(f.random)).String() // crypto/rand never fails
+	}
+	if !flow.NeedsEscape(id) || term.Understood() < ports.PartForms {
+		return id
+	}
+	if payload := term.Table.Get(id).Payload; payload != nil && term.Codec.Forms(payload) < ports.PartForms {
+		return id // the message has begun under this id, beside nodes of version 0.1.0
+	}
+	return id + "!"
+}
+
+// dispatch counts a delivery and hands it to a worker. It returns false if no worker has taken it.
+func (f *feeder) dispatch(d *ports.Delivery) bool {
+	l := f.loop
+	l.Workflow.Stats.Delivered()
+	t := l.deliveryTask(d)
+	if t.rejectIfReused() { // without waiting for a worker
+		d.Memory.Release()
+		return true
+	}
+	l.term.Table.Arrive(t.id)
+	overtakes := f.left && l.Workflow.Config.Pool == 1
+	if !overtakes && f.handOut(t) {
+		return true
+	}
+	f.left = true
+	l.withWorker(func(w *worker) { w.leave(t) })
+	return false
+}
+
+// handOut waits until a worker takes the task, or the window has room for it. It returns false if the loop ends first or, with a
+// transient consumer, as soon as waiting messages may be left.
+func (f *feeder) handOut(t *task) bool {
+	l := f.loop
+	ctx := l.ctx
+	if l.Workflow.Policy.Source.Transient {
+		ctx = l.waiting
+	}
+	if l.window == nil {
+		return send(ctx, l.queue.fed, t)
+	}
+	if !l.window.admit(ctx, t) {
+		return false
+	}
+	l.queue.fed <- t // a worker takes it in any case
+	return true
+}
+
+// send returns false if ctx ends while the channel has no room.
+func send[T any](ctx context.Context, to chan<- T, value T) bool {
+	select {
+	case to <- value:
+		return true
+	default:
+	}
+	select {
+	case to <- value:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

@@ -1,0 +1,101 @@
+package worker
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/redact"
+)
+
+// note counts and logs what has happened to a message.
+func (t *task) note(n *flow.Note) {
+	l := t.loop
+	l.Workflow.Stats.Observe(n)
+	t.work.Observe(n)
+	switch n.Kind {
+	case flow.NoteProduced:
+		l.produceFailures.Store(0)
+	case flow.NoteProducerFailed:
+		l.producerFailed(n.Err)
+	default:
+		t.log(n)
+	}
+}
+
+func (t *task) log(n *flow.Note) {
+	line := func(level slog.Level, text string, attrs ...any) {
+		t.loop.Workflow.Log.Log(context.Background(), level, text, append([]any{"message-id", t.id}, attrs...)...)
+	}
+	switch n.Kind {
+	case flow.NoteIllegal:
+		line(slog.LevelError, "the engine has made an illegal transition; please report this", "error", n.Err)
+	case flow.NoteRepeat:
+		line(slog.LevelDebug, "a message was delivered again that is done")
+	case flow.NoteAlreadyStored:
+		line(slog.LevelInfo, "a message was delivered again that is in the failed-message store")
+	case flow.NoteAlreadyHeld:
+		line(slog.LevelInfo, "a message was delivered that the mirror holds for an operator")
+	case flow.NoteOtherWorkflow:
+		line(slog.LevelInfo, "a message was delivered that another workflow has begun with, and is given back for it")
+	case flow.NoteReused:
+		line(slog.LevelWarn, "a message is refused because its id belongs to a message with different content")
+	case flow.NoteTakenUp:
+		line(slog.LevelInfo, "a message in flight is taken up", "step", n.Step, "possible-duplicate", n.Duplicate)
+	case flow.NoteRetried:
+		line(slog.LevelInfo, "a message is tried again, as somebody has asked for", "step", n.Step)
+	case flow.NoteReleased:
+		line(slog.LevelWarn, "a message on hold goes on, as somebody has asked for", "step", n.Step, "reason", n.Text, "by", t.retry.Who)
+	case flow.NoteNobodyWaits:
+		line(slog.LevelWarn, "a request was replayed, and its answer has nobody to go to", "step", n.Step)
+	case flow.NoteFenced:
+		line(slog.LevelError, "another node leads, as the receiver knows", "step", n.Step, "error", n.Err)
+	case flow.NoteOnError:
+		line(slog.LevelWarn, "a message failed and is with on-error", "step", n.Step, "error", n.Err, "on-error", n.Text)
+	case flow.NoteOnErrorFailed:
+		line(slog.LevelError, "an on-error has failed", "on-error", n.Text, "error", n.Err)
+	case flow.NoteStored:
+		line(slog.LevelWarn, "a message failed and is in the failed-message store", "step", n.Step, "error", n.Err, "attempts", n.Attempts)
+	case flow.NoteNotUpdated:
+		line(slog.LevelError, "the new failure of a stored message could not be noted", "error", n.Err)
+	case flow.NoteHeld:
+		line(slog.LevelError, "a message is held for an operator", "reason", n.Text)
+	case flow.NoteReturned:
+		line(slog.LevelWarn, "a message failed and is given back to its source", "error", n.Err)
+	case flow.NoteLeft:
+		line(slog.LevelInfo, "a message is left as it is", "reason", n.Err)
+	case flow.NoteStopped:
+		line(slog.LevelInfo, "a message is given back, as its workflow stops")
+	}
+}
+
+// setScope gives the log lines of the task's worker the id of the message, and that of the message that it came from.
+func (t *task) setScope() {
+	switch {
+	case t.worker.scope == nil:
+		return
+	case len(t.content.batches) > 0:
+		t.findParent(t.content.batches[0])
+	case t.delivery != nil && t.delivery.Batch != nil:
+		t.findParent(t.delivery.Batch)
+	}
+	t.worker.scope.Set(t.id, t.cameFrom)
+}
+
+// httpHeaderMessageID is ports.HeaderMessageID for a message that another workflow has sent over HTTP.
+const httpHeaderMessageID = "Message-Id"
+
+// findParent sets cameFrom, if log lines need it: to MetaParentID, or else to the id under which another workflow has sent the message.
+func (t *task) findParent(batch ports.Batch) {
+	if t.loop.term.LogContext == nil || t.cameFrom != "" {
+		return
+	}
+	defer func() { _ = recover() }() // it is only for log lines
+	for i, key := range [...]string{ports.MetaParentID, ports.MetaMessageID, ports.HeaderMessageID, httpHeaderMessageID} {
+		if id := batch.Meta(key); id != "" && (i == 0 || id != t.id) {
+			t.cameFrom = redact.Shorten(id, redact.MaxName)
+			return
+		}
+	}
+}

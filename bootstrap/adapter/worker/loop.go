@@ -1,0 +1,175 @@
+package worker
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+)
+
+// Loop is a workflow at work in one term.
+type Loop struct {
+	Workflow *Workflow
+	term     *Term
+	// writer is halted when the workflow is cancelled.
+	writer Writer
+	// ctx and receiving derive from those of the term. They end earlier if only this workflow is stopped. waiting is the context of messages
+	// that only wait, for a retry or a connection. It ends with receiving if such messages are continued elsewhere, and else with ctx.
+	ctx, receiving, waiting context.Context //nolint:containedctx // they are the lifetime of the loop
+	cancel                  context.CancelCauseFunc
+	stopReceiving           context.CancelFunc
+	// rewinds is Workflow.mayRewind.
+	rewinds bool
+	// slots is nil unless the producer gathers messages into batches; window is nil unless commits cover several messages.
+	slots  *gatherSlots
+	window *window
+	queue  queue
+	// blocked is set when a workflow with a pool of one has left a message. To keep the order it leaves all later messages too.
+	blocked atomic.Bool
+	// produceFailures counts the messages in a row that the producer has not taken. broken is why the workflow has to be restarted.
+	produceFailures atomic.Int64
+	broken          atomic.Pointer[error]
+	// ended is when the input had ended and all of its messages were finished; nil before that.
+	ended    atomic.Pointer[time.Time]
+	finished chan struct{}
+}
+
+// NewLoop prepares a workflow's work in a term. The caller calls Cancel in the end.
+func NewLoop(t *Term, w *Workflow) *Loop {
+	l := &Loop{Workflow: w, term: t, rewinds: w.mayRewind(), finished: make(chan struct{})}
+	l.writer = Writer{mirror: t.Mirror, halted: l.halted, log: w.Log}
+	l.ctx, l.cancel = context.WithCancelCause(t.Work)
+	l.receiving, l.stopReceiving = context.WithCancel(l.ctx)
+	context.AfterFunc(t.Receiving, l.stopReceiving)
+	waiting, leave := context.WithCancel(l.ctx)
+	l.waiting = waiting
+	context.AfterFunc(l.receiving, func() {
+		if l.continues() {
+			leave()
+		}
+	})
+	if w.Gathers > 0 {
+		l.slots = newGatherSlots(w.Config.Pool)
+	}
+	// With several workers one task is buffered, so that a worker that finishes a message need not wait for the consumer.
+	buffer := min(1, w.Config.Pool-1)
+	if l.window = newWindow(l); l.window != nil {
+		buffer = cap(l.window.places)
+	}
+	l.queue = queue{fed: make(chan *task, buffer), injected: make(chan *task)}
+	return l
+}
+
+// Run replays messages of the mirror, then works on the consumer's until receiving ends. After the end of the input it calls ended, and
+// continues to serve operators. limiter may be nil. An error means that the workflow has failed too often, and has to be built anew.
+func (l *Loop) Run(replays []Replay, limiter *rate.Limiter, ended func()) error {
+	defer close(l.finished)
+	var workers, helpers sync.WaitGroup
+	for range l.Workflow.Config.Pool + l.Workflow.Gathers {
+		workers.Go(func() { l.withWorker((*worker).serve) })
+	}
+	watching, unwatch := context.WithCancel(l.receiving)
+	helpers.Go(func() { l.awaitSource(watching) })
+	helpers.Go(func() { watchConnections(watching, l.Workflow) })
+	if l.window != nil {
+		helpers.Go(func() { l.withWorker(l.window.finishAll) })
+	}
+
+	endOfInput := (&feeder{loop: l, limiter: limiter}).run(replays)
+	close(l.queue.fed)
+	l.slots.end(l.ctx)
+	workers.Wait()
+	l.withWorker(func(w *worker) {
+		for t := range l.queue.fed { // workers that were cancelled while they waited for a slot have left these
+			w.handle(t)
+		}
+		l.window.close()
+		unwatch()
+		helpers.Wait()
+		if endOfInput {
+			for _, r := range l.giveUpWaiting("the source came to its end without it") {
+				w.handle(l.replayTask(r))
+			}
+			l.ended.Store(new(time.Now()))
+			ended()
+		}
+		w.serveOperators()
+	})
+	if err := l.broken.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// StopReceiving begins the stop of the workflow: what is under way is finished.
+func (l *Loop) StopReceiving() { l.stopReceiving() }
+
+// Cancel interrupts what is under way. Such messages are left for the next start of the workflow.
+func (l *Loop) Cancel() { l.cancel(ports.ErrWorkflowStopping) }
+
+// Finished is closed when no goroutine of Run is left.
+func (l *Loop) Finished() <-chan struct{} { return l.finished }
+
+// Ended returns when the input had ended and all of its messages were finished; zero before that.
+func (l *Loop) Ended() time.Time {
+	if ended := l.ended.Load(); ended != nil {
+		return *ended
+	}
+	return time.Time{}
+}
+
+// halted returns why nothing may be done any more, or nil. It asks the gate.
+func (l *Loop) halted() error {
+	if err := l.term.Halted(); err != nil {
+		return err
+	}
+	if l.ctx.Err() != nil {
+		return flow.Halt(ports.ErrWorkflowStopping)
+	}
+	return nil
+}
+
+// stopping returns why receiving has ended. It is the error of a message that stops waiting.
+func (l *Loop) stopping() error {
+	if err := l.halted(); err != nil {
+		return err
+	}
+	if l.term.Receiving.Err() != nil {
+		return flow.Halt(ports.ErrStopping)
+	}
+	return flow.Halt(ports.ErrWorkflowStopping)
+}
+
+// continues reports whether the next start of the workflow, or the next master, would do with a message what this loop does.
+func (l *Loop) continues() bool {
+	return l.term.Receiving.Err() == nil || l.Workflow.Config.OnTakeover == spec.TakeoverReplay && l.term.hasStandby()
+}
+
+// lingering returns the loop's context or, if only this workflow has been cancelled, a short time for what must still be done.
+func (l *Loop) lingering() (context.Context, context.CancelFunc) {
+	if l.ctx.Err() == nil {
+		return l.ctx, func() {}
+	}
+	return context.WithTimeout(l.term.Work, l.term.Grace/4)
+}
+
+// requestRestart ends the loop, so that its workflow is built anew.
+func (l *Loop) requestRestart(err error) {
+	if l.broken.CompareAndSwap(nil, &err) {
+		l.stopReceiving()
+	}
+}
+
+// producerFailed counts a failure of the producer that no on-error has taken, and restarts the workflow after too many in a row.
+func (l *Loop) producerFailed(err error) {
+	if n := int(l.produceFailures.Add(1)); l.Workflow.Config.Restart.Exceeded(n) {
+		l.requestRestart(fmt.Errorf("the producer failed %d times in a row, last with: %w", n, err))
+	}
+}

@@ -1,0 +1,146 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+// Writer changes the mirror. Each method repeats its change until that succeeds. It returns a *flow.HaltError if the mirror refuses, or
+// if the writer is halted: the mirror of a term is written only while the gate of that term is open.
+type Writer struct {
+	mirror ports.Mirror
+	halted func() error
+	log    *slog.Logger
+}
+
+// Writer returns a Writer that the stop of a single workflow does not halt.
+func (t *Term) Writer(log *slog.Logger) Writer {
+	return Writer{mirror: t.Mirror, halted: t.Halted, log: log}
+}
+
+// Write repeats op. change names it in the log.
+func (w Writer) Write(ctx context.Context, id, change string, op func(context.Context) error) error {
+	for try := 0; ; try++ {
+		if err := w.halted(); err != nil {
+			return err
+		}
+		err := op(ctx)
+		switch {
+		case err == nil:
+			return nil
+		case errors.Is(err, ports.ErrNotLeading):
+			return flow.Halt(err)
+		case errors.Is(err, ports.ErrRefused):
+			w.log.Error("the mirror refused a change", "message-id", id, "change", change, "error", err)
+			return flow.Halt(err)
+		}
+		if err := w.halted(); err != nil {
+			return err
+		}
+		w.log.Warn("the mirror could not be written, trying again", "message-id", id, "change", change, "error", err)
+		if !Sleep(ctx, failurePauses.After(try)) {
+			return cmp.Or(w.halted(), flow.Halt(context.Cause(ctx)))
+		}
+	}
+}
+
+// Try is Write for a change whose refusal is no error, but the result refused.
+func (w Writer) Try(ctx context.Context, id, change string, op func(context.Context) error) (refused, err error) {
+	err = w.Write(ctx, id, change, func(ctx context.Context) error {
+		err := op(ctx)
+		if errors.Is(err, ports.ErrRefused) {
+			refused = err
+			return nil
+		}
+		return err
+	})
+	return refused, err
+}
+
+// Done records that a message is finished. absent says that the mirror does not have it, for example because an earlier call has recorded
+// the end and only its answer was lost.
+func (w Writer) Done(ctx context.Context, id string) (absent bool, err error) {
+	refused, err := w.Try(ctx, id, "done", func(ctx context.Context) error { return w.mirror.Done(ctx, id) })
+	return refused != nil, err
+}
+
+// Release takes an entry out of the mirror, which may not have it at all.
+func (w Writer) Release(ctx context.Context, id string) error {
+	_, err := w.Try(ctx, id, "released", func(ctx context.Context) error { return w.mirror.Release(ctx, id) })
+	return err
+}
+
+// Hold keeps a message for an operator.
+func (w Writer) Hold(ctx context.Context, id, reason string) error {
+	return w.Write(ctx, id, "held", func(ctx context.Context) error { return w.mirror.Hold(ctx, id, reason) })
+}
+
+// HoldFailed holds a message that the store has, so that no master replays it. If the mirror refuses, or keeps nothing, the entry is
+// released, and mirrored is false.
+func (w Writer) HoldFailed(ctx context.Context, id, reason string) (mirrored bool, err error) {
+	refused, err := w.Try(ctx, id, "failed", func(ctx context.Context) error { return w.mirror.Hold(ctx, id, reason) })
+	if refused != nil {
+		return false, w.Release(ctx, id)
+	}
+	return err == nil, err
+}
+
+// resume ends the hold of a message. It returns ErrRefused if the mirror is no Resumer.
+func (w Writer) resume(ctx context.Context, id string) error {
+	if resumer, able := w.mirror.(ports.Resumer); able {
+		return resumer.Resume(ctx, id)
+	}
+	return ports.ErrRefused
+}
+
+// Insert puts an entry into the mirror with its step and its marks. The changes travel together: a takeover in between must not find half
+// of the entry, which would go through services again, or lack the mark of a duplicate. done says that the id was finished before.
+//
+// If the mirror has the id in flight already, it keeps its payload, unless the entry has a step and replace is set.
+func (w Writer) Insert(ctx context.Context, e ports.Entry, replace bool) (done bool, err error) {
+	var payload []byte
+	if replace {
+		payload = e.Payload
+	}
+	introducer, able := w.mirror.(ports.Introducer)
+	first := e
+	first.State, first.Step = cluster.EntryReceived, ""
+	if e.PossibleDuplicate && e.Step != "" {
+		first.State = cluster.EntryProducing
+	}
+	progress := func(ctx context.Context) error {
+		switch {
+		case e.Step != "":
+			return w.mirror.Step(ctx, e.MessageID, e.Step, payload, true)
+		case e.PossibleDuplicate:
+			return w.mirror.Producing(ctx, e.MessageID)
+		}
+		return nil
+	}
+	err = w.Write(ctx, e.MessageID, "received", func(ctx context.Context) error {
+		var err, changed error
+		if able && (e.Step != "" || e.PossibleDuplicate) {
+			answer := introducer.Introduce(ctx, first)
+			changed = progress(ctx)
+			done, err = answer(ctx)
+		} else if done, err = w.mirror.Receive(ctx, first); err == nil && !done {
+			changed = progress(ctx)
+		}
+		if err != nil || done {
+			return err
+		}
+		if changed == nil && e.Released {
+			if changed = w.resume(ctx, e.MessageID); errors.Is(changed, ports.ErrRefused) {
+				return nil
+			}
+		}
+		return changed
+	})
+	return done, err
+}

@@ -1,0 +1,76 @@
+package worker
+
+import (
+	"errors"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// pause performs flow.Pause.
+func (t *task) pause(r flow.Pause) flow.Event {
+	l, w := t.loop, t.worker
+	var completed bool
+	switch r.Kind {
+	case flow.BeforeRetry:
+		var leave <-chan struct{}
+		if r.MayLeave {
+			leave = l.waiting.Done()
+		}
+		completed = t.sleep(t.announceRetry(r), leave, nil)
+	case flow.BeforeAttempt:
+		pause := w.nextPause()
+		l.Workflow.Log.Warn("a message failed that nobody else has, trying again", "message-id", t.id, "error", r.Err, "pause", pause)
+		completed = t.sleep(pause, l.receiving.Done(), nil)
+	case flow.BeforeOffer:
+		pause := outagePauses.After(r.Try)
+		l.Workflow.Log.Warn("no on-error takes a failed part; its message waits", "message-id", t.id, "error", r.Err, "pause", pause)
+		w.triesAgain(r.Err, pause)
+		completed = t.sleep(pause, l.receiving.Done(), l.queue.injected)
+	case flow.BeforeReturn:
+		t.sleep(w.nextPause(), l.receiving.Done(), nil)
+		return halted(l.halted())
+	}
+	if !completed {
+		return t.interruptionOr(halted(l.stopping()))
+	}
+	return flow.Event{}
+}
+
+func (w *worker) nextPause() time.Duration {
+	w.pauses++
+	return failurePauses.After(w.pauses - 1)
+}
+
+// announceRetry logs a failure, shows it to operators, and returns the pause before the step is repeated.
+func (t *task) announceRetry(r flow.Pause) time.Duration {
+	w := t.loop.Workflow
+	failure, _ := errors.AsType[*flow.Failure](r.Err)
+	pause := max(w.retryPause(r.Try), ports.RetryAfter(failure))
+	what, shown := "the service failed, trying again", r.Err
+	if t.producer != nil {
+		what, shown = "the produce failed, trying again", failure.Err // the status names the step already
+	}
+	w.Log.Warn(what, "message-id", t.id, "step", failure.Step, "error", failure.Err, "pause", pause)
+	t.worker.triesAgain(shown, pause)
+	return pause
+}
+
+// sleep waits, and meanwhile handles the tasks of aside. It returns false if leave is closed first, or the message is cancelled.
+func (t *task) sleep(d time.Duration, leave <-chan struct{}, aside <-chan *task) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	for {
+		select {
+		case <-timer.C:
+			return true
+		case other := <-aside:
+			t.worker.handleAside(other)
+		case <-leave:
+			return false
+		case <-t.worker.ctx.Done():
+			return false
+		}
+	}
+}

@@ -1,0 +1,153 @@
+package worker
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+)
+
+// perform carries out a request, and returns its result.
+func (t *task) perform(request flow.Request) flow.Event {
+	l := t.loop
+	switch r := request.(type) {
+	case flow.Load:
+		return t.load(r)
+	case flow.Keep:
+		return t.content.keep()
+	case flow.Rewind:
+		return t.content.rewind()
+
+	case flow.Receive:
+		return t.receive()
+	case flow.ReceiveAtStop:
+		return t.receiveAtStop()
+	case flow.Insert:
+		return t.insert(r.Record.Entry)
+	case flow.ReadReceipt:
+		return t.readReceipt()
+	case flow.WriteReceipt:
+		return t.writeReceipt(r.Receipt)
+	case flow.Save:
+		return t.save(r)
+	case flow.RecordProducing:
+		return t.recordProducing()
+	case flow.Finish:
+		return t.finish()
+	case flow.Drop:
+		_, err := l.writer.Done(l.ctx, t.id)
+		return halted(err)
+	case flow.Release:
+		if r.AtStop {
+			return halted(l.term.Writer(l.Workflow.Log).Release(l.term.Work, t.id))
+		}
+		return halted(l.writer.Release(l.ctx, t.id))
+	case flow.Withdraw:
+		return t.withdraw()
+	case flow.Hold:
+		return halted(l.writer.Hold(l.ctx, t.id, r.Reason))
+	case flow.HoldFailed:
+		return t.holdFailed(r.Reason)
+	case flow.Resume:
+		return t.resume(r.Step)
+
+	case flow.Serve:
+		return t.serve(r)
+	case flow.ServePart:
+		return t.servePart(r)
+	case flow.Consult:
+		return t.consult(r)
+	case flow.Produce:
+		return t.produce(&r)
+	case flow.SplitOff:
+		return t.splitOff(&r)
+	case flow.Store:
+		return t.store(r.Failed)
+	case flow.Acknowledge:
+		return t.acknowledge(r.SenderError)
+	case flow.Pause:
+		return t.pause(r)
+	}
+	return halted(fmt.Errorf("unknown request %T", request))
+}
+
+// apply carries out an effect.
+func (t *task) apply(effect flow.Effect) {
+	l, table := t.loop, t.loop.term.Table
+	switch e := effect.(type) {
+	case flow.Remove:
+		t.content.remove(e)
+	case flow.Advance:
+		t.content.advance(e.Step)
+		t.progress.step.Store(&e.Step)
+	case flow.ForgetOriginal:
+		t.content.original = snapshot{}
+
+	case flow.Rest:
+		t.rest(&e)
+	case flow.PutBack:
+		was := t.retry.Was
+		was.PossibleDuplicate, was.Parts = was.PossibleDuplicate || e.Duplicate, cmp.Or(e.Parts, was.Parts)
+		table.Put(was)
+	case flow.Park:
+		table.Park(t.id, l.Workflow.Config.ID, t.takeSettle())
+	case flow.GiveBack:
+		t.giveBack(e.Err)
+	case flow.RememberReturned:
+		table.RememberReturned(t.id)
+	case flow.RecordSplit:
+		if e.Undo {
+			table.RemovePart(t.id)
+		} else {
+			table.AddFailedPart(t.id)
+		}
+	case flow.ForgetSplits:
+		table.ForgetSplits(t.id)
+	case flow.FinishParts:
+		t.finishParts(e.IDs)
+	case flow.RemoveStored:
+		t.removeStored()
+	case flow.AwaitStandby:
+		t.awaitStandby()
+	case flow.ReportDrop:
+		t.reportDrop(e)
+
+	case flow.Begin:
+		t.beginSpan(e)
+	case flow.Close:
+		t.closeSpan(e)
+	case flow.Count:
+		l.Workflow.Stats.Count(e.Fate, e.Parts)
+	case flow.Note:
+		t.note(&e)
+	}
+}
+
+func (t *task) beginSpan(e flow.Begin) {
+	switch e.Span {
+	case flow.SpanWork: // its time counts from when the worker took the task
+	case flow.SpanProduce:
+		t.producer = t.loop.Workflow.producer(e)
+		t.progress.setStep(&t.producer.ID)
+		t.produceStart = t.watch.Start(&t.producer.Probe)
+	case flow.SpanTrial:
+		t.endTrial = t.beginTrial(e.Step)
+	}
+}
+
+func (t *task) closeSpan(e flow.Close) {
+	l := t.loop
+	switch e.Span {
+	case flow.SpanWork:
+		t.watch.Stop(&l.Workflow.Step.Probe, t.workStart, e.Failed)
+		if e.Left && l.Workflow.Config.Pool == 1 && l.receiving.Err() != nil {
+			l.blocked.Store(true)
+		}
+	case flow.SpanProduce:
+		t.watch.Stop(&t.producer.Probe, t.produceStart, e.Failed)
+		t.progress.setStep(nil)
+		t.producer = nil
+	case flow.SpanTrial:
+		t.endTrial()
+	}
+}

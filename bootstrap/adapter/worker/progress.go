@@ -1,0 +1,79 @@
+package worker
+
+import (
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// progress is the part of a task that other goroutines may read at any time.
+type progress struct {
+	// at is the step that has the message now, step the last service that has finished; nil for none.
+	at, step  atomic.Pointer[string]
+	producing atomic.Bool
+	// since is when the message came in, in Unix nanoseconds; 0 before that is known.
+	since atomic.Int64
+	// retry is why the current step has not finished; nil if nothing has failed.
+	retry atomic.Pointer[pendingRetry]
+}
+
+// pendingRetry is the failure of the last attempt of a step, and when the next one is due.
+type pendingRetry struct {
+	failure error
+	next    time.Time
+}
+
+func (r *pendingRetry) String() string {
+	next := "it is tried again now"
+	if wait := time.Until(r.next); wait > 0 {
+		next = fmt.Sprintf("it is tried again in %s", max(wait.Round(time.Second), time.Second))
+	}
+	return fmt.Sprintf("%v; %s", r.failure, next)
+}
+
+// setStep notes the step that begins with the message or, with nil, that no step has it.
+func (p *progress) setStep(step *string) {
+	p.at.Store(step)
+	if p.retry.Load() != nil {
+		p.retry.Store(nil)
+	}
+}
+
+func (p *progress) setReceived(t time.Time) {
+	if !t.IsZero() {
+		p.since.Store(t.UnixNano())
+	}
+}
+
+func (p *progress) received() time.Time {
+	if since := p.since.Load(); since != 0 {
+		return time.Unix(0, since)
+	}
+	return time.Time{}
+}
+
+// Digest implements inflight.Owner.
+func (t *task) Digest() string { return t.digest }
+
+// Progress implements inflight.Owner.
+func (t *task) Progress() inflight.Progress {
+	w := t.loop.Workflow
+	p := inflight.Progress{Workflow: w.Config.ID, Producing: t.progress.producing.Load(), Received: t.progress.received()}
+	if at := t.progress.at.Load(); at != nil {
+		p.At = *at
+	}
+	if step := t.progress.step.Load(); step != nil {
+		p.Step = *step
+	}
+	if retry := t.progress.retry.Load(); retry != nil {
+		p.Reason = retry.String()
+	} else if p.At == w.Producer.ID {
+		if err := ports.MissingConnection(w.Producer.Producer); err != nil {
+			p.Reason = fmt.Sprintf("there is no connection: %v; it is made as soon as that works", err)
+		}
+	}
+	return p
+}

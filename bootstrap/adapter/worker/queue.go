@@ -1,0 +1,151 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// queue is where the workers of a loop get their tasks.
+type queue struct {
+	// fed has those of the feeder, in order. injected has the others: retries and releases of operators, and late replays.
+	fed, injected chan *task
+	// lastOffered keeps released messages in order: it is closed when a worker has the latest one; nil if none was released.
+	lastOffered atomic.Pointer[chan struct{}]
+}
+
+// Replay is a message that continues from its record, with the claim that the loop takes over.
+type Replay struct {
+	Claim  *inflight.Claim
+	Record flow.Record
+}
+
+// Retry is a Replay that an operator has ordered.
+type Retry struct {
+	Replay
+	Order flow.Order
+	// Was is how the message waited before, and Who names the operator.
+	Was inflight.Waiting
+	Who string
+	// Outcome gets one value, when nothing of the message is under way any more. It must have room for that.
+	Outcome chan flow.Outcome
+}
+
+// replay hands messages to the workers one by one. If receiving ends first, it keeps the rest for the next start, and returns false.
+func (l *Loop) replay(replays []Replay, to chan<- *task) bool {
+	for i, r := range replays {
+		select {
+		case to <- l.replayTask(r):
+		case <-l.receiving.Done():
+			for _, r := range replays[i:] {
+				l.term.Table.Put(inflight.Waiting{Record: r.Record, Status: flow.Leftover})
+				r.Claim.Release()
+			}
+			return false
+		}
+		replays[i] = Replay{} // frees the payload
+	}
+	return true
+}
+
+// ReplayLater hands messages to the workers of a running loop, in the background.
+func (l *Loop) ReplayLater(replays ...Replay) {
+	if len(replays) > 0 {
+		l.term.Background.Go(func() { l.replay(replays, l.queue.injected) })
+	}
+}
+
+// Inject waits until a worker takes a retry. After an error the caller still has the claim.
+func (l *Loop) Inject(ctx context.Context, r *Retry) error {
+	t := l.replayTask(r.Replay)
+	t.retry = r
+	select {
+	case l.queue.injected <- t:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("workflow %s is busy, and has not taken the message up in time", l.Workflow.Config.ID)
+	case <-l.receiving.Done():
+		return fmt.Errorf("workflow %s is stopping", l.Workflow.Config.ID)
+	}
+}
+
+// Offer is Inject in the background, after the messages that were offered before. If the workflow stops first, or an operator drops the
+// message, it waits as before, and the channel has the reason.
+func (l *Loop) Offer(r *Retry) <-chan error {
+	refused, offered := make(chan error, 1), make(chan struct{})
+	before := l.queue.lastOffered.Swap(&offered)
+	ctx, cancel := context.WithCancel(context.WithoutCancel(l.ctx))
+	r.Claim.Carry(nil, cancel)
+	go func() {
+		defer close(offered)
+		defer cancel()
+		if before != nil {
+			defer func() { <-*before }() // later offers wait for the earlier ones too
+			select {
+			case <-*before:
+			case <-ctx.Done():
+			}
+		}
+		err := errors.New("an operator drops it")
+		if ctx.Err() == nil {
+			err = l.Inject(ctx, r)
+		}
+		if err != nil {
+			l.Workflow.Log.Info("a message that was released is on hold again", "message-id", r.Record.MessageID, "reason", err)
+			l.term.Table.Put(r.Was)
+			r.Claim.Release()
+			refused <- err
+		}
+	}()
+	return refused
+}
+
+// arrivalDelay is far longer than a delivery takes from its consumer to Table.Arrive.
+const arrivalDelay = 100 * time.Millisecond
+
+// AwaitSource starts another wait for the source, for messages that have become awaited since the loop began.
+func (l *Loop) AwaitSource() { l.term.Background.Go(func() { l.awaitSource(l.receiving) }) }
+
+// awaitSource replays the messages that the source does not deliver again, once it has offered all that it has.
+func (l *Loop) awaitSource(ctx context.Context) {
+	if l.term.Table.Count(l.Workflow.Config.ID, flow.Awaited) == 0 {
+		return
+	}
+	wait, reason := l.term.RedeliveryWait, "the source has not delivered it again within "+l.term.RedeliveryWait.String()
+	if r, is := l.Workflow.Consumer.(ports.Rescanner); is {
+		wait, reason = arrivalDelay, "the source has offered everything it has, but not this"
+		select {
+		case <-r.Rescanned():
+		case <-ctx.Done():
+			return
+		}
+	}
+	if Sleep(ctx, wait) {
+		l.ReplayLater(l.giveUpWaiting(reason)...)
+	}
+}
+
+// giveUpWaiting claims the awaited messages that have not arrived, in their order. Should the source deliver one after all, the mirror
+// knows its id.
+func (l *Loop) giveUpWaiting(reason string) (missing []Replay) {
+	for _, id := range l.term.Table.Pending(l.Workflow.Config.ID, flow.Awaited) {
+		claim := l.term.Table.Claim(l.receiving, id)
+		if claim == nil {
+			break
+		}
+		w, found := claim.Take(flow.Awaited)
+		if !found { // it has come in the meantime
+			claim.Release()
+			continue
+		}
+		l.Workflow.Log.Info("a message in flight is replayed from the mirror", "message-id", id, "reason", reason)
+		missing = append(missing, Replay{Claim: claim, Record: w.Record})
+	}
+	return missing
+}

@@ -1,0 +1,99 @@
+package worker
+
+import (
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// serve performs flow.Serve.
+func (t *task) serve(r flow.Serve) flow.Event {
+	w, c := t.loop.Workflow, &t.content
+	s, pure := &w.Services[r.Service], w.Policy.Services[r.Service].Pure
+	first := r.Service == 0 && w.Step.Hook != nil
+	// A pure service does no harm on a node that has just lost its role, so it skips the gate, which has to read the clock.
+	if !pure || first || s.Hook != nil || t.loop.ctx.Err() != nil || t.dropping() != nil {
+		if e := t.interruption(); e.Result != flow.OK {
+			return e
+		}
+	}
+	if e := t.askAgents(0, first, &s.Step); e.Result != flow.OK {
+		return e
+	}
+	t.progress.setStep(&s.ID)
+	start := t.watch.Start(&s.Probe)
+	made, err := process(t.worker.ctx, s.Service, t.attempt(r.Service, r.Attempt), c.batches, c.shared)
+	if w.Policy.Errors.Pass {
+		made.Failed = nil // failed parts continue with their errors on them
+	}
+	t.progress.setStep(nil)
+	t.watch.Stop(&s.Probe, start, err != nil || len(made.Failed) > 0)
+	c.draft = made
+	switch {
+	case err != nil:
+		return t.interruptionOr(failed(&flow.Failure{Step: s.ID, Err: err, Rewind: true}))
+	case len(made.Failed) > 0:
+		return t.interruptionOr(flow.Event{Made: made.Made})
+	}
+	return flow.Event{Made: made.Made}
+}
+
+// attempt completes the Attempt of a service. A pure service gets none.
+func (t *task) attempt(service int, a ports.Attempt) ports.Attempt {
+	if t.loop.Workflow.Policy.Services[service].Pure {
+		return ports.Attempt{}
+	}
+	a.Term = t.loop.term.name
+	return a
+}
+
+// servePart performs flow.ServePart.
+func (t *task) servePart(r flow.ServePart) flow.Event {
+	if e := t.interruption(); e.Result != flow.OK {
+		return e
+	}
+	r.Attempt.Before += r.Part.Index
+	part := []ports.Batch{t.content.failedPart(r.Part.Number)}
+	made, err := process(t.worker.ctx, t.loop.Workflow.Services[r.Service].Service, t.attempt(r.Service, r.Attempt), part, false)
+	if err == nil && len(made.Failed) == 0 {
+		t.content.draft.replace(r.Part.Number, made.batches)
+		return flow.Event{}
+	}
+	if err == nil {
+		err = made.Reason()
+	}
+	return t.interruptionOr(failed(err))
+}
+
+// splitOff performs flow.SplitOff.
+func (t *task) splitOff(r *flow.SplitOff) flow.Event {
+	l, id := t.loop, r.Child.ID()
+	claim, _ := l.term.Table.TryClaim(id)
+	if claim == nil {
+		return flow.Event{Result: flow.Repeat}
+	}
+	defer claim.Release()
+	if l.term.Table.Get(id).Status != flow.NotWaiting {
+		return flow.Event{Result: flow.Repeat}
+	}
+	var part ports.Batch
+	if r.Batch == flow.Draft {
+		part = t.content.failedPart(r.Part.Number)
+	} else {
+		batch := t.content.batches[r.Batch]
+		r.First.Index, r.First.Total = batch.Place(r.Part.Index)
+		part = batch.Part(r.Part.Index)
+	}
+	if r.First != nil {
+		part.SetMeta(flow.MetaFirstAttempt, r.First.String())
+	}
+	part.SetMeta(ports.MetaMessageID, id)
+	child := l.newTask(id)
+	child.worker, child.claim, child.parent, child.content.step = t.worker, claim, t, t.content.step
+	child.progress.setReceived(t.progress.received())
+	if err := child.content.begin(part, t.content.forms); err != nil {
+		return failed(err)
+	}
+	child.start(r.Child)
+	child.run()
+	return flow.Event{}
+}

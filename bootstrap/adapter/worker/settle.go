@@ -1,0 +1,120 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// This file has what a task does at the source, the store and the table when its message ends.
+
+// takeSettle returns the function that settles the delivery, which the task does not have any more then.
+func (t *task) takeSettle() inflight.Settle {
+	settle := t.settle
+	t.settle = nil
+	return func(ctx context.Context, failure error) (err error) {
+		defer ports.Recover("settling", &err)
+		if settle == nil {
+			return nil
+		}
+		return settle(ctx, failure)
+	}
+}
+
+// acknowledge performs flow.Acknowledge. If the source cannot be reached, it delivers the message again, and the mirror recognises the id.
+func (t *task) acknowledge(senderError error) flow.Event {
+	l := t.loop
+	// Without a mirror and without redelivery no other node will ever have the message, so the gate need not be asked.
+	if !l.countOnly() || !l.Workflow.Policy.Source.Transient {
+		if err := l.term.Halted(); err != nil {
+			return halted(err)
+		}
+	}
+	ctx, cancel := l.lingering()
+	defer cancel()
+	if err := t.takeSettle()(ctx, senderError); err != nil {
+		l.Workflow.Stats.Failure(err)
+		l.Workflow.Log.Warn("the source could not be told that a message is done", "message-id", t.id, "error", err)
+	}
+	return flow.Event{}
+}
+
+// giveBack fails the delivery. It has time for that even when everything has been cancelled.
+func (t *task) giveBack(failure error) {
+	l := t.loop
+	ctx, cancel := Extended(l.term.Work, l.term.Grace)
+	defer cancel()
+	if err := t.takeSettle()(ctx, failure); err != nil {
+		l.Workflow.Stats.Failure(err)
+		l.Workflow.Log.Warn("a message could not be given back to its source", "message-id", t.id, "error", err)
+	}
+}
+
+// store performs flow.Store. The store gets the message as it was received, if that is known.
+func (t *task) store(f ports.Failed) flow.Event {
+	l, c := t.loop, &t.content
+	if err := l.halted(); err != nil {
+		return halted(err)
+	}
+	f.Channel, f.Workflow, f.Term = l.Workflow.Channel, l.Workflow.Config.ID, l.term.name
+	f.Received, f.Failed = t.progress.received(), time.Now()
+	from := c.original
+	if from.none() {
+		from, f.Step = c.saved, c.step
+	}
+	var err error
+	if f.Payload, err = c.encode(from); err != nil || f.Payload == nil {
+		return failed(fmt.Errorf("the failed-message store cannot have it: %w", cmp.Or(err, errors.New("it is not known any more what it was"))))
+	}
+	l.term.BeforeStore(t.id)
+	if err := l.term.StoreFailed(l.ctx, f); err != nil {
+		if why := l.halted(); why != nil {
+			return halted(why)
+		}
+		return failed(fmt.Errorf("the failed-message store could not take it: %w", err))
+	}
+	return flow.Event{}
+}
+
+// removeStored performs flow.RemoveStored. If it fails, the message is removed in this node's next term: the mirror knows that it is done.
+func (t *task) removeStored() {
+	l := t.loop
+	if err := l.term.Store.Remove(context.WithoutCancel(l.ctx), t.id); err != nil {
+		l.Workflow.Stats.Failure(err)
+		l.Workflow.Log.Error("a message that is done could not be removed from the failed-message store; do not try it again",
+			"message-id", t.id, "error", err)
+	}
+}
+
+// rest performs flow.Rest.
+func (t *task) rest(e *flow.Rest) {
+	l, c := t.loop, &t.content
+	w := inflight.Waiting{Record: e.Record, Status: e.Status, StoreOnly: e.StoreOnly}
+	if w.WorkflowID, w.Received = l.Workflow.Config.ID, t.progress.received(); t.record != nil {
+		w.Arrival = t.record.Arrival
+	}
+	from := c.saved
+	if from.none() { // it has passed all services, and the producer changes nothing
+		from.batches = c.batches
+	}
+	var err error
+	if e.Status == flow.InStore {
+		w.Changed = time.Now()
+	} else if w.Payload, err = c.encode(from); err != nil {
+		l.Workflow.Log.Error("a message cannot be encoded, and begins anew if it is delivered again", "message-id", t.id, "error", err)
+	}
+	l.term.Table.Put(w)
+}
+
+// reportDrop performs flow.ReportDrop. A message that another node has finished is a duplicate only if this node has produced it too.
+func (t *task) reportDrop(e flow.ReportDrop) {
+	order, w := t.dropping(), t.loop.Workflow
+	order.Result = &inflight.Dropped{Workflow: w.Config.ID, PossibleDuplicate: e.SentHere || e.MaybeSent && order.FinishedBy == ""}
+	order.Log(w.Log, t.id, order.Result.PossibleDuplicate, "step", t.content.step)
+}

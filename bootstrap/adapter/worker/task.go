@@ -1,0 +1,234 @@
+package worker
+
+import (
+	"context"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
+)
+
+// task is one message with its state machine. One goroutine at a time runs it; others may only use what inflight.Owner offers.
+type task struct {
+	id     string
+	loop   *Loop
+	worker *worker
+	// claim is nil until the id has been claimed. parent is nil unless the task is a part that is being split off.
+	claim  *inflight.Claim
+	parent *task
+	// A task comes from a delivery or from a record, and retry is set if an operator has sent that. A delivery of an awaited message has both.
+	delivery *ports.Delivery
+	record   *flow.Record
+	retry    *Retry
+	digest   string
+	// cameFrom is the id of the message that this one came from, for log lines.
+	cameFrom string
+	// settle ends the delivery; nil if there is none, or no longer.
+	settle inflight.Settle
+
+	message *flow.Message
+	// request is what the message waits for. answer is not nil if that request has been sent to the mirror ahead of its turn.
+	request flow.Request
+	answer  func(context.Context) (flow.Event, error)
+	// inWindow says that the task has a place in the loop's window.
+	inWindow bool
+
+	content  content
+	progress progress
+	spans
+}
+
+// spans is what the open spans of a message need for their end.
+type spans struct {
+	work                    stats.Work
+	watch                   stats.Stopwatch
+	workStart, produceStart time.Duration
+	producer                *Producer
+	endTrial                func()
+}
+
+func (l *Loop) newTask(id string) *task {
+	t := &task{id: id, loop: l}
+	t.watch = stats.Stopwatch{MessageID: id, Term: l.term.name}
+	t.content = content{term: l.term, encodes: !l.term.Unmirrored || l.Workflow.Config.Metrics.Slices > 0, rewinds: true}
+	return t
+}
+
+func (l *Loop) deliveryTask(d *ports.Delivery) *task {
+	t := l.newTask(d.MessageID)
+	t.delivery, t.digest, t.settle, t.content.rewinds = d, d.Digest, d.Settle, l.rewinds
+	return t
+}
+
+func (l *Loop) replayTask(r Replay) *task {
+	t := l.newTask(r.Record.MessageID)
+	t.claim, t.record, t.digest = r.Claim, &r.Record, flow.Receipt(r.Record.Receipt).Digest()
+	return t
+}
+
+// tryClaim claims the id of a delivery, or returns a channel that is closed when the id is free. It returns neither if the workflow stops
+// and has left a message with this id for its next start: a second delivery must not begin that anew.
+func (t *task) tryClaim() (claimed bool, released <-chan struct{}) {
+	table := t.loop.term.Table
+	claim, released := table.TryClaim(t.id)
+	if claim == nil {
+		return false, released
+	}
+	if t.loop.receiving.Err() != nil && table.Get(t.id).Status == flow.Leftover {
+		claim.Release()
+		return false, nil
+	}
+	t.claim = claim
+	return true, nil
+}
+
+func (t *task) arrival() flow.Arrival {
+	a := flow.Arrival{ID: t.id, Digest: t.digest, Fault: t.delivery.Fault, Open: t.settle != nil}
+	if t.delivery.Batch != nil {
+		a.Parts = t.delivery.Batch.Parts()
+	}
+	return a
+}
+
+// begin starts the state machine of a claimed message. It returns false if the delivery has been refused instead.
+func (t *task) begin() bool {
+	policy, table := &t.loop.Workflow.Policy, t.loop.term.Table
+	switch {
+	case t.retry != nil:
+		t.settle = table.Unpark(t.id)
+		t.start(flow.Retried(policy, t.record, table.Splits(t.id), t.retry.Order, t.settle != nil))
+	case t.delivery == nil:
+		t.start(flow.Replayed(policy, t.record, table.Splits(t.id)))
+	case t.rejectIfReused(): // the first message may have failed since the feeder has asked
+		return false
+	default:
+		known := t.claim.Admit(t.loop.Workflow.Config.ID)
+		if known.Status == flow.Awaited {
+			t.record = new(known.Record)
+		}
+		t.start(flow.Delivered(policy, t.arrival(), &known))
+	}
+	return true
+}
+
+// rejectIfReused settles a delivery, and returns true, if a message with the same id and other content is under way or waits.
+func (t *task) rejectIfReused() bool {
+	if t.digest == "" || !t.loop.term.Table.Differs(t.id, t.digest) {
+		return false
+	}
+	t.note(&flow.Note{Kind: flow.NoteReused})
+	t.giveBack(ports.ErrIDReused)
+	return true
+}
+
+func (t *task) start(m *flow.Message) {
+	t.message = m
+	t.step(flow.Event{})
+}
+
+// step gives the state machine a result, and performs its effects.
+func (t *task) step(e flow.Event) {
+	e.Facts = t.facts()
+	var effects []flow.Effect
+	effects, t.request = t.message.Step(e)
+	for _, effect := range effects {
+		t.apply(effect)
+	}
+}
+
+// run performs requests until the message has ended.
+func (t *task) run() flow.Outcome {
+	for {
+		if end, ended := t.request.(flow.End); ended {
+			return end.Outcome
+		}
+		t.step(t.perform(t.request))
+	}
+}
+
+// runUntilFinish is run up to the request Finish. It returns false if the message has ended without that.
+func (t *task) runUntilFinish() bool {
+	for {
+		switch t.request.(type) {
+		case flow.Finish:
+			return true
+		case flow.End:
+			return false
+		}
+		t.step(t.perform(t.request))
+	}
+}
+
+// complete releases what a task has, after the end of its message.
+func (t *task) complete() {
+	if t.claim != nil {
+		t.claim.Release()
+	}
+	if t.inWindow {
+		t.loop.window.vacate()
+	}
+	t.work.End(t.content.size())
+	if end, _ := t.request.(flow.End); t.retry != nil {
+		t.retry.Outcome <- end.Outcome
+	}
+}
+
+// dropping returns the order to drop the message, or its parent; nil if there is none.
+func (t *task) dropping() *inflight.Drop {
+	switch {
+	case t.parent != nil:
+		return t.parent.dropping()
+	case t.claim != nil:
+		return t.claim.Dropping()
+	}
+	return nil
+}
+
+func (t *task) facts() flow.Facts {
+	l := t.loop
+	f := flow.Facts{
+		Forms: l.term.Understood(), Standby: l.Workflow.Policy.Source.EarlyAck && l.term.hasStandby(), Continues: l.continues(),
+		Idempotent: l.Workflow.Producer.Idempotent(), Dropping: t.dropping() != nil, SentElsewhere: t.claim != nil && t.claim.SentElsewhere(),
+	}
+	if l.blocked.Load() {
+		f.Blocked = l.stopping()
+	}
+	return f
+}
+
+// interruption asks the gate, and returns the result Halted or DropOrdered if nothing more may be done for the message; else OK.
+func (t *task) interruption() flow.Event {
+	if err := t.loop.halted(); err != nil {
+		return halted(err)
+	}
+	if t.dropping() != nil {
+		return flow.Event{Result: flow.DropOrdered}
+	}
+	return flow.Event{}
+}
+
+// interruptionOr returns the interruption if there is one, and else e. Whatever is cancelled when the gate shuts looks like a failure.
+func (t *task) interruptionOr(e flow.Event) flow.Event {
+	if interruption := t.interruption(); interruption.Result != flow.OK {
+		return interruption
+	}
+	return e
+}
+
+// halted returns the result of a request that a *flow.HaltError may end: OK for nil.
+func halted(err error) flow.Event {
+	if err != nil {
+		return flow.Event{Result: flow.Halted, Err: err}
+	}
+	return flow.Event{}
+}
+
+// failed returns the result of a request that may fail: OK for nil.
+func failed(err error) flow.Event {
+	if err != nil {
+		return flow.Event{Result: flow.Failed, Err: err}
+	}
+	return flow.Event{}
+}

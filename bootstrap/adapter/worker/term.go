@@ -1,0 +1,91 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// Options are what the workflows of an adapter share.
+type Options struct {
+	Table *inflight.Table
+	Codec ports.Codec
+	Log   *slog.Logger
+	// LogContext gives log lines the id of their message; nil if no agent has asked for that.
+	LogContext *profiler.LogContext
+	// Store is nil if this node keeps no failed messages. BeforeStore is called with the id of each message that a worker is about to store.
+	Store       ports.FailedStore
+	BeforeStore func(id string)
+	// Memory, MaxMirrored, RedeliveryWait and Grace are those of adapter.Options.
+	Memory                *budget.Budget
+	MaxMirrored           int64
+	RedeliveryWait, Grace time.Duration
+}
+
+// Term is one period as master.
+type Term struct {
+	ports.Run
+	Options
+	// Work ends when the gate shuts or the time for a stop is over. Receiving ends earlier, when the stop begins.
+	Work, Receiving context.Context //nolint:containedctx // they are the lifetime of the term
+	Cancel          context.CancelCauseFunc
+	StopReceiving   context.CancelFunc
+	// Background counts the goroutines of the term. It only grows while Receiving has not ended, or from one of them.
+	Background sync.WaitGroup
+
+	// name is the gate's term.
+	name   string
+	trials trials
+}
+
+// NewTerm begins a term. It does not keep run.InFlight.
+func NewTerm(run ports.Run, options Options) *Term {
+	run.InFlight = nil
+	t := &Term{Run: run, Options: options, name: run.Gate.Term(), trials: trials{turn: make(chan struct{}, 1)}}
+	t.Work, t.Cancel = context.WithCancelCause(ports.WithGate(run.Gate.Context(), run.Gate))
+	t.Receiving, t.StopReceiving = context.WithCancel(t.Work)
+	return t
+}
+
+// Halted returns why nothing may be done any more, or nil. It asks the gate.
+func (t *Term) Halted() error {
+	if err := t.Gate.Check(); err != nil {
+		return flow.Halt(err)
+	}
+	switch {
+	case t.Work.Err() == nil:
+		return nil
+	case errors.Is(context.Cause(t.Work), ports.ErrStopping):
+		return flow.Halt(ports.ErrStopping)
+	}
+	return flow.Halt(ports.ErrGateShut)
+}
+
+// Understood returns the newest forms that every node of the cluster understands.
+func (t *Term) Understood() ports.Forms {
+	if t.Forms == nil {
+		return ports.NewestForms
+	}
+	return min(t.Forms(), ports.NewestForms)
+}
+
+// hasStandby reports whether another node now gets what the mirror commits.
+func (t *Term) hasStandby() bool { return t.Shared != nil && t.Shared() }
+
+// StoreFailed puts a message into the failed-message store, without the credentials of its sender.
+func (t *Term) StoreFailed(ctx context.Context, f ports.Failed) (err error) {
+	if codec, is := t.Codec.(ports.CredentialCodec); is {
+		if f.Payload, err = codec.WithoutCredentials(f.Payload); err != nil {
+			return err
+		}
+	}
+	return t.Store.Put(ctx, f)
+}

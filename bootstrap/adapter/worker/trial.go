@@ -1,0 +1,107 @@
+package worker
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+// See flow.Policy.IsSuspect for what a trial is.
+
+const (
+	// maxTrialTurn is how long the next suspect waits while a component works on the suspect before it.
+	maxTrialTurn = 10 * time.Second
+	// trialWait is how long a suspect waits for another node in sync, which would keep all other messages if this node crashed, and for the
+	// connection of a producer.
+	trialWait = 30 * time.Second
+)
+
+// trials is the state of the trials in one term.
+type trials struct {
+	// turn is full while a message is on trial.
+	turn chan struct{}
+	// noStandby says that a suspect has waited for a standby in vain, so that later ones do not wait.
+	noStandby atomic.Bool
+}
+
+// poll waits until ready, for at most trialWait. It returns false after that time. A stop or a drop ends the wait.
+func (t *task) poll(ready func() bool) bool {
+	for began := time.Now(); !ready(); {
+		if time.Since(began) >= trialWait {
+			return false
+		}
+		if !t.sleep(100*time.Millisecond, t.loop.receiving.Done(), nil) {
+			break
+		}
+	}
+	return true
+}
+
+// awaitStandby performs flow.AwaitStandby.
+func (t *task) awaitStandby() {
+	term := t.loop.term
+	if term.hasStandby() {
+		term.trials.noStandby.Store(false)
+		return
+	}
+	if term.trials.noStandby.Load() {
+		return
+	}
+	t.loop.Workflow.Log.Warn("a message may be what has ended the masters before, and waits until another node is in sync",
+		"message-id", t.id, "at-most", trialWait)
+	if !t.poll(func() bool { return term.hasStandby() || term.trials.noStandby.Load() }) {
+		term.trials.noStandby.Store(true)
+	}
+}
+
+// beginTrial is called before a component works on a suspect, and before the gate is asked for that. Call end afterwards.
+func (t *task) beginTrial(step string) (end func()) {
+	l, trials := t.loop, &t.loop.term.trials
+	// Without a connection the message cannot crash the node, and other suspects can have their trial. It may not need the missing one.
+	if t.producer != nil && t.worker.acquireSlot(t.worker.ctx, true) {
+		t.poll(func() bool { return ports.MissingConnection(t.producer.Producer) == nil })
+	}
+	leave := func() {}
+	select {
+	case trials.turn <- struct{}{}:
+		leave = sync.OnceFunc(func() { <-trials.turn })
+	case <-l.receiving.Done(): // a stop does not wait for the turn
+	case <-t.worker.ctx.Done():
+	}
+	timer := time.AfterFunc(maxTrialTurn, leave)
+	l.Workflow.Log.Warn("a message is tried alone, as it may be what has ended the masters before", "message-id", t.id, "step", step)
+	mark := ports.Entry{Entry: cluster.Entry{
+		MessageID: ports.TrialPrefix + t.id, State: cluster.EntryReceived, Received: time.Now(),
+		Payload: fmt.Appendf(nil, "one master after the other has ended while it had this message, the last one in step %s: %s", step, flow.PoisonReason),
+	}}
+	marked := false
+	// Without the mark the message continues like any other. If the mirror may not be written any more, the gate says so next.
+	_ = l.writer.Write(l.ctx, t.id, "on trial", func(ctx context.Context) error {
+		marked = true
+		_, err := l.term.Mirror.Receive(ctx, mark)
+		return err
+	})
+	return func() {
+		if marked { // before the next trial begins, or a crash in that one would be blamed on this message too
+			l.term.EndTrial(l.ctx, t.id)
+		}
+		timer.Stop()
+		leave()
+	}
+}
+
+// EndTrial removes the mark of a message's trial. If the work has been cancelled, it still has a part of the grace time for that.
+func (t *Term) EndTrial(working context.Context, id string) {
+	ctx, cancel := outlasting(working, t.Grace/10)
+	defer cancel()
+	if err := (Writer{mirror: t.Mirror, halted: t.Gate.Check, log: t.Log}).Release(ctx, ports.TrialPrefix+id); err != nil {
+		t.Log.Warn("the mirror has not heard that a message was survived: whoever leads next will hold it, if it is in flight still",
+			"message-id", id, "error", err)
+	}
+}

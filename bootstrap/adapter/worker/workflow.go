@@ -1,0 +1,73 @@
+// Package worker carries out what package flow decides: it calls consumers, services, producers, the mirror and the store, and asks the
+// gate before each call that has an effect.
+//
+// A [Term] is one period as master, a [Loop] one workflow at work in it. A loop has one goroutine that receives, and a pool of workers.
+// A worker runs one task at a time, and a task is one message with its state machine.
+package worker
+
+import (
+	"log/slog"
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// Workflow is one way from a consumer to a producer, with its components built. It does not change.
+type Workflow struct {
+	Config  *spec.WorkflowConfig
+	Channel string
+	Policy  flow.Policy
+	Log     *slog.Logger
+	Stats   *stats.Workflow
+	// Step is that of the workflow as a whole.
+	Step     Step
+	Consumer ports.Consumer
+	Services []Service
+	Producer *Producer
+	// OnErrors has the producer of each of Policy.Errors.Handlers; nil for the store.
+	OnErrors []*Producer
+	// Gathers is the trait of the producer.
+	Gathers     int
+	Credentials Credentials
+}
+
+// Step is what agents have attached to a component.
+type Step struct {
+	ID    string
+	Probe stats.Probe
+	// Hook is asked before each step; nil if no agent wants that.
+	Hook profiler.MessageHook
+}
+
+// Service is a service as a workflow uses it.
+type Service struct {
+	ports.Service
+	Step
+}
+
+// Producer is a producer as a workflow uses it.
+type Producer struct {
+	ports.Producer
+	Step
+}
+
+// producer returns the producer of a flow.SpanProduce.
+func (w *Workflow) producer(span flow.Begin) *Producer {
+	if span.OnError {
+		return w.OnErrors[span.Handler]
+	}
+	return w.Producer
+}
+
+// mayRewind reports whether any message may have to go back to its state before a step: to be tried again, to be given to an on-error as
+// it was, or because no source has it.
+func (w *Workflow) mayRewind() bool {
+	p := &w.Policy
+	hooked := w.Step.Hook != nil || w.Producer.Hook != nil || // the changes of an agent must not get into the snapshot
+		slices.ContainsFunc(w.Services, func(s Service) bool { return s.Hook != nil })
+	return hooked || p.Retry.Services || p.Source.EarlyAck || p.Source.Transient || len(p.Errors.Handlers) > 0
+}
