@@ -39,6 +39,7 @@ linters:
             - "**/cachesync/ledger/*.go"
             - "**/plugins/lease/*.go"
             - "**/plugins/nats/streamlog/*.go"
+            - "**/bootstrap/adapter/flow/*.go"
             - "!$test"
           deny:
             - pkg: net

@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
 	"github.com/understudy-ha/understudy/internal/redact"
+	"github.com/understudy-ha/understudy/internal/wait"
 )
 
 // restartBudget counts restarts.
@@ -110,7 +111,7 @@ func (a *Adapter) pauseRestart(r *run, u *unit, cause error) bool {
 	}
 	u.stats.Restarted()
 	a.log.Warn("a workflow failed and is restarted", "workflow", u.cfg.ID, "pause", pause, "cause", cause)
-	return worker.Sleep(r.Receiving, pause)
+	return wait.Sleep(r.Receiving, pause)
 }
 
 // fail reports that the adapter cannot do its work.

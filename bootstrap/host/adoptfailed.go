@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -28,28 +27,13 @@ func (n *Node) AdoptFailed(ctx context.Context, failed adapter.Failed) (adopted 
 	}
 	// From here on only the end of the term interrupts: the mirror must not keep an entry that is half written or that the workload lacks.
 	term := m.gate.Context()
-	entry := failedEntry(failed)
+	failed.PossibleDuplicate = true
+	entry := flow.RecordOf(&failed).Entry
 	if adopted, err = m.sealed.addHeld(term, entry); !adopted { //nolint:contextcheck // see above
 		return false, err
 	}
 	m.tally.adopt([]adapter.Entry{entry})
 	return true, taker.TakeUp(term, []adapter.Entry{entry}) //nolint:contextcheck // see above
-}
-
-// maxFailedReason is the limit in bytes that the engine applies to the reason of a failed message.
-const maxFailedReason = 4096
-
-// failedEntry returns the mirror entry of a failed message. Its reason has the format that adapter.FailedReason parses.
-func failedEntry(f adapter.Failed) adapter.Entry {
-	reason := "failed: " + f.ErrorStep + ": " + f.Error
-	reason = strings.ToValidUTF8(reason[:min(len(reason), maxFailedReason)], "?")
-	if f.Attempts > 1 {
-		reason += "\nattempt " + strconv.Itoa(f.Attempts)
-	}
-	return adapter.Entry{Entry: contract.Entry{
-		MessageID: f.MessageID, WorkflowID: f.Workflow, State: contract.EntryHeld, Step: f.Step, Payload: f.Payload, Receipt: f.Receipt,
-		Received: f.Received, Changed: f.Failed, Reason: reason, PossibleDuplicate: true,
-	}}
 }
 
 // addHeld writes a held entry that is a possible duplicate. The changes are sent together, so that the standbys receive them in one batch.

@@ -86,11 +86,31 @@ func (m *mirror) Receive(ctx context.Context, entry adapter.Entry) (bool, error)
 
 // Introduce implements adapter.Introducer.
 func (m *mirror) Introduce(ctx context.Context, entry adapter.Entry) func(context.Context) (bool, error) {
+	return m.sendReceived(ctx, entry, true)
+}
+
+// SendReceived implements adapter.Pipeline.
+func (m *mirror) SendReceived(ctx context.Context, entry adapter.Entry) func(context.Context) (bool, error) {
+	return m.sendReceived(ctx, entry, false)
+}
+
+// SendDone implements adapter.Pipeline.
+func (m *mirror) SendDone(ctx context.Context, messageID string) func(context.Context) error {
+	committed := m.send(ctx, contract.Op{Kind: contract.OpDone, MessageID: messageID, Receipt: cluster.KeepReceipt})
+	return func(ctx context.Context) error {
+		_, err := committed(ctx)
+		return err
+	}
+}
+
+// sendReceived sends the reception of a message, and the record of its produce if the entry has that state. more says that another change
+// follows at once.
+func (m *mirror) sendReceived(ctx context.Context, entry adapter.Entry, more bool) func(context.Context) (bool, error) {
 	op := received(entry)
-	op.More = true
+	op.More = more || entry.State == cluster.EntryProducing
 	taken, producing := m.send(ctx, op), func(context.Context) (contract.CommitResult, error) { return 0, nil }
 	if entry.State == cluster.EntryProducing {
-		producing = m.send(ctx, contract.Op{Kind: contract.OpProducing, MessageID: entry.MessageID, More: true})
+		producing = m.send(ctx, contract.Op{Kind: contract.OpProducing, MessageID: entry.MessageID, More: more})
 	}
 	return func(ctx context.Context) (bool, error) {
 		result, err := taken(ctx)
@@ -125,8 +145,7 @@ func (m *mirror) Producing(ctx context.Context, messageID string) error {
 }
 
 func (m *mirror) Done(ctx context.Context, messageID string) error {
-	_, err := m.commit(ctx, contract.Op{Kind: contract.OpDone, MessageID: messageID, Receipt: cluster.KeepReceipt})
-	return err
+	return m.SendDone(ctx, messageID)(ctx)
 }
 
 func (m *mirror) Release(ctx context.Context, messageID string) error {

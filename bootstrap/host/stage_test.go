@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
@@ -275,7 +276,7 @@ func (w *fakeWorkload) Stop(ctx context.Context) error {
 
 func (w *fakeWorkload) Close(context.Context) error { return nil }
 func (w *fakeWorkload) Status() adapter.Status {
-	return adapter.Status{Workflows: []adapter.WorkflowStatus{{InFlight: w.carried.Load()}}}
+	return adapter.Status{Workflows: []adapter.WorkflowStatus{{Counts: stats.Counts{InFlight: w.carried.Load()}}}}
 }
 
 // stage is a node with fakes around it, inside a synctest bubble.

@@ -79,8 +79,39 @@ func (t *tally) Introduce(ctx context.Context, entry adapter.Entry) func(context
 	if !able {
 		return func(ctx context.Context) (bool, error) { return t.Receive(ctx, entry) }
 	}
+	return t.sendReceived(ctx, entry, mirror.Introduce)
+}
+
+// SendReceived implements adapter.Pipeline.
+func (t *tally) SendReceived(ctx context.Context, entry adapter.Entry) func(context.Context) (bool, error) {
+	mirror, able := t.Mirror.(adapter.Pipeline)
+	if !able {
+		return func(ctx context.Context) (bool, error) { return t.Receive(ctx, entry) }
+	}
+	return t.sendReceived(ctx, entry, mirror.SendReceived)
+}
+
+// SendDone implements adapter.Pipeline.
+func (t *tally) SendDone(ctx context.Context, messageID string) func(context.Context) error {
+	mirror, able := t.Mirror.(adapter.Pipeline)
+	if !able {
+		return func(ctx context.Context) error { return t.Done(ctx, messageID) }
+	}
+	committed := mirror.SendDone(ctx, messageID)
+	return func(ctx context.Context) error {
+		err := committed(ctx)
+		if err == nil {
+			t.end(messageID)
+		}
+		return err
+	}
+}
+
+func (t *tally) sendReceived(
+	ctx context.Context, entry adapter.Entry, send func(context.Context, adapter.Entry) func(context.Context) (bool, error),
+) func(context.Context) (bool, error) {
 	before, known := t.begin(entry.MessageID)
-	answer := mirror.Introduce(ctx, entry)
+	answer := send(ctx, entry)
 	return func(ctx context.Context) (bool, error) {
 		done, err := answer(ctx)
 		t.answered(entry.MessageID, done, err, before, known)

@@ -219,7 +219,7 @@ var importRules = []importRule{
 		packages: []string{"bootstrap/cli"},
 		ours: []string{
 			"bootstrap/node", "bootstrap/config", "bootstrap/control", "bootstrap/management", "bootstrap/scaffold", "bootstrap/components/pipelinetest", "bootstrap/supervisor",
-			"bootstrap/adapter", "bootstrap/host", "failover", "plugins/contract/...", "proto/gen/...", "internal/kubeapi", "internal/property",
+			"bootstrap/adapter/...", "bootstrap/host", "failover", "plugins/contract/...", "proto/gen/...", "internal/kubeapi", "internal/property",
 		},
 		anyThird: true,
 		// Of adapter the ids of messages, of host the takeover reports, of failover the files of a node that is stopped.
@@ -228,7 +228,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/node"},
 		ours: []string{
-			"bootstrap/config", "bootstrap/control", "bootstrap/host", "bootstrap/loader", "bootstrap/management", "bootstrap/adapter", "bootstrap/supervisor",
+			"bootstrap/config", "bootstrap/control", "bootstrap/host", "bootstrap/loader", "bootstrap/management", "bootstrap/adapter/...", "bootstrap/supervisor",
 			"bootstrap/budget", "bootstrap/components/...", "bootstrap/floating", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
 			"proto/gen/...", "internal/boottime", "internal/durable", "internal/property",
 		},
@@ -251,7 +251,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/control"},
 		ours: []string{
-			"bootstrap/adapter", "bootstrap/components/failedstore", "bootstrap/config", "bootstrap/host", "bootstrap/management", "plugins/contract",
+			"bootstrap/adapter/...", "bootstrap/components/failedstore", "bootstrap/config", "bootstrap/host", "bootstrap/management", "plugins/contract",
 			"proto/gen/...",
 		},
 		third: []string{"google.golang.org/...", "golang.org/x/sync/errgroup"},
@@ -259,12 +259,12 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/gate"},
-		ours:     []string{"bootstrap/adapter", "plugins/contract"},
+		ours:     []string{"bootstrap/adapter/...", "plugins/contract"},
 		why:      "the gate depends only on a clock and on the leases that the host passes to it",
 	},
 	{
 		packages: []string{"bootstrap/host"},
-		ours:     []string{"bootstrap/adapter", "bootstrap/gate", "bootstrap/supervisor", "profiler", "plugins/contract"},
+		ours:     []string{"bootstrap/adapter/...", "bootstrap/gate", "bootstrap/supervisor", "profiler", "plugins/contract"},
 		third:    []string{"golang.org/x/sys/...", "github.com/cenkalti/backoff/v5"},
 		why:      "the host's life is told over small interfaces of its own; package node fills them",
 	},
@@ -284,14 +284,20 @@ var importRules = []importRule{
 		why:      "the memory budget counts bytes, and depends on nothing that it counts",
 	},
 	{
+		packages: []string{"bootstrap/adapter/flow"},
+		ours:     []string{"bootstrap/adapter/ports"},
+		std:      append([]string{"context", "sync", "sync/...", "time"}, noIO...),
+		why:      "a core is pure: events in, requests and effects out",
+	},
+	{
 		packages: []string{"bootstrap/adapter/..."},
-		ours:     []string{"bootstrap/adapter/...", "bootstrap/budget", "profiler", "internal/textfile"},
+		ours:     []string{"bootstrap/adapter/...", "bootstrap/budget", "profiler", "internal/textfile", "internal/yamltree"},
 		third:    []string{"gopkg.in/yaml.v3", "github.com/agnivade/levenshtein", "github.com/google/uuid", "github.com/cenkalti/backoff/v5", "golang.org/x/time/rate", "golang.org/x/sync/errgroup"},
 		why:      "the engine does no I/O: components, gate and mirror come in through its ports",
 	},
 	{
 		packages: []string{"bootstrap/components/..."},
-		ours:     []string{"bootstrap/components/...", "bootstrap/adapter", "bootstrap/budget", "bootstrap/supervisor", "plugins/component/...", "profiler", "proto/gen/...", "internal/spelling", "internal/durable"},
+		ours:     []string{"bootstrap/components/...", "bootstrap/adapter/...", "bootstrap/budget", "bootstrap/supervisor", "plugins/component/...", "profiler", "proto/gen/...", "internal/spelling", "internal/durable"},
 		third: []string{
 			"github.com/redpanda-data/benthos/v4/...", "google.golang.org/protobuf/...", "gopkg.in/yaml.v3", "golang.org/x/sys/...",
 			"golang.org/x/text/encoding/...", "golang.org/x/text/cases", "golang.org/x/text/language", "golang.org/x/text/transform",
@@ -320,7 +326,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"test/e2e/pipelines"},
-		ours:     []string{"bootstrap/adapter", "bootstrap/components/..."},
+		ours:     []string{"bootstrap/adapter/...", "bootstrap/components/..."},
 		third:    []string{"github.com/redpanda-data/benthos/v4/public/...", "gopkg.in/yaml.v3"},
 		why:      "it runs pipelines in Benthos and in the engine side by side, in one process, so that hundreds take seconds",
 	},

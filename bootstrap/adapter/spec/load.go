@@ -175,9 +175,6 @@ type reader struct {
 	file   string
 	faults []error
 	more   int
-	// nodes counts what expand has made; open has the anchors that it is inside of.
-	nodes int
-	open  map[*yaml.Node]bool
 	// unknownValue are settings whose variable has no value, which has been reported.
 	unknownValue []*yaml.Node
 	// included has the digests of the Benthos files. resources and http are their sections that count for the whole adapter.

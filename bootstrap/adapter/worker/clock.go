@@ -37,18 +37,6 @@ func (w *Workflow) retryPause(earlier int) time.Duration {
 	return pauses.After(earlier)
 }
 
-// Sleep returns false if ctx ended first.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // Extended moves the deadline of ctx by grace, so that work which must not be left half done can end after the deadline, too.
 func Extended(ctx context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()

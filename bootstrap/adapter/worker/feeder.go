@@ -13,6 +13,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/wait"
 )
 
 // feeder is the goroutine of a loop that receives.
@@ -62,7 +63,7 @@ func (f *feeder) feed() (endOfInput bool) {
 			}
 			pause := outagePauses.After(failed - 1)
 			w.Log.Warn("receiving failed, trying again", "error", err, "pause", pause)
-			Sleep(l.receiving, pause)
+			wait.Sleep(l.receiving, pause)
 		}
 		if l.receiving.Err() != nil {
 			return false

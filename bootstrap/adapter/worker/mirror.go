@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/wait"
 )
 
 // Writer changes the mirror. Each method repeats its change until that succeeds. It returns a *flow.HaltError if the mirror refuses, or
@@ -44,7 +45,7 @@ func (w Writer) Write(ctx context.Context, id, change string, op func(context.Co
 			return err
 		}
 		w.log.Warn("the mirror could not be written, trying again", "message-id", id, "change", change, "error", err)
-		if !Sleep(ctx, failurePauses.After(try)) {
+		if !wait.Sleep(ctx, failurePauses.After(try)) {
 			return cmp.Or(w.halted(), flow.Halt(context.Cause(ctx)))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/wait"
 )
 
 // queue is where the workers of a loop get their tasks.
@@ -117,16 +118,16 @@ func (l *Loop) awaitSource(ctx context.Context) {
 	if l.term.Table.Count(l.Workflow.Config.ID, flow.Awaited) == 0 {
 		return
 	}
-	wait, reason := l.term.RedeliveryWait, "the source has not delivered it again within "+l.term.RedeliveryWait.String()
+	delay, reason := l.term.RedeliveryWait, "the source has not delivered it again within "+l.term.RedeliveryWait.String()
 	if r, is := l.Workflow.Consumer.(ports.Rescanner); is {
-		wait, reason = arrivalDelay, "the source has offered everything it has, but not this"
+		delay, reason = arrivalDelay, "the source has offered everything it has, but not this"
 		select {
 		case <-r.Rescanned():
 		case <-ctx.Done():
 			return
 		}
 	}
-	if Sleep(ctx, wait) {
+	if wait.Sleep(ctx, delay) {
 		l.ReplayLater(l.giveUpWaiting(reason)...)
 	}
 }

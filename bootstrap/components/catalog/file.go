@@ -35,6 +35,7 @@ func fileDefinitions(server []component.Option) object {
 var workflowSettings = []component.Option{
 	{Name: "benthos", Type: component.TypeString, Doc: "A Benthos file in place of consumer, services and producer."},
 	{Name: "pool", Type: component.TypeInt, Min: "1", Doc: "How many messages are processed at a time. 1 keeps the order."},
+	{Name: "window", Type: component.TypeInt, Min: "1", Doc: "How many messages one round of commits to the mirror may cover."},
 	{Name: "message-id", Type: component.TypeString, Doc: "A Bloblang expression for the id of a message."},
 	{Name: "acknowledge", Type: component.TypeString, Choices: []string{"late", "early"}, Doc: "When the source gets its acknowledgement."},
 	{Name: "on-takeover", Type: component.TypeString, Choices: []string{"replay", "hold", "drop"}, Doc: "What a new master does with messages in flight."},
