@@ -72,6 +72,18 @@ var importRules = []importRule{
 		why:      "it turns these words into messages, and knows no part either",
 	},
 	{
+		packages: []string{"internal/componentrpc"},
+		ours:     []string{"plugins/component", "proto/gen/..."},
+		third:    []string{"google.golang.org/..."},
+		why:      "it carries the public API between two processes, and knows neither the engine nor the loader",
+	},
+	{
+		packages: []string{"plugins/component/componentplugin", "plugins/component/componenttest"},
+		ours:     []string{"plugins/component/...", "plugins/contract", "internal/componentrpc"},
+		third:    []string{"github.com/hashicorp/..."},
+		why:      "a plugin with components and its tests link neither the engine nor Benthos",
+	},
+	{
 		packages: []string{"internal/testserver"},
 		ours:     []string{"internal/freeport"},
 		why:      "a server for tests is a program of others and a place on loopback",
@@ -204,8 +216,8 @@ var importRules = []importRule{
 		why:      "an agent is the contract, the event types, and what it makes of them",
 	},
 	{
-		packages: []string{"bootstrap"},
-		ours:     []string{"bootstrap/cli", "bootstrap/builtin"},
+		packages: []string{"bootstrap", "bootstrap/app"},
+		ours:     []string{"bootstrap/app", "bootstrap/cli", "bootstrap/builtin", "plugins/component"},
 		why:      "main has arguments, signals and the exit code; everything else is cli's",
 	},
 	{
@@ -220,6 +232,7 @@ var importRules = []importRule{
 		ours: []string{
 			"bootstrap/node", "bootstrap/config", "bootstrap/control", "bootstrap/management", "bootstrap/scaffold", "bootstrap/components/pipelinetest", "bootstrap/supervisor",
 			"bootstrap/adapter/...", "bootstrap/host", "failover", "plugins/contract/...", "proto/gen/...", "internal/kubeapi", "internal/property",
+			"bootstrap/components", "bootstrap/components/catalog", "plugins/component", "internal/spelling",
 		},
 		anyThird: true,
 		// Of adapter the ids of messages, of host the takeover reports, of failover the files of a node that is stopped.
@@ -229,6 +242,7 @@ var importRules = []importRule{
 		packages: []string{"bootstrap/node"},
 		ours: []string{
 			"bootstrap/config", "bootstrap/control", "bootstrap/host", "bootstrap/loader", "bootstrap/management", "bootstrap/adapter/...", "bootstrap/supervisor",
+			"internal/componentrpc", "plugins/component",
 			"bootstrap/budget", "bootstrap/components/...", "bootstrap/floating", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
 			"proto/gen/...", "internal/boottime", "internal/durable", "internal/property",
 		},
@@ -347,6 +361,8 @@ var importRules = []importRule{
 var testImports = []string{
 	"go.uber.org/goleak",
 	module + "/internal/boottime", module + "/internal/leaktest", module + "/internal/freeport", module + "/internal/testserver",
+	// Starts PostgreSQL and MariaDB.
+	module + "/test/e2e/cluster",
 	// Judges whether a history is linearizable.
 	"github.com/anishathalye/porcupine",
 	// Validates against a JSON Schema.

@@ -1,0 +1,86 @@
+package componentrpc
+
+import (
+	"context"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+	componentv1 "github.com/understudy-ha/understudy/proto/gen/understudy/component/v1"
+)
+
+// remoteHost is the Host of one call in the plugin. It asks the node, so it blocks while the node is frozen.
+type remoteHost struct {
+	session  *serverSession
+	id       uint64
+	stopping context.Context
+	draining bool
+	// format is the format at the time of the call. fixedFormat is set if it belongs to a message, and so cannot change.
+	format      component.Format
+	fixedFormat bool
+}
+
+var _ component.Host = (*remoteHost)(nil)
+
+func (h *remoteHost) ask(ctx context.Context, call *componentv1.Call) (*componentv1.Answer, error) {
+	call.Parent = h.id
+	return h.session.link.call(ctx, h.session.link.newID(), call, nil)
+}
+
+func (h *remoteHost) Stopping() context.Context    { return h.stopping }
+func (h *remoteHost) Draining() bool               { return h.draining }
+func (h *remoteHost) Takeover() component.Takeover { return *h.session.takeover.Load() }
+
+func (h *remoteHost) Leads() error {
+	_, err := h.ask(context.Background(), &componentv1.Call{Method: &componentv1.Call_Leads{Leads: &componentv1.Empty{}}})
+	return err
+}
+
+func (h *remoteHost) Format() component.Format {
+	if h.fixedFormat {
+		return h.format
+	}
+	answer, err := h.ask(context.Background(), &componentv1.Call{Method: &componentv1.Call_Format{Format: &componentv1.Empty{}}})
+	if err != nil {
+		return h.format
+	}
+	return component.Format(answer.GetNumber())
+}
+
+// InFlight returns true if the node cannot be asked, so that the message keeps its id.
+func (h *remoteHost) InFlight(id string) bool {
+	answer, err := h.ask(context.Background(), &componentv1.Call{Method: &componentv1.Call_InFlight{InFlight: []byte(id)}})
+	return err != nil || answer.GetFlag()
+}
+
+func (h *remoteHost) Finished(ctx context.Context, id string) (bool, error) {
+	answer, err := h.ask(ctx, &componentv1.Call{Method: &componentv1.Call_Finished{Finished: []byte(id)}})
+	return answer.GetFlag(), err
+}
+
+func (h *remoteHost) LoadState(ctx context.Context) (string, error) {
+	answer, err := h.ask(ctx, &componentv1.Call{Method: &componentv1.Call_LoadState{LoadState: &componentv1.Empty{}}})
+	return string(answer.GetText()), err
+}
+
+func (h *remoteHost) SaveState(ctx context.Context, state string) error {
+	_, err := h.ask(ctx, &componentv1.Call{Method: &componentv1.Call_SaveState{SaveState: []byte(state)}})
+	return err
+}
+
+func (h *remoteHost) Reserve(ctx context.Context, bytes int64) (component.Reservation, error) {
+	answer, err := h.ask(ctx, &componentv1.Call{Method: &componentv1.Call_Reserve{Reserve: bytes}})
+	if err != nil {
+		return nil, err
+	}
+	return &remoteReservation{host: h, handle: answer.GetNumber()}, nil
+}
+
+// remoteReservation stands for a reservation in the node.
+type remoteReservation struct {
+	host   *remoteHost
+	handle uint64
+}
+
+// Release ignores a failure: the node releases all reservations of a session that has ended.
+func (r *remoteReservation) Release() {
+	_, _ = r.host.ask(context.Background(), &componentv1.Call{Method: &componentv1.Call_Release{Release: r.handle}})
+}
