@@ -1,0 +1,115 @@
+package componenttest
+
+import (
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+)
+
+// Proxy forwards TCP connections to a server, and can disturb them. Put its Address into the options, and use its methods as
+// Fixture.Outage and Fixture.Stall. Let Put and Received go to the server directly.
+type Proxy struct {
+	listener net.Listener
+	server   string
+	stalled  atomic.Bool
+	running  sync.WaitGroup
+
+	mu          sync.Mutex // guards down and connections
+	down        bool
+	connections map[net.Conn]bool
+}
+
+// NewProxy starts a proxy on the loopback interface for the server at host:port. It stops with the test.
+func NewProxy(t testing.TB, server string) *Proxy {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatalf("start a proxy: %v", err)
+	}
+	p := &Proxy{listener: listener, server: server, connections: map[net.Conn]bool{}}
+	p.running.Go(func() {
+		for {
+			client, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			p.running.Go(func() { p.forward(client) })
+		}
+	})
+	t.Cleanup(func() {
+		_ = listener.Close()
+		p.cut(true)
+		p.running.Wait()
+	})
+	return p
+}
+
+// Address returns host:port of the proxy.
+func (p *Proxy) Address() string { return p.listener.Addr().String() }
+
+// Outage closes all connections, and closes new ones at once until end is called.
+func (p *Proxy) Outage() (end func()) {
+	p.cut(true)
+	return func() { p.cut(false) }
+}
+
+// Stall discards what the server sends. end closes all connections, and lets new ones work.
+func (p *Proxy) Stall() (end func()) {
+	p.stalled.Store(true)
+	return func() {
+		p.cut(true)
+		p.stalled.Store(false)
+		p.cut(false)
+	}
+}
+
+func (p *Proxy) cut(down bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.down = down
+	for connection := range p.connections {
+		_ = connection.Close()
+	}
+	clear(p.connections)
+}
+
+// admit registers a client, unless there is an outage.
+func (p *Proxy) admit(client net.Conn) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.down {
+		p.connections[client] = true
+	}
+	return !p.down
+}
+
+func (p *Proxy) forward(client net.Conn) {
+	defer client.Close()
+	if !p.admit(client) {
+		return
+	}
+	server, err := net.Dial("tcp", p.server)
+	if err != nil {
+		return
+	}
+	p.running.Go(func() {
+		_, _ = io.Copy(server, client)
+		_ = server.Close()
+	})
+	_, _ = io.Copy(answers{p, client}, server)
+}
+
+// answers writes to a client unless the proxy is stalled.
+type answers struct {
+	proxy  *Proxy
+	client net.Conn
+}
+
+func (a answers) Write(data []byte) (int, error) {
+	if a.proxy.stalled.Load() {
+		return len(data), nil
+	}
+	return a.client.Write(data)
+}

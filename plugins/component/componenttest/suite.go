@@ -1,0 +1,120 @@
+// Package componenttest is the conformance suite for components. It tests what a component declares, once in the test's process and once
+// in a plugin process over gRPC:
+//
+//	func TestMain(m *testing.M) {
+//		componenttest.ServeIfPlugin(spool.Producer())
+//		os.Exit(m.Run())
+//	}
+//
+//	func TestProducer(t *testing.T) {
+//		componenttest.Run(t, spool.Producer(), func(t *testing.T) componenttest.Fixture {
+//			dir := t.TempDir()
+//			return componenttest.Fixture{Options: "directory: " + dir, Received: func() ([][]byte, error) { return readAll(dir) }}
+//		})
+//	}
+//
+// Run the tests with -race, which also covers the plugin process.
+package componenttest
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// Fixture is a component's options together with the system that it works on. Each check gets a new one, whose source or receiver is empty.
+//
+// A check that needs an optional field is skipped without it, unless the check is about a declared capability.
+type Fixture struct {
+	// Options are the component's options, as YAML. Choose short intervals for polling and reconnecting.
+	Options string
+	// Dir is Env.Dir. Optional.
+	Dir string
+
+	// Sample returns the content of message n, which must differ for each n. The default includes bytes that are not UTF-8.
+	Sample func(n int) []byte
+	// Bad is content that a service or a producer must refuse, or that a consumer cannot decode. Optional.
+	Bad []byte
+	// Atomic is set if a call writes all of its parts or none, so that bad content fails the good parts too.
+	Atomic bool
+	// Evaluate returns the values of the template and expression options for a part, by option name. It replaces the node's evaluation.
+	Evaluate func(part *component.Message) map[string][]any
+
+	// Put adds a message to the source of a consumer. It is nil only if the consumer generates its messages.
+	Put func(content []byte) error
+	// Unwrap returns what was passed to Put, if the consumer delivers more than that, such as a row with its key. Optional.
+	Unwrap func(delivered []byte) []byte
+	// Received returns the content of all that the receiver has, in any order, with repeats. It is required for a producer, and for a
+	// service that removes duplicates or fences.
+	Received func() ([][]byte, error)
+	// Result returns the contents that a service must make of one part. It is required for a service.
+	Result func(content []byte) [][]byte
+	// Merged replaces Result for a service that combines the parts of one call.
+	Merged func(contents [][]byte) [][]byte
+
+	// Outage makes the server unreachable until end is called. See [Proxy]. Optional.
+	Outage func() (end func())
+	// Stall lets requests reach the server, but withholds its answers. They are lost when end is called. See [Proxy]. Optional.
+	Stall func() (end func())
+
+	// Secrets are the credentials in Options and Denied. Each check fails if one of them would be visible to a user of the node.
+	Secrets []string
+	// Denied are options with a login that the server refuses. Optional.
+	Denied string
+}
+
+// check is one test of the suite.
+type check struct {
+	name  string
+	kinds []component.Kind
+	run   func(*bench)
+}
+
+func checks() []check {
+	consumers, services := []component.Kind{component.KindConsumer}, []component.Kind{component.KindService}
+	writers := []component.Kind{component.KindService, component.KindProducer}
+	all := slices.Concat(consumers, writers)
+	return []check{
+		{"description", all, checkDescription},
+		{"lifecycle", all, checkLifecycle},
+		{"secrets", all, checkSecrets},
+
+		{"delivery", consumers, checkReceiving},
+		{"crash", consumers, checkRedelivery},
+		{"requeue", consumers, checkRequeue},
+		{"outage", consumers, checkSourceOutage},
+		{"bad content", consumers, checkBadSource},
+		{"cancellation", consumers, checkCancelledReceive},
+		{"concurrency", consumers, checkConcurrentSettling},
+
+		{"delivery", writers, checkWriting},
+		{"crash", writers, checkRepeatAfterCrash},
+		{"lost answer", writers, checkLostAnswer},
+		{"old master", writers, checkFencing},
+		{"outage", writers, checkReceiverOutage},
+		{"bad content", writers, checkBadContent},
+		{"cancellation", writers, checkCancelledWrite},
+		{"concurrency", writers, checkConcurrentWrites},
+		{"purity", services, checkPurity},
+	}
+}
+
+// Run runs each check for the kind of the component as a subtest, in process and over gRPC. setUp is called for each check, and should
+// register its clean-up with t. TestMain must pass the same definition to [ServeIfPlugin].
+func Run(t *testing.T, definition component.Definition, setUp func(t *testing.T) Fixture) {
+	t.Helper()
+	for _, mode := range []string{"in process", "gRPC"} {
+		t.Run(mode, func(t *testing.T) {
+			tested := definition
+			if mode == "gRPC" {
+				tested = startPlugin(t, definition.Spec).definition
+			}
+			for _, c := range checks() {
+				if slices.Contains(c.kinds, definition.Spec.Kind) {
+					t.Run(c.name, func(t *testing.T) { newBench(t, tested, setUp(t)).run(c) })
+				}
+			}
+		})
+	}
+}
