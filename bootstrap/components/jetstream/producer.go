@@ -355,6 +355,12 @@ func (p *publisher) publishOnce(ctx context.Context, msg *nats.Msg, term string)
 	return nil
 }
 
+// The error codes of a stream that will never accept a message because of its size.
+const (
+	codeMessageTooLarge jetstream.ErrorCode = 10054
+	codeHeaderTooLarge  jetstream.ErrorCode = 10097
+)
+
 // wrap says where an error comes from.
 func (p *publisher) wrap(doing, subject string, err error) error {
 	if errors.Is(err, jetstream.ErrNoStreamResponse) {
@@ -362,6 +368,9 @@ func (p *publisher) wrap(doing, subject string, err error) error {
 	}
 	if errors.Is(err, nats.ErrMaxPayload) {
 		err = component.Content(fmt.Errorf("the message is larger than max_payload of the server, %d bytes: %w", p.conn.current.Load().nc.MaxPayload(), err))
+	}
+	if answer, is := errors.AsType[*jetstream.APIError](err); is && (answer.ErrorCode == codeMessageTooLarge || answer.ErrorCode == codeHeaderTooLarge) {
+		err = component.Content(fmt.Errorf("the message is larger than max_msg_size of the stream, or its headers exceed 64 KiB: %w", err))
 	}
 	to := " to stream " + p.config.Stream.Name
 	if subject == "" {
