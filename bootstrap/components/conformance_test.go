@@ -1,0 +1,160 @@
+package components_test
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/understudy-ha/understudy/internal/freeport"
+	"github.com/understudy-ha/understudy/plugins/component"
+	"github.com/understudy-ha/understudy/plugins/component/componenttest"
+)
+
+const rightToken, wrongToken = "right-token-0123", "wrong-token-4567"
+
+func stepOptions(format string, args ...any) string {
+	return fmt.Sprintf("{step: %q}", fmt.Sprintf(format, args...))
+}
+
+func skipSuiteIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("the suite starts processes")
+	}
+}
+
+// httpReceiverFixture has a server that records and echoes each request.
+func httpReceiverFixture(t *testing.T) componenttest.Fixture {
+	var mu sync.Mutex
+	var received [][]byte
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(r.Body)
+		switch login := r.Header.Get("Authorization"); {
+		case login != "Bearer "+rightToken:
+			http.Error(w, "unknown login: "+login, http.StatusUnauthorized)
+		case err != nil || string(body) == "bad":
+			http.Error(w, "refused", http.StatusUnprocessableEntity)
+		default:
+			mu.Lock()
+			received = append(received, body)
+			mu.Unlock()
+			_, _ = w.Write(body)
+		}
+	}))
+	t.Cleanup(server.Close)
+	proxy := componenttest.NewProxy(t, server.Listener.Addr().String())
+	const step = "http: {url: 'http://%s/', verb: POST, bearer_token: %s, retries: 0, timeout: 1m}"
+	return componenttest.Fixture{
+		Options: stepOptions(step, proxy.Address(), rightToken), Denied: stepOptions(step, proxy.Address(), wrongToken),
+		Secrets: []string{rightToken, wrongToken}, Outage: proxy.Outage, Stall: proxy.Stall, Bad: []byte("bad"),
+		Result: func(content []byte) [][]byte { return [][]byte{content} },
+		Received: func() ([][]byte, error) {
+			mu.Lock()
+			defer mu.Unlock()
+			return slices.Clone(received), nil
+		},
+	}
+}
+
+// httpSenderFixture has senders that repeat a request under its key until it is answered with 200.
+func httpSenderFixture(t *testing.T) componenttest.Fixture {
+	address := fmt.Sprint("127.0.0.1:", freeport.For(t))
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	var senders sync.WaitGroup
+	t.Cleanup(senders.Wait)
+	accepted := func(ctx context.Context, key string, content []byte) bool {
+		request, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+"/post", bytes.NewReader(content))
+		request.Header.Set("Authorization", "Bearer "+rightToken)
+		request.Header.Set("Idempotency-Key", key)
+		response, err := client.Do(request)
+		return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
+	}
+	return componenttest.Fixture{
+		Options: stepOptions("http: {address: '%s', login: {bearer_token: %s}}", address, rightToken), Secrets: []string{rightToken},
+		Put: func(content []byte) error {
+			senders.Go(func() {
+				for key := rand.Text(); t.Context().Err() == nil && !accepted(t.Context(), key, content); {
+					time.Sleep(5 * time.Millisecond)
+				}
+			})
+			return nil
+		},
+	}
+}
+
+func TestHTTPConformance(t *testing.T) {
+	skipSuiteIfShort(t)
+	t.Run("consumer", func(t *testing.T) { componenttest.Run(t, asPublic(component.KindConsumer), httpSenderFixture) })
+	t.Run("service", func(t *testing.T) { componenttest.Run(t, asPublic(component.KindService), httpReceiverFixture) })
+	t.Run("producer", func(t *testing.T) { componenttest.Run(t, asPublic(component.KindProducer), httpReceiverFixture) })
+}
+
+// TestServiceConformance covers the services that are implemented or replaced here, and mapping for those of Benthos. In samples and
+// results, # stands for the number of the sample.
+func TestServiceConformance(t *testing.T) {
+	skipSuiteIfShort(t)
+	for _, test := range []struct{ step, sample, result, bad, program string }{
+		{step: `mapping: 'root.m = this.n'`, sample: `{"n":#}`, result: `{"m":#}`, bad: "{"},
+		{step: `charset: {from: utf-8, to: windows-1252}`, sample: "ü#", result: "\xfc#", bad: "注"},
+		{step: `csv: {}`, sample: "a\n#\nx#\n", result: `[{"a":"#"},{"a":"x#"}]`, bad: "a\n\"1"},
+		{step: `xml: {operator: to_json}`, sample: "<o>#</o>", result: `{"o":"#"}`, bad: "<o>"},
+		{step: `xsd: {schema: order.xsd}`, sample: "<o>#</o>", result: "<o>#</o>", bad: "<p/>", program: "xmllint"},
+		{step: `xslt: {stylesheet: order.xsl, parameters: {size: s}}`, sample: "<o><q>#</q></o>", result: "#/s", bad: "<o>", program: "xsltproc"},
+		{step: `command: {name: grep, args_mapping: '["order"]'}`, sample: "order #\n", result: "order #\n", bad: "other\n", program: "grep"},
+		{step: `unarchive: {format: json_array}`, sample: `[#,[#]]`, result: `#|[#]`, bad: "[1"},
+		{step: `decompress: {algorithm: snappy}`, sample: "\x03\x08#", result: "#", bad: "\x09"},
+		{step: `parallel: {processors: [mapping: 'root.m = this.n']}`, sample: `{"n":#}`, result: `{"m":#}`, bad: "{"},
+	} {
+		name, _, _ := strings.Cut(test.step, ":")
+		t.Run(name, func(t *testing.T) {
+			if _, err := exec.LookPath(cmp.Or(test.program, os.Args[0])); err != nil {
+				t.Skipf("it needs %s", test.program)
+			}
+			t.Parallel()
+			dir := t.TempDir()
+			for name, content := range sampleFiles {
+				must(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
+			}
+			at := strings.Index(test.sample, "#")
+			componenttest.Run(t, asPublic(component.KindService), func(*testing.T) componenttest.Fixture {
+				return componenttest.Fixture{
+					Options: stepOptions("%s", test.step), Dir: dir, Bad: []byte(test.bad),
+					Sample: func(n int) []byte { return []byte(strings.ReplaceAll(test.sample, "#", fmt.Sprint(100+n))) },
+					Result: func(content []byte) [][]byte {
+						return bytes.Split(bytes.ReplaceAll([]byte(test.result), []byte("#"), content[at:at+3]), []byte("|"))
+					},
+				}
+			})
+		})
+	}
+}
+
+func TestFormatCSVConformance(t *testing.T) {
+	skipSuiteIfShort(t)
+	componenttest.Run(t, asPublic(component.KindService), func(*testing.T) componenttest.Fixture {
+		return componenttest.Fixture{
+			Options: stepOptions("format_csv: {}"), Bad: []byte("1"), Atomic: true,
+			Sample: func(n int) []byte { return fmt.Appendf(nil, `{"a":%d}`, n) },
+			Merged: func(rows [][]byte) [][]byte {
+				file := []byte("a\n")
+				for _, row := range rows {
+					file = fmt.Appendf(file, "%s\n", bytes.Trim(row, `{"a:}`))
+				}
+				return [][]byte{file}
+			},
+		}
+	})
+}
