@@ -15,6 +15,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/node"
 	"github.com/understudy-ha/understudy/bootstrap/supervisor"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Exit codes.
@@ -125,13 +126,17 @@ func (p Process) commandTree(args Args) *cobra.Command {
 		}
 		return cfg.AdapterFile, nil
 	}
+	withComponents := func(ctx context.Context, use func(*component.Registry) error) error {
+		return node.WithComponents(ctx, node.Options{Config: loadOptions(args), BuiltIn: p.BuiltIn, Env: p.Env}, use)
+	}
 	root := p.newRoot()
 	addGroup(root, "Commands for a running node (of the same data.dir; -D and -cp as above)",
 		newStatusCommand(dataDir), newHandoverCommand(dataDir), newPauseCommand(dataDir), newResumeCommand(dataDir),
 		newMembersCommand(dataDir), newTakeoversCommand(dataDir), newFailedCommand(dataDir), newInflightCommand(dataDir), newWorkflowCommand(dataDir),
 		newReloadCommand(dataDir), newAspectsCommand(dataDir), newPluginsCommand(dataDir))
 	addGroup(root, "Commands that need no node",
-		newInitCommand(), newKeygenCommand(), newComponentsCommand(), newTestCommand(adapterFile), p.newCompletionCommand(), p.newManualCommand(), p.newPodLabelCommand())
+		newInitCommand(), newKeygenCommand(), newComponentsCommand(withComponents), newTestCommand(adapterFile, withComponents),
+		p.newCompletionCommand(), p.newManualCommand(), p.newPodLabelCommand())
 	completeArguments(root, dataDir)
 	completeFlags(root)
 	p.nameCommands(root)

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,8 +22,11 @@ const componentsHelp = `Lists the consumers, services and producers that an adap
 
 --schema prints a JSON Schema of the adapter file, with which an editor completes and checks it.`
 
+// pluginComponents calls use with the components of the configured plugins, which run for that time.
+type pluginComponents func(ctx context.Context, use func(*component.Registry) error) error
+
 // newComponentsCommand describes components; it asks no node.
-func newComponentsCommand() *cobra.Command {
+func newComponentsCommand(withComponents pluginComponents) *cobra.Command {
 	var output outputFlag
 	var asJSON, schema bool
 	cmd := &cobra.Command{
@@ -32,11 +36,13 @@ func newComponentsCommand() *cobra.Command {
 			if schema && len(names) > 0 {
 				return usageError{errors.New("--schema describes the whole adapter file; leave out the name")}
 			}
-			factory, err := components.New(components.Options{})
-			if err == nil {
-				err = describeComponents(cmd.OutOrStdout(), factory, names, asJSON || output.json(), schema)
-			}
-			return errors.Join(err, factory.Close(cmd.Context()))
+			return withComponents(cmd.Context(), func(registry *component.Registry) error {
+				factory, err := components.New(components.Options{Registry: registry})
+				if err == nil {
+					err = describeComponents(cmd.OutOrStdout(), factory, names, asJSON || output.json(), schema)
+				}
+				return errors.Join(err, factory.Close(cmd.Context()))
+			})
 		},
 	}
 	output.add(cmd)

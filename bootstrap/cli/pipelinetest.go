@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/pipelinetest"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 const testHelp = `Runs the tests that stand below tests: in an adapter file or in a pipeline of Benthos, or beside it in NAME_benthos_test.yaml.
@@ -21,7 +22,7 @@ They have the form of Benthos's unit tests. Without a file it takes the adapter 
 Nothing but the tested processors is started, but these do what they do: give a test mocks for those that call others.`
 
 // newTestCommand tests pipelines; it asks no node. adapterFile is that of the configuration.
-func newTestCommand(adapterFile func() (string, error)) *cobra.Command {
+func newTestCommand(adapterFile func() (string, error), withComponents pluginComponents) *cobra.Command {
 	var output outputFlag
 	var resources []string
 	var level string
@@ -58,16 +59,23 @@ func newTestCommand(adapterFile func() (string, error)) *cobra.Command {
 				return fmt.Errorf("there are no tests in %s", strings.Join(paths, ", "))
 			}
 			var results []pipelinetest.Result
-			for _, target := range targets {
-				some, err := pipelinetest.Run(cmd.Context(), target, options)
-				if err != nil {
-					return err
-				}
-				if results = append(results, some...); !output.json() {
-					if err := printTests(cmd.OutOrStdout(), target, some); err != nil {
+			err = withComponents(cmd.Context(), func(registry *component.Registry) error {
+				options.Registry = registry
+				for _, target := range targets {
+					some, err := pipelinetest.Run(cmd.Context(), target, options)
+					if err != nil {
 						return err
 					}
+					if results = append(results, some...); !output.json() {
+						if err := printTests(cmd.OutOrStdout(), target, some); err != nil {
+							return err
+						}
+					}
 				}
+				return nil
+			})
+			if err != nil {
+				return err
 			}
 			if output.json() {
 				encoder := json.NewEncoder(cmd.OutOrStdout())

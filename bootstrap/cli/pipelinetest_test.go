@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"os"
@@ -10,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/pipelinetest"
+
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func TestTestCommand(t *testing.T) {
@@ -37,7 +40,8 @@ tests:
 	empty := file("empty.yaml", "")
 	run := func(args ...string) (string, error) {
 		var out bytes.Buffer
-		cmd := newTestCommand(func() (string, error) { return own, nil })
+		cmd := newTestCommand(func() (string, error) { return own, nil },
+			func(_ context.Context, use func(*component.Registry) error) error { return use(nil) })
 		cmd.SetArgs(args)
 		cmd.SetOut(&out)
 		cmd.SilenceUsage, cmd.SilenceErrors = true, true

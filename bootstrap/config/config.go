@@ -103,6 +103,8 @@ type Config struct {
 
 	// Factories are the plugins that profiler.plugin.factory names, in order, each once.
 	Factories []string
+	// ComponentPlugins are the plugins that plugin.components names.
+	ComponentPlugins []string
 
 	// FailoverDelay is the time between two heartbeats, FailoverRetries how many may be missed.
 	FailoverDelay   time.Duration

@@ -20,6 +20,7 @@ func (c *Config) take(v property.Values) {
 	c.PluginStartTimeout = v.Duration("plugin.start.timeout")
 	c.PluginChecksums = Checksums(v.String("plugin.checksums"))
 	c.Factories = v.Words(factoryKey)
+	c.ComponentPlugins = v.Words("plugin.components")
 
 	c.FailoverDelay = v.Duration("failover.delay")
 	c.FailoverRetries = v.Int("failover.retries")

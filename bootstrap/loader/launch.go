@@ -135,6 +135,8 @@ func shake(ctx context.Context, client *plugin.Client, process *process) (*Plugi
 			p.failover = service
 		case *contract.CacheSyncClient:
 			p.cacheSync = service
+		case contract.ComponentsClient:
+			p.components = service
 		}
 	}
 	return p, nil

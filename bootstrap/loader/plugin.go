@@ -30,11 +30,12 @@ type Plugin struct {
 	file     os.FileInfo
 	attached bool
 
-	conn      grpc.ClientConnInterface
-	process   *process
-	agent     *contract.AgentClient
-	failover  *contract.FailoverClient
-	cacheSync *contract.CacheSyncClient
+	conn       grpc.ClientConnInterface
+	process    *process
+	agent      *contract.AgentClient
+	failover   *contract.FailoverClient
+	cacheSync  *contract.CacheSyncClient
+	components contract.ComponentsClient
 
 	// closeClient ends go-plugin's client, once; it returns when the process has ended.
 	closeClient func()
@@ -72,6 +73,14 @@ func (p *Plugin) CacheSync() (contract.CacheSync, error) {
 	return p.cacheSync, nil
 }
 
+// Components returns the plugin's consumers, services and producers, or an error that wraps contract.ErrNotServed.
+func (p *Plugin) Components() (contract.ComponentsClient, error) {
+	if p.components == nil {
+		return nil, p.notServed(contract.ServiceComponents)
+	}
+	return p.components, nil
+}
+
 func (p *Plugin) notServed(service string) error {
 	return fmt.Errorf("plugin %s (%s) as %s: %w; it serves %v", p.Name, p.Path, service, contract.ErrNotServed, p.services())
 }
@@ -97,6 +106,9 @@ func (p *Plugin) services() []string {
 	}
 	if p.cacheSync != nil {
 		out = append(out, contract.ServiceCacheSync)
+	}
+	if p.components != nil {
+		out = append(out, contract.ServiceComponents)
 	}
 	return out
 }

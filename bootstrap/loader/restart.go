@@ -56,7 +56,10 @@ func (s *Supervisor) Restart(ctx context.Context) error {
 func (s *Supervisor) replace(ctx context.Context, order request, old *Plugin) error {
 	next, err := s.launch(ctx)
 	if err == nil {
-		if err = next.canReplace(old); err != nil {
+		if err = next.canReplace(old); err == nil && s.hooks.Accept != nil {
+			err = s.hooks.Accept(ctx, next)
+		}
+		if err != nil {
 			next.discard()
 		}
 	}

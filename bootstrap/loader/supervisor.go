@@ -28,6 +28,8 @@ func DefaultRestart() Restart {
 
 // Hooks is what the host does when a plugin goes and comes. They are called one at a time.
 type Hooks struct {
+	// Accept, if set, may refuse the new process of Supervisor.Restart while the old one still runs.
+	Accept func(ctx context.Context, p *Plugin) error
 	// Down is called at once when the plugin has died, before anything else. err says how.
 	Down func(err error)
 	// Up gets the plugin that was started in place of the dead one, and makes it useful. An error ends the

@@ -23,7 +23,7 @@ func (p *Plugin) Answers(ctx context.Context) bool {
 	return err == nil || ctx.Err() == nil
 }
 
-// Services lists what the plugin serves: some of agent, failover, cachesync.
+// Services lists what the plugin serves: some of agent, failover, cachesync, components.
 func (p *Plugin) Services() []string { return p.services() }
 
 // Replaced reports whether the file in the lib folder is another one than that which runs: an upgrade that waits for a

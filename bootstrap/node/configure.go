@@ -42,6 +42,8 @@ type setup struct {
 	// reattach are plugins that run already, under a debugger.
 	reattach map[string]contract.Reattachment
 	memory   memoryPlan
+	// components are the plugins with components; nil on a node without an adapter.
+	components componentPlugins
 	// budget is nil until the node runs, and on a node without an adapter.
 	budget *budget.Budget
 	// secrets are the credentials in the properties and on the command line.
@@ -70,7 +72,7 @@ func configure(ctx context.Context, options Options, checkOnly bool) (*setup, er
 		s.adapter, err = adapter.Load(cfg.AdapterFile)
 		faults = append(faults, err)
 		if s.adapter != nil {
-			faults = append(faults, s.checkComponents(ctx))
+			faults = append(faults, s.withComponents(ctx, func() error { return s.checkComponents(ctx) }))
 			s.checkPatterns()
 			s.warnOfFailedBytes()
 		}
@@ -295,11 +297,13 @@ func readWeave(file string) (profiler.Weave, []string, error) {
 
 // factory makes the components of an adapter file, which comes after that of another factory in a reload.
 func (s *setup) factory(cfg *adapter.Config, log *slog.Logger, jobs supervisor.Launcher, after *components.Factory) (*components.Factory, error) {
-	return components.New(components.Options{
-		File: cfg.File, Resources: cfg.Resources, HTTP: cfg.HTTP, Logger: log, LookupEnv: os.LookupEnv,
+	registry, conflicts := s.components.registry()
+	factory, err := components.New(components.Options{
+		File: cfg.File, Resources: cfg.Resources, HTTP: cfg.HTTP, Logger: log, LookupEnv: os.LookupEnv, Registry: registry,
 		StateDir: filepath.Join(s.cfg.DataDir, "schedules"), TokenDir: filepath.Join(s.cfg.DataDir, "oauth2"), After: after,
 		Memory: s.budget, MemoryLimit: s.memory.bytes, MaxMirrored: s.maxMirrored(), Secrets: cfg.Secrets, Launcher: jobs,
 	})
+	return factory, errors.Join(conflicts, err)
 }
 
 func (s *setup) checkComponents(ctx context.Context) error {

@@ -119,6 +119,9 @@ func (r *runner) restartRefusal(p *pluginProcess) string {
 	case p.election:
 		return fmt.Sprintf("this node is the master, and %s holds its election: to restart it would shut the gate at once, and another "+
 			"node would take over as after a crash%s", p.name, way)
+	case p.components != nil:
+		return fmt.Sprintf("this node is the master, and its workflows may be using the components of %s: a restart would interrupt their calls "+
+			"as a crash does%s", p.name, way)
 	case p.mirrors:
 		return fmt.Sprintf("this node is the master, and %s is its mirror: a new process of it cannot go on with the old one's term, so the "+
 			"gate would shut, and another node would take over as after a crash%s", p.name, way)

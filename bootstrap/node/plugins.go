@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/bootstrap/loader"
+	"github.com/understudy-ha/understudy/internal/componentrpc"
 	"github.com/understudy-ha/understudy/internal/property"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	"github.com/understudy-ha/understudy/profiler"
@@ -57,6 +58,8 @@ type pluginProcess struct {
 
 	// mirrors: it mirrors the messages in flight. The plugin of an election may do that as well.
 	mirrors bool
+	// components is set for a plugin of plugin.components, which has no other job.
+	components *componentrpc.Plugin
 }
 
 // hasMirror reports whether a node gets a mirror if cachesync.enabled does not say so. The built-in mirror is only used beside the built-in
@@ -93,7 +96,9 @@ func (s *setup) plan(hasMirror bool) []*pluginProcess {
 }
 
 // hasPlugins reports whether there is anything to launch.
-func (s *setup) hasPlugins() bool { return len(s.cfg.Factories)+len(s.options.Agents) > 0 }
+func (s *setup) hasPlugins() bool {
+	return len(s.cfg.Factories)+len(s.options.Agents)+len(s.components) > 0
+}
 
 func (s *setup) library(log *slog.Logger) loader.Options {
 	return loader.Options{
@@ -113,6 +118,9 @@ func (s *setup) checkPlugins(ctx context.Context, log *slog.Logger) error {
 	}
 	plan := s.plan(hasMirror(folder))
 	faults := []error{s.checkEhcache(plan)}
+	for _, p := range s.componentProcesses() {
+		faults = append(faults, folder.Check(p.name))
+	}
 	var asked []*pluginProcess
 	for _, p := range plan {
 		err := folder.Check(p.name)
@@ -135,7 +143,7 @@ func (s *setup) launch(ctx context.Context, log *slog.Logger, startup *startup) 
 	if err != nil {
 		return nil, err
 	}
-	set := &plugins{library: library, list: s.plan(hasMirror(library.Folder))}
+	set := &plugins{library: library, list: append(s.plan(hasMirror(library.Folder)), s.componentProcesses()...)}
 	if err := s.checkEhcache(set.list); err != nil {
 		return nil, errors.Join(ConfigurationError{err}, library.Close())
 	}
@@ -145,7 +153,9 @@ func (s *setup) launch(ctx context.Context, log *slog.Logger, startup *startup) 
 	for i, p := range set.list {
 		p.patience, p.log = s.cfg.PluginStartTimeout, log
 		wg.Go(func() {
-			p.first, faults[i] = library.Launch(ctx, p.name)
+			if p.first, faults[i] = library.Launch(ctx, p.name); faults[i] == nil && p.components != nil {
+				faults[i] = p.componentsUp(ctx, p.first)
+			}
 			startup.done(p.name)
 		})
 	}
@@ -178,6 +188,10 @@ func (set *plugins) introduce(ctx context.Context, premain contract.Premain, log
 func (set *plugins) introduceAgents(ctx context.Context, premain contract.Premain, log *slog.Logger, startup *startup) error {
 	for _, p := range set.list {
 		if p.name == mirrorPlugin {
+			continue
+		}
+		if p.components != nil {
+			startup.done(p.name)
 			continue
 		}
 		agent, err := p.premain(ctx, p.first, premain)
@@ -307,6 +321,10 @@ func (set *plugins) weaver(weave profiler.Weave, log *slog.Logger) *profiler.Wea
 func (set *plugins) attach(node *host.Node, premain contract.Premain) error {
 	restart := loader.DefaultRestart()
 	for _, p := range set.list {
+		if p.components != nil {
+			p.supervisor = p.superviseComponents(set.library)
+			continue
+		}
 		up := func(ctx context.Context, process *loader.Plugin) error { return p.attach(ctx, process, node, premain) }
 		down := func(err error) { p.detach(err, node) }
 		if err := p.connect(p.first, node); err != nil {
@@ -450,6 +468,9 @@ func (p *pluginProcess) stop(ctx context.Context) error {
 		p.link.Flush(ctx)
 	}
 	err := running.Stop(ctx)
+	if p.components != nil {
+		p.components.Wait()
+	}
 	if err != nil && !p.election && !p.mirrors {
 		// The work is done; that an agent was not is no failure of the node.
 		p.log.Warn("an agent did not end in order, and was ended", "plugin", p.name, "error", err)

@@ -187,6 +187,11 @@ func pluginSection() Section {
 					"sets this property in `profiler.properties`, beside `bootstrap.properties`.",
 			},
 			{
+				Key: "plugin.components", Type: Plugins, Users: []string{Host},
+				Help: "The plugins that provide consumers, services or producers, by their file names in `lib.dir`, separated by commas.",
+				Note: "See [Custom components](custom-components.md).",
+			},
+			{
 				Key: "lib.dir", Type: Path, Default: "lib", Users: []string{Host},
 				Help: "The folder with the plugins, and with `SHA256SUMS`, the list of their checksums.",
 				Note: "With a configuration in /etc/understudy the default is /usr/lib/understudy.",
@@ -199,6 +204,7 @@ func pluginSection() Section {
 			{
 				Key: "plugin.start.timeout", Type: Duration, Min: "100ms", Max: "1h", Default: "10s", Users: []string{Host},
 				Help: "How long a plugin may take from its start to its first answer.",
+				Note: "A plugin with components is also restarted when it is silent, or ignores a cancellation, for this long.",
 			},
 			{
 				Key: "org.aspectj.weaver.loadtime.configuration", Type: Path, Default: "META-INF/profiler-aop.xml", Users: []string{Host},

@@ -19,6 +19,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Options are what all tests have in common. The zero value will do.
@@ -27,6 +28,8 @@ type Options struct {
 	Resources []string
 	// Logger is where processors log. Default: nowhere.
 	Logger *slog.Logger
+	// Registry has the components of plugins. It may be nil.
+	Registry *component.Registry
 }
 
 // Result is what a test has come to.
@@ -223,7 +226,7 @@ func build(target Target, c *testCase, dir string, options Options) (*steps, err
 	if err != nil {
 		return nil, err
 	}
-	made, err := components.New(components.Options{File: file, Resources: p.resources(others), Logger: options.Logger, Secrets: p.secrets})
+	made, err := components.New(components.Options{File: file, Resources: p.resources(others), Logger: options.Logger, Secrets: p.secrets, Registry: options.Registry})
 	s := &steps{made: made}
 	for _, spec := range specs {
 		if err != nil {
