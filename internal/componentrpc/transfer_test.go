@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"math"
 	"reflect"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -197,7 +198,8 @@ func TestHostIsForwarded(t *testing.T) {
 
 func TestLargeMessages(t *testing.T) {
 	size := maxFrame - 1024
-	if testing.Short() {
+	build, _ := debug.ReadBuildInfo()
+	if testing.Short() || slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) { // which would take half a minute
 		size = 3 * pieceSize
 	}
 	synctest.Test(t, func(t *testing.T) {
