@@ -3,6 +3,7 @@ package componentrpc
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 
 	componentv1 "github.com/understudy-ha/understudy/proto/gen/understudy/component/v1"
@@ -116,6 +117,9 @@ func (l *link) send(frame *componentv1.Frame) error {
 // answer sends the answer to an incoming call. If that cannot be encoded, it sends the reason instead, and returns it.
 func (l *link) answer(id uint64, answer *componentv1.Answer) error {
 	err := l.send(&componentv1.Frame{Id: id, Body: &componentv1.Frame_Answer{Answer: answer}})
+	if delivery := answer.GetDelivery(); err != nil && delivery != nil {
+		err = fmt.Errorf("delivery %q: %w", delivery.GetId(), err)
+	}
 	if err != nil {
 		_ = l.send(&componentv1.Frame{Id: id, Body: &componentv1.Frame_Answer{Answer: failed(err)}})
 	}

@@ -222,7 +222,7 @@ func TestTooLarge(t *testing.T) {
 		settled := make(chan error, 1)
 		f := &fake{process: func(context.Context, []*component.Message) ([]*component.Message, error) { return huge, nil }}
 		f.receive = func(context.Context) (*component.Delivery, error) {
-			return &component.Delivery{Parts: huge, Settle: func(_ context.Context, failure error) error {
+			return &component.Delivery{ID: "export", Parts: huge, Settle: func(_ context.Context, failure error) error {
 				settled <- failure
 				return nil
 			}}, nil
@@ -237,8 +237,8 @@ func TestTooLarge(t *testing.T) {
 				t.Errorf("%d: got %v", i, err)
 			}
 		}
-		if f.opened.Load() != 2 {
-			t.Errorf("opened %d times, want 2", f.opened.Load())
+		if f.opened.Load() != 2 || !strings.Contains(received.Error(), `delivery "export"`) {
+			t.Errorf("opened %d times, want 2; the consumer's error is %v", f.opened.Load(), received)
 		}
 	})
 }
