@@ -29,12 +29,12 @@ type shimProcess struct {
 	cgroup  cgroup
 	process *os.Process
 	control *net.UnixConn
-	// events is closed when the shim has hung up.
+	// events is closed when the shim has closed the connection.
 	events chan event
-	// ended is closed when the shim has been collected; deaf when its events are not read any more.
-	ended, deaf chan struct{}
-	deafOnce    sync.Once
-	reading     sync.WaitGroup
+	// ended is closed when the shim has been reaped, and abandoned when its events are no longer read.
+	ended, abandoned chan struct{}
+	abandonOnce      sync.Once
+	reading          sync.WaitGroup
 	// writing keeps concurrent orders apart.
 	writing sync.Mutex
 	// destroying guards destroyed, which is set when the shim and all its processes are gone.
@@ -42,7 +42,7 @@ type shimProcess struct {
 	destroyed  bool
 }
 
-// How a program is known to be a program's.
+// How the processes of a program are identified.
 const (
 	byCgroup  = "control group and descent"
 	byDescent = "descent"
@@ -63,7 +63,7 @@ const (
 )
 
 // launchShim starts a shim and waits until it is ready.
-func launchShim(ctx context.Context, opt Options, kind shimKind, lock *os.File, say speaker) (_ *shimProcess, err error) {
+func launchShim(ctx context.Context, opt Options, kind shimKind, lock *os.File, logLine lineLogger) (_ *shimProcess, err error) {
 	var theirs []*os.File // the shim's ends, which are closed here in any case
 	defer func() { closeAll(theirs) }()
 	ours, control, err := socketPair()
@@ -72,7 +72,7 @@ func launchShim(ctx context.Context, opt Options, kind shimKind, lock *os.File, 
 	}
 	theirs = append(theirs, control)
 	s := &shimProcess{
-		mark: newMark(kind, opt.DataDir), lock: openPath(lock), control: ours, events: make(chan event), ended: make(chan struct{}), deaf: make(chan struct{}),
+		mark: newMark(kind, opt.DataDir), lock: openPath(lock), control: ours, events: make(chan event), ended: make(chan struct{}), abandoned: make(chan struct{}),
 	}
 	output, outputTheirs, err := os.Pipe()
 	if err != nil {
@@ -119,8 +119,8 @@ func launchShim(ctx context.Context, opt Options, kind shimKind, lock *os.File, 
 	closeAll(append(theirs, errsTheirs))
 	theirs = nil
 	s.pid = s.process.Pid
-	s.attend(output, errs, say, opt.Log)
-	return s, s.greet(ctx, with)
+	s.startReaders(output, errs, logLine, opt.Log)
+	return s, s.handshake(ctx, with)
 }
 
 // fork starts the process of a shim, with files as its standard error and what comes after it.
@@ -167,20 +167,20 @@ func number(f *os.File) (fd uintptr, err error) {
 	return fd, err
 }
 
-// attend starts what reads from the shim and waits for its end.
-func (s *shimProcess) attend(output, errs *os.File, say speaker, log *slog.Logger) {
+// startReaders starts the goroutines that read from the shim and reap it.
+func (s *shimProcess) startReaders(output, errs *os.File, logLine lineLogger, log *slog.Logger) {
 	s.reading.Go(func() {
 		defer close(s.events)
 		_ = receive(s.control, func(e event) {
 			select {
 			case s.events <- e:
-			case <-s.deaf:
+			case <-s.abandoned:
 			}
 		})
 	})
 	s.reading.Go(func() {
 		defer output.Close()
-		readLines(output, say)
+		readLines(output, logLine)
 	})
 	s.reading.Go(func() {
 		defer errs.Close()
@@ -190,13 +190,13 @@ func (s *shimProcess) attend(output, errs *os.File, say speaker, log *slog.Logge
 		}
 	})
 	s.reading.Go(func() {
-		_, _ = s.process.Wait() // it says no more than the end itself
+		_, _ = s.process.Wait() // the exit status adds nothing
 		close(s.ended)
 	})
 }
 
-// greet tells the shim what it is for, and waits for its answer.
-func (s *shimProcess) greet(ctx context.Context, with setup) error {
+// handshake sends the setup, and waits until the shim is ready.
+func (s *shimProcess) handshake(ctx context.Context, with setup) error {
 	err := s.order(order{Op: opSetup, Setup: &with})
 	if err != nil {
 		err = fmt.Errorf("it takes no orders: %w", err)
@@ -235,7 +235,7 @@ func (s *shimProcess) order(o order) error {
 	}
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	// Once more if nothing went: if this process has stood still, the time was over before the write began.
+	// Retry if nothing was written: if this process was frozen, the deadline may have passed before the write began.
 	for again := true; ; again = false {
 		if err := s.control.SetWriteDeadline(time.Now().Add(orderTimeout)); err != nil {
 			return err
@@ -298,15 +298,15 @@ func (s *shimProcess) endProgram(patience time.Duration) int {
 // destroyTimeout is how long killed processes may take to go.
 const destroyTimeout = 5 * time.Second
 
-// destroy ends the shim and everything of its program, by our own hand, and forgets it. It may be called after the
-// shim has ended by itself, and more than once. An error names what is left.
+// destroy kills the shim and all its processes. It may be called after the shim has exited, and more than once. An error names the
+// processes that have survived.
 func (s *shimProcess) destroy() error {
 	s.destroying.Lock()
 	defer s.destroying.Unlock()
 	if s.destroyed {
 		return nil // the processes that hold the lock now belong to a later shim
 	}
-	s.deafOnce.Do(func() { close(s.deaf) })
+	s.abandonOnce.Do(func() { close(s.abandoned) })
 	_ = s.process.Kill()
 	<-s.ended
 	_ = s.control.Close()
@@ -339,14 +339,13 @@ func socketPair() (*net.UnixConn, *os.File, error) {
 	return conn.(*net.UnixConn), theirs, nil
 }
 
-// The environment variables by which processes are known again: those of a program, and the shim itself. The value
-// is a mark.
+// These environment variables identify the processes of a program, and the shim itself. Their value is a mark.
 const (
 	markName = "UNDERSTUDY_COMMAND_ID"
 	shimName = "UNDERSTUDY_SHIM_ID"
 )
 
-// trace is what processes of ours are known by.
+// trace identifies the processes of a shim.
 type trace struct {
 	// name and mark: the environment with which a process was started has the variable name, and its value begins with mark.
 	name, mark string

@@ -19,7 +19,7 @@ const (
 	byDescent = "descent"
 )
 
-func launchShim(context.Context, Options, shimKind, *os.File, speaker) (*shimProcess, error) {
+func launchShim(context.Context, Options, shimKind, *os.File, lineLogger) (*shimProcess, error) {
 	return nil, Supported()
 }
 

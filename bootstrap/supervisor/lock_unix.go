@@ -17,25 +17,23 @@ import (
 )
 
 const (
-	// lockPause is the time between two looks at a lock that is taken.
+	// lockPause is the pause between two attempts to acquire a lock.
 	lockPause = 20 * time.Millisecond
-	// lockPatience is added to the time within which a shim ends its program.
-	lockPatience = time.Second
+	// lockSlack is added to the time within which a shim ends its program.
+	lockSlack = time.Second
 )
 
-// takeOver locks the lock file of a kind of shim in the data folder. The lock lives as long as the shim and anything of the program that
-// has not closed it, also when the host has long gone: so that a node which is started anew cannot start the program
-// while the one of its former life is still being stopped. Of the other nodes it says nothing: only the election
-// does.
+// takeOver acquires the lock of a kind of shim. A shim and its programs hold the lock even after their host has exited, so a restarted node
+// cannot start a program while the previous one is still stopping. The lock has no meaning for other nodes.
 //
-// What a host and a shim that were killed together have left of the program is killed first.
+// Processes that survived both their host and their shim are killed first.
 func takeOver(ctx context.Context, kind shimKind, dataDir string, within time.Duration, log *slog.Logger) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dataDir, kind.lock()), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
 	}
 	prefix := markPrefix(kind, dataDir)
-	if err := waitForLock(ctx, f, prefix, within+lockPatience, log); err != nil {
+	if err := waitForLock(ctx, f, prefix, within+lockSlack, log); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	awaitShimExit(ctx, prefix)
@@ -46,23 +44,23 @@ func takeOver(ctx context.Context, kind shimKind, dataDir string, within time.Du
 	return f, nil
 }
 
-func waitForLock(ctx context.Context, f *os.File, prefix string, patience time.Duration, log *slog.Logger) error {
-	said := false
-	for deadline := boottime.Now() + patience; ; {
+func waitForLock(ctx context.Context, f *os.File, prefix string, timeout time.Duration, log *slog.Logger) error {
+	logged := false
+	for deadline := boottime.Now() + timeout; ; {
 		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 		if err == nil || !errors.Is(err, unix.EWOULDBLOCK) && !errors.Is(err, unix.EINTR) {
 			return os.NewSyscallError("lock "+f.Name(), err)
 		}
 		shims := marked(trace{name: shimName, mark: prefix})
-		if !said {
-			said = true
+		if !logged {
+			logged = true
 			log.Info("a former life of this node is still stopping its program; waiting for it", "shim", shims)
 		}
 		if late := boottime.Now() >= deadline; len(shims) == 0 || late {
 			if err := killLeftovers(f, prefix, log); err != nil {
 				return err
 			}
-			if late && boottime.Now() >= deadline+lockPatience {
+			if late && boottime.Now() >= deadline+lockSlack {
 				return fmt.Errorf("%s is still locked by a process that this node does not know; end it", f.Name())
 			}
 		}

@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// order is what the host tells the shim, one JSON object a line. Host and shim are the same binary, so that there is
-// no second version to be understood.
+// order is a message from the host to the shim, one JSON object a line. Host and shim are the same binary, so the format has no version.
 type order struct {
 	Op string `json:"op"`
 	// setup:
@@ -20,7 +19,7 @@ type order struct {
 	// renew: Until is the end of the mastership, Number is sent back. All times are nanoseconds of the boot clock.
 	Until  time.Duration `json:"until,omitempty"`
 	Number uint64        `json:"number,omitempty"`
-	// stop: Deadline is when patience ends.
+	// stop: Deadline is when the processes are killed.
 	Deadline time.Duration `json:"deadline,omitempty"`
 	Why      string        `json:"why,omitempty"`
 	// signal: the name of the signal.
@@ -80,7 +79,7 @@ type spawnOrder struct {
 	Drains bool     `json:"drains,omitempty"`
 }
 
-// event is what the shim tells the host.
+// event is a message from the shim to the host.
 type event struct {
 	Ev     string `json:"ev"`
 	Number uint64 `json:"number,omitempty"`
@@ -111,10 +110,10 @@ const (
 	evExpired = "expired"
 )
 
-// maxMessage bounds a line: arguments and environment of a program fit into it on every system that we know.
+// maxMessage bounds a line: arguments and environment of a program fit into it on every supported system.
 const maxMessage = 4 << 20
 
-// receive calls take for each message until the other side has gone. A line that is no message ends it, too.
+// receive calls take for each message until the other side closes the connection, or sends a malformed line.
 func receive[T any](from io.Reader, take func(T)) error {
 	lines := bufio.NewScanner(from)
 	lines.Buffer(make([]byte, 0, 4096), maxMessage)

@@ -227,11 +227,11 @@ func (w *Workload) environment(m Mastership) []string {
 	return slices.Concat(w.opt.Config.Env, m.environment(), w.opt.environment(w.shim.mark))
 }
 
-// speaker takes a line of the program, or the number of lines that were lost.
-type speaker func(l line, dropped uint64)
+// lineLogger logs a line of the program, or the number of lines that were lost.
+type lineLogger func(l line, dropped uint64)
 
 // outputLogger logs the output of the program that status describes.
-func outputLogger(log *slog.Logger, status func() Status) speaker {
+func outputLogger(log *slog.Logger, status func() Status) lineLogger {
 	return func(l line, dropped uint64) {
 		if dropped > 0 {
 			log.Warn("lines of the program were lost, because the log did not take them in time", "lines", dropped)

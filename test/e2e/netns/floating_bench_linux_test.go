@@ -19,13 +19,17 @@ type contender struct {
 }
 
 // BenchmarkFloatingAddress measures how long a client cannot reach a floating address, with Understudy and with keepalived. Both have three
-// nodes and their default times. In "process" the master's main process is killed, and in "machine" all its processes are, and its cable is
-// pulled first.
+// nodes and their default times, and Understudy has a quorum and a key. In "process" the master's main process is killed. In "machine" its
+// cable is pulled, and all its processes are killed.
 func BenchmarkFloatingAddress(b *testing.B) {
 	for _, fault := range []string{"process", "machine"} {
 		b.Run(fault+"/understudy", func(b *testing.B) {
 			n := newFloatingNetwork(b)
-			s := layOutFloating(b, n, map[string]string{"failover.delay": "", "failover.retries": ""})
+			key := filepath.Join(b.TempDir(), "cluster.keys")
+			s := layOutFloating(b, n, map[string]string{"failover.delay": "", "failover.retries": "", "failover.key.file": key})
+			if _, err := s.Nodes[0].Command(b.Context(), "keygen", "-o", key); err != nil {
+				b.Fatal(err)
+			}
 			measureOutage(b, n, fault, contender{
 				start: func(host string) {
 					_, _ = s.Node(host).Wait(b.Context()) // for its previous process, if there is one
