@@ -56,11 +56,12 @@ func killMarked(t trace, control cgroup, patience time.Duration) error {
 		if len(left) == 0 && !control.populated() {
 			return nil
 		}
-		if boottime.Now() >= deadline {
-			return fmt.Errorf("processes of the program are still there after they were killed: %v", left)
-		}
+		// Before the deadline is checked: on a busy machine the search alone can use up a short one.
 		for _, pid := range left {
 			killOne(pid, func() bool { return t.of(pid) })
+		}
+		if boottime.Now() >= deadline {
+			return fmt.Errorf("processes of the program are still there after they were killed: %v", left)
 		}
 		time.Sleep(killEvery)
 	}

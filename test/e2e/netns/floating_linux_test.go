@@ -111,6 +111,7 @@ func (n *network) signalHost(host string, signal syscall.Signal) {
 }
 
 func TestFloatingAddress(t *testing.T) {
+	t.Parallel()
 	s := layOutFloating(t, newFloatingNetwork(t), map[string]string{"failover.delay": "500", "failover.retries": "6"})
 	must := func(err error) {
 		t.Helper()
@@ -160,6 +161,7 @@ func TestFloatingAddress(t *testing.T) {
 // TestFloatingAddressIsNotTheNodesOwn: the kernel lists the newest IPv6 address of an interface first, so a plugin that starts on the master
 // would choose the floating one.
 func TestFloatingAddressIsNotTheNodesOwn(t *testing.T) {
+	t.Parallel()
 	s := layOutFloating(t, newFloatingNetwork(t), map[string]string{})
 	if err := s.Start(); err != nil {
 		t.Fatal(err)
