@@ -86,13 +86,10 @@ func (l *Loop) Run(replays []Replay, limiter *rate.Limiter, ended func()) error 
 	close(l.queue.fed)
 	l.slots.end(l.ctx)
 	workers.Wait()
+	l.window.close()
+	unwatch()
+	helpers.Wait()
 	l.withWorker(func(w *worker) {
-		for t := range l.queue.fed { // workers that were cancelled while they waited for a slot have left these
-			w.handle(t)
-		}
-		l.window.close()
-		unwatch()
-		helpers.Wait()
 		if endOfInput {
 			for _, r := range l.giveUpWaiting("the source came to its end without it") {
 				w.handle(l.replayTask(r))

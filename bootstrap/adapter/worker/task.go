@@ -8,6 +8,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
+	"github.com/understudy-ha/understudy/bootstrap/budget"
 )
 
 // task is one message with its state machine. One goroutine at a time runs it; others may only use what inflight.Owner offers.
@@ -32,8 +33,9 @@ type task struct {
 	// request is what the message waits for. answer is not nil if that request has been sent to the mirror ahead of its turn.
 	request flow.Request
 	answer  func(context.Context) (flow.Event, error)
-	// inWindow says that the task has a place in the loop's window.
+	// inWindow says that the task has a place in the loop's window. memory is its reservation there after it has left its worker.
 	inWindow bool
+	memory   *budget.Reservation
 
 	content  content
 	progress progress
@@ -167,6 +169,7 @@ func (t *task) complete() {
 		t.claim.Release()
 	}
 	if t.inWindow {
+		t.memory.Release()
 		t.loop.window.vacate()
 	}
 	t.work.End(t.content.size())

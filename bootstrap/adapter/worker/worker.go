@@ -67,10 +67,13 @@ func (w *worker) serve() {
 	for w.acquireSlot(w.loop.ctx, false) {
 		t := w.take()
 		if t == nil {
-			return
+			break
 		}
 		w.handle(t)
 		w.releaseSlot()
+	}
+	for t := range w.loop.queue.fed { // after a cancellation, tasks are left without a slot; the feeder may be waiting for room
+		w.handle(t)
 	}
 }
 
@@ -147,6 +150,7 @@ func (w *worker) handle(t *task) {
 	}
 	if t.inWindow && t.runUntilFinish() && w.loop.halted() == nil {
 		w.putDown(t, func() { t.claim.Carry(t, nil) })
+		t.memory, w.pauses = w.memory.Move(), 0
 		w.loop.window.finishLater(t)
 		return
 	}
