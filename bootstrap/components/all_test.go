@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -22,6 +23,8 @@ type ledger struct {
 	got   []string
 	fail  string
 	token string
+	// accepts is set if the content "bad" is not refused.
+	accepts bool
 }
 
 func (*ledger) Open(context.Context) error  { return nil }
@@ -33,7 +36,7 @@ func (l *ledger) Produce(_ context.Context, parts []*component.Message) error {
 	return component.InTurn(parts, func(part *component.Message) error {
 		l.got = append(l.got, fmt.Sprintf("%s:%t", part.Content, part.PossibleDuplicate))
 		switch {
-		case string(part.Content) == "bad":
+		case string(part.Content) == "bad" && !l.accepts:
 			return component.Content(fmt.Errorf("refused for %s", l.token))
 		case string(part.Content) == l.fail:
 			l.fail = ""
@@ -85,6 +88,34 @@ func TestSeveralProducers(t *testing.T) {
 	}
 	if !list[0].PossibleDuplicate {
 		t.Error("the first producer has the refused part, but a retry would not be marked")
+	}
+}
+
+// The second producer refuses a part that the first one has accepted. The operator's retry goes to both, so it must be marked.
+func TestRetryAfterRefusalBySecondProducer(t *testing.T) {
+	for name, test := range map[string]struct{ services, content, want string }{
+		"whole message": {"[]", "bad", "[bad:false bad:true]"},
+		"one part":      {"[{unarchive: {format: lines}}]", "1\nbad\n3", "[1:false bad:false 3:false bad:true]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			first, second := &ledger{accepts: true}, newKeyedReceiver(t, http.StatusUnprocessableEntity)
+			w := runRegistered(t, workflow(fromFolder, "services: "+test.services,
+				fmt.Sprintf("producer: {all: [{ledger: {}}, {http: {url: %q}}]}", second.url)), nil, ledgerRegistry(t, "ledger", first))
+			w.drop(t, "order", test.content)
+			stored := w.awaitStored(t)
+			second.status.Store(0)
+			if outcome, err := w.RetryFailed(within(t), stored.MessageID); err != nil || outcome.State != adapter.RetryDone {
+				t.Fatalf("retry: %+v, %v", outcome, err)
+			}
+			first.mu.Lock()
+			defer first.mu.Unlock()
+			if got := fmt.Sprint(first.got); got != test.want || !stored.PossibleDuplicate {
+				t.Errorf("the first producer got %s, want %s; marked in the store: %t", got, test.want, stored.PossibleDuplicate)
+			}
+			if keys := second.keysOf("bad"); len(keys) != 2 || keys[0] != keys[1] {
+				t.Errorf("the second producer got the part under the keys %q, want one key twice", keys)
+			}
+		})
 	}
 }
 

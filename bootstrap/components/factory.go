@@ -7,7 +7,6 @@ import (
 	"errors"
 	"log/slog"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 
@@ -133,7 +132,8 @@ func New(options Options) (*Factory, error) {
 		faults = append(faults, wrong...)
 	}
 	factory.runtime = benthos.NewRuntime(config, before)
-	faults = slices.Concat(faults, factory.runtime.CheckResources(), factory.fillRegistry())
+	faults = append(faults, factory.fillRegistry()...)
+	faults = append(faults, factory.checkResources(config.Source, config.Resources)...)
 	if factory.broken = errors.Join(factory.secrets.Errors(faults)...); factory.broken != nil {
 		return factory, factory.broken
 	}
@@ -157,7 +157,7 @@ func (f *Factory) Check(spec adapter.Spec) []error {
 		if spec.Kind == profiler.KindService && !strings.HasPrefix(spec.ID, "service-") { // one of many, and it has a name
 			what += " " + spec.ID
 		}
-		wrong := f.runtime.Check(f.source(spec.File), kinds[spec.Kind].benthos, what, name, config.node, f.Types(spec.Kind))
+		wrong := f.runtime.Check(f.source(spec.File), kinds[spec.Kind].benthos, what, name, config.checked, f.Types(spec.Kind))
 		faults = append(faults, document.Without(wrong, faults)...)
 	}
 	if config.served {
@@ -168,8 +168,10 @@ func (f *Factory) Check(spec adapter.Spec) []error {
 
 // part is a component's configuration after it was read. One of node and instance is set.
 type part struct {
-	// node is the configuration of a component that Benthos runs.
-	node *yaml.Node
+	// node is the configuration of a component that Benthos runs, and checked the same for its linter.
+	node, checked *yaml.Node
+	// inside are the registered services in node.
+	inside []*bridge.Service
 	// instance is a registered component.
 	instance *bridge.Instance
 	// served: it is, or has in it, an input on the shared server.
@@ -203,7 +205,9 @@ func (f *Factory) readResolved(source document.Source, spec adapter.Spec, node *
 		instance, faults := f.instance(definition, spec, node)
 		return part{instance: instance}, faults
 	}
-	return part{node: node, served: f.server != nil && f.runtime.Unserved(node)}, nil
+	config, faults := f.readNested(source, spec, node)
+	config.served = f.server != nil && f.runtime.Unserved(config.node)
+	return config, faults
 }
 
 // readIdentity reads a workflow's message-id.
@@ -223,7 +227,12 @@ func (f *Factory) Traits(spec adapter.Spec) adapter.Traits {
 	if definition, registered := f.definition(spec); registered {
 		return f.registeredTraits(definition, spec, node)
 	}
+	layout, inside := f.layout(spec, node)
+	node = layout.Running
 	traits := adapter.Traits{Uses: f.runtime.Uses(node) + f.contents(node)}
+	for _, one := range inside {
+		traits.Uses += f.registeredTraits(one.definition, one.spec, one.Node).Uses
+	}
 	if spec.Kind == profiler.KindConsumer {
 		traits.Forgets, traits.Transient = f.runtime.Forgets(node), f.runtime.Transient(node)
 	} else {
@@ -294,7 +303,7 @@ func (f *Factory) Service(spec adapter.Spec) (adapter.Service, error) {
 	if config.instance != nil {
 		made = config.instance.Service()
 	} else {
-		made, err = benthos.NewService(f.runtime, spec.Path, config.node)
+		made, err = f.processor(spec, config.node, config.inside)
 	}
 	if err != nil || !f.secrets.Any() {
 		return made, f.secrets.Error(err)

@@ -23,8 +23,12 @@ func (f *Factory) Inspect(spec adapter.Spec) adapter.Inspection {
 	if definition, registered := f.definition(spec); registered {
 		found.SelfContained = spec.Kind == profiler.KindService && definition.Spec.Capabilities.Pure
 	} else {
+		layout, inside := f.layout(spec, node)
 		configurations = f.runtime.Configurations(node)
-		found.SelfContained = spec.Kind == profiler.KindService && f.runtime.SelfContained(node) || spec.Type == "reject"
+		found.SelfContained = spec.Kind == profiler.KindService && f.runtime.SelfContained(layout.Checked) || spec.Type == "reject"
+		for _, one := range inside {
+			found.SelfContained = found.SelfContained && one.definition.Spec.Capabilities.Pure
+		}
 	}
 	if spec.Kind == profiler.KindConsumer { // all else in it has run before the workflow gets the message
 		configurations = valuesOf("sync_response", configurations)

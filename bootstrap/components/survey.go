@@ -46,6 +46,11 @@ func (f *Factory) Survey(specs iter.Seq[adapter.Spec]) (faults, warnings []error
 			faults, warnings = append(faults, wrong...), append(warnings, odd...)
 			continue
 		}
+		_, inside := f.layout(spec, node)
+		for _, one := range inside {
+			wrong, odd := f.surveyRegistered(one.definition, one.spec, one.Node, &loopFinder{})
+			faults, warnings = append(faults, wrong...), append(warnings, odd...)
+		}
 		if spec.Kind == profiler.KindProducer {
 			if f.runtime.WaitsForEver(node) {
 				warnings = append(warnings, source.Fault(node.Content[0].Line, "%s: %s", spec.Kind, adviceOnBatching))

@@ -21,6 +21,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
 	"github.com/understudy-ha/understudy/internal/freeport"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // testCluster is the gate and the mirror of a node that leads, for as long as the test runs.
@@ -104,8 +105,14 @@ func runAlone(t *testing.T, text string) *work {
 
 func runWith(t *testing.T, text string, shared func() bool) *work {
 	t.Helper()
+	return runRegistered(t, text, shared, nil)
+}
+
+// runRegistered is runWith for a file that uses the components of a registry.
+func runRegistered(t *testing.T, text string, shared func() bool, registry *component.Registry) *work {
+	t.Helper()
 	w := &work{cluster: &testCluster{}, dir: t.TempDir(), log: &logBuffer{}}
-	cfg, made, err := configure(t, w.dir, text, components.Options{Logger: w.log.logger()})
+	cfg, made, err := configure(t, w.dir, text, components.Options{Logger: w.log.logger(), Registry: registry})
 	must(t, err)
 	w.store, err = failedstore.Open(filepath.Join(w.dir, "failed"), failedstore.Limits{MaxMessages: 100, MaxBytes: 1 << 30})
 	must(t, err)

@@ -14,13 +14,14 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/nested"
 )
 
 // The engine repeats a step only if that can help. Benthos does not say what a failure is about, so this file decides it from the type
 // of the component and from the type or the text of the error.
 
 // externalProcessors are the processors whose failures may lie outside of the message: in a server, a cache, a program.
-var externalProcessors = []string{"cache", "cached", "command", "dedupe", "http", "rate_limit", "resource", "subprocess", "xsd", "xslt"}
+var externalProcessors = []string{"cache", "cached", "command", "dedupe", "http", "rate_limit", "resource", "subprocess", "xsd", "xslt", nested.Placeholder}
 
 // reach says whether a failure of a component can lie outside of the message.
 type reach uint8

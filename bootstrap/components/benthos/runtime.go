@@ -29,6 +29,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/formats"
 	"github.com/understudy-ha/understudy/bootstrap/components/guard"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
+	"github.com/understudy-ha/understudy/bootstrap/components/nested"
 )
 
 // componentsField is the option of our input in which processors are built.
@@ -89,7 +90,7 @@ func NewRuntime(config Config, before *Runtime) *Runtime {
 	r.running = r.plain.Clone()
 	var err error
 	r.guards, err = guard.NewRewriter(r.running, Files(config.Dir))
-	if err := errors.Join(err, addPlugins(r.running, r.shared.figures)); err != nil {
+	if err := errors.Join(err, addPlugins(r.running, r.shared.figures), nested.Register(r.running)); err != nil {
 		panic(fmt.Sprintf("add plugins: %v", err)) // as above
 	}
 	if first {

@@ -43,9 +43,9 @@ func (in *Instance) Consumer(memory *budget.Budget) adapter.Consumer {
 }
 
 // Service returns the port of a service.
-func (in *Instance) Service() adapter.Service {
+func (in *Instance) Service() *Service {
 	step, _ := in.Component.(component.Service) // Build has checked the kind
-	return &serviceStep{port: port{in}, step: step, opening: make(chan struct{}, 1)}
+	return &Service{port: port{in}, step: step, opening: make(chan struct{}, 1)}
 }
 
 // Producer returns the port of a producer.

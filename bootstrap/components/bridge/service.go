@@ -18,8 +18,8 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// serviceStep opens its service for the first message, because the engine does not open services.
-type serviceStep struct {
+// Service is the port of a service. It opens the service for the first message, because the engine does not open services.
+type Service struct {
 	port
 	step component.Service
 	// opening is a lock that a waiting message can give up.
@@ -28,9 +28,9 @@ type serviceStep struct {
 }
 
 // Pure implements adapter.PureService.
-func (s *serviceStep) Pure() bool { return s.capabilities().Pure }
+func (s *Service) Pure() bool { return s.capabilities().Pure }
 
-func (s *serviceStep) ensureOpen(ctx context.Context) error {
+func (s *Service) ensureOpen(ctx context.Context) error {
 	if s.open.Load() {
 		return nil
 	}
@@ -49,26 +49,44 @@ func (s *serviceStep) ensureOpen(ctx context.Context) error {
 }
 
 // Close implements adapter.Service.
-func (s *serviceStep) Close(ctx context.Context) error {
+func (s *Service) Close(ctx context.Context) error {
 	s.open.Store(false)
 	return s.port.Close(ctx)
 }
 
 // Process implements adapter.Service.
-func (s *serviceStep) Process(ctx context.Context, batch adapter.Batch) ([]adapter.Batch, error) {
+func (s *Service) Process(ctx context.Context, batch adapter.Batch) ([]adapter.Batch, error) {
 	own, err := message.Own(batch)
 	if err != nil {
 		return nil, s.failure(err)
-	}
-	if err := s.ensureOpen(ctx); err != nil {
-		return nil, err
 	}
 	writes := message.WritesNowhere
 	if len(s.in.expressions) > 0 {
 		writes = message.WritesAnywhere
 	}
 	given := message.Numbered(own.MessagesFor(writes)) //nolint:contextcheck // parts have contexts of their own
-	parts, err := s.exportAll(adapter.AttemptOf(ctx), given)
+	made, err := s.Run(ctx, given, nil, len(given), unchanged)
+	if err != nil || len(made) == 0 {
+		return nil, err
+	}
+	message.Trace([]service.MessageBatch{made}, len(given), unchanged) //nolint:contextcheck // as above
+	return own.Become(made), nil
+}
+
+func unchanged(err error) error { return err }
+
+// Path returns the place of the service in the adapter.
+func (s *Service) Path() string { return s.in.env.Path }
+
+// Run calls the service for some of the total parts that a step has got. indexes has their positions among those; nil means all parts
+// in order. The failure of a single part passes through convert before it is set on the part.
+func (s *Service) Run(
+	ctx context.Context, given service.MessageBatch, indexes []int, total int, convert func(error) error,
+) (service.MessageBatch, error) {
+	if err := s.ensureOpen(ctx); err != nil {
+		return nil, err
+	}
+	parts, err := s.exportAll(adapter.AttemptOf(ctx), given, indexes, total)
 	if err != nil {
 		return nil, s.failure(err)
 	}
@@ -76,15 +94,10 @@ func (s *serviceStep) Process(ctx context.Context, batch adapter.Batch) ([]adapt
 	if err != nil {
 		return nil, s.failure(err)
 	}
-	made, err := s.importAll(ctx, given, results)
-	if err != nil || len(made) == 0 {
-		return nil, err
-	}
-	message.Trace([]service.MessageBatch{made}, len(given), func(err error) error { return err }) //nolint:contextcheck // as above
-	return own.Become(made), nil
+	return s.importAll(ctx, given, results, convert)
 }
 
-func (s *serviceStep) exportAll(attempt adapter.Attempt, given service.MessageBatch) ([]*component.Message, error) {
+func (s *Service) exportAll(attempt adapter.Attempt, given service.MessageBatch, indexes []int, total int) ([]*component.Message, error) {
 	term, err := parseTerm(attempt.Term)
 	if err != nil {
 		return nil, err
@@ -92,7 +105,10 @@ func (s *serviceStep) exportAll(attempt adapter.Attempt, given service.MessageBa
 	parts := make([]*component.Message, len(given))
 	for i, m := range given {
 		part := s.in.export(m, i, metadataOf(m))
-		part.Index, part.Total = attempt.Before+i, attempt.Before+len(given)
+		part.Index, part.Total = attempt.Before+i, attempt.Before+total
+		if indexes != nil {
+			part.Index = attempt.Before + max(indexes[i], 0)
+		}
 		part.Term, part.PossibleDuplicate = term, attempt.Repeated
 		if attempt.MessageID != "" {
 			part.ID, part.Key = attempt.MessageID, attempt.MessageID+"!"+s.in.env.Step+"/"+strconv.Itoa(part.Index+1)
@@ -104,7 +120,9 @@ func (s *serviceStep) exportAll(attempt adapter.Attempt, given service.MessageBa
 }
 
 // importAll makes each result from a copy of its origin, so that it keeps what the engine and the consumer have attached to that.
-func (s *serviceStep) importAll(ctx context.Context, given service.MessageBatch, results []*component.Message) (service.MessageBatch, error) {
+func (s *Service) importAll(
+	ctx context.Context, given service.MessageBatch, results []*component.Message, convert func(error) error,
+) (service.MessageBatch, error) {
 	if len(results) > len(given) {
 		if err := budget.CheckParts(len(results)); err != nil {
 			return nil, s.failure(err)
@@ -122,7 +140,7 @@ func (s *serviceStep) importAll(ctx context.Context, given service.MessageBatch,
 			failure = setContent(m, result)
 		}
 		if failure != nil {
-			m.SetError(s.failure(failure))
+			m.SetError(convert(s.failure(failure)))
 		} else {
 			setMetadata(m, result.Metadata)
 		}
@@ -132,7 +150,7 @@ func (s *serviceStep) importAll(ctx context.Context, given service.MessageBatch,
 }
 
 // changesContent lets an unchanged part keep its parsed content.
-func (s *serviceStep) changesContent(m *service.Message, result *component.Message) bool {
+func (s *Service) changesContent(m *service.Message, result *component.Message) bool {
 	if result.Field != "" {
 		return true
 	}

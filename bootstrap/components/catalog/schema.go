@@ -36,7 +36,7 @@ func Schema(entries []Entry, server []component.Option) map[string]any {
 			name := string(kind) + "." + entry.Name
 			definitions[name] = described(valueSchema(component.Option{Type: entry.Value, Options: entry.Options}, !entry.Benthos), entry.Summary)
 			step[entry.Name], alternatives = ref(name), append(alternatives, object{"required": []string{entry.Name}})
-			if entry.Benthos {
+			if entry.Benthos || kind == component.KindService {
 				nested[entry.Name] = ref(name)
 			}
 		}

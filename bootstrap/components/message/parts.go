@@ -69,7 +69,7 @@ func Trace(results []service.MessageBatch, given int, classify func(error) error
 	}
 	for _, batch := range results {
 		for _, m := range batch {
-			made[origin(m, given)]++
+			made[Origin(m, given)]++
 		}
 	}
 	for _, batch := range results {
@@ -77,7 +77,7 @@ func Trace(results []service.MessageBatch, given int, classify func(error) error
 			if m.GetError() == nil {
 				continue
 			}
-			from := origin(m, given)
+			from := Origin(m, given)
 			if made[from] > 1 {
 				from = -1
 			}
@@ -115,7 +115,8 @@ func dropAmbiguousPlaces(results []service.MessageBatch) {
 	}
 }
 
-func origin(m *service.Message, given int) int {
+// Origin returns the index of the Numbered part that a message was made of, or -1 if that is unknown. given is how many there were.
+func Origin(m *service.Message, given int) int {
 	if given == 1 {
 		return 0
 	}
