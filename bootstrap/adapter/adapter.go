@@ -173,6 +173,7 @@ func (a *Adapter) Start(ctx context.Context, with ports.Run) error {
 			r.launch(u)
 		}
 	}
+	r.afterStart(func() { r.Background.Go(r.watchCorrections) }) // after the store has been compared with the mirror
 	r.runStartupTasks()
 	return nil
 }

@@ -164,3 +164,5 @@ func FailedReason(reason string) (step, text string, failed bool) {
 	f, failed := flow.ParseReason(reason)
 	return f.Step, f.Text, failed
 }
+
+type EditableStore = ports.EditableStore

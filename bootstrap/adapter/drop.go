@@ -85,7 +85,7 @@ func (r *run) dropUnclaimed(claim *inflight.Claim, id string, with DropOrder) (D
 // forgetDropped removes a message that the mirror has recorded as done from the account, its source and the store.
 func (r *run) forgetDropped(ctx context.Context, id string, w inflight.Waiting) (err error) {
 	r.countLeft(w, flow.PartDropped)
-	r.Table.ForgetSplits(id)
+	r.ForgetSplits(id)
 	if settle := r.Table.Unpark(id); settle != nil {
 		err = settle(ctx, nil)
 	}

@@ -75,16 +75,41 @@ func (r *run) markContext(ctx context.Context) (context.Context, context.CancelF
 // stop mark of a workflow that this file does not have stays in the mirror: the next master's file may have it.
 func (r *run) takeMarks(entries []ports.Entry) (messages []flow.Record, onTrial map[string]string) {
 	onTrial = map[string]string{}
+	var split []string
 	for _, e := range entries {
 		if workflow, is := ports.StopMark(e.MessageID); is {
 			r.stopMarks[workflow] = true
 		} else if id, is := strings.CutPrefix(e.MessageID, ports.TrialPrefix); is {
 			onTrial[id] = string(e.Payload)
+		} else if id, is := strings.CutPrefix(e.MessageID, ports.CorrectionPrefix); is {
+			r.inheritCorrection(id, e.Payload)
+		} else if id, is := strings.CutPrefix(e.MessageID, ports.SplitPrefix); is {
+			split = append(split, id)
 		} else if !ports.IsMark(e.MessageID) {
 			messages = append(messages, flow.Record{Entry: e})
 		}
 	}
+	r.inheritSplitMarks(split, messages)
 	return messages, onTrial
+}
+
+// inheritSplitMarks notes the parts that have ended before their parents, and removes the marks of those whose parents have ended since.
+func (r *run) inheritSplitMarks(parts []string, messages []flow.Record) {
+	if len(parts) == 0 {
+		return
+	}
+	inFlight := map[string]bool{}
+	for i := range messages {
+		inFlight[messages[i].MessageID] = true
+	}
+	for _, id := range parts {
+		if part, _ := flow.ParsePartID(id); inFlight[part.Parent] {
+			r.Table.AddPart(id)
+			r.Table.AddSplitMark(id)
+		} else {
+			r.afterStart(func() { r.ReleaseSplitMark(id) })
+		}
+	}
 }
 
 // leaveStopped closes a workflow that an operator has stopped, before the start of the rest.

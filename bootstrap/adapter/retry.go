@@ -146,9 +146,10 @@ func (r *run) prepareRetry(ctx context.Context, m reserved) (*worker.Loop, *work
 	}
 	record := &retry.Record
 	if m.Status == flow.InStore && r.Store != nil {
-		switch f, err := r.Store.Get(ctx, m.MessageID); {
+		switch f, err := r.syncCorrection(ctx, &retry.Was); {
 		case err == nil:
 			*record = flow.RecordOf(&f)
+			record.Correction = retry.Was.Correction
 			record.Receipt, retry.Order.Stored, retry.Order.Attempts = cmp.Or(m.Receipt, f.Receipt), true, f.Attempts
 		case m.Payload == nil:
 			return nil, nil, err

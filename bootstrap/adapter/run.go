@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
 )
@@ -14,11 +15,12 @@ import (
 // run is one term as master: what the adapter has while it is started.
 type run struct {
 	*worker.Term
-	adapter   *Adapter
-	loops     loopTable
-	startup   startupTasks
-	storeScan storeScan
-	memory    *ports.Memory
+	adapter     *Adapter
+	loops       loopTable
+	startup     startupTasks
+	storeScan   storeScan
+	memory      *ports.Memory
+	corrections corrections
 	// stopMarks are the workflows whose stop the mirror remembers. Guarded by the adapter's lifecycle lock.
 	stopMarks map[string]bool
 }
@@ -26,7 +28,8 @@ type run struct {
 func newRun(a *Adapter, with ports.Run) *run {
 	r := &run{
 		adapter: a, stopMarks: map[string]bool{}, loops: loopTable{byID: map[string]*worker.Loop{}},
-		storeScan: storeScan{listed: make(chan struct{}), storedSince: map[string]bool{}, unproven: map[string]bool{}},
+		corrections: corrections{all: map[string]correction{}},
+		storeScan:   storeScan{listed: make(chan struct{}), storedSince: map[string]bool{}, unproven: map[string]bool{}},
 	}
 	options := worker.Options{
 		Table: &a.table, Codec: a.codec, Log: a.log, Store: a.options.Failed, BeforeStore: r.storeScan.noteStored, Memory: a.options.Memory,
@@ -119,10 +122,23 @@ func (r *run) drain(ctx context.Context) error {
 		return stuck(r.Grace, r.loops.unfinished())
 	}
 	r.giveBackParked(ctx, "", r.Halted())
+	r.reportLost()
 	if r.AtRest != nil {
 		r.AtRest()
 	}
 	return nil
+}
+
+// reportLost logs the waiting messages that end with a term without a mirror.
+func (r *run) reportLost() {
+	if !r.Unmirrored {
+		return
+	}
+	r.Table.Each(func(id string, w *inflight.Waiting, _ inflight.Owner) {
+		if w != nil && (w.Status == flow.Leftover || w.Status == flow.OnHold) {
+			r.Log.Error(worker.LostText, "workflow", w.WorkflowID, "message-id", id)
+		}
+	})
 }
 
 // giveBackParked fails the open deliveries of held messages, of one workflow or, with "", of all.

@@ -23,7 +23,14 @@ const takeoverWrites = 256
 func (r *run) takeOver(ctx context.Context, records []flow.Record, onTrial map[string]string) error {
 	byID := make(map[string]ports.Entry, len(records))
 	for i := range records {
+		r.applyCorrection(&records[i])
 		byID[records[i].MessageID] = records[i].Entry
+	}
+	records, err := r.repairParts(ctx, records, byID)
+	if err != nil {
+		return err
+	}
+	for i := range records {
 		r.Table.Inherit(records[i].MessageID)
 	}
 	switch {
@@ -48,6 +55,22 @@ func (r *run) takeOver(ctx context.Context, records []flow.Record, onTrial map[s
 		}
 	}
 	return writing.Wait()
+}
+
+// repairParts returns the records without the parts whose entries are incomplete, and releases those.
+func (r *run) repairParts(ctx context.Context, records []flow.Record, byID map[string]ports.Entry) (whole []flow.Record, err error) {
+	for _, record := range records {
+		id, isPart := flow.ParsePartID(record.MessageID)
+		if parent, inFlight := byID[id.Parent]; !isPart || !inFlight || flow.RepairPart(&record, id, &parent) {
+			whole = append(whole, record)
+			continue
+		}
+		delete(byID, record.MessageID)
+		if err := r.writer().Release(ctx, record.MessageID); err != nil {
+			return nil, err
+		}
+	}
+	return whole, nil
 }
 
 // decision is the verdict on one message of an earlier term. unit is nil if the adapter file lacks its workflow.
@@ -93,6 +116,7 @@ func (r *run) enact(ctx context.Context, d decision) error {
 		log.Warn("a message in flight is dropped, as on-takeover says", "message-id", id, "step", record.Step)
 		d.unit.stats.Count(flow.PartDropped, record.Parts)
 		_, err := r.Writer(log).Done(ctx, id)
+		r.ForgetSplits(id)
 		return err
 	case flow.PutOnHold:
 		if d.unit == nil {

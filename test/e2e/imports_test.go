@@ -298,6 +298,11 @@ var importRules = []importRule{
 		why:      "the memory budget counts bytes, and depends on nothing that it counts",
 	},
 	{
+		packages: []string{"bootstrap/adapter/simulation"},
+		ours:     []string{"bootstrap/adapter/...", "cachesync/ledger"},
+		why:      "the model of the mirror uses the real ledger, and everything else is its own",
+	},
+	{
 		packages: []string{"bootstrap/adapter/flow"},
 		ours:     []string{"bootstrap/adapter/ports"},
 		std:      append([]string{"context", "sync", "sync/...", "time"}, noIO...),

@@ -34,7 +34,7 @@ type (
 		// StoreOnly says that the mirror does not have the message.
 		StoreOnly bool
 	}
-	// PutBack makes a message wait as it did before an operator sent it. Parts, if not 0, is its share of the parts in flight.
+	// PutBack makes a message wait as it did before an operator sent it. Parts is its share of the parts in flight.
 	PutBack struct {
 		effect
 		Duplicate bool
@@ -56,11 +56,14 @@ type (
 	}
 	// ForgetSplits forgets which parts were split off this message.
 	ForgetSplits struct{ effect }
-	// FinishParts commits that split-off parts are done.
+	// FinishParts commits that split-off parts are done. Contained says that the mirror or the store may still have them in their parent.
 	FinishParts struct {
 		effect
-		IDs []string
+		IDs       []string
+		Contained bool
 	}
+	// ForgetCorrection removes the mark of a correction from the mirror, because the entry has the corrected message now.
+	ForgetCorrection struct{ effect }
 	// RemoveStored removes the message from the failed-message store.
 	RemoveStored struct{ effect }
 	// AwaitStandby waits a limited time until another node is in sync.
@@ -164,6 +167,8 @@ const (
 	// NoteLeft: the message stays as it is. Err. NoteStopped: the same because only its workflow stops.
 	NoteLeft
 	NoteStopped
+	// NoteLost: the message is left although neither a source nor the mirror has it. Err.
+	NoteLost
 )
 
 // Fate is a way in which parts enter or leave a workflow. The parts that have entered and not left are in flight.

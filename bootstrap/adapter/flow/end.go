@@ -93,7 +93,7 @@ func (m *Message) conclude(o Outcome) {
 }
 
 func (m *Message) end(o Outcome) {
-	m.finishParts()
+	m.finishParts(o.Kind != Done && o.Kind != OnError && o.Kind != Dropped)
 	m.awaitAny(End{Outcome: o}, nil)
 }
 
@@ -143,12 +143,16 @@ func (m *Message) released(why error, o Outcome) {
 // leave fails the delivery and changes nothing in the mirror, so that the next master continues with the message.
 func (m *Message) leave(why error) {
 	o := Outcome{Kind: Left, Err: why}
-	if errors.Is(why, ports.ErrWorkflowStopping) {
+	stopsAlone, refused := errors.Is(why, ports.ErrWorkflowStopping), errors.Is(why, ports.ErrRefused) || errors.Is(why, ports.ErrFenced)
+	if m.owned && (m.stage == stageNew || m.facts.Unmirrored && !stopsAlone && !refused) {
+		m.note(NoteLost, why)
+	}
+	if stopsAlone {
 		m.leaveForNextStart(o)
 		return
 	}
 	m.note(NoteLeft, why)
-	if !errors.Is(why, ports.ErrRefused) && !errors.Is(why, ports.ErrFenced) {
+	if !refused {
 		if m.stage == stageNew && !m.owned { // only its source has it
 			m.count(PartReturned, m.parts)
 		}

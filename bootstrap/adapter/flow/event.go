@@ -50,6 +50,8 @@ func (e *Event) interrupted() bool { return e.Result == Halted || e.Result == Dr
 type Facts struct {
 	// Forms are the newest forms that every node understands.
 	Forms ports.Forms
+	// Unmirrored says that the mirror keeps nothing.
+	Unmirrored bool
 	// Standby says that another node gets what the mirror commits.
 	Standby bool
 	// Continues says that a message which is left in the mirror now is continued, by the next master or the next start of its workflow.

@@ -140,7 +140,9 @@ func (m *Message) store(f *Failure, untaken func(error)) {
 	if m.order != nil {
 		failed.Attempts += m.order.Attempts
 	}
-	m.await(Store{Failed: failed}, func(e Event) {
+	// A receiver knows parts by their numbers, and services may fail other parts next time. So the retry of such a message skips them.
+	keepsKeys := m.multipart && m.exposure == MaybeSent && m.next == len(m.policy.Services) && m.next > 0
+	m.await(Store{Failed: failed, AfterServices: keepsKeys}, func(e Event) {
 		switch {
 		case e.Result == OK:
 		case m.isFromStore():
@@ -149,16 +151,18 @@ func (m *Message) store(f *Failure, untaken func(error)) {
 			untaken(e.Err)
 			return
 		}
-		reason := FailedReason{Step: f.Step, Text: failed.Error, Attempts: failed.Attempts}.String()
-		m.recordResult(func() {
-			m.await(HoldFailed{Reason: reason}, func(e Event) {
-				m.emit(Note{Kind: NoteStored, Step: f.Step, Err: f.Err, Attempts: failed.Attempts})
-				m.count(PartStored, m.parts)
-				m.emit(Rest{Status: InStore, Record: m.record(cluster.EntryHeld, reason), StoreOnly: e.Result != OK})
-				m.become(stageEnded)
-				m.acknowledge(Outcome{Kind: Stored, Err: f})
-			})
-		})
+		m.recordResult(func() { m.holdFailed(f, FailedReason{Step: f.Step, Text: failed.Error, Attempts: failed.Attempts}) })
+	})
+}
+
+// holdFailed ends a message that the store has.
+func (m *Message) holdFailed(f *Failure, reason FailedReason) {
+	m.await(HoldFailed{Reason: reason.String()}, func(e Event) {
+		m.emit(Note{Kind: NoteStored, Step: f.Step, Err: f.Err, Attempts: reason.Attempts})
+		m.count(PartStored, m.parts)
+		m.emit(Rest{Status: InStore, Record: m.record(cluster.EntryHeld, reason.String()), StoreOnly: e.Result != OK})
+		m.become(stageEnded)
+		m.acknowledge(Outcome{Kind: Stored, Err: f})
 	})
 }
 

@@ -53,12 +53,17 @@ func (m *Message) produce(t *target) {
 		m.begin(Begin{Span: SpanProduce, OnError: t.isOnError(), Handler: t.handler})
 		m.nextBatch(t)
 	}
-	if m.stage != stageReceived || m.reach(t.isOnError()) == Deduplicated {
+	// The commit also covers the results of the services. They decide the numbers of the parts, so a window does not spare it then.
+	needed := m.stage == stageReceived && m.reach(t.isOnError()) == MaybeSent ||
+		m.stage == stageProducing && m.multipart && m.uncommitted
+	if !needed {
 		send(Event{})
 		return
 	}
 	m.await(RecordProducing{}, func(e Event) {
-		m.become(stageProducing)
+		if m.uncommitted = false; m.stage != stageProducing {
+			m.become(stageProducing)
+		}
 		send(e)
 	})
 }
@@ -166,7 +171,9 @@ func (m *Message) sent(t *target, e Event, try int) {
 		if e.Result != OK {
 			m.emit(Note{Kind: NoteNobodyWaits, Step: t.step})
 		}
-		if !t.isOnError() {
+		if t.isOnError() {
+			m.count(PartOnError, min(len(m.numbers), m.parts)) // parts that a failed service has added were never counted
+		} else {
 			m.count(PartProduced, len(m.numbers))
 		}
 		m.batchDone(t)

@@ -17,9 +17,11 @@ type Record struct {
 	// SentHere says that a producer was given the message in this term.
 	SentHere bool
 	// Suspect says that the message may be what crashes nodes.
-	Suspect  bool
-	mirrored mirroredPayload
-	diverted []string
+	Suspect bool
+	// Correction is not 0 if the payload is that of an operator's correction, which the mirror has as a mark. It identifies the edit.
+	Correction int64
+	mirrored   mirroredPayload
+	diverted   []string
 }
 
 // Status is what a message without a worker waits for.
@@ -47,7 +49,7 @@ func (s Status) ForOperator() bool { return s == OnHold || s == InStore }
 
 // record returns the message as a Record, without what the worker adds.
 func (m *Message) record(state cluster.EntryState, reason string) Record {
-	r := Record{Parts: m.parts, SentHere: m.sentHere, Suspect: m.suspect, mirrored: m.mirrored}
+	r := Record{Parts: m.parts, SentHere: m.sentHere, Suspect: m.suspect, Correction: m.correction, mirrored: m.mirrored}
 	r.MessageID, r.State, r.Step, r.Reason = m.id, state, m.step, reason
 	r.PossibleDuplicate, r.Receipt = m.exposure == MaybeSent, string(m.receipt)
 	if state == cluster.EntryHeld {

@@ -149,6 +149,9 @@ type (
 	Store struct {
 		call
 		Failed ports.Failed
+		// AfterServices says that the payload is the last snapshot, also if the store has an earlier one. Otherwise it is the message as it was
+		// received, if that is known.
+		AfterServices bool
 	}
 	// Acknowledge settles the delivery as safe. SenderError, if not nil, is what its sender gets in place of an answer.
 	Acknowledge struct {

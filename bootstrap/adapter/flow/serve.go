@@ -19,6 +19,10 @@ type position struct {
 	// replayed says that services may have got the message before it was resumed; served, that the next service has got it since.
 	replayed, served bool
 	mirrored         mirroredPayload
+	// uncommitted says that the result of the last service may not be committed yet.
+	uncommitted bool
+	// correction is Record.Correction until a service has recorded its result.
+	correction int64
 	// forms are those that the cluster wrote when the message arrived. They decide the ids of its batches to the end.
 	forms ports.Forms
 }
@@ -212,11 +216,15 @@ func (m *Message) saved(e Event, try int) {
 		}
 	default:
 		m.mirrored = payloadCurrent
-		m.finishParts() // the mirror has the message without them
+		m.finishParts(false)
+		if m.correction != 0 {
+			m.correction = 0
+			m.emit(ForgetCorrection{})
+		}
 	}
 	m.emit(Advance{Step: s.ID})
 	m.close(Close{Span: SpanTrial})
-	m.step, m.next, m.served = s.ID, m.next+1, false
+	m.step, m.next, m.served, m.uncommitted = s.ID, m.next+1, false, !s.Checkpoint
 	// An earlier master began no later service before this checkpoint was committed. A message from the store starts before its checkpoints.
 	if s.Checkpoint && (m.order == nil || m.order.Release) {
 		m.replayed = false

@@ -197,9 +197,9 @@ func (m *Message) concludePart(o Outcome) {
 
 // finishParts records the parts that an on-error has taken as done. Until the mirror has their parent without them, their entries are how
 // the next master knows to leave them out.
-func (m *Message) finishParts() {
+func (m *Message) finishParts(contained bool) {
 	if len(m.diverted) > 0 {
-		m.emit(FinishParts{IDs: m.diverted})
+		m.emit(FinishParts{IDs: m.diverted, Contained: contained})
 		m.diverted = nil
 	}
 }

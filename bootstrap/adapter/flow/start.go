@@ -184,8 +184,11 @@ func (m *Message) acknowledgeEarly() {
 // receiveAtStop commits a message that only this node has although its workflow stops, and leaves it.
 func (m *Message) receiveAtStop(why error) {
 	m.awaitAny(ReceiveAtStop{}, func(e Event) {
-		if e.Result == OK {
+		switch e.Result {
+		case OK:
 			m.become(stageReceived)
+		case Repeat:
+			m.owned = false
 		}
 		m.leave(why)
 	})
@@ -270,7 +273,7 @@ func Replayed(p *Policy, r *Record, splits Splits) *Message {
 // Retried begins with a record that an operator has sent. open says that a delivery of the message is parked.
 func Retried(p *Policy, r *Record, splits Splits, order Order, open bool) *Message {
 	m := newMessage(p, r.MessageID, splits)
-	m.order, m.open = &order, open
+	m.order, m.open, m.parts = &order, open, r.Parts
 	m.owned = !open || p.Source.forgets() // a sender that repeated a held message may be gone by now
 	return m.startWith(func() {
 		if order.Release {
@@ -312,6 +315,9 @@ func (m *Message) resume(r *Record) {
 	m.expose(exposureOf(&r.Entry.Entry, m.facts.Idempotent))
 	m.receipt, m.parts, m.sentHere = Receipt(r.Receipt), r.Parts, r.SentHere
 	m.step, m.mirrored, m.diverted = r.Step, r.mirrored, r.diverted
+	if m.correction = r.Correction; m.correction != 0 {
+		m.mirrored = payloadUnknown
+	}
 	m.replayed, m.multipart = true, r.Step != ""
 	m.await(Load{FromRecord: true}, func(e Event) {
 		m.loaded(e.Content)

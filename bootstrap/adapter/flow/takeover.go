@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -58,6 +59,16 @@ func TakeOver(r *Record, p *Policy, exists bool) (v Verdict, reason string) {
 		return AwaitSource, ""
 	}
 	return Replay, ""
+}
+
+// RepairPart completes the record of a split-off part whose parent is in flight too. The mirror gets a part in up to three changes, and a
+// crash may have cut them off. It returns false if the part lacks its step: it has to be released then, and the parent still contains it.
+func RepairPart(part *Record, id PartID, parent *ports.Entry) (whole bool) {
+	if part.Step != "" || part.State == cluster.EntryHeld {
+		return true
+	}
+	part.PossibleDuplicate = part.PossibleDuplicate || MayBeSent(&parent.Entry)
+	return id.Step <= 1
 }
 
 func noSuchStep(step string) string {

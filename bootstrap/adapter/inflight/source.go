@@ -124,17 +124,27 @@ func (t *Table) Splits(id string) (splits flow.Splits) {
 	return splits
 }
 
-// ForgetSplits forgets the parts of a message that is finished.
-func (t *Table) ForgetSplits(id string) { t.editKnown(id, func(r *row) { r.splits = nil }) }
+// HasSplits reports whether parts were split off a message that may be unfinished, and whether that waits for an operator.
+func (t *Table) HasSplits(id string) (splits, forOperator bool) {
+	t.editKnown(id, func(r *row) {
+		splits, forOperator = len(r.splits) > 0, r.waiting != nil && r.waiting.Status.ForOperator()
+	})
+	return splits, forOperator
+}
 
-// ActiveParents returns the ancestors of a part that may be unfinished, and do not wait for an operator.
-func (t *Table) ActiveParents(id string) (parents []string) {
-	for part, is := flow.ParsePartID(id); is; part, is = flow.ParsePartID(part.Parent) {
-		t.editKnown(part.Parent, func(r *row) {
-			if len(r.splits) > 0 && (r.waiting == nil || !r.waiting.Status.ForOperator()) {
-				parents = append(parents, part.Parent)
-			}
-		})
-	}
-	return parents
+// AddSplitMark notes that the mirror has a mark for a part. It returns false if the parent has no splits any more.
+func (t *Table) AddSplitMark(id string) (needed bool) {
+	part, _ := flow.ParsePartID(id)
+	t.editKnown(part.Parent, func(r *row) {
+		if needed = len(r.splits) > 0; needed {
+			r.splitMarks = append(r.splitMarks, id)
+		}
+	})
+	return needed
+}
+
+// ForgetSplits forgets the parts of a message that has ended, and returns the ids of those that have a mark.
+func (t *Table) ForgetSplits(id string) (marked []string) {
+	t.editKnown(id, func(r *row) { marked, r.splits, r.splitMarks = r.splitMarks, nil, nil })
+	return marked
 }

@@ -30,7 +30,9 @@ type row struct {
 	waiting *Waiting
 	// deliveries are open until an operator decides about the message, or their workflow stops.
 	deliveries []delivery
+	// splits are its split-off parts, and splitMarks the ids of those that have a mark in the mirror.
 	splits     flow.Splits
+	splitMarks []string
 	// undelivered says that the message was in flight when the term began, and no source has delivered it since. It may be done by now.
 	undelivered bool
 	// returned says that the message went back to its sender, and left the mirror, although a receiver may have it.

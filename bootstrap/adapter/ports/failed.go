@@ -25,6 +25,10 @@ type Failed struct {
 	Receipt string
 	// Payload is the message as the Codec has encoded it; nil in a list.
 	Payload []byte
+	// Replace says that Put replaces Step and Payload of a message that the store has.
+	Replace bool
+	// Edited is when an operator last changed the payload in this store; zero if none has, and in a list.
+	Edited time.Time
 	// Bytes is the size of what is kept.
 	Bytes int64
 	// Source is the file that the message came from; "" if it was none, or is not known. The store finds it in the metadata.
@@ -42,7 +46,7 @@ var (
 // FailedStore keeps messages that have failed on this node's disk. All methods may be called from several goroutines.
 type FailedStore interface {
 	// Put returns when the message will survive a power cut. With an error nothing is kept. A message that is in the store already
-	// keeps its payload, and gets the new error and counts.
+	// keeps its payload, unless Failed.Replace says otherwise, and gets the new error and counts.
 	Put(ctx context.Context, failed Failed) error
 	// Get returns a message with its payload, or ErrNoSuchFailed.
 	Get(ctx context.Context, messageID string) (Failed, error)
@@ -51,4 +55,10 @@ type FailedStore interface {
 	List(ctx context.Context) ([]Failed, error)
 	// Remove forgets a message; an unknown id is no error.
 	Remove(ctx context.Context, messageID string) error
+}
+
+// EditableStore is a FailedStore in which operators can correct messages. It is found by assertion.
+type EditableStore interface {
+	// Edits returns Failed.Edited of each message that has been edited, by its id. It returns what it has found when ctx ends.
+	Edits(ctx context.Context) map[string]time.Time
 }

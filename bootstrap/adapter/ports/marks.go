@@ -19,6 +19,10 @@ const (
 	markPrefix = "understudy//"
 	// TrialPrefix is followed by the id of a message that may crash nodes, while a component works on it.
 	TrialPrefix = markPrefix + "trial/"
+	// CorrectionPrefix is followed by the id of a failed message that an operator has edited.
+	CorrectionPrefix = markPrefix + "corrected/"
+	// SplitPrefix is followed by the id of a split-off part that has ended before its parent.
+	SplitPrefix = markPrefix + "split/"
 	// MemoryPrefix is followed by the path of a component, see Memory.
 	MemoryPrefix = markPrefix + "memory/"
 	// SurvivedMark lists, one a line, the terms of masters that stopped cleanly with messages in flight. These terms do not count against

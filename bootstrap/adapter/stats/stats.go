@@ -59,9 +59,9 @@ func (w *Workflow) Configure(length time.Duration, slices int) {
 }
 
 // Delivered counts a message from the source.
-func (w *Workflow) Delivered() {
+func (w *Workflow) Delivered(now time.Time) {
 	w.received.Add(1)
-	w.hour.add(time.Now())
+	w.hour.add(now)
 }
 
 // Work is a worker's time with one message.

@@ -97,9 +97,9 @@ func (t *task) receive() flow.Event {
 
 func (t *task) receiveAtStop() flow.Event {
 	term := t.loop.term
-	ctx, cancel := context.WithTimeout(term.Work, term.Grace/2) // the workflow's stop waits for it
+	ctx, cancel := context.WithTimeout(term.Gate.Context(), term.Grace/4) // the stop waits for it
 	defer cancel()
-	return inserted(term.Writer(t.loop.Workflow.Log).Insert(ctx, t.entry(cluster.EntryReceived), false))
+	return inserted(term.lastWriter().Insert(ctx, t.entry(cluster.EntryReceived), false))
 }
 
 func (t *task) insert(e ports.Entry) flow.Event {
@@ -187,7 +187,7 @@ func (t *task) finish() flow.Event {
 		return e
 	}
 	t.worker.lookAhead()
-	t.markParents()
+	t.prepareEndOfPart()
 	if l.countOnly() && l.term.Mirror.Done(l.ctx, t.id) == nil {
 		return flow.Event{}
 	}
@@ -200,26 +200,6 @@ func (t *task) finish() flow.Event {
 		}
 	}
 	return halted(err)
-}
-
-// markParents records the parents of a part as producing, before the part is finished. A parent in the mirror may still contain the
-// part, and the next master would not know of the finished part. So it has to mark the parent as a possible duplicate. A parent that
-// waits for an operator is not touched: any change would end its hold.
-func (t *task) markParents() {
-	l := t.loop
-	for _, parent := range l.term.Table.ActiveParents(t.id) {
-		// If this is halted, so is the end of the part.
-		_, _ = l.writer.Try(l.ctx, parent, "producing", func(ctx context.Context) error { return l.term.Mirror.Producing(ctx, parent) })
-	}
-}
-
-func (t *task) finishParts(ids []string) {
-	l := t.loop
-	for _, id := range ids {
-		if _, err := l.term.Writer(l.Workflow.Log).Done(l.term.Work, id); err != nil {
-			l.Workflow.Log.Info("a part of a message is with on-error, and the next master gives it there again", "message-id", id, "reason", err)
-		}
-	}
 }
 
 func (t *task) holdFailed(reason string) flow.Event {

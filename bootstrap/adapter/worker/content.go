@@ -3,7 +3,6 @@ package worker
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -67,7 +66,6 @@ func (t *task) loadDelivery() (err error) {
 	t.findParent(batch) // before the id of the sender is replaced
 	batch.SetMeta(ports.MetaMessageID, t.id)
 	t.loop.Workflow.Credentials.dropUnread(0, batch)
-	t.progress.setReceived(time.Now())
 	if err := c.begin(batch, c.term.Understood()); err != nil {
 		return fmt.Errorf("encode for the mirror: %w", err)
 	}

@@ -22,6 +22,8 @@ type feeder struct {
 	limiter *rate.Limiter
 	// random is where ids come from. It is buffered, to save a system call for each id.
 	random *bufio.Reader
+	// arrival is when the last message came in. No two have the same time, so that it gives their order.
+	arrival time.Time
 	// left is set when no worker has taken a delivery, because the workflow stops.
 	left bool
 }
@@ -74,10 +76,13 @@ func (f *feeder) feed() (endOfInput bool) {
 // drainTimeout is far longer than a consumer takes to return a message that it has read already.
 const drainTimeout = 100 * time.Millisecond
 
-// drain hands out the messages that a transient consumer has read ahead: no source would deliver them again.
+// drain hands out the messages that a transient consumer has read ahead: no source would deliver them again. If the time for the stop is
+// over, they go into the mirror, or are reported as lost.
 func (f *feeder) drain() {
-	for f.loop.halted() == nil {
-		ctx, cancel := context.WithTimeout(ports.WithLast(f.loop.ctx), drainTimeout)
+	last, cancel := outlasting(f.loop.ctx, f.loop.term.Grace/4)
+	defer cancel()
+	for last.Err() == nil && f.loop.term.Gate.Check() == nil {
+		ctx, cancel := context.WithTimeout(ports.WithLast(last), drainTimeout)
 		delivery, err := f.receive(ctx)
 		cancel()
 		if err != nil {
@@ -122,8 +127,13 @@ func (f *feeder) messageID(id string) string {
 // dispatch counts a delivery and hands it to a worker. It returns false if no worker has taken it.
 func (f *feeder) dispatch(d *ports.Delivery) bool {
 	l := f.loop
-	l.Workflow.Stats.Delivered()
+	now := time.Now().Round(0)
+	if l.Workflow.Stats.Delivered(now); !now.After(f.arrival) {
+		now = f.arrival.Add(time.Nanosecond)
+	}
 	t := l.deliveryTask(d)
+	f.arrival = now
+	t.progress.setReceived(now)
 	if t.rejectIfReused() { // without waiting for a worker
 		d.Memory.Release()
 		return true

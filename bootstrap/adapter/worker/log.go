@@ -9,6 +9,9 @@ import (
 	"github.com/understudy-ha/understudy/internal/redact"
 )
 
+// LostText is the log line of an unfinished message that ends with this node's work.
+const LostText = "a message is lost unless its sender repeats it: it is unfinished, and neither its source nor the mirror has it"
+
 // note counts and logs what has happened to a message.
 func (t *task) note(n *flow.Note) {
 	l := t.loop
@@ -65,6 +68,8 @@ func (t *task) log(n *flow.Note) {
 		line(slog.LevelWarn, "a message failed and is given back to its source", "error", n.Err)
 	case flow.NoteLeft:
 		line(slog.LevelInfo, "a message is left as it is", "reason", n.Err)
+	case flow.NoteLost:
+		line(slog.LevelError, LostText, "reason", n.Err)
 	case flow.NoteStopped:
 		line(slog.LevelInfo, "a message is given back, as its workflow stops")
 	}

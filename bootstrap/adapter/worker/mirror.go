@@ -25,6 +25,9 @@ func (t *Term) Writer(log *slog.Logger) Writer {
 	return Writer{mirror: t.Mirror, halted: t.Halted, log: log}
 }
 
+// lastWriter returns a Writer that only the gate halts, for what must be written after the time for a stop is over.
+func (t *Term) lastWriter() Writer { return Writer{mirror: t.Mirror, halted: t.Gate.Check, log: t.Log} }
+
 // Write repeats op. change names it in the log.
 func (w Writer) Write(ctx context.Context, id, change string, op func(context.Context) error) error {
 	for try := 0; ; try++ {

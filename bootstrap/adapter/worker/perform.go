@@ -1,10 +1,10 @@
 package worker
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // perform carries out a request, and returns its result.
@@ -62,7 +62,7 @@ func (t *task) perform(request flow.Request) flow.Event {
 	case flow.SplitOff:
 		return t.splitOff(&r)
 	case flow.Store:
-		return t.store(r.Failed)
+		return t.store(&r)
 	case flow.Acknowledge:
 		return t.acknowledge(r.SenderError)
 	case flow.Pause:
@@ -87,7 +87,7 @@ func (t *task) apply(effect flow.Effect) {
 		t.rest(&e)
 	case flow.PutBack:
 		was := t.retry.Was
-		was.PossibleDuplicate, was.Parts = was.PossibleDuplicate || e.Duplicate, cmp.Or(e.Parts, was.Parts)
+		was.PossibleDuplicate, was.Parts = was.PossibleDuplicate || e.Duplicate, e.Parts
 		table.Put(was)
 	case flow.Park:
 		table.Park(t.id, l.Workflow.Config.ID, t.takeSettle())
@@ -102,9 +102,11 @@ func (t *task) apply(effect flow.Effect) {
 			table.AddFailedPart(t.id)
 		}
 	case flow.ForgetSplits:
-		table.ForgetSplits(t.id)
+		l.term.ForgetSplits(t.id)
 	case flow.FinishParts:
-		t.finishParts(e.IDs)
+		t.finishParts(e)
+	case flow.ForgetCorrection:
+		_ = l.term.Writer(l.Workflow.Log).Release(l.term.Work, ports.CorrectionPrefix+t.id) // if this is halted, so is the next step
 	case flow.RemoveStored:
 		t.removeStored()
 	case flow.AwaitStandby:

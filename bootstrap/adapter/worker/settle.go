@@ -56,17 +56,18 @@ func (t *task) giveBack(failure error) {
 	}
 }
 
-// store performs flow.Store. The store gets the message as it was received, if that is known.
-func (t *task) store(f ports.Failed) flow.Event {
-	l, c := t.loop, &t.content
+// store performs flow.Store.
+func (t *task) store(r *flow.Store) flow.Event {
+	l, c, f := t.loop, &t.content, r.Failed
 	if err := l.halted(); err != nil {
 		return halted(err)
 	}
 	f.Channel, f.Workflow, f.Term = l.Workflow.Channel, l.Workflow.Config.ID, l.term.name
 	f.Received, f.Failed = t.progress.received(), time.Now()
 	from := c.original
-	if from.none() {
+	if from.none() || r.AfterServices {
 		from, f.Step = c.saved, c.step
+		f.Replace = r.AfterServices && t.retry != nil && t.record.Step != c.step
 	}
 	var err error
 	if f.Payload, err = c.encode(from); err != nil || f.Payload == nil {

@@ -192,7 +192,8 @@ func (t *task) dropping() *inflight.Drop {
 func (t *task) facts() flow.Facts {
 	l := t.loop
 	f := flow.Facts{
-		Forms: l.term.Understood(), Standby: l.Workflow.Policy.Source.EarlyAck && l.term.hasStandby(), Continues: l.continues(),
+		Forms: l.term.Understood(), Unmirrored: l.term.Unmirrored,
+		Standby: l.Workflow.Policy.Source.EarlyAck && l.term.hasStandby(), Continues: l.continues(),
 		Idempotent: l.Workflow.Producer.Idempotent(), Dropping: t.dropping() != nil, SentElsewhere: t.claim != nil && t.claim.SentElsewhere(),
 	}
 	if l.blocked.Load() {

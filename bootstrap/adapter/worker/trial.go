@@ -100,7 +100,7 @@ func (t *task) beginTrial(step string) (end func()) {
 func (t *Term) EndTrial(working context.Context, id string) {
 	ctx, cancel := outlasting(working, t.Grace/10)
 	defer cancel()
-	if err := (Writer{mirror: t.Mirror, halted: t.Gate.Check, log: t.Log}).Release(ctx, ports.TrialPrefix+id); err != nil {
+	if err := t.lastWriter().Release(ctx, ports.TrialPrefix+id); err != nil {
 		t.Log.Warn("the mirror has not heard that a message was survived: whoever leads next will hold it, if it is in flight still",
 			"message-id", id, "error", err)
 	}

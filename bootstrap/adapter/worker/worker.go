@@ -64,7 +64,8 @@ func (w *worker) triesAgain(failure error, pause time.Duration) {
 // serve is the life of a worker of the pool.
 func (w *worker) serve() {
 	w.pooled = true
-	for w.acquireSlot(w.loop.ctx, false) {
+	for {
+		w.acquireSlot(w.loop.ctx, false) // in a cancelled loop, tasks end without one
 		t := w.take()
 		if t == nil {
 			break
@@ -119,7 +120,7 @@ func (w *worker) take() (t *task) {
 			return t
 		case offered <- struct{}{}:
 			if w.hasSlot = false; !w.acquireSlot(w.loop.ctx, false) {
-				return nil
+				offered = nil
 			}
 		}
 	}

@@ -33,6 +33,8 @@ type Gatherer struct {
 
 	// sending keeps the batches in order: one is sent at a time.
 	sending sync.Mutex
+	// left says that a batch was left unsent at a stop, so that later ones must not overtake it. Guarded by sending.
+	left    bool
 	mu      sync.Mutex
 	waiting []*gathered // the messages in trigger; guarded by mu
 	timer   *time.Timer // guarded by mu
@@ -269,6 +271,9 @@ func placesIn(made service.MessageBatch, given int) (places []int, kept bool) {
 // send produces a batch, and repeats the parts that the receiver lacks as the workflow says. It does so here, because messages that
 // came again by themselves would come in any order.
 func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
+	if g.left {
+		return adapter.ErrNotSent
+	}
 	workflow := adapter.GatheringOf(ctx)
 	rest, failed := message.NewBatch(batch), map[int]error{}
 	indexes := make([]int, len(batch)) // those that the parts of rest have in batch
@@ -296,6 +301,7 @@ func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
 				continue
 			}
 		}
+		g.left = errors.Is(err, adapter.ErrNotSent)
 		if err == nil && len(failed) == 0 || err != nil && len(indexes) == len(batch) {
 			return err
 		}

@@ -93,6 +93,11 @@ func open(dir string, limits Limits, create func(string) (writer, error)) (*Stor
 		return nil, fmt.Errorf("failed-message store: %w", err)
 	}
 	for _, e := range entries {
+		if name, replaced := strings.CutPrefix(e.Name(), replacedPrefix); replaced {
+			if err := restore(dir, name); err != nil {
+				return nil, fmt.Errorf("failed-message store: %w", err)
+			}
+		}
 		if strings.HasPrefix(e.Name(), temporaryPrefix) || strings.HasPrefix(e.Name(), "."+heldFile) {
 			if err := os.RemoveAll(filepath.Join(dir, e.Name())); err != nil {
 				return nil, fmt.Errorf("failed-message store: remove what was not finished: %w", err)
@@ -196,6 +201,9 @@ func (s *Store) Put(ctx context.Context, f adapter.Failed) error {
 		return err
 	}
 	if found {
+		if f.Replace {
+			return s.replaceLocked(name, f)
+		}
 		return s.updateLocked(name, f)
 	}
 	content, err := files(f)
@@ -297,16 +305,21 @@ func (s *Store) updateLocked(name string, f adapter.Failed) error {
 		return fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)
 	}
 	dir := filepath.Join(s.dir, name)
+	stored, err := os.Stat(filepath.Join(dir, recordFile))
 	for _, c := range status {
-		if err := s.replace(dir, c); err != nil {
-			return fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)
+		if err == nil {
+			err = s.replace(dir, c)
 		}
 	}
+	if err != nil {
+		return fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)
+	}
+	_ = os.Chtimes(filepath.Join(dir, recordFile), time.Time{}, stored.ModTime()) // see editedAt; without it only this node has an edit
 	if err := durable.SyncFolder(dir); err != nil {
 		return fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)
 	}
 	s.noteLocked(name, sizeOf(dir))
-	delete(s.known, name) // the clock of the file system may not have moved on
+	delete(s.known, name) // the record has kept its time
 	return nil
 }
 
@@ -367,6 +380,7 @@ func (s *Store) read(name string) (adapter.Failed, error) {
 	if err != nil {
 		return adapter.Failed{}, err
 	}
+	edited := editedAt(dir) // before the files are read, so that a later edit has a later time
 	payload := mirrorv1.Payload{Forms: r.Forms}
 	i := 0
 	for _, n := range r.Batches {
@@ -382,6 +396,7 @@ func (s *Store) read(name string) (adapter.Failed, error) {
 		payload.Batches = append(payload.Batches, batch)
 	}
 	f := r.failed(sizeOf(dir))
+	f.Edited = edited
 	f.Payload, err = proto.MarshalOptions{Deterministic: true}.Marshal(&payload)
 	return f, err
 }

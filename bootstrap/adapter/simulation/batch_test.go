@@ -1,0 +1,129 @@
+package simulation_test
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// part is one order. Its name never changes. Trail has the id of each service that it has passed.
+type part struct {
+	Name, Trail string
+	// Bad is the step that refuses its content until an operator corrects it; Lines are the parts that it contains before it is split.
+	Bad   string
+	Lines []part
+	Meta  map[string]string
+	Place *[2]int
+	err   error
+}
+
+// batch is a ports.Batch that keeps places as the real one does.
+type batch struct{ List []part }
+
+func (b *batch) Parts() int { return len(b.List) }
+func (b *batch) Err() error { return nil }
+
+func (b *batch) Meta(key string) string {
+	if len(b.List) == 0 {
+		return ""
+	}
+	return b.List[0].Meta[key]
+}
+
+func (b *batch) SetMeta(key, value string) {
+	for i := range b.List {
+		meta := map[string]string{}
+		maps.Copy(meta, b.List[i].Meta)
+		meta[key], b.List[i].Meta = value, meta
+	}
+}
+
+func (b *batch) Failures() (all []ports.PartFailure) {
+	for i, p := range b.List {
+		if p.err != nil {
+			all = append(all, ports.PartFailure{Part: i, From: i, Err: p.err})
+		}
+	}
+	return all
+}
+
+func (b *batch) ClearErr() {
+	for i := range b.List {
+		b.List[i].err = nil
+	}
+}
+
+func (b *batch) Part(i int) ports.Batch {
+	p := b.List[i]
+	p.Place = nil
+	return &batch{List: []part{p}}
+}
+
+func (b *batch) Place(i int) (index, total int) {
+	if place := b.List[i].Place; place != nil {
+		return place[0], place[1]
+	}
+	return i, len(b.List)
+}
+
+func (b *batch) SetPlace(index, total int) { b.List[0].Place = &[2]int{index, total} }
+
+func (b *batch) Replace(with map[int][]ports.Batch) {
+	var list []part
+	for i, p := range b.List {
+		index, total := b.Place(i)
+		if others, replaced := with[i]; replaced && len(others) == 0 {
+			continue
+		} else if replaced {
+			p = others[0].(*batch).List[0]
+		}
+		p.Place = &[2]int{index, total}
+		list = append(list, p)
+	}
+	b.List = list
+}
+
+func (b *batch) Copy() ports.Batch { return &batch{List: slices.Clone(b.List)} }
+
+// codec is a ports.Codec. With forgets it loses the key of a part's first attempt.
+type codec struct{ forgets bool }
+
+func (codec) Marshal(batches []ports.Batch, _ ports.Forms) ([]byte, error) {
+	return json.Marshal(batches)
+}
+func (codec) Forms([]byte) ports.Forms { return ports.NewestForms }
+
+func (c codec) Unmarshal(payload []byte) (batches []ports.Batch, err error) {
+	var all []*batch
+	err = json.Unmarshal(payload, &all)
+	for _, b := range all {
+		if c.forgets {
+			b.SetMeta(flow.MetaFirstAttempt, "")
+		}
+		batches = append(batches, b)
+	}
+	return batches, err
+}
+
+func (codec) Parts(payload []byte) int { return len(partsIn(payload)) }
+
+func partsIn(payload []byte) (parts []part) {
+	batches, _ := codec{}.Unmarshal(payload)
+	for _, b := range batches {
+		parts = append(parts, b.(*batch).List...)
+	}
+	return parts
+}
+
+// names returns the names of the orders in some parts.
+func names(parts []part) (all []string) {
+	for _, p := range parts {
+		if all = append(all, names(p.Lines)...); p.Lines == nil {
+			all = append(all, p.Name)
+		}
+	}
+	return all
+}

@@ -1,0 +1,105 @@
+package simulation_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+)
+
+// The kinds of sources.
+const (
+	// folder delivers again whatever was not acknowledged.
+	folder = "folder"
+	// sender waits for an answer, and sends again after a failure.
+	sender = "sender"
+	// socket delivers each message once.
+	socket = "socket"
+)
+
+// plan is what a seed decides before the run.
+type plan struct {
+	seed   uint64
+	source string
+	// settings are those of the workflow. services are its services by id: split, batches, map, call and filter.
+	settings, services []string
+	onError            string
+	pool, window       int
+	// retries says that the workflow sets retry.
+	retries bool
+	// idempotent says that the receiver removes duplicates, gathers that it gets several messages in one batch.
+	idempotent, gathers bool
+	messages            []part
+	// faultRate is the percentage of calls that fail. events has what happens at which call, counted through the run.
+	faultRate int
+	events    map[int]string
+	// mutation is the fault that the model has put back in, if any.
+	mutation string
+}
+
+func newPlan(seed uint64) *plan {
+	r := rand.New(rand.NewPCG(seed, 0))
+	pick := func(from ...string) string { return from[r.IntN(len(from))] }
+	p := &plan{
+		seed: seed, source: pick(folder, folder, sender, socket), onError: pick("", "", "store", "source", "{errors: {}}"),
+		pool: max(1, r.IntN(6)-2), window: max(1, r.IntN(9)-4), retries: r.IntN(2) == 0, idempotent: r.IntN(2) == 0, gathers: r.IntN(6) == 0,
+		faultRate: r.IntN(3) * 12, events: map[int]string{},
+	}
+	p.settings = []string{fmt.Sprintf("pool: %d, window: %d, max-takeovers: %d", p.pool, p.window, r.IntN(3)), "restart: {after: 0}"}
+	if p.retries {
+		p.settings = append(p.settings, fmt.Sprintf("retry: {max: %d, steps: %s}", r.IntN(3), pick("producer", "all")))
+	}
+	if p.onError != "" {
+		p.settings = append(p.settings, "on-error: "+p.onError)
+	}
+	if r.IntN(8) == 0 {
+		p.settings = append(p.settings, "on-takeover: hold")
+	}
+	var services []string
+	for _, id := range []string{pick("", "split", "split", "batches"), pick("", "map"), pick("", "call"), pick("", "", "filter")} {
+		if id != "" {
+			p.services = append(p.services, id)
+			services = append(services, fmt.Sprintf("{id: %s, checkpoint: %t, %s: {}}", id, r.IntN(5) == 0, id))
+		}
+	}
+	p.settings = append(p.settings, "services: ["+strings.Join(services, ", ")+"]")
+	p.drawMessages(r)
+	kinds := []string{"crash", "crash", "handover", "restart", "retry", "retry", "drop", "correct", "standby", "full"}
+	if r.IntN(3) == 0 {
+		kinds = kinds[4:]
+	}
+	for range r.IntN(8) {
+		p.events[1+r.IntN(120)] = pick(kinds...)
+	}
+	return p
+}
+
+func (p *plan) drawMessages(r *rand.Rand) {
+	refusing := slices.DeleteFunc(append([]string{"producer"}, p.services...), func(id string) bool { return id == "split" || id == "batches" || id == "filter" })
+	order := func(name string) part {
+		if p.onError != "source" && r.IntN(7) == 0 { // a source would deliver bad content for ever
+			return part{Name: name, Bad: refusing[r.IntN(len(refusing))]}
+		}
+		return part{Name: name}
+	}
+	for i := range 2 + r.IntN(7) {
+		m := order(fmt.Sprint("m", i))
+		if slices.Contains(p.services, "split") || slices.Contains(p.services, "batches") {
+			m.Bad = ""
+			for line := range 1 + r.IntN(4) {
+				m.Lines = append(m.Lines, order(fmt.Sprint(m.Name, ".", line)))
+			}
+		}
+		p.messages = append(p.messages, m)
+	}
+}
+
+// file returns the adapter file.
+func (p *plan) file() string {
+	return "adapter: {id: sim, channels: [{workflows: [{id: w, consumer: {in: {}}, producer: {out: {}}, " + strings.Join(p.settings, ", ") + "}]}]}"
+}
+
+// isFiltered reports whether the workflow removes an order.
+func (p *plan) isFiltered(name string) bool {
+	return slices.Contains(p.services, "filter") && strings.HasSuffix(name, "1")
+}

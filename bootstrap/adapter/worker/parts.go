@@ -1,0 +1,66 @@
+package worker
+
+import (
+	"context"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+// The entry of a split-off part is how a new master knows that the parent has to leave the part out. If the part ends first, a mark takes
+// the place of its entry until the parent has ended too.
+
+// prepareEndOfPart is called before a message is recorded as done. If it is a part, each ancestor that the mirror has is also recorded as
+// producing, for masters that do not know these marks. An ancestor that waits for an operator is not: any change would end its hold.
+func (t *task) prepareEndOfPart() {
+	l, id := t.loop, t.id
+	for part, is := flow.ParsePartID(id); is; part, is = flow.ParsePartID(id) {
+		parent := part.Parent
+		splits, forOperator := l.term.Table.HasSplits(parent)
+		if splits && !forOperator {
+			// If this is halted, so is the end of the part.
+			refused, _ := l.writer.Try(l.ctx, parent, "producing", func(ctx context.Context) error { return l.term.Mirror.Producing(ctx, parent) })
+			splits = refused == nil
+		}
+		if splits {
+			l.term.markSplit(id)
+		}
+		id = parent
+	}
+}
+
+// finishParts performs flow.FinishParts.
+func (t *task) finishParts(e flow.FinishParts) {
+	l := t.loop
+	for _, id := range e.IDs {
+		if e.Contained {
+			l.term.markSplit(id)
+		}
+		if _, err := l.term.Writer(l.Workflow.Log).Done(l.term.Work, id); err != nil {
+			l.Workflow.Log.Info("a part of a message is with on-error, and the next master gives it there again", "message-id", id, "reason", err)
+		}
+	}
+}
+
+// markSplit commits the mark of a part.
+func (t *Term) markSplit(id string) {
+	if t.Unmirrored || t.Understood() < ports.PartForms { // 0.1.0 takes a mark for a message
+		return
+	}
+	mark := ports.Entry{Entry: cluster.Entry{MessageID: ports.SplitPrefix + id, State: cluster.EntryReceived, Payload: []byte{}, Received: time.Now()}}
+	if _, err := t.Writer(t.Log).Insert(t.Work, mark, false); err == nil && !t.Table.AddSplitMark(id) {
+		t.ReleaseSplitMark(id) // the parent has ended meanwhile
+	}
+}
+
+// ForgetSplits forgets the parts of a message that has ended, in the table and in the mirror.
+func (t *Term) ForgetSplits(parent string) {
+	for _, id := range t.Table.ForgetSplits(parent) {
+		t.ReleaseSplitMark(id)
+	}
+}
+
+// ReleaseSplitMark removes the mark of a part. If that is halted, the next master removes it.
+func (t *Term) ReleaseSplitMark(id string) { _ = t.Writer(t.Log).Release(t.Work, ports.SplitPrefix+id) }

@@ -1,0 +1,40 @@
+package failedstore
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+)
+
+// replacedPrefix is on the name of a message's folder while a new one is written in its place. Readers skip it like any temporary folder.
+const replacedPrefix = temporaryPrefix + "old-"
+
+// replaceLocked replaces a message with its payload. The limits do not apply: the message has its place already. After a crash, Open finds
+// the old folder or the new one.
+func (s *Store) replaceLocked(name string, f adapter.Failed) error {
+	content, err := files(f)
+	if err == nil {
+		err = os.Rename(filepath.Join(s.dir, name), filepath.Join(s.dir, replacedPrefix+name))
+	}
+	if err == nil {
+		err = errors.Join(s.writeNew(name, content), restore(s.dir, name))
+	}
+	delete(s.known, name)
+	s.noteLocked(name, sizeOf(filepath.Join(s.dir, name)))
+	if err != nil {
+		return fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)
+	}
+	return nil
+}
+
+// restore ends a replacement: the old folder is removed if the new one is there, and else gets its name back.
+func restore(dir, name string) error {
+	old, current := filepath.Join(dir, replacedPrefix+name), filepath.Join(dir, name)
+	if _, err := os.Stat(current); err == nil {
+		return os.RemoveAll(old)
+	}
+	return os.Rename(old, current)
+}
