@@ -52,7 +52,7 @@ KUBE_APISERVER     := $(TOOLS)/kubernetes-$(KUBERNETES_VERSION)/bin/kube-apiserv
 UNIT := $$(go list ./... | grep -v /test/e2e)
 E2E  := $$(go list ./test/e2e/... | grep -v /e2e/compat)
 # Packages without goroutines, whose simulations take their time.
-CORES      := ./failover/election ./failover/wire ./failover/interlok/rules ./cachesync/ledger ./plugins/lease ./plugins/nats/streamlog
+CORES      := ./bootstrap/adapter/flow ./failover/election ./failover/wire ./failover/interlok/rules ./cachesync/ledger ./plugins/lease ./plugins/nats/streamlog
 # The elections on servers of others, and what starts those servers.
 ENGINES    := ./internal/testserver ./plugins/lease/... ./plugins/nats ./plugins/etcd ./plugins/kubernetes
 CONCURRENT := $$(go list ./... | grep -v -e /test/e2e $(CORES:.%=-e '%$$'))
@@ -160,9 +160,10 @@ bench: ## benchmarks, in the format that benchstat reads
 N ?= 1000000
 SEED ?= 0
 .PHONY: sim
-sim: ## the simulations of election and mirror: N=1000000 schedules, of each of the mirror's a 200th; or one with its trace: SEED=7
+sim: ## the simulations: N=1000000 schedules of the election, a 200th of the mirror's, a 20th of the engine's; or one with its trace: SEED=7
 	go test -count=1 -timeout=0 -run='TestSimulation$$' -v ./failover/election -sim.schedules=$(N) -sim.seed=$(SEED) | grep -v '^===' 
 	go test -count=1 -timeout=0 -run='Simulate|History' ./cachesync -seeds=$$(( ($(N) + 199) / 200 )) -seed=$(SEED)
+	go test -count=1 -timeout=0 -v ./bootstrap/adapter/simulation -run=Simulation -schedules=$$(( ($(N) + 19) / 20 )) -seed=$(SEED)
 
 TIME ?= 20m
 .PHONY: chaos
