@@ -86,8 +86,9 @@ func (r *replica) makeRoomForFence(found end, full error) {
 func (r *replica) mustRewriteLocked(table *ledger.Table, found end) bool {
 	frame, room := r.stream.limits()
 	size := int64(table.Bytes() + table.FinishedBytes())
-	size += size/8 + min(int64(frame), found.bytes/2) // for headers, and for the message that stays
-	return r.jam.persists() && size <= found.bytes && (room == 0 || size <= room) && found.Sequence > max(found.First, 1)
+	size += size/8 + min(int64(frame), found.bytes/2)      // for headers, and for the message that stays
+	fits := room == 0 || room > leastQuota && size <= room // leastQuota may stand for no room at all
+	return r.jam.persists() && size <= found.bytes && fits && found.Sequence > max(found.First, 1)
 }
 
 // removeAll is step 2. It begins with the last frame, so that no frame is left whose record lacks its beginning.

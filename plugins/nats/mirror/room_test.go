@@ -282,3 +282,50 @@ func TestServerLimit(t *testing.T) {
 	}
 	wantKept(t, properties, 1)
 }
+
+// TestAccountUsedUpByOthers: purging cannot make room for a checkpoint, so the stream must keep the messages.
+func TestAccountUsedUpByOthers(t *testing.T) {
+	s, properties := startSmall(t)
+	setLimit := func(size int64) {
+		t.Helper()
+		limits := map[string]natsserver.JetStreamAccountLimits{"": {MaxStore: size, MaxMemory: -1, MaxStreams: -1, MaxConsumers: -1}}
+		if err := s.GlobalAccount().UpdateJetStreamLimits(limits); err != nil {
+			t.Fatal(err)
+		}
+	}
+	a := join(t, "a", connect, properties...)
+	a.lead(1)
+	a.commit(contract.OpReceived, "kept-0", order)
+	a.pass("m", 10)
+	a.leave()
+	js := manage(t, s)
+	_, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "other"})
+	for i := 0; i < 10 && err == nil; i++ {
+		_, err = js.Publish(t.Context(), "other", order)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	setLimit(100 << 10)
+
+	b := join(t, "b", connect, properties...)
+	r := b.replica
+	var found end
+	await(t, "the stream is read, and the quota is known", func() error {
+		if found, err = r.findEnd(t.Context()); err != nil {
+			return err
+		}
+		if _, room := r.stream.limits(); room == 0 {
+			return errors.New("no limit")
+		}
+		return r.readUpTo(within(t), found)
+	})
+	r.mu.Lock()
+	r.full, r.jam = true, jam{refusals: jamRefusals} // It has lasted since the zero time.
+	r.mu.Unlock()
+	r.makeRoomForFence(found, errFull)
+	b.leave()
+
+	setLimit(limit)
+	wantKept(t, properties, 1)
+}
