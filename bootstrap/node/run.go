@@ -133,7 +133,9 @@ func (r *runner) run(ctx context.Context, dir *DataDir) (err error) {
 	}
 	closeControl := sync.OnceValue(socket.Close)
 	defer func() { err = errors.Join(err, closeControl()) }()
-	if err := supervisor.AwaitPrevious(ctx, supervisor.Options{DataDir: dir.path, Log: r.log}); err != nil {
+	previous := supervisor.Options{DataDir: dir.path, Lease: r.setup.cfg.FailoverLease(), Log: r.log}
+	previous.Config, _ = r.setup.programConfig()
+	if err := supervisor.AwaitPrevious(ctx, previous); err != nil {
 		return ignoreIfStopped(ctx, err)
 	}
 	premain := r.premain()

@@ -50,12 +50,23 @@ func (k shimKind) margin(lease time.Duration) time.Duration {
 
 // AwaitPrevious returns when the jobs and the role shim of an earlier process of this node are gone, and kills them if they take too long.
 // A node calls it before it joins the election, where it would report that its previous term is over.
+//
+// A node with a program waits for the earlier one in Init. Without opt.Config.Command it waits here, because the earlier process may have
+// had another configuration.
 func AwaitPrevious(ctx context.Context, opt Options) error {
-	for _, kind := range []shimKind{jobsShim, roleShim} {
+	kinds := []shimKind{jobsShim, roleShim}
+	if len(opt.Config.Command) == 0 {
+		kinds = append(kinds, programShim)
+	}
+	for _, kind := range kinds {
 		if _, err := os.Stat(filepath.Join(opt.DataDir, kind.lock())); errors.Is(err, fs.ErrNotExist) || Supported() != nil {
 			continue
 		}
-		lock, err := takeOver(ctx, kind, opt.DataDir, drainTimeout, opt.Log)
+		within := drainTimeout
+		if kind.runsProgram() {
+			within = max(within, opt.Lease)
+		}
+		lock, err := takeOver(ctx, kind, opt.DataDir, within, opt.Log)
 		if err != nil {
 			return err
 		}
