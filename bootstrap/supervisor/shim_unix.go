@@ -61,7 +61,9 @@ func serve() error {
 
 // shim is what all kinds of shim have in common: the connection to the host, and the alarm.
 type shim struct {
-	setup   setup
+	setup setup
+	// mark is the value of markName in the environment of the shim's programs.
+	mark    string
 	control *net.UnixConn
 	// orders is closed when the host has exited.
 	orders chan order
@@ -74,7 +76,8 @@ type shim struct {
 }
 
 func newShim() (*shim, error) {
-	if os.Getenv(shimName) == "" {
+	mark := os.Getenv(shimName)
+	if mark == "" {
 		return nil, errNotOurs
 	}
 	syscall.CloseOnExec(outputFile)
@@ -101,7 +104,7 @@ func newShim() (*shim, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &shim{control: control, orders: make(chan order), alarm: alarm, wake: make(chan struct{}, 1)}
+	s := &shim{mark: mark, control: control, orders: make(chan order), alarm: alarm, wake: make(chan struct{}, 1)}
 	go s.readOrders()
 	go s.writeEvents()
 	return s, nil

@@ -4,6 +4,7 @@ package supervisor
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"syscall"
 	"time"
@@ -143,6 +144,9 @@ func (p *programRunner) handleExit(e groupEvent) []action {
 		p.report(event{Ev: evExited, Exit: e.exit, Left: e.left})
 		return p.guard.mainExited(boottime.Now())
 	}
+	if p.guard.warm {
+		p.killActions()
+	}
 	actions := p.guard.empty()
 	for _, a := range actions {
 		if a == reportEnded {
@@ -150,6 +154,14 @@ func (p *programRunner) handleExit(e groupEvent) []action {
 		}
 	}
 	return actions
+}
+
+// killActions kills the action commands of a warm program, and the processes that they have started. They descend from the host, which may
+// have crashed or be frozen, so only their environment identifies them.
+func (p *programRunner) killActions() {
+	if err := killMarked(trace{name: markName, mark: p.mark}, cgroup{}, destroyTimeout); err != nil {
+		fmt.Fprintln(os.Stderr, err) // the host logs it
+	}
 }
 
 // execute carries out actions, and reports whether the shim is to exit.

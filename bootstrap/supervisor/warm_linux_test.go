@@ -166,6 +166,19 @@ func TestWarmProgramInAnUnknownStateIsKilled(t *testing.T) {
 	}
 }
 
+// TestWarmActionsEndWithTheProgram: the promote command leaves a process that is no descendant of the shim.
+func TestWarmActionsEndWithTheProgram(t *testing.T) {
+	t.Parallel()
+	tag := newTag(t)
+	r := newWarmRig(t, func(c *supervisor.Config) {
+		c.Warm.Promote = sh(tagEnv + "=" + tag + "-action setsid sh -c 'touch begun; exec sleep 1000' >/dev/null 2>&1 & until test -e begun; do sleep 0.01; done")
+		c.Warm.Demote, c.Warm.Demoted = supervisor.Action{"SIGKILL"}, nil
+	})
+	check(t, r.promote(t, newLease(time.Hour)))
+	check(t, r.Stop(t.Context()))
+	mustBeGone(t, tag+"-action")
+}
+
 func TestWarmProgramExitsWhilePromoted(t *testing.T) {
 	t.Parallel()
 	r := newWarmRig(t, nil)
