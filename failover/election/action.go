@@ -6,14 +6,13 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// Action is what Step returns: Send, SaveTerm, SaveVote, SavePause, Promote, Demote, SaveNodes, Ask or Report. They are executed in the
-// order in which they come, and the order has a meaning:
-//
-//   - SaveTerm comes before everything that carries its term, SaveVote before everything that promises what it holds:
-//     they must be on disk before the next action is executed;
-//   - Demote comes before any message that says so: shut first, then speak;
-//   - a heartbeat comes before its Promote, so that the others hear of the term as early as this host, and
-//     Promote never comes in the same step as the SaveTerm of its term.
+// Action is what Step returns: Send, SaveTerm, SaveVote, SavePause, Promote, Demote, SaveNodes, Ask or Report. The caller must execute
+// actions in order, because safety depends on it:
+//   - SaveTerm precedes every action that carries its term, and SaveVote every message that relies on the vote. Both must be on disk before
+//     the next action runs.
+//   - Demote precedes any message that announces the demotion.
+//   - A heartbeat precedes its Promote, so that the peers learn of the term no later than the host. Promote is never in the same step as
+//     the SaveTerm of its term.
 type Action interface {
 	fmt.Stringer
 	action()
@@ -25,29 +24,29 @@ type Send struct {
 	Message *Message
 }
 
-// SaveTerm keeps the highest number ever claimed or followed here, on disk.
+// SaveTerm writes to disk a number at least as high as any term that this node has claimed or followed.
 type SaveTerm struct {
 	Number uint64
-	// Boot is the number of this node's life from now on, to be kept with it; 0: as before.
+	// Boot is a new boot number to save with the term; 0 keeps the current one.
 	Boot uint64
 }
 
-// SaveVote keeps what a voter must not forget, on disk.
+// SaveVote writes the voter's durable state to disk.
 type SaveVote struct{ Vote Vote }
 
-// SavePause keeps the last word on promotions, for the next start.
+// SavePause writes the latest pause or resume of promotions to disk.
 type SavePause struct{ Pause Pause }
 
 // Promote makes this node the master of a term.
 type Promote struct {
 	Term cluster.Term
-	// After is the term of the master that it missed, for the reason Cause; zero if there was none.
+	// After is the term of the previous master; zero if there was none. Cause is why that master was replaced.
 	After    cluster.Term
 	Cause    Cause
 	Takeover Takeover
 }
 
-// Demote ends the mastership of a term. The host may be working still: it has to shut its gate.
+// Demote ends this node's term as master. The host may still be working and must close its gate.
 type Demote struct {
 	Term   cluster.Term
 	Reason string
@@ -58,31 +57,31 @@ type Demote struct {
 // SaveNodes keeps the ids of the other nodes of the cluster, for the next start. It may be late or fail.
 type SaveNodes struct{ Nodes []string }
 
-// Ask asks a host whether it works in that term, by a new connection; PeerLives is the answer. There may be none.
+// Ask opens a new connection to a host and asks whether its gate is open in the watched term. The answer, if any, arrives as PeerLives.
 type Ask struct{ Watch Watch }
 
-// Report tells people what goes on. It needs no doing.
+// Report is a diagnostic for the operator. The protocol does not depend on it.
 type Report struct {
 	Kind ReportKind
 	// Peer is the other node concerned, if there is one.
 	Peer string
-	// Subject tells apart what is reported of one kind and peer: the setting about which they disagree.
+	// Subject distinguishes reports of the same kind and peer. It names the setting on which the nodes disagree.
 	Subject string
 	Text    string
 }
 
-// ReportKind sorts reports.
+// ReportKind classifies reports.
 type ReportKind uint8
 
 // The kinds of reports.
 const (
-	// Progress is the normal course: suspicion, claims, the followed master.
+	// Progress is normal operation: a suspicion, a claim or a new master.
 	Progress ReportKind = iota + 1
 	// Conflict: two masters have heard of each other.
 	Conflict
 	// Objected: a claim was stopped by a node that hears a living master.
 	Objected
-	// Muted: the host is silent, so the heartbeat is too; Unmuted ends it.
+	// Muted: heartbeats have stopped because the host is not reporting. Unmuted: they have resumed.
 	Muted
 	Unmuted
 	// Stalled: this process did not run for longer than one and a half delays.
@@ -97,25 +96,25 @@ const (
 	Contradicted
 	// SecondHand: the master is heard only through others.
 	SecondHand
-	// OldBoot: a message of an earlier life of a node was dropped.
+	// OldBoot: a message from an earlier incarnation of a node was dropped.
 	OldBoot
 	// Crowded: a node was ignored because MaxPeers others are known.
 	Crowded
 	// Impossible: a message that contradicts itself was dropped.
 	Impossible
-	// Paused: no node is promoted until that is revoked.
+	// Paused: promotions are paused.
 	Paused
 	// Lapsed: no majority acknowledges this master; its host must not work.
 	Lapsed
 	// Observed is what an observer would have done.
 	Observed
-	// Confirmed: the other master of a conflict has stood down.
+	// Confirmed: the other master of a conflict has stepped down.
 	Confirmed
-	// Resumed: a pause has been revoked.
+	// Resumed: promotions have resumed.
 	Resumed
-	// Revived: a twin is gone, and the others hear this node again.
+	// Revived: a duplicate of this node has stopped, and the peers accept this node's messages again.
 	Revived
-	// Deaf: the master works, as its host says, and is not heard.
+	// Deaf: the master's host confirms that it is working, but no heartbeats arrive.
 	Deaf
 )
 

@@ -6,23 +6,23 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// presence is when this node says that it is there, while it does not lead.
+// presence schedules the Presence messages of a node that is not the master.
 type presence struct {
 	next time.Duration
-	// saidAt is when it was said last, saidReady whether this node could lead then, saidIdle whether its host was idle.
+	// saidAt is when the last presence was sent. saidReady is whether this node could lead then, saidIdle whether its host was idle.
 	saidAt              time.Duration
 	saidReady, saidIdle bool
 }
 
-// turn is when it is this node's turn to claim a term.
+// turn holds the state that determines when this node claims a term.
 type turn struct {
-	// from is since when this node misses a master and could lead; never while it does not. It must not claim before notBefore.
+	// from is since when this node has suspected the master and been able to claim; never otherwise. It must not claim before notBefore.
 	from, notBefore time.Duration
-	// After a resignation this node does not claim before yieldUntil, unless it is the named successor. stays: it has heard the next master and
-	// has told the others that it is still there. It may claim again then, but until yieldUntil only after them.
+	// After a resignation this node does not claim before yieldUntil, unless it is the named successor. stays is set once it has seen the
+	// next master and sent a presence. It may then claim again, but ranks behind its peers until yieldUntil.
 	yieldUntil time.Duration
 	stays      bool
-	// heardOut: another node has listened for a whole delay after the start, and has heard of no master.
+	// heardOut is true if a peer has listened for a whole delay after its start without detecting a master.
 	heardOut bool
 	passed   passedClaim
 	// successor is the node that the last master wants to lead next.
@@ -35,23 +35,23 @@ type turn struct {
 type claim struct {
 	body  Claim
 	cause Cause
-	// asked is how many nodes were there to answer; waiting are those of them that have not granted yet. When
-	// none is left the claim has won at once.
+	// asked is the number of peers that were expected to answer; waiting holds those that have not granted yet. Without a quorum, the claim
+	// wins early when waiting becomes empty.
 	asked   int
 	waiting map[string]bool
-	// grants are the nodes that have granted, for the majority, and the disk on which each has kept that.
+	// grants maps each node that has granted the claim to the Vote.Disk on which it saved the grant.
 	grants map[string]uint64
-	// suspected is when this node began to miss the master, began when it claimed.
+	// suspected is when this node began to suspect the master; began is when it claimed.
 	suspected, began time.Duration
-	// It has not won before notBefore, and is decided at until.
+	// The claim cannot win before notBefore, and is decided by until.
 	notBefore, until time.Duration
 	repeatAt         time.Duration
 }
 
-// passedClaim is a claim of another node that this one lets pass: it waits for the outcome.
+// passedClaim is a peer's claim that this node does not contest. This node waits for its outcome.
 type passedClaim struct {
 	claim   Claim
-	boot    uint64 // of the life that has claimed
+	boot    uint64 // of the claimant
 	until   time.Duration
 	granted bool
 }
@@ -60,7 +60,7 @@ type passedClaim struct {
 func (m *Machine) claimOf(term cluster.Term) Claim {
 	set := m.host.heldSet(m.cfg.ID)
 	if last := &m.vote.Set; len(last.Members) == 0 && last.Stamp().Compare(set) > 0 {
-		set = last.Stamp() // Every mirror holds an empty set. The claim names it for a voter that has not heard of it.
+		set = last.Stamp() // Any mirror satisfies an empty set. The claim names it for voters that have not received it.
 	}
 	return Claim{
 		Term: term, Standing: m.standing(), HeardTerm: m.leader.term, HeardSequence: m.leader.sequence,
@@ -99,7 +99,7 @@ func (m *Machine) newClaim(term cluster.Term) *claim {
 	return c
 }
 
-// wait is what a node does that does not lead: it says that it is there, and claims when it is its turn.
+// wait runs after each event on a starting or standby node: it sends the presence when due, and claims when it is this node's turn.
 func (m *Machine) wait() {
 	m.bePresent()
 	m.askHost()
@@ -125,7 +125,7 @@ func (m *Machine) wait() {
 	}
 }
 
-// observeOnly says what an observer would have done, once for each master that is missed.
+// observeOnly reports what an observer would have done, once for each suspected master.
 func (m *Machine) observeOnly() {
 	if !m.cfg.Observer || m.now < m.turn.notBefore {
 		return
@@ -136,7 +136,7 @@ func (m *Machine) observeOnly() {
 		return
 	}
 	missed := m.leader.term
-	missed.Number++ // Not zero, if none was ever heard.
+	missed.Number++ // Nonzero even if there has never been a master.
 	if m.observedTerm == missed {
 		return
 	}
@@ -155,7 +155,7 @@ func (m *Machine) observeOnly() {
 	}
 }
 
-// claimAt is when this node claims if no better one does before.
+// claimAt returns when this node claims, unless a higher-ranked node claims first.
 func (m *Machine) claimAt() time.Duration {
 	if m.turn.from == never {
 		return never
@@ -171,14 +171,14 @@ func (m *Machine) yields() bool {
 	return m.now < m.turn.yieldUntil && !m.turn.stays && !m.isSuccessor(m.cfg.ID)
 }
 
-// precedes reports whether this node should lead rather than one with that standing. After a resignation the others go first, unless
-// messages would be lost.
+// precedes reports whether this node should lead rather than a node with the standing other. After this node has resigned, its peers go
+// first, unless it is the named successor or only its own mirror is in sync.
 func (m *Machine) precedes(other Standing) bool {
 	own := m.standing()
 	return own.Compare(other) > 0 && (m.now >= m.turn.yieldUntil || m.isSuccessor(m.cfg.ID) || own.InSync && !other.InSync)
 }
 
-// mayClaim reports whether this node could claim now. slack is that of the suspicion.
+// mayClaim reports whether this node could claim now. slack is passed to suspicion.
 func (m *Machine) mayClaim(slack time.Duration) bool {
 	return m.now >= max(m.turn.notBefore, m.turn.passed.until) && !m.yields() && !m.awaitsSuccessor() && m.suspicion(slack) != trusting && m.canLead() &&
 		(!m.quorum() || m.unreachable() == "")
@@ -198,13 +198,13 @@ func (m *Machine) bePresent() {
 	m.send(Presence{Asks: m.role.is(Starting)})
 }
 
-// stays reports whether a presence shows that a node which has resigned is still there and has heard of its successor. From then on its
-// answers are awaited again.
+// stays reports whether a presence shows that a resigned node can lead and has seen its successor. From then on, candidates wait for that
+// node's answers again.
 func stays(id string, canLead bool, heard cluster.Term) bool {
 	return canLead && !heard.IsZero() && heard.Node != id
 }
 
-// pursue is what a candidate does while time passes.
+// pursue runs after each event on a candidate: it wins, withdraws or resends the claim.
 func (m *Machine) pursue(own *claim) {
 	switch {
 	case !m.canLead():
@@ -223,8 +223,8 @@ func (m *Machine) pursue(own *claim) {
 	}
 }
 
-// backOff is how long a candidate waits after a claim without a majority: another time than the next candidate, and longer each time, up to
-// a delay, so that split votes end and a network without a majority is not flooded.
+// backOff returns how long a candidate waits after a claim without a majority. The wait depends on the node's rank, which resolves split
+// votes. It doubles with each failure, up to one delay, so that a network without a majority is not flooded.
 func (m *Machine) backOff() time.Duration {
 	wait := time.Duration(1+m.position()) * m.cfg.Stagger()
 	for range m.turn.failed {

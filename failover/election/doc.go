@@ -1,10 +1,10 @@
-// Package election decides who leads. A Machine is one node's view: events go in, actions come out, and
-// nothing else happens; it reads no clock, opens no socket, starts no goroutine and rolls no dice, so that any
-// run can be replayed from its events. Package failover drives it over a network.
+// Package election elects the master. A Machine is the state machine of one node: it takes events and returns actions. It has no clock,
+// I/O, goroutines or randomness, so any history can be replayed from its events. Package failover drives it over a network.
 //
-// The rules are those of Interlok's failover (one master, all others wait for its heartbeat to stop) with
-// terms, an order of candidates, and a question to the others before a node takes over. With a quorum a master
-// works only while a majority of the voters stands behind it. Without one two
-// masters can exist in a partition; when they hear of each other the lower term stands down. README.md of
-// package failover has the rules, the times and the parts of the Machine on one page.
+// The protocol extends Interlok's failover (standbys wait for the master's heartbeats to stop) with terms, a ranking of candidates, and a
+// claim that the other nodes answer before a takeover. With a quorum, a master works only while it holds a lease from a majority of the
+// voters. Without a quorum, a partition can produce two masters; when they meet, the one with the lower term steps down.
+//
+// An incarnation is one start of a node, identified by its boot number. A delay is the heartbeat interval, Config.Delay. The detection time
+// is Config.Suspicion. failover/README.md lists the rules, the timeouts and the parts of the Machine.
 package election

@@ -11,7 +11,7 @@ import (
 // Each carries its time, counted from an origin of the node's choice by a clock that never goes back.
 type Event interface{ event() }
 
-// Tick says that time has passed. It is due whenever Machine.Next has come; more do no harm.
+// Tick advances the time. One is due at Machine.Next; extra ticks are harmless.
 type Tick struct{ At time.Duration }
 
 // Received is a message as it came from the network. At is when it came, which may lie before the last event. The machine
@@ -21,34 +21,32 @@ type Received struct {
 	Message *Message
 }
 
-// HostChanged is the host's report; one is due at least once per delay even if nothing has changed, because the machine vouches for the
-// host only as long as it speaks. The report's Clock, Term and Heard are for the session with the host; the machine does not read them.
+// HostChanged carries a report of the host. One is due at least once per delay even if nothing has changed, because a report expires after
+// Config.HostSilence. The report's Clock, Term and Heard belong to the session with the host; the machine does not read them.
 type HostChanged struct {
 	At   time.Duration
 	Host cluster.HostReport
 }
 
-// HostLost says that the host has gone, or has broken with this process: nothing is vouched for until it reports
-// again.
+// HostLost reports that the session with the host has ended. The node treats its host as unavailable until the next HostChanged.
 type HostLost struct{ At time.Duration }
 
 // HostExited reports that the kernel has confirmed the exit of the host process and of every program that it started. Unlike HostLost it
 // proves that no work of this node is running, so a master resigns.
 type HostExited struct{ At time.Duration }
 
-// Resign gives up a term. The host has shut its gate and its work is at rest. A term that is not held is
-// ignored.
+// Resign gives up a term. The host has closed its gate and is idle. The event is ignored if this node does not hold the term.
 type Resign struct {
 	At   time.Duration
 	Term cluster.Term
-	// Successor is the node that shall lead next; empty if that is left to the order.
+	// Successor is the node that should lead next; empty to let the ranking decide.
 	Successor string
 }
 
-// Leave says that this node ends. The others need not wait until it is missed to know that.
+// Leave reports that this node is shutting down. A standby announces that, so that its peers need not wait for a timeout.
 type Leave struct{ At time.Duration }
 
-// SetPause tells the whole cluster whether nodes may be promoted.
+// SetPause pauses or resumes promotions in the whole cluster.
 type SetPause struct {
 	At time.Duration
 	On bool
@@ -61,32 +59,31 @@ type ChangeMembers struct {
 	Remove, Add string
 }
 
-// PeerGone says that the process of a host is gone: the kernel that it ran on has closed its connection and
-// refused another one. At is when it refused, which may lie before the last event. It may be the node's own host, if
-// the node leads.
+// PeerGone reports evidence that a host process has exited: its kernel closed the watch connection and refused a new one. At is the time of
+// the refusal, which may be before the last event. On a master, the host may be the node's own.
 type PeerGone struct {
 	At    time.Duration
 	Watch Watch
 }
 
-// PeerLives is the answer to an Ask: the host's gate is open in that very term, and stays so for Open. Asked is when the question went
-// out, so that what the answer took does not count.
+// PeerLives is the answer to an Ask: the host's gate is open in the watched term and stays open for Open. Asked is when the question was
+// sent; Open is counted from then, so that the round trip does not extend it.
 type PeerLives struct {
 	At, Asked time.Duration
 	Watch     Watch
 	Open      time.Duration
 }
 
-// SaveFailed says that a SaveTerm or SaveVote could not be executed. The actions that followed it must not be executed
-// either, except a Demote: a broken disk must not keep a host at work. This event has to be the next one.
+// SaveFailed reports that a SaveTerm or SaveVote failed, and must be the next event. The caller must skip the remaining actions, except a
+// Demote: a broken disk must not keep a host working.
 type SaveFailed struct {
 	At     time.Duration
 	Reason string
-	// Done is how many of the last event's actions were done before.
+	// Done is the number of actions of the last event that were executed before the failure.
 	Done int
 }
 
-// OldLife is a message that does not count, because its sender has been heard with the greater boot number Boot.
+// OldLife is a message from an earlier incarnation: its sender has already been seen with the greater boot number Boot.
 type OldLife struct {
 	At      time.Duration
 	Message *Message

@@ -7,11 +7,11 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// leader is what a node knows of the master that it follows.
+// leader is this node's record of the master that it follows.
 type leader struct {
 	term     cluster.Term
 	sequence uint64
-	// at is when any node heard the last heartbeat; direct when this node itself heard one.
+	// at is when any node last received a heartbeat of the term; direct is when this node did.
 	at, direct time.Duration
 	// since is when the first heartbeat of the term was heard.
 	since      time.Duration
@@ -37,16 +37,15 @@ func (m *Machine) fresh(l *leader) bool {
 	return !l.term.IsZero() && l.term != m.ended.term && !m.dead(l) && m.now < m.missedAt(l)
 }
 
-// observe takes in that a heartbeat was heard, by this node or by one that has told of it. So a node that does not hear the master itself
-// learns from the others that it lives, and does not claim. Only a heartbeat later than the last one counts: repeated reports do not make
-// it any younger.
+// observe records a heartbeat that this node received directly or that a peer reported. Reports keep a node that is cut off from a live
+// master from claiming. Only a heartbeat newer than the last one counts, so repeated reports do not postpone the suspicion.
 func (m *Machine) observe(at time.Duration, term cluster.Term, sequence uint64, direct bool) {
 	m.highest = max(m.highest, term.Number)
 	if term.IsZero() || term == m.ended.term && sequence <= m.ended.sequence {
 		return
 	}
 	if term.Node == m.ended.term.Node && term.Number < m.ended.term.Number && m.now < m.ended.at+m.cfg.Suspicion() {
-		return // A late message of an earlier term of the same node. After the detection time it may come from a node that has lost its disk.
+		return // A delayed message from an earlier term of that node. After the detection time it counts: the node may have lost its disk.
 	}
 	if term == m.ended.term {
 		m.ended.term = cluster.Term{} // A later heartbeat shows that the term has not ended.
@@ -80,7 +79,7 @@ func (m *Machine) observe(at time.Duration, term cluster.Term, sequence uint64, 
 		return
 	}
 	if term != current.term {
-		m.turn.passed.until, m.turn.successor.until = never, never // There is an outcome.
+		m.turn.passed.until, m.turn.successor.until = never, never // The election has a winner.
 		if m.yields() {
 			m.presence.next = min(m.presence.next, m.now)
 		}
@@ -105,8 +104,8 @@ func (m *Machine) observe(at time.Duration, term cluster.Term, sequence uint64, 
 
 func leads(term cluster.Term) string { return term.Node + " leads in term " + term.String() }
 
-// newer decides which of two masters to follow: of one term the later heartbeat counts; otherwise a living master before a silent one, and
-// then the higher term.
+// newer reports whether next replaces current. Within a term, the later heartbeat wins. Across terms, a live master wins over a silent one,
+// and otherwise the higher term wins.
 func (m *Machine) newer(next, current *leader) bool {
 	switch {
 	case next.term == current.term:
@@ -127,7 +126,7 @@ func (m *Machine) noteSecondHand() {
 	l.secondHand = deaf
 }
 
-// noteEndOfTerm takes in a master's word that its term is over.
+// noteEndOfTerm records a master's announcement that its term has ended.
 func (m *Machine) noteEndOfTerm(term cluster.Term, sequence uint64) {
 	m.highest = max(m.highest, term.Number)
 	if term != m.leader.term && term.Compare(m.ended.term) < 0 {
@@ -146,7 +145,7 @@ func (m *Machine) noteEndOfTerm(term cluster.Term, sequence uint64) {
 	}
 }
 
-// Cause is why a node misses a master.
+// Cause is the reason why a node considers the cluster to have no master.
 type Cause uint8
 
 // The causes.
@@ -157,7 +156,7 @@ const (
 	Nobody
 	// Silence: the master's heartbeat has stopped.
 	Silence
-	// Resigned: the master has said that it leads no more.
+	// Resigned: the master has announced the end of its term.
 	Resigned
 	// Gone: there is evidence that the process of the master's host is gone.
 	Gone
@@ -185,7 +184,7 @@ func (c Cause) String() string {
 	return "the master lives"
 }
 
-// suspicion says whether this node misses a master, and why. slack lets a suspicion count that much before its time.
+// suspicion returns why this node suspects the master, or trusting if it does not. slack moves the deadline earlier by that much.
 func (m *Machine) suspicion(slack time.Duration) Cause {
 	switch {
 	case m.now < m.suspectAt()-slack:
@@ -202,7 +201,7 @@ func (m *Machine) suspicion(slack time.Duration) Cause {
 	return Silence
 }
 
-// suspectAt is when the suspicion comes, if nothing is heard until then.
+// suspectAt returns when this node will suspect the master unless a heartbeat arrives first.
 func (m *Machine) suspectAt() time.Duration {
 	switch {
 	case !m.leader.term.IsZero() && (m.leader.term == m.ended.term || m.dead(&m.leader)):
@@ -218,8 +217,8 @@ func (m *Machine) suspectAt() time.Duration {
 	return m.cfg.Start + m.cfg.Suspicion()
 }
 
-// everybodyStarts reports whether the whole cluster is starting, so that there is no master to wait for: at least one other node is heard,
-// no node knows a living master, and every node known from the disk is among those heard.
+// everybodyStarts reports whether the whole cluster is starting, so that there is no master to wait for: at least one peer is live, no live
+// peer is or reports a live master, and every peer saved on disk is live.
 func (m *Machine) everybodyStarts() bool {
 	heard := 0
 	for _, p := range m.peers {

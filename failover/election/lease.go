@@ -7,10 +7,13 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// A voter that acknowledges a heartbeat promises to grant no claim for the detection time. The promises of a majority are the master's
-// lease. The lease counts from the sending of the heartbeat and is shorter than the detection time by what the clocks of both sides may be
-// wrong, so it has ended, by any clock, before a voter of that majority may grant another claim. Without a quorum the lease lasts for the
-// detection time from the last heartbeat.
+// A voter that acknowledges a heartbeat promises to grant no claim for the detection time. The promises of a majority form the master's
+// lease.
+//
+// Invariant: the lease expires before any voter of that majority may grant another claim. It holds because the lease starts when the
+// heartbeat is sent, before any promise, and is shorter than the detection time by the maximum drift of both clocks.
+//
+// Without a quorum, the lease lasts for the detection time from the last heartbeat.
 
 // leaseState says whether a master's host may work.
 type leaseState uint8
@@ -27,9 +30,10 @@ const (
 // lease is the time for which a master's host may work.
 type lease struct {
 	state leaseState
-	// confirmed is when the last heartbeat was sent that counts; never before the first. The lease lasts for length from then.
+	// confirmed is the send time of the last heartbeat that renewed the lease; never before the first. The lease ends at confirmed +
+	// length.
 	confirmed, length time.Duration
-	// elected is when the mastership began. grace is how long the role is kept without a lease.
+	// elected is when the term began. grace is how long the master keeps its role without a valid lease.
 	elected, grace time.Duration
 }
 
@@ -41,18 +45,18 @@ func newLease(cfg Config, now time.Duration) lease {
 	return l
 }
 
-// leaseChange is what has just happened to a lease.
+// leaseChange is a state transition of a lease.
 type leaseChange uint8
 
 const (
 	leaseUnchanged leaseChange = iota
 	leaseBegins                // the host has to be promoted
-	leaseLapses                // the gate is shut, the role is kept
-	leaseReturns               // the work goes on in the same term
-	leaseLost                  // the role has to be given up
+	leaseLapses                // the gate closes, but the node stays master
+	leaseReturns               // work resumes in the same term
+	leaseLost                  // the master must step down
 )
 
-// end is until when the host may work; never if there has been no lease yet.
+// end returns when the lease expires; never if there has been no lease yet.
 func (l *lease) end() time.Duration {
 	if l.confirmed == never {
 		return never
@@ -62,7 +66,7 @@ func (l *lease) end() time.Duration {
 
 func (l *lease) valid(now time.Duration) bool { return now < l.end() }
 
-// promoted reports whether the host has been told to work in this term.
+// promoted reports whether the host has been promoted in this term.
 func (l *lease) promoted() bool { return l.state != leaseAwaited }
 
 // activate moves a valid lease to leaseHeld. It is called after confirmed has changed.
@@ -78,7 +82,7 @@ func (l *lease) activate(now time.Duration) leaseChange {
 	return change
 }
 
-// expire notices that the lease has run out. The master keeps its role for a while, because a majority may still come back.
+// expire handles an expired lease. The master keeps its role for the grace period, because a majority may become reachable again.
 func (l *lease) expire(now time.Duration, paused bool, resumedAt time.Duration) leaseChange {
 	switch {
 	case l.valid(now):
@@ -91,8 +95,9 @@ func (l *lease) expire(now time.Duration, paused bool, resumedAt time.Duration) 
 	return leaseUnchanged
 }
 
-// roleKeptUntil is when a master without a lease gives up its role. While promotions are paused a promoted master keeps it, because no other
-// node could take it. The grace begins anew at resumedAt, the end of a pause: the majority may have come back together with that news.
+// roleKeptUntil returns when a master without a lease steps down. While promotions are paused, a promoted master keeps its role, because no
+// other node could take over. The grace period restarts at resumedAt, the end of a pause: the majority may have become reachable only with
+// the message that ended the pause.
 func (l *lease) roleKeptUntil(paused bool, resumedAt time.Duration) time.Duration {
 	if paused && l.promoted() {
 		return math.MaxInt64
@@ -107,14 +112,15 @@ func (l *lease) unconfirmedFor(now time.Duration) time.Duration {
 
 // promise is the voter's side of a lease: the time in which it grants no claim.
 type promise struct {
-	// inherited is until when a promise of the node's previous life may last; never if there can be none.
+	// inherited is the latest expiry of a promise that a previous incarnation may have made; never if there can be none.
 	inherited time.Duration
-	// The last heartbeat that this voter has acknowledged was of term. That was at the time at, and binds the voter for lasts.
+	// term is the term of the last heartbeat that this voter acknowledged. The promise runs from at to at + lasts.
 	term      cluster.Term
 	at, lasts time.Duration
 }
 
-// newPromise assumes that a node which knows voters from its disk has acknowledged a master just before its start, perhaps with other settings.
+// newPromise returns the promise of a node that has just started. A node with a settled voter list on disk must assume that it acknowledged
+// a heartbeat just before the restart, possibly with a longer detection time.
 func newPromise(cfg Config) promise {
 	if !cfg.Vote.Voters.Settled {
 		return promise{inherited: never}
@@ -122,19 +128,19 @@ func newPromise(cfg Config) promise {
 	return promise{inherited: cfg.Start + max(cfg.Suspicion(), cfg.Vote.Promise)}
 }
 
-// inherit binds the voter until a time, for a promise that another life of the node may have given.
+// inherit extends the inherited promise, for a promise that another incarnation of this node may have made.
 func (p *promise) inherit(until time.Duration) { p.inherited = max(p.inherited, until) }
 
-// bound is for how much longer an inherited promise lasts.
+// bound returns the remaining time of the inherited promise.
 func (p *promise) bound(now time.Duration) time.Duration { return max(p.inherited, now) - now }
 
-// give notes that a heartbeat of a term was acknowledged.
+// give records that a heartbeat of term was acknowledged.
 func (p *promise) give(term cluster.Term, at, lasts time.Duration) {
 	p.term, p.at, p.lasts = term, at, lasts
 }
 
-// freeAt is when the voter may grant a claim. An acknowledgement does not bind it if that term has ended, or if the master's host was seen
-// to be gone afterwards.
+// freeAt returns when the voter may grant a claim. An acknowledgement no longer binds the voter if its term has ended, or if there is
+// evidence, newer than the acknowledgement, that the master's host has exited.
 func (p *promise) freeAt(ended cluster.Term, gone evidence) time.Duration {
 	if p.term.IsZero() || p.term == ended || p.term == gone.term && p.at <= gone.at {
 		return p.inherited
@@ -150,15 +156,15 @@ func (m *Machine) freeAt() time.Duration {
 	return m.promise.freeAt(m.ended.term, m.masterHost.gone)
 }
 
-// acknowledge answers a heartbeat. The promise lasts for the longer detection time of the two nodes. It is on disk, with all that the
-// heartbeat carries, before the answer is sent. A node that has acknowledged a later term, or granted one in which another node may lead,
-// does not answer.
+// acknowledge answers a heartbeat. The promise lasts for the longer detection time of the two nodes. That duration, the voter list and the
+// in-sync set are on disk before the Ack is sent. A voter does not answer if it has acknowledged a later term, or has granted a later term
+// in which another node may lead.
 func (m *Machine) acknowledge(beat Heartbeat) {
 	if !m.quorum() || m.role.is(Master) {
 		return
 	}
 	answers := m.vote.Voted && !m.cfg.Observer && !beat.Term.Less(m.promise.term) && beat.Term != m.ended.term && m.mayAcknowledge(beat.Term)
-	// A node without a vote needs the in-sync set as well: it tells that node whether it can lead.
+	// A non-voter needs the in-sync set too, to decide whether it can lead.
 	if beat.Set.Term == beat.Term && (answers || !m.vote.Voted) {
 		m.takeSet(beat.Set)
 	}
@@ -195,7 +201,7 @@ func (m *Machine) countAcks(master *mastership) {
 	m.applyLeaseChange(master, master.lease.activate(m.now))
 }
 
-// applyLeaseChange acts on what has happened to the lease. After leaseLost this node is a standby.
+// applyLeaseChange emits the actions for a transition of the lease. After leaseLost this node is a standby.
 func (m *Machine) applyLeaseChange(master *mastership, change leaseChange) {
 	switch change {
 	case leaseUnchanged:

@@ -10,13 +10,13 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// MaxPeers is how many other nodes a machine keeps track of. More are ignored, and reported, so that a flood of
-// invented ids costs no memory.
+// MaxPeers limits the number of peers that a Machine tracks. Further nodes are reported and ignored, so a flood of forged ids costs no
+// memory.
 const MaxPeers = 64
 
-// Config is what a machine must know from the start. It is not checked here: package failover does.
+// Config holds the settings of a Machine and the state restored from disk. Package failover validates it.
 type Config struct {
-	// ID is the node's own, Boot a number that is greater than at any earlier start.
+	// ID is the id of this node. Boot is its boot number, which is greater than at any earlier start.
 	ID   string
 	Boot uint64
 	// Site identifies the node's data folder on the running kernel; 0 if unknown. The folder is locked, so a process with the site of an
@@ -24,40 +24,41 @@ type Config struct {
 	Site uint64
 	// Start is the time of the start, by the same clock as the events.
 	Start time.Duration
-	// Delay is the time between heartbeats, Retries how many of them may be missing.
+	// Delay is the heartbeat interval. Retries is the number of intervals without a heartbeat after which the master is suspected.
 	Delay    time.Duration
 	Retries  int
 	Priority int
-	// Term is the highest number that was ever saved, 0 if none.
+	// Term is the highest term number saved on disk; 0 if none.
 	Term uint64
-	// Nodes are the other nodes that were ever saved, Master is the host of the last master that this node has followed.
+	// Nodes are the peer ids saved on disk. Master is the host of the last master that this node followed.
 	Nodes  []string
 	Master Watch
-	// AdapterDigest is shown to the others.
+	// AdapterDigest is advertised to the peers.
 	AdapterDigest string
-	// Members is how many nodes are enrolled as voters when the cluster is born; 0: there is no quorum.
+	// Members is the number of voters enrolled when the cluster first forms; 0 disables the quorum.
 	Members int
-	// Vote and Pause are what was saved.
+	// Vote and Pause are restored from disk.
 	Vote  Vote
 	Pause Pause
 	// Drift is the greatest error in the rate of any clock, as a fraction.
 	Drift float64
-	// Evidence: a voter's promise ends when the master's process is seen to be gone. Without a quorum such evidence always counts.
+	// Evidence releases a voter from its promise on evidence that the master's process has exited. Without a quorum such evidence always
+	// counts.
 	Evidence bool
-	// Preempt: a node of higher priority that has been there for PreemptDelay takes over from a healthy master.
+	// Preempt lets a node of higher priority take over from a healthy master once that node has been available for PreemptDelay.
 	Preempt      bool
 	PreemptDelay time.Duration
 	// Unclean: a node whose mirror is not in sync may lead when no other node can.
 	Unclean bool
 	// Observer watches and never acts. Witness votes and never leads.
 	Observer, Witness bool
-	// Address is where this node alone can be reached; shown to the others.
+	// Address is the unicast address of this node, advertised to the peers.
 	Address string
-	// Introduce: the addresses of the nodes that are heard are shown as well, so that the others can reach them.
+	// Introduce makes this node advertise the addresses of its live peers too, so that they can reach each other.
 	Introduce bool
 }
 
-// Lease is how long an acknowledgement of a majority is good for: the detection time less what both clocks may be wrong.
+// Lease is how long a heartbeat acknowledged by a majority lets the master work: the detection time less the drift of both clocks.
 func (c Config) Lease() time.Duration { return c.certain(c.Suspicion()) }
 
 // certain shortens a duration by the drift of two clocks: when the result has passed here, d has not yet passed on the other node.
@@ -68,18 +69,18 @@ func (c Config) certain(d time.Duration) time.Duration {
 // Suspicion is the detection time: how long a master may be silent.
 func (c Config) Suspicion() time.Duration { return c.Delay * time.Duration(c.Retries) }
 
-// Stagger is how much later each next candidate claims: longer than a claim needs to arrive (a fraction of a
-// millisecond, some milliseconds on a busy machine), short against anything a person notices.
+// Stagger is the interval between the claims of successive candidates. It is longer than the transit time of a claim (under a millisecond,
+// or a few on a busy machine) and too short for a person to notice.
 func (c Config) Stagger() time.Duration { return min(c.Delay/10, 10*time.Millisecond) }
 
 // Window is how long a claim waits for nodes that do not answer. It is repeated twice in that time.
 func (c Config) Window() time.Duration { return 10 * c.Stagger() }
 
-// LastWord is how long a claim on evidence waits at least. A refusal can be forged, and this is several times what
-// a claim and the master's objection need on a local network.
+// LastWord is the minimum duration of a claim that is based on evidence of the master's exit. A refused connection can be forged, so a live
+// master needs time to object. This is several round trips on a local network.
 const LastWord = 3 * time.Millisecond
 
-// HostSilence is how long the host may be silent before the machine stops to vouch for it.
+// HostSilence is how long a report of the host stays valid. After that the node cannot claim, and a master stops sending heartbeats.
 func (c Config) HostSilence() time.Duration { return 2 * c.Delay }
 
 // Machine is one node's part in the election. It is not safe for concurrent use.
@@ -93,7 +94,7 @@ type Machine struct {
 	out      []Action      // the actions of the current event
 	sequence uint64        // counts the messages sent
 
-	role    roleState // with the lease, the change of the voters and the recording of a master
+	role    roleState // includes a master's lease, voter change and in-sync set recording
 	lost    lostTerm
 	self    identity
 	host    ownHost
@@ -114,7 +115,7 @@ type Machine struct {
 	saved        uint64 // the term number on disk
 	presence     presence
 	turn         turn
-	claims       Claims       // how the claims of this life have ended
+	claims       Claims       // the outcomes of this incarnation's claims
 	observedTerm cluster.Term // the last missed master for which an observer has reported what it would have done
 
 	// Voting.
@@ -123,11 +124,11 @@ type Machine struct {
 	promise  promise
 	// quorumKnownBy names a peer that has a quorum although failover.members is not set here.
 	quorumKnownBy string
-	// changeRefusal is why the last ChangeMembers has not come about.
+	// changeRefusal is why the last ChangeMembers was refused.
 	changeRefusal string
 
 	pause     Pause
-	resumedAt time.Duration // when this node heard that the last pause had ended
+	resumedAt time.Duration // when this node learned that the last pause had ended
 }
 
 // never is the time of what has not happened or is not planned.
@@ -167,7 +168,7 @@ func New(cfg Config) *Machine {
 	return m
 }
 
-// Step takes an event and returns what has to be done, in order; see Action. The slice is not to be changed.
+// Step applies an event and returns the actions to execute, in order; see Action. The caller must not modify the slice.
 func (m *Machine) Step(event Event) []Action {
 	last := m.out
 	m.out = nil
@@ -205,7 +206,7 @@ func (m *Machine) Step(event Event) []Action {
 		m.resign(e.Term, e.Successor)
 	case Leave:
 		m.advance(e.At)
-		// A master's host may still work, so the others have to wait until they miss it. A crash is no orderly end.
+		// A master's host may still be working, so its peers must wait for the detection time. A crash is not announced as a clean exit.
 		if !m.role.is(Master) && !m.host.exited {
 			m.send(Presence{Leaves: true})
 		}
@@ -285,8 +286,8 @@ func (m *Machine) Next() time.Duration {
 	return next
 }
 
-// advance moves the time on. Events come at least once per delay, see Next. After one and a half delays without any, this process was
-// stopped: what it believes may be long out of date, while newer messages wait unread in its socket.
+// advance sets the current time and detects a stall. Events arrive at least once per delay (see Next), so a gap of more than 1.5 delays
+// means that this process was frozen. Its state may then be stale, with newer messages still unread in its socket.
 func (m *Machine) advance(at time.Duration) {
 	if at <= m.now {
 		return
@@ -307,17 +308,17 @@ func (m *Machine) advance(at time.Duration) {
 	}
 }
 
-// hostChanged takes a report of the host. When the host has come to rest after a lost term, the end of that term is announced.
+// hostChanged applies a report of the host. Once the host is idle after a lost term, the node announces the end of that term.
 func (m *Machine) hostChanged(host cluster.HostReport) {
 	if !m.host.speaks(m.now) {
-		// A host that was suspended may have made this report before that. Only the next one is sure to be up to date.
+		// A host that was suspended may have created this report before the suspension. Only the next report is certain to be current.
 		m.mirrors.setAt = m.now
 		if m.host.at != never {
 			m.turn.notBefore = max(m.turn.notBefore, m.now+m.cfg.Delay)
 		}
 	}
 	m.host.HostReport, m.host.at = host, m.now
-	// A mirror refuses terms lower than that which wrote it last.
+	// A mirror refuses any term lower than that of its last write.
 	m.highest = max(m.highest, host.Mirror.Term.Number)
 	if host.AtRest && !host.GateOpen {
 		m.resignLostTerm()
@@ -325,8 +326,8 @@ func (m *Machine) hostChanged(host cluster.HostReport) {
 	}
 }
 
-// hasten sends a presence or heartbeat that is nearly due together with the host's report, while this process is awake: most of what an
-// idle node costs are wake-ups. When this node has become able or unable to lead, the others hear of it at once.
+// hasten sends a presence or heartbeat early if it is nearly due when the host reports. This saves a wake-up, and wake-ups are the main
+// cost of an idle node. A standby whose ability to lead has changed sends its presence at once.
 func (m *Machine) hasten() {
 	if m.role.is(Standby) && m.canLead() != m.presence.saidReady {
 		m.speakUp()
@@ -340,8 +341,7 @@ func (m *Machine) hasten() {
 	}
 }
 
-// speakUp sends this node's state at once, but not more often than once per Stagger, so that a state that changes all the time
-// does not flood them.
+// speakUp schedules an immediate heartbeat or presence, at most once per Stagger so that a flapping state does not flood the peers.
 func (m *Machine) speakUp() {
 	if master := m.role.master(); master != nil {
 		master.nextBeat = min(master.nextBeat, max(m.now, master.support.At+m.cfg.Stagger()))
@@ -358,18 +358,18 @@ func (m *Machine) save(number uint64) {
 	}
 }
 
-// saveFailed takes back what depended on a failed write. done are the actions of the last event that were executed before it.
+// saveFailed rolls back the state that depended on a failed write. done are the actions of the last event that ran before that write.
 func (m *Machine) saveFailed(done []Action, reason string) {
 	m.saved = 0 // What is on disk is unknown, so the next number is written again.
 	if m.self.rollBack(done) {
-		m.turn.notBefore = max(m.turn.notBefore, m.now+m.cfg.Suspicion()) // A full disk is not tried all the time.
+		m.turn.notBefore = max(m.turn.notBefore, m.now+m.cfg.Suspicion()) // Back off: the disk may be full.
 		if m.role.is(Master) {
 			m.becomeStandby("another node uses the id " + m.cfg.ID + ", and a new boot number could not be saved: " + reason)
 		}
 	}
 	proposed := m.voteFile.proposing
 	m.voteFile.rollBack(done, m.now+m.cfg.Delay)
-	if proposed && !m.vote.Voters.Equal(m.voteFile.onDisk.Voters) { // A list that has reached the disk stays: others may have it already.
+	if proposed && !m.vote.Voters.Equal(m.voteFile.onDisk.Voters) { // A list on disk stays: peers may have it already.
 		m.withdrawProposal(reason)
 	}
 	switch data := m.role.data.(type) {
@@ -381,7 +381,7 @@ func (m *Machine) saveFailed(done []Action, reason string) {
 	}
 }
 
-// obstacle says why this node may not stand for election; empty if it may.
+// obstacle returns why this node may not stand for election; empty if it may.
 func (m *Machine) obstacle() string {
 	if m.cfg.Observer {
 		return "failover.observe is on: it watches and never acts"
@@ -397,7 +397,7 @@ func (m *Machine) unfit() string {
 	return m.mirrorObstacle()
 }
 
-// unready says what keeps this node from leading apart from its mirror; empty if nothing does.
+// unready returns what keeps this node from leading, apart from its mirror; empty if nothing does.
 func (m *Machine) unready() string {
 	switch {
 	case m.self.isUnheard():
@@ -421,7 +421,6 @@ func (m *Machine) standing() Standing {
 	return Standing{InSync: m.host.MirrorInSync, Mirror: m.host.Mirror, Priority: m.cfg.Priority}
 }
 
-// do appends an action.
 func (m *Machine) do(action Action) { m.out = append(m.out, action) }
 
 func (m *Machine) report(kind ReportKind, peer, format string, args ...any) {
@@ -449,7 +448,7 @@ func (m *Machine) sendTo(to string, body Body) {
 	}
 	switch body.(type) {
 	case Heartbeat, Presence:
-		msg.About.Hears, msg.About.Voters = m.hears(), m.voteFile.written.Voters // The others count on what is on disk.
+		msg.About.Hears, msg.About.Voters = m.hears(), m.voteFile.written.Voters // Peers rely on the list being on disk.
 		msg.About.Unheard = m.unheard.list(m.now)
 		if !msg.About.CanLead {
 			msg.About.Obstacle = m.obstacle()
@@ -458,8 +457,8 @@ func (m *Machine) sendTo(to string, body Body) {
 	m.do(Send{To: to, Message: msg})
 }
 
-// heard is the last heartbeat that this node tells the others of: its own, if it vouches for its host, or that of the master that it
-// follows. It is zero once that term has ended.
+// heard returns the heartbeat that this node reports to its peers: its own last one if it is an unmuted master, otherwise the last one of
+// the master that it follows. It is zero once that term has ended.
 func (m *Machine) heard() Heard {
 	switch master := m.role.master(); {
 	case master != nil && !master.muted:
@@ -470,7 +469,7 @@ func (m *Machine) heard() Heard {
 	return Heard{Term: m.leader.term, Sequence: m.leader.sequence, Age: max(m.now-m.livedAt(&m.leader), 0)}
 }
 
-// hears are the peers heard lately, in the order of their ids.
+// hears returns the live peers, sorted by id.
 func (m *Machine) hears() []Hearing {
 	if len(m.peers) == 0 {
 		return nil

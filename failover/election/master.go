@@ -14,7 +14,8 @@ type mastership struct {
 	// support counts the heartbeats and their acknowledgements. The next heartbeat is due at nextBeat.
 	support  *quorum.Support
 	nextBeat time.Duration
-	// muted: the master sends no heartbeats, because its host is silent or because it listens for a rival until quietUntil.
+	// muted is true while the master sends no heartbeats, because its host has stopped reporting or it listens for a rival until
+	// quietUntil.
 	muted      bool
 	quietUntil time.Duration
 
@@ -22,10 +23,10 @@ type mastership struct {
 	change    change    // of the list of voters
 	recording recording // of the mirror's in-sync sets
 
-	// rival is a master of a lower term that has not stood down yet; conflictsWon counts the rivals that have.
+	// rival is a master of a lower term that has not stepped down yet; conflictsWon counts the rivals that have.
 	rival        string
 	conflictsWon uint64
-	// better is a node of higher priority that could lead, since betterSince; handover asks the host to make room for it.
+	// better is a node of higher priority that has been able to lead since betterSince. handover asks the host to resign in its favour.
 	better      string
 	betterSince time.Duration
 	handover    cluster.Handover
@@ -34,13 +35,13 @@ type mastership struct {
 	takeover  *Takeover
 }
 
-// supported is when the last heartbeat was sent that a majority of the voters has acknowledged. During a change a majority of the previous
-// list will do as well: majorities of the two lists have a node in common, so either keeps all other nodes from leading.
+// supported returns the send time of the last heartbeat that a majority of the voters has acknowledged. During a voter change, a majority
+// of the previous list also counts: majorities of the two lists intersect, so either one prevents the election of another node.
 func (s *mastership) supported(voters quorum.Voters) time.Duration {
 	return max(s.support.Since(voters), s.support.Since(s.change.before))
 }
 
-// lead is what a master does while time passes: it sends heartbeats as long as it can vouch for its host.
+// lead runs after each event on a master: it checks the lease, and sends heartbeats as long as the host keeps reporting.
 func (m *Machine) lead(master *mastership) {
 	if m.host.speaks(m.now) && !m.host.CanLead && m.host.AtRest && !m.host.GateOpen {
 		m.stepDown(master, "the host cannot lead: "+cmp.Or(m.host.Reason, "no reason given"), "")
@@ -77,8 +78,8 @@ func (m *Machine) lead(master *mastership) {
 	}
 }
 
-// askBeforeGoingOn makes a master listen for a delay after a silence so long that another node may lead by now. Such a node answers the
-// question.
+// askBeforeGoingOn mutes a master for one delay and asks whether another node leads; such a node answers with a heartbeat. It is called
+// after the master has been silent for long enough to have been replaced.
 func (m *Machine) askBeforeGoingOn(master *mastership, at time.Duration) {
 	master.quietUntil = at + m.cfg.Delay
 	master.muted = true
@@ -95,7 +96,7 @@ func (m *Machine) sendHeartbeat(master *mastership) {
 		return
 	}
 	if !master.lease.promoted() {
-		master.nextBeat = m.now + m.cfg.Window()/3 // No host works until a majority has answered.
+		master.nextBeat = m.now + m.cfg.Window()/3 // Retry sooner: the host cannot work until a majority acknowledges.
 	}
 	master.recording.noteBeat(master.support.Beats, m.vote.Set, &m.voteFile)
 	m.send(m.heartbeat(master))

@@ -14,7 +14,7 @@ type Role uint8
 
 // The roles. See transitions for the ways between them.
 const (
-	// Starting listens and asks.
+	// Starting listens for a master and asks its peers for one.
 	Starting Role = iota + 1
 	Standby
 	// Candidate has claimed a term and waits for the others. To the outside it is still a standby.
@@ -37,7 +37,7 @@ func (r Role) String() string {
 	return "unknown"
 }
 
-// Message is what one node tells all others.
+// Message is one datagram of the election protocol.
 type Message struct {
 	From string
 	// Boot grows with every start of the sender.
@@ -54,10 +54,10 @@ type About struct {
 	Standing Standing
 	// CanLead: the sender's host is alive and could start its workload now.
 	CanLead bool
-	// Obstacle is why not, for people; in heartbeats and presences only.
+	// Obstacle explains to the operator why CanLead is false; in heartbeats and presences only.
 	Obstacle string
-	// GateOpen: the sender's host may still be working. AtRest: nothing is under way there. Both are false until the host has reported,
-	// and while its work begins or ends.
+	// GateOpen: the sender's host may still be working. AtRest: the host has no work in progress. Both are false until the host has
+	// reported, and while its workload starts or stops.
 	GateOpen, AtRest bool
 	Heard            Heard
 	// Hears are the nodes that the sender has heard lately, in the order of their ids; in heartbeats and presences only.
@@ -75,9 +75,9 @@ type About struct {
 	Set         cluster.SetStamp
 	MirrorKnown bool
 	Lacks       cluster.SetStamp
-	// MirrorAddress is where the sender's mirror can be reached; empty if that need not be told.
+	// MirrorAddress is the address of the sender's mirror; empty if it need not be advertised.
 	MirrorAddress string
-	// Forms is the number from the report of the sender's host.
+	// Forms is the format version that the sender's host has reported.
 	Forms uint32
 	// Address is where the sender alone can be reached; empty if nowhere.
 	Address string
@@ -90,22 +90,23 @@ type About struct {
 	Uptime time.Duration
 	// Site is Config.Site of the sender.
 	Site uint64
-	// Bound is for how much longer the sender grants no claim, because its previous life may have promised that.
+	// Bound is the remaining time for which the sender grants no claim, because of a promise that its previous incarnation may have made.
 	Bound time.Duration
-	// Unheard are nodes that the sender does not hear, because it has heard a later life of them; in heartbeats and presences only.
+	// Unheard are nodes whose messages the sender drops because it has seen a greater boot number for them; in heartbeats and presences
+	// only.
 	Unheard []Unheard
 }
 
-// Unheard is a node whose life with the number Boot was last heard Age ago, and that speaks with a smaller number now.
+// Unheard is a node that now sends a smaller boot number than Boot. Its incarnation Boot was last seen Age ago.
 type Unheard struct {
 	ID   string
 	Boot uint64
 	Age  time.Duration
-	// Uptime is that of the life with the number Boot when it was last heard; 0 if unknown.
+	// Uptime is the last reported uptime of the incarnation Boot; 0 if unknown.
 	Uptime time.Duration
 }
 
-// Claims tells what has become of a node's claims since its start. A voter that has granted a failed claim is free to follow another master.
+// Claims holds the outcomes of a node's claims since its start. A voter that has granted a failed claim may follow another master.
 type Claims struct {
 	// Won is the number of the last term in which the node was elected, Withdrawn that of its last claim that failed. All its claims between
 	// the two have failed as well. An election counts even if the host has never worked: otherwise an earlier master could go on with the
@@ -137,31 +138,31 @@ type Body interface {
 	body()
 }
 
-// Heartbeat says that a master lives.
+// Heartbeat announces that the master of Term is alive.
 type Heartbeat struct {
 	Term     cluster.Term
 	Sequence uint64
 	// Members are the other nodes, in the order in which they would claim.
 	Members []string
-	// Liveness is where the life of the master's host can be watched.
+	// Liveness is the endpoint at which peers can watch the master's host process.
 	Liveness cluster.Liveness
 	// Set is the mirror's in-sync set: a voter keeps it on disk before it acknowledges this heartbeat. Zero if there
 	// is none in this term yet.
 	Set cluster.InSyncSet
 }
 
-// Presence says that a node lives which does not lead.
+// Presence announces that a node other than the master is alive.
 type Presence struct {
-	// Asks: the sender wants to know the master, which answers with a heartbeat at once.
+	// Asks requests an immediate heartbeat from the master.
 	Asks bool
-	// Leaves: the sender ends now.
+	// Leaves announces that the sender is shutting down.
 	Leaves bool
 }
 
 // Claim announces that the sender will lead in Term unless another node objects in time.
 type Claim struct {
 	Term cluster.Term
-	// Standing is frozen when the claim is made, so that all compare the same.
+	// Standing is fixed when the claim is made, so that all nodes compare the same values.
 	Standing Standing
 	// HeardTerm and HeardSequence are the last heartbeat that the claimant knows of.
 	HeardTerm     cluster.Term
@@ -179,9 +180,9 @@ type Verdict uint8
 
 // The verdicts.
 const (
-	// Grant: the sender misses the master too.
+	// Grant: the sender suspects the master too.
 	Grant Verdict = iota + 1
-	// Defer: not yet, but the sender knows no more than the claimant.
+	// Defer: the sender cannot grant the claim yet, but has no newer heartbeat than the claimant.
 	Defer
 	// Object: the sender has heard a living master that the claimant has not; About.Heard says which.
 	Object
@@ -208,18 +209,18 @@ type Answer struct {
 	Verdict Verdict
 	// Vote: the sender is a voter, and its grant is on its disk. Without a quorum a grant is only advice.
 	Vote bool
-	// Highest is the highest number of a term that the sender knows: a claimant that lost its disk goes on above it.
+	// Highest is the highest term number known to the sender. A claimant that has lost its disk continues above it.
 	Highest uint64
-	// Set is the in-sync set for which a voter does not grant; zero if that is not the reason.
+	// Set is the in-sync set because of which the voter refuses the claim; zero if that is not the reason.
 	Set cluster.InSyncSet
 }
 
-// Resignation ends a term: its gate is shut, its work at rest.
+// Resignation ends a term: the master's gate is closed and its host is idle.
 type Resignation struct {
 	Term cluster.Term
-	// Sequence counts on after the heartbeats of the term.
+	// Sequence continues the numbering of the term's heartbeats.
 	Sequence uint64
-	// Successor is the node that shall lead next; empty if that is left to the order.
+	// Successor is the node that should lead next; empty to let the ranking decide.
 	Successor string
 	// SupersededBy is a later term that the sender knows of: another node leads in it already. Zero if none.
 	SupersededBy cluster.Term

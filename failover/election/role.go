@@ -73,7 +73,7 @@ func (r *roleState) master() *mastership {
 	return master
 }
 
-// lostTerm is a term that this node has lost while its host may still have been working. Its end is announced when the host is at rest.
+// lostTerm is a term that this node lost while its host may still have been working. The node announces its end once the host is idle.
 type lostTerm struct {
 	term  cluster.Term
 	beats uint64 // the number of its last heartbeat
@@ -82,7 +82,7 @@ type lostTerm struct {
 // reasonResigned is the reason of a demotion that the host has asked for.
 const reasonResigned = "resigned"
 
-// becomeStandby makes this node a standby: after a start, when a claim is withdrawn, or when a mastership ends.
+// becomeStandby makes this node a standby: after a start, when a claim is withdrawn, or when its term as master ends.
 func (m *Machine) becomeStandby(reason string) {
 	switch data := m.role.data.(type) {
 	case *claim:
@@ -96,8 +96,8 @@ func (m *Machine) becomeStandby(reason string) {
 	m.report(Progress, "", "standby: %s", reason)
 }
 
-// endMastership tells the host to stop. The node then treats its own term like that of another master, so that it does not claim again
-// before the others miss that term.
+// endMastership demotes the host. The node then treats its own term like that of another master, so that it does not claim again before its
+// peers suspect that term.
 func (m *Machine) endMastership(master *mastership, reason string) {
 	last := master.support
 	if master.lease.promoted() {
@@ -111,7 +111,7 @@ func (m *Machine) endMastership(master *mastership, reason string) {
 	m.leader = leader{term: master.term, sequence: last.Beats, at: last.At, direct: last.At}
 }
 
-// becomeCandidate claims a new term. The number is on disk before another node hears of it.
+// becomeCandidate claims a new term. The term number is saved to disk before the claim is sent.
 func (m *Machine) becomeCandidate(reason string) {
 	m.highest++
 	own := m.newClaim(cluster.Term{Number: m.highest, Node: m.cfg.ID})
@@ -125,7 +125,7 @@ func (m *Machine) becomeCandidate(reason string) {
 	m.report(Progress, "", "claims term %v: %s", own.body.Term, reason)
 }
 
-// becomeMaster begins to lead in the claimed term. The other nodes are told first, then the host.
+// becomeMaster starts leading in the claimed term. The first heartbeat is sent before the host is promoted.
 func (m *Machine) becomeMaster(won *claim, reason string) {
 	master := &mastership{
 		term: won.body.Term, quietUntil: never, support: quorum.NewSupport(m.cfg.ID, m.vote.Disk), lease: newLease(m.cfg, m.now),
@@ -146,7 +146,7 @@ func (m *Machine) becomeMaster(won *claim, reason string) {
 	}
 }
 
-// promoteHost tells the host to work.
+// promoteHost emits Promote, with the timings of the takeover.
 func (m *Machine) promoteHost(master *mastership) {
 	master.takeover.Claim = m.now - master.claimedAt
 	master.takeover.Heard = m.hears()

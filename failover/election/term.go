@@ -7,10 +7,10 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// Standing is what decides which node leads next.
+// Standing holds the values by which candidates are ranked.
 type Standing struct {
-	// InSync: the mirror holds all that the master has committed. Among mirrors in sync the position does not
-	// count, because it runs ahead in each node at other moments and nothing committed hangs on it.
+	// InSync is true if the mirror holds every commit of the master. Mirrors that are in sync are not ranked by position: their positions
+	// advance at different moments, and no commit depends on the difference.
 	InSync   bool
 	Mirror   cluster.Position
 	Priority int
@@ -37,11 +37,11 @@ func outranks(a Standing, idA string, b Standing, idB string) bool {
 	return cmp.Or(a.Compare(b), cmp.Compare(idA, idB)) > 0
 }
 
-// Heard is the latest that a node knows of a master's life, at first hand or from others.
+// Heard is the latest heartbeat of a master that a node has received, directly or through the report of a peer.
 type Heard struct {
 	Term cluster.Term
 	// Sequence counts the heartbeats of a term.
 	Sequence uint64
-	// Age is how long before the message was sent the heartbeat had been heard.
+	// Age is the time from the receipt of the heartbeat to the sending of this message.
 	Age time.Duration
 }

@@ -9,30 +9,32 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// Vote is what a voter must not forget, whatever happens to its process.
+// Vote is the durable state of a voter. It must survive a crash.
 type Vote struct {
-	// Node is the voter. A copied file says nothing of what another node has promised.
+	// Node is the id of the voter. It exposes a vote file copied from another node, which does not hold this node's promises.
 	Node string
 	// Disk identifies this vote file among all that the node ever had: it is the boot number at its creation. 0: there is no file yet.
 	Disk uint64
 	// Granted is the last term that was granted; one grant per number.
 	Granted cluster.Term
-	// Open are the grants by which a node may still lead, as far as this voter knows: it acknowledges no master of a lower term.
+	// Open are the granted terms in which a node may still lead. The voter acknowledges no master of a lower term.
 	Open   []GrantedTerm
 	Voters quorum.Voters
-	// Voted: the disk was on a list of voters once. A node that has left the list keeps acknowledging: a majority of the previous list may be needed.
+	// Voted is true if this Disk was ever on a voter list. A removed voter keeps acknowledging heartbeats, because the master may need a
+	// majority of the previous list.
 	Voted bool
-	// Set is the last in-sync set that a master has had recorded.
+	// Set is the last in-sync set recorded for a master.
 	Set cluster.InSyncSet
-	// Promise is the longest time that this voter has promised a master, since its last grant, to grant no claim. It waits so long after a start.
+	// Promise is the longest promise that this voter has made since its last grant. After a restart it grants no claim for this long.
 	Promise time.Duration
 }
 
-// voteFile is what the machine knows about the vote file on disk. A write is known to have succeeded when the next event is no SaveFailed.
+// voteFile tracks the contents of the vote file. A write has succeeded if the next event is not SaveFailed.
 type voteFile struct {
 	// written is the vote of the last SaveVote, onDisk the last one that is known to be there. They differ only while writing.
 	written, onDisk Vote
-	// writing: the last event has led to a SaveVote. proposing, only with writing: that has a list of voters which this node has just proposed.
+	// writing is true if the last event emitted a SaveVote. proposing implies writing: that SaveVote holds a voter list that this node has
+	// just proposed.
 	writing, proposing bool
 	// retryAt is when a vote that could not be saved is written again, unless a grant or an acknowledgement needs it earlier.
 	retryAt time.Duration
@@ -74,12 +76,12 @@ func (f *voteFile) lacksSet(v *Vote) bool {
 // saveVote writes the vote to disk. A message that relies on the write has to be a later action.
 func (m *Machine) saveVote() {
 	m.vote.Node = m.cfg.ID
-	m.vote.Promise = max(m.vote.Promise, m.cfg.Suspicion()) // So the first acknowledgement needs no write of its own.
+	m.vote.Promise = max(m.vote.Promise, m.cfg.Suspicion()) // This spares the first acknowledgement a write.
 	m.voteFile.written, m.voteFile.writing = m.vote, true
 	m.do(SaveVote{Vote: m.voteFile.written})
 }
 
-// withheld says why this node grants no claim at the moment; empty if it would.
+// withheld returns why this node currently grants no claim; empty if it may grant one.
 func (m *Machine) withheld() string {
 	switch {
 	case len(m.vote.Voters.IDs) == 0:
@@ -110,9 +112,9 @@ func (m *Machine) grantedByMajority(own *claim) bool {
 	})
 }
 
-// ownVote gives this node's vote to its own claim. That comes last: a claim that fails has then promised nothing, and this node can still
-// acknowledge a master that lives after all. done reports whether the vote is on disk, which takes until the next event; ok is false if the
-// vote was given away.
+// ownVote casts this node's vote for its own claim. A candidate votes last, so that a failed claim leaves no grant behind and the node can
+// still acknowledge a master that turns out to be alive. done reports whether the vote is on disk, which is known only at the next event.
+// ok is false if the node has granted another claim or must withhold its vote.
 func (m *Machine) ownVote(term cluster.Term) (done, ok bool) {
 	switch {
 	case !m.votes() || m.vote.Granted == term && m.voteFile.written.Granted == term:
@@ -133,8 +135,8 @@ type GrantedTerm struct {
 // maxOpenGrants bounds how many grants a voter keeps while no claim succeeds.
 const maxOpenGrants = 16
 
-// mayGrant reports whether this voter may grant a claim. It repeats a grant, but only to the same life of the claimant: after a restart the
-// claimant may have forgotten that it has led in that term.
+// mayGrant reports whether this voter may grant a claim. It repeats a grant only to the same incarnation of the claimant: a restarted
+// claimant may have no record that it already led in that term.
 func (m *Machine) mayGrant(c Claim) bool {
 	granted := m.vote.Granted
 	again := c.Term == granted && slices.Contains(m.vote.Open, GrantedTerm{granted, m.peers.find(c.Term.Node).boot})
@@ -142,7 +144,8 @@ func (m *Machine) mayGrant(c Claim) bool {
 		c.Voters.Compare(m.vote.Voters.Stamp) >= 0
 }
 
-// keepGrant writes a grant to disk; the answer to the claimant follows. A voter that grants a claim owes nothing to an earlier master.
+// keepGrant writes a grant to disk; the caller sends the answer afterwards. The grant resets Vote.Promise, because no promise to an earlier
+// master is still in force.
 func (m *Machine) keepGrant(g GrantedTerm) {
 	if m.vote.Granted == g.Term && m.voteFile.written.Granted == g.Term {
 		return
@@ -158,12 +161,14 @@ func (m *Machine) keepGrant(g GrantedTerm) {
 	m.saveVote()
 }
 
-// mayAcknowledge reports whether this voter may acknowledge the master of a term. If it has granted a later term, another node may lead in
-// that, unless every node that has claimed a later term says that its claim has failed. Nodes that claim at the same moment may not know each
-// other's numbers, so the highest one need not win; but once a node was elected, no master of an earlier term may work.
+// mayAcknowledge reports whether this voter may acknowledge the master of term.
+//
+// Invariant: once a node is elected, no master of an earlier term may work. A voter that has granted later terms therefore acknowledges
+// only if the claimant of each of them reports that its claim failed. This case arises when nodes claim simultaneously, because the claim
+// with the highest number does not always win.
 func (m *Machine) mayAcknowledge(term cluster.Term) bool {
 	if term.Number < max(m.vote.Voters.Stamp.Number, m.vote.Set.Term.Number) {
-		return false // Only an elected master makes a list or a set. A voter that was admitted anew may know of no grant.
+		return false // Only an elected master creates a list or a set, so a later one exists. A readmitted voter may have no record of the grant.
 	}
 	later := func(g GrantedTerm) bool { return g.Term.Number > term.Number }
 	if !slices.ContainsFunc(m.vote.Open, later) {
@@ -177,7 +182,7 @@ func (m *Machine) mayAcknowledge(term cluster.Term) bool {
 	return true
 }
 
-// claimFailed reports whether a grant has not led to a mastership and never will. Only the life that made the claim can say so.
+// claimFailed reports whether a granted claim has failed for good. Only the incarnation that made the claim can confirm that.
 func (m *Machine) claimFailed(g GrantedTerm) bool {
 	claims, boot := m.claims, m.self.boot
 	if g.Term.Node != m.cfg.ID {
