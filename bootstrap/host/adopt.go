@@ -7,17 +7,18 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// Taker is a Workload that takes messages up while it runs. For any other workload they wait for the next mastership.
+// Taker is a Workload that accepts adopted messages while it runs. With any other workload they wait for the next term.
 type Taker interface {
-	// TakeUp returns when it is decided what becomes of each message, not when it is done; soon after ctx has ended, and
-	// at once when the workload has stopped.
+	// TakeUp returns once it has decided how to handle each message, not when the messages are done. It also returns soon after ctx ends,
+	// and immediately if the workload has stopped.
 	TakeUp(ctx context.Context, entries []adapter.Entry) error
 }
 
-// adopt gives the running workload what only returning nodes held: a master that was alone, and then was none, may have
-// messages that no other node ever got. The mirror takes them while this node leads. It goes on in the background until
-// ctx ends; m.adopting waits for it, which must not be done before the workload has stopped, because that ends a TakeUp
-// for certain.
+// adopt passes the running workload the messages that only a returning node had. A former master that ran without standbys may have
+// messages that no other node received; the mirror adopts them while this node is master.
+//
+// adopt runs in the background until ctx ends. Wait for m.adopting only after the workload has stopped, because only that is certain to end
+// a TakeUp.
 func (n *Node) adopt(ctx context.Context, m *mastership) {
 	adopter, serves := m.plugin.(contract.Adopter)
 	taker, takes := m.workload.(Taker)
@@ -26,8 +27,8 @@ func (n *Node) adopt(ctx context.Context, m *mastership) {
 	}
 }
 
-// followAdopted asks again when the plugin has hung up, until ctx ends. What is lost on the way is in the mirror all the
-// same, and comes with the next Lead.
+// followAdopted subscribes to adopted messages, and again whenever the stream breaks, until ctx ends. A message lost with the stream is
+// still in the mirror, and the next Lead returns it.
 func (n *Node) followAdopted(ctx context.Context, adopter contract.Adopter, taker Taker, tally *tally) {
 	n.mirror.resubscribe(ctx, "what returning nodes held", func() error {
 		return adopter.Adopted(ctx, func(entries []contract.Entry) {
@@ -38,7 +39,7 @@ func (n *Node) followAdopted(ctx context.Context, adopter contract.Adopter, take
 	})
 }
 
-// takeUp gives the workload messages that the mirror has taken.
+// takeUp passes the workload messages that the mirror has adopted.
 func (n *Node) takeUp(ctx context.Context, taker Taker, tally *tally, in []contract.Entry) {
 	taken := entries(in, nil)
 	fresh, known := tally.adopt(taken)

@@ -13,31 +13,31 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// hookTimeout bounds a lifecycle hook: an agent that hangs must not stop a node. It gets less where others wait: a stop and a close cannot be
-// refused, and have a deadline of their own; and while a promoted node asks once more the cluster stands still.
+// Timeouts of an agent's lifecycle hook, so that a hung agent cannot block the node. endHookTimeout applies where others are waiting: a
+// stop or close cannot be vetoed and has its own deadline, and the cluster does no work while a newly promoted node calls its hooks.
 const (
 	hookTimeout    = 10 * time.Second
 	endHookTimeout = 2 * time.Second
 )
 
-// leaveAlone is how long an agent that has not answered a hook is not asked any more: each component has hooks, and each
-// would wait in vain.
+// leaveAlone is how long an agent's hooks are skipped after one timed out. Otherwise the hook of every component would wait for the
+// timeout.
 const leaveAlone = time.Minute
 
-// AgentLink is one agent as the weaver sees it: a hook and a target for step events that stay the same while
-// the plugin's process comes and goes.
+// AgentLink is the weaver's connection to one agent. It is a lifecycle hook and a target for step events, and stays valid across restarts
+// of the plugin process.
 type AgentLink struct {
 	name string
 	log  *slog.Logger
 	link *link[contract.Agent]
-	// observed are the kinds of components whose lifecycle the agent only observes; events are on their way to it.
+	// observed are the kinds of components whose lifecycle the agent observes but cannot veto. events queues those notifications.
 	observed []profiler.Kind
 	events   eventQueue
-	// alone is until when the agent is left alone, in nanoseconds since the epoch; 0: it is not.
+	// alone is the time until which the agent's hooks are skipped, in nanoseconds since the epoch; 0 if they are not skipped.
 	alone atomic.Int64
 }
 
-// NewAgentLink returns the link to an agent that is not up yet, and what that wants to see.
+// NewAgentLink returns the link to an agent that is not up yet and has the given interests.
 func NewAgentLink(name string, interests []contract.Interest, log *slog.Logger) *AgentLink {
 	a := &AgentLink{name: name, log: log, link: newLink[contract.Agent]()}
 	for _, i := range interests {
@@ -59,7 +59,7 @@ func (a *AgentLink) Up(agent contract.Agent) {
 // Down is called when the process has died.
 func (a *AgentLink) Down(err error) { a.link.clear(err) }
 
-// Before implements profiler.Hook. A missing or late agent is passed by, and one that only observes is told beside the work.
+// Before implements profiler.Hook. An agent that is down or times out is skipped. An agent that only observes is notified asynchronously.
 func (a *AgentLink) Before(ctx context.Context, at profiler.Joinpoint) error {
 	if !slices.Contains(a.observed, at.Kind) {
 		return a.askBefore(ctx, at)
@@ -99,7 +99,7 @@ func (a *AgentLink) awaitsPromotion(at profiler.Joinpoint, err error) bool {
 		errors.Is(err, context.DeadlineExceeded)
 }
 
-// LeftAlone is since when the agent is not asked for a while, because it has not answered a hook; zero if it is asked.
+// LeftAlone returns since when the agent's hooks have been skipped because one timed out; zero if they are not skipped.
 func (a *AgentLink) LeftAlone() time.Time {
 	if until := a.alone.Load(); until != 0 && time.Now().UnixNano() < until {
 		return time.Unix(0, until).Add(-leaveAlone)
@@ -107,7 +107,7 @@ func (a *AgentLink) LeftAlone() time.Time {
 	return time.Time{}
 }
 
-// willing returns the agent if it is up and not left alone.
+// willing returns the agent if it is up and its hooks are not being skipped.
 func (a *AgentLink) willing() (contract.Agent, bool) {
 	if !a.LeftAlone().IsZero() {
 		return nil, false
@@ -116,8 +116,7 @@ func (a *AgentLink) willing() (contract.Agent, bool) {
 	return agent, up
 }
 
-// patience is how long an agent may take for a hook, and under which context. Of a stop and a close it hears also when their
-// deadline is over, which is no fault of its own.
+// patience returns the context and the timeout for a hook call. The agent is notified of a stop or close even if ctx has already expired.
 func patience(ctx context.Context, at profiler.Joinpoint) (context.Context, time.Duration) {
 	switch {
 	case at.Transition == profiler.TransitionStop || at.Transition == profiler.TransitionClose:
@@ -128,12 +127,12 @@ func patience(ctx context.Context, at profiler.Joinpoint) (context.Context, time
 	return ctx, hookTimeout
 }
 
-// promotion marks the context in which the agents are asked by a node that has been promoted.
+// promotion is the context key that marks hook calls with the short timeout: those after a promotion, and those to observers.
 type promotion struct{}
 
 func promoted(ctx context.Context) context.Context { return context.WithValue(ctx, promotion{}, true) }
 
-// passBy notes that an agent has not answered. An agent that hangs is left alone for a while, unless the caller has given up.
+// passBy logs a failed hook call. After a timeout the agent is skipped for leaveAlone, unless the caller's context has ended.
 func (a *AgentLink) passBy(ctx context.Context, when string, at profiler.Joinpoint, err error) {
 	log := a.log.With("plugin", a.name, when, at.Transition.String(), "component", at.Path, "error", err)
 	if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
@@ -168,10 +167,10 @@ func (a *AgentLink) tellAfter(ctx context.Context, at profiler.Joinpoint, failur
 	}
 }
 
-// Flush waits until an agent that observes has heard of everything that has happened, or until ctx ends.
+// Flush waits until all queued events have been sent to an observing agent, or until ctx ends.
 func (a *AgentLink) Flush(ctx context.Context) { a.events.flush(ctx) }
 
-// exporter is an agent that says later what has become of steps.
+// exporter is an agent that reports the outcome of exported steps asynchronously.
 type exporter interface {
 	Export(ctx context.Context, events []profiler.StepEvent, dropped uint64, settle profiler.Settle) error
 }

@@ -11,7 +11,7 @@ import (
 
 var _ profiler.PatientAgent = (*AgentLink)(nil)
 
-// Message asks the agent about a message, ahead of a step. How long that may take is the caller's affair.
+// Message calls the agent with a message before a step. The caller sets the timeout.
 func (a *AgentLink) Message(ctx context.Context, m profiler.Message) (profiler.MessageChange, error) {
 	agent, up, _ := a.link.get()
 	if !up {
@@ -20,7 +20,7 @@ func (a *AgentLink) Message(ctx context.Context, m profiler.Message) (profiler.M
 	return a.ask(ctx, agent, m)
 }
 
-// MessagePatiently waits for an agent that is being started anew, and asks the new process what the old one has left unanswered.
+// MessagePatiently is like Message, but waits for an agent that is restarting, and repeats the call if the process dies before it answers.
 func (a *AgentLink) MessagePatiently(ctx context.Context, m profiler.Message) (profiler.MessageChange, error) {
 	for {
 		agent, changed, err := a.link.wait(ctx)
@@ -31,7 +31,7 @@ func (a *AgentLink) MessagePatiently(ctx context.Context, m profiler.Message) (p
 		if !errors.Is(err, contract.ErrGone) {
 			return change, err
 		}
-		select { // the link hears of the end a moment later
+		select { // the link detects the exit a moment later
 		case <-changed:
 		case <-ctx.Done():
 			return change, err

@@ -13,30 +13,30 @@ import (
 	"github.com/understudy-ha/understudy/internal/wait"
 )
 
-// CheckConfig is a node's own check of its health.
+// CheckConfig configures the node's health check.
 type CheckConfig struct {
 	// Probe returns what is wrong, nil if nothing is. See CommandProbe and URLProbe.
 	Probe func(ctx context.Context) error
-	// Interval is the pause between two checks, Timeout how long one may take.
+	// Interval is the pause between two checks, and Timeout limits each check.
 	Interval, Timeout time.Duration
-	// Rise good answers in a row make the node healthy again, Fall bad ones unhealthy. The first answer of all counts
-	// at once.
+	// Rise consecutive successes make the node healthy, and Fall consecutive failures unhealthy. The very first result counts immediately,
+	// unless OnlyMaster is set.
 	Rise, Fall int
-	// Cooldown is how long the node does not stand for election after its check has cost it the role.
+	// Cooldown is how long the node does not stand for election after it stepped down because of a failed check.
 	Cooldown time.Duration
-	// OnlyMaster: the check is asked only while the workload runs.
+	// OnlyMaster runs the check only while the workload runs.
 	OnlyMaster bool
 }
 
-// verdict counts answers; it is the part of a check that has neither a clock nor a network.
+// verdict applies the rise and fall thresholds to check results. It has no clock and no I/O.
 type verdict struct {
 	rise, fall int
-	// known: there has been an answer. good is what counts now, run how many answers in a row have said the other.
+	// known is set after the first result. good is the current verdict, and run counts the consecutive results that contradict it.
 	known, good bool
 	run         int
 }
 
-// take notes an answer, and reports whether the verdict has changed with it.
+// take records a result and reports whether the verdict changed.
 func (v *verdict) take(good bool) (changed bool) {
 	switch {
 	case !v.known:
@@ -57,11 +57,11 @@ func (v *verdict) take(good bool) (changed bool) {
 	return true
 }
 
-// checker asks, and tells the node when the verdict changes.
+// checker runs the health check and notifies the node when the verdict changes.
 type checker struct {
 	cfg CheckConfig
 	log *slog.Logger
-	// changed is told why the node is not healthy; empty: it is.
+	// changed receives the reason why the node is unhealthy, or "" if it is healthy.
 	changed func(fault string)
 	// working returns whether the workload runs, and a channel that is closed when that changes.
 	working func() (bool, <-chan struct{})
@@ -76,9 +76,9 @@ func (c *checker) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		working, changed := c.working()
 		if working {
-			// What has only just started is given an interval.
+			// A workload that has just started gets one interval before its first check.
 			c.roundsUntil(ctx, changed)
-			c.changed("") // it is not known how the work would be now
+			c.changed("") // the last result does not apply to a stopped workload
 			continue
 		}
 		select {
@@ -146,8 +146,8 @@ func (c *checker) once(ctx context.Context) (err error) {
 	return err
 }
 
-// CommandProbe runs a program, which is good if it ends with 0. Its output goes to the log at debug level, and the last line
-// of it into the error of a check that fails. When ctx ends its process group is killed.
+// CommandProbe returns a probe that runs a program and succeeds on exit status 0. The output is logged at debug level, and its last line is
+// included in the error of a failed check. When ctx ends the program's process group is killed.
 func CommandProbe(words, env []string, log *slog.Logger) func(ctx context.Context) error {
 	return func(ctx context.Context) error {
 		err := program{words: words, env: env, line: func(text string) { log.Debug("check: " + text) }}.run(ctx)
@@ -161,8 +161,8 @@ func CommandProbe(words, env []string, log *slog.Logger) func(ctx context.Contex
 // maxCheckBody bounds what is read of an answer.
 const maxCheckBody = 64 << 10
 
-// URLProbe asks a URL, which is good if it answers with 2xx. Each check is a connection of its own: one that is kept
-// open says nothing of whether new ones are accepted. Redirects are followed, proxies are not asked.
+// URLProbe returns a probe that gets a URL and succeeds on a 2xx status. Each check opens a new connection, because a reused one does not
+// show that the server accepts connections. Redirects are followed, and proxies are not used.
 func URLProbe(address string) func(ctx context.Context) error {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.DisableKeepAlives, transport.Proxy = true, nil
@@ -185,7 +185,7 @@ func URLProbe(address string) func(ctx context.Context) error {
 	}
 }
 
-// checker is the node's own check, and what follows from it.
+// checker returns a checker that reports its verdict to the election and makes an unhealthy master step down.
 func (n *Node) checker(cfg CheckConfig) *checker {
 	return &checker{cfg: cfg, log: n.log, working: n.working, changed: func(fault string) {
 		n.election.set(func(h *health) { h.checkFault = fault })

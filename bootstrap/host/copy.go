@@ -8,11 +8,11 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// copyLook is how often a master that ends looks how far the standbys are.
+// copyLook is how often a master that is stepping down polls the progress of its standbys.
 const copyLook = 50 * time.Millisecond
 
-// awaitCopy waits while this node alone has messages in its mirror, and a standby is receiving them: it may have been started a moment ago.
-// Nobody else would have them when this node has gone, above all not those that are held, for which no stop of the workload waits.
+// awaitCopy waits while only this node has the mirror's messages and a standby, perhaps just started, is catching up. Otherwise the
+// messages would leave with this node, especially held ones, which a drain does not wait for.
 func (n *Node) awaitCopy(ctx context.Context, m *mastership) {
 	if m.plugin == nil {
 		return
@@ -40,7 +40,7 @@ func (n *Node) awaitCopy(ctx context.Context, m *mastership) {
 	}
 }
 
-// copying reports whether a standby is receiving what a mirror has, and none has it yet.
+// copying reports whether a standby is connected but none is in sync yet.
 func copying(standbys []contract.MirrorPeer) bool {
 	return !slices.ContainsFunc(standbys, func(p contract.MirrorPeer) bool { return p.InSync }) &&
 		slices.ContainsFunc(standbys, func(p contract.MirrorPeer) bool { return p.Connected })

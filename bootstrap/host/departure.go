@@ -12,20 +12,21 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// departure is why a mastership ends, and how.
+// departure describes why and how this node's term as master ends.
 type departure struct {
 	what   ChangeKind
 	reason string
-	// to is the node that shall lead next; empty for the best of those that are there.
+	// to is the requested successor; empty lets the election choose.
 	to string
-	// patience is how long the work may take to finish what is under way.
+	// patience is the drain timeout.
 	patience time.Duration
 	// failure is why the workload cannot go on here; nil if it can.
 	failure error
-	// setback: it is this node's own work that costs it the role. For the cooldown it does not stand for election.
+	// setback is set if this node steps down because its own workload or health check failed. It then does not stand for election for
+	// cooldown.
 	setback  bool
 	cooldown time.Duration
-	// rechecked: the check that has cost it the role goes on, so a good one can end the cooldown.
+	// rechecked is set if the failed health check keeps running, so that a success can end the cooldown.
 	rechecked bool
 	// done receives the result; capacity 1, nil if no caller waits.
 	done chan<- departed
@@ -43,41 +44,40 @@ func (d departure) reply(result HandoverResult, err error) {
 	}
 }
 
-// HandoverRequest asks a master to make room.
+// HandoverRequest asks the master to hand its role to another node.
 type HandoverRequest struct {
 	// To is the node that shall lead; empty for the best one.
 	To string
-	// Timeout is how long what is under way may take to be finished; 0 for Options.StopTimeout.
+	// Timeout limits the drain of messages in flight; 0 means WorkloadOptions.StopTimeout.
 	Timeout time.Duration
 	// Reason is for the log.
 	Reason string
 }
 
-// HandoverResult is how a handover went.
+// HandoverResult is the outcome of a handover.
 type HandoverResult struct {
-	// Term was given up; To leads now, in NewTerm.
+	// Term is the term that ended. To is the new master, and NewTerm its term.
 	Term    contract.Term
 	To      string
 	NewTerm contract.Term
-	// Drain is how long finishing what was under way took, Takeover how long after the resignation To led.
+	// Drain is how long the drain took. Takeover is the time from the resignation until To was master.
 	Drain, Takeover time.Duration
-	// Missed: the time for that was over before everything was finished. Unfinished names what was left, and Fate says
-	// what becomes of it.
+	// Missed is set if the drain timed out. Unfinished lists the remaining messages, and Fate explains what happens to them.
 	Missed     bool
 	Unfinished []string
 	Fate       string
 }
 
-// ErrRefused is wrapped by the error of a request that makes no sense now; its text says why, and what would.
+// ErrRefused is wrapped by the error of a request that is not possible in the current state. That error gives the reason and the remedy.
 var ErrRefused = errors.New("refused")
 
 func refused(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrRefused, fmt.Sprintf(format, args...))
 }
 
-// Handover makes another node the master, and returns when it leads. The work is finished first: nothing new is
-// received, what is under way has until the timeout. It is refused, with the reason for each node, when none could
-// lead. ctx bounds the wait for the answer; a handover that has begun goes on without its caller.
+// Handover makes another node the master, and returns when that node leads. It first drains the workload: nothing new is received, and
+// messages in flight have until the timeout. If no node can lead, the request is refused with the reason for each node. ctx limits only the
+// wait for the result; a handover that has begun continues without its caller.
 func (n *Node) Handover(ctx context.Context, request HandoverRequest) (HandoverResult, error) {
 	if err := n.mayHandOver(); err != nil {
 		return HandoverResult{}, err
@@ -115,7 +115,7 @@ func (n *Node) Handover(ctx context.Context, request HandoverRequest) (HandoverR
 	}
 }
 
-// mayHandOver returns why this node has nothing to hand over.
+// mayHandOver returns an error if this node is not a working master with a valid lease.
 func (n *Node) mayHandOver() error {
 	if n.opt.Part == Alone {
 		return refused("this node runs without failover, so nobody could take over")
@@ -236,7 +236,7 @@ func names(peers []contract.ElectionPeer) string {
 	return strings.Join(ids, ", ")
 }
 
-// mirrorPeers is how the mirror sees the others, by their ids; nil if there is no mirror to ask.
+// mirrorPeers returns the mirror's view of the other nodes by node id; nil if the mirror is absent or unavailable.
 func (n *Node) mirrorPeers(ctx context.Context) map[string]contract.MirrorPeer {
 	plugin, up, _ := n.mirror.get()
 	if !n.opt.Mirror || !up {
@@ -253,8 +253,8 @@ func (n *Node) mirrorPeers(ctx context.Context) map[string]contract.MirrorPeer {
 	return peers
 }
 
-// whyNot says why a node cannot lead next; empty if it can. Its own word about its mirror may be some time old, the
-// mirror's is not.
+// whyNot returns why a node cannot be the successor, or "" if it can. It prefers the local mirror's view of the node, because the sync
+// state that the node reported to the election may be stale.
 func (n *Node) whyNot(p contract.ElectionPeer, mirrors map[string]contract.MirrorPeer) string {
 	mirror, known := mirrors[p.NodeID]
 	switch {
@@ -276,7 +276,7 @@ func (n *Node) whyNot(p contract.ElectionPeer, mirrors map[string]contract.Mirro
 	return ""
 }
 
-// follow waits for the next master after a resignation, and completes the report and the answer.
+// follow waits for the next master after a resignation, then completes the report and replies to the caller.
 func (n *Node) follow(ctx context.Context, term contract.Term, resigned time.Duration, d departure, c Change, result HandoverResult) {
 	patience := 2*n.opt.Election.Patience + n.opt.Election.Delay
 	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("nobody has taken over within %s", patience))

@@ -6,9 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// GrowDescriptors has the kernel enlarge this process's table of descriptors, up to those that the liveness socket takes (see
-// closeEarly). In a process with threads that waits for a grace period of the kernel, some 10 ms, without using the processor: called
-// beside the launch of the plugins it costs a start nothing. A failure is none of its own: the socket meets it again and says so.
+// GrowDescriptors makes the kernel grow this process's descriptor table up to the numbers that the liveness socket uses (see closeEarly).
+// In a multithreaded process that blocks for a kernel grace period, about 10 ms, without using the CPU, so calling it while the plugins
+// launch takes the delay out of the start. Errors are ignored: the liveness socket gets the same error and logs it.
 func GrowDescriptors() {
 	null, err := os.Open(os.DevNull)
 	if err != nil {

@@ -9,20 +9,20 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// strangeMaster is a master that the mirror hears and the election does not. Nodes whose elections cannot hear each other (another
-// failover.port, a firewall) may still share a mirror. Each would elect itself, and take the role from the other through the mirror, again and
-// again. So a node does not stand for election as long as its mirror hears such a master.
+// strangeMaster is a master that the mirror can reach but the election cannot. Nodes whose elections are cut off from each other (a
+// different failover.port, a firewall) may still share a mirror. Each would elect itself and depose the other through the mirror,
+// endlessly. So a node does not stand for election while its mirror is in contact with such a master.
 type strangeMaster struct {
 	term contract.Term
-	// until is when it counts as gone, unless it is heard again.
+	// until is when this record expires, unless the mirror has contact with that master again.
 	until time.Duration
-	// since is when it was noticed; logged: the log has it.
+	// since is when the master was first detected. logged is set once the disagreement has been logged.
 	since  time.Duration
 	logged bool
 }
 
-// disagreementLocked says why this node does not stand while its mirror hears a master that its election has never heard of; empty if it
-// may.
+// disagreementLocked returns why this node must not stand for election if its mirror is in contact with a master whose term the election
+// has not seen. Otherwise it returns "".
 func (e *election) disagreementLocked(now time.Duration) string {
 	s := e.health.stranger
 	if now >= s.until || !e.terms.heard.Less(s.term) {
@@ -36,7 +36,7 @@ func (e *election) disagreementLocked(now time.Duration) string {
 		"cachesync.port of their own", s.term.Node, s.term, remedy)
 }
 
-// lookForStranger compares what a mirror that follows says of its master with what the election hears.
+// lookForStranger checks whether the election also sees the master that this node's mirror follows.
 func (l *MirrorLink) lookForStranger(ctx context.Context, replaced <-chan struct{}, s contract.MirrorStatus) {
 	e := l.election
 	e.mu.Lock()
@@ -65,7 +65,7 @@ func (l *MirrorLink) lookForStranger(ctx context.Context, replaced <-chan struct
 	l.logDisagreement()
 }
 
-// electionSees reports whether the election hears a node, whatever role that has.
+// electionSees reports whether the election has had recent contact with a node, in any role.
 func (l *MirrorLink) electionSees(ctx context.Context, node string) bool {
 	plugin, up, _ := l.election.link.get()
 	if !up {
@@ -77,13 +77,13 @@ func (l *MirrorLink) electionSees(ctx context.Context, node string) bool {
 	return err == nil && slices.ContainsFunc(status.Peers, func(p contract.ElectionPeer) bool { return p.NodeID == node && p.Age < l.opt.Election.Patience })
 }
 
-// strangerLasts is how long such a master counts after its last sign of life. A mirror hears its master once a second, and needs as long to find
-// it, so that with a short failover.delay this is more than the patience of the election.
+// strangerLasts is how long a strangeMaster is remembered after its last message. A mirror receives from its master once a second and needs
+// as long to find it, so with a short failover.delay this exceeds the election's detection time.
 func (l *MirrorLink) strangerLasts() time.Duration {
 	return max(l.opt.Election.Patience, 3*time.Second)
 }
 
-// noteStranger notes that a node leads in a term of which the mirror has heard.
+// noteStranger records the term of a master that the mirror has seen, for the duration lasts.
 func (l *MirrorLink) noteStranger(h *health, term contract.Term, lasts time.Duration) {
 	if l.opt.Election.Unnamed || l.opt.Part == Alone {
 		return // Members of an Interlok cluster name no terms.
@@ -95,7 +95,7 @@ func (l *MirrorLink) noteStranger(h *health, term contract.Term, lasts time.Dura
 	h.stranger.until = max(h.stranger.until, now+lasts)
 }
 
-// logDisagreement logs once that election and mirror disagree, if that lasts longer than an election needs to hear a master.
+// logDisagreement logs once that the election and the mirror disagree, if that lasts longer than the detection time.
 func (l *MirrorLink) logDisagreement() {
 	e := l.election
 	e.mu.Lock()

@@ -13,24 +13,24 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// election keeps the session with the failover plugin: it says how the host is, and holds the role that the
-// plugin answered last, which it turns into the state of the gate.
+// election maintains the session with the failover plugin. It reports the host's health, stores the latest role that the plugin returned,
+// and renews or closes the gate accordingly.
 type election struct {
 	log   *slog.Logger
 	clock gate.Clock
 	gate  *gate.Gate
-	// every is the time between two reports while nothing happens.
+	// every is the interval of periodic reports; see reportInterval.
 	every time.Duration
 	link  *link[contract.Failover]
 	// leased: the role is a lease on external servers (NATS, etcd, Kubernetes).
 	leased bool
-	// liveness is where the host's life can be watched. It is guarded by mu once run has begun.
+	// liveness identifies the host's liveness socket. It is guarded by mu once run has begun.
 	liveness contract.Liveness
 	// kick makes the host send its report at once; capacity 1.
 	kick chan struct{}
-	// wished is filled when the election has asked for a handover; capacity 1. The role has the details.
+	// wished is signalled when the election requests a handover; capacity 1. latest.Handover has the details.
 	wished chan struct{}
-	// recorded is filled when the mirror may have to be told that an in-sync set is recorded; capacity 1.
+	// recorded is signalled when a recorded in-sync set may need to be relayed to the mirror; capacity 1.
 	recorded chan struct{}
 	// answers counts the role reports of the plugin.
 	answers atomic.Uint64
@@ -40,8 +40,8 @@ type election struct {
 	latest   contract.RoleReport // guarded by mu; Role 0 while there is no session
 	received time.Duration       // guarded by mu; when the role last changed
 	terms    terms               // guarded by mu
-	changed  chan struct{}       // guarded by mu; closed when latest changes in role, term, master, or lease or not
-	mute     bool                // guarded by mu; the plugin is there, and does not answer
+	changed  chan struct{}       // guarded by mu; closed when role, term, master, conflicts won or having a lease changes
+	mute     bool                // guarded by mu; the plugin is running but does not respond
 	mirrors  mirrorAddresses
 }
 
@@ -51,13 +51,13 @@ type terms struct {
 	led contract.Term
 	// declined is the last term in which this node has refused to work, or that it has given up.
 	declined contract.Term
-	// heard is the latest term of any master that the election has heard itself.
+	// heard is the highest term of any master that the election has seen directly.
 	heard contract.Term
 	// reported is the latest term that the election knows only from this host.
 	reported contract.Term
 }
 
-// take notes the terms of a role report.
+// take records the terms of a role report.
 func (t *terms) take(r contract.RoleReport) {
 	for _, term := range []contract.Term{r.Term, r.MasterTerm} {
 		if t.heard.Less(term) && term != t.reported {
@@ -72,24 +72,24 @@ func (t *terms) take(r contract.RoleReport) {
 	}
 }
 
-// health is what the host says of itself.
+// health is the state that the host reports to the election.
 type health struct {
-	// canLead: the workload is built, and waits for a promotion. reason is why not.
+	// canLead is set when the workload is built and ready for a promotion. Otherwise reason explains why not.
 	canLead bool
 	reason  string
-	// atRest: no work is under way.
+	// atRest is set while no work is in progress.
 	atRest bool
 	mirror mirrorHealth
 	// fencedBy is the latest term that a receiver has fenced this node off with; zero if none has.
 	fencedBy contract.Term
-	// digest is that of the adapter file after a reload; empty before.
+	// digest is the digest of the adapter file after a reload; empty before the first reload.
 	digest string
-	// checkFault is why the node's own check says no; empty if it does not.
+	// checkFault is why the health check fails; empty if it passes.
 	checkFault string
 	// unready is why the warm program cannot be promoted; empty if it can, or if there is none.
 	unready  string
 	setbacks setbacks
-	// stranger is a master that only the mirror hears.
+	// stranger is a master that the mirror sees but the election does not.
 	stranger strangeMaster
 }
 
@@ -99,11 +99,11 @@ type mirrorHealth struct {
 	absent bool
 	// fault is why the cachesync plugin cannot be used; empty if it can.
 	fault string
-	// last is what the plugin's process has said last; nil until it has said something.
+	// last is the latest state that the current plugin process reported; nil before its first report.
 	last *contract.MirrorState
 }
 
-// state returns what the mirror has said last, which is nothing at all if it has not spoken.
+// state returns the mirror's latest reported state, or the zero value if there is none.
 func (m mirrorHealth) state() contract.MirrorState {
 	if m.last == nil {
 		return contract.MirrorState{}
@@ -111,7 +111,7 @@ func (m mirrorHealth) state() contract.MirrorState {
 	return *m.last
 }
 
-// later is the latest term that this node was refused for, by a mirror or by a receiver.
+// later returns the highest term in whose favour a mirror or a receiver has rejected this node's writes.
 func (h health) later() contract.Term {
 	if refused := h.mirror.state().RefusedBy; !refused.Less(h.fencedBy) {
 		return refused
@@ -171,8 +171,8 @@ func (e *election) role() (contract.RoleReport, <-chan struct{}) {
 	return e.latest, e.changed
 }
 
-// mirrorShared says whether another node has what this one, as master, commits in the mirror. It is false right after the
-// promotion, while nothing is known, and if commits wait for no standby.
+// mirrorShared reports whether this master's commits are replicated to another node. It is false right after the promotion, until the
+// mirror has reported, and if commits wait for no standby.
 func (e *election) mirrorShared() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -180,7 +180,7 @@ func (e *election) mirrorShared() bool {
 	return mirror.Leading && !mirror.Alone && !mirror.Async
 }
 
-// mirrorWaits says whether the mirror commits nothing before there are more standbys.
+// mirrorWaits reports whether the mirror blocks commits until more standbys are in sync.
 func (e *election) mirrorWaits() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -188,11 +188,11 @@ func (e *election) mirrorWaits() bool {
 	return mirror.Leading && mirror.Waiting
 }
 
-// electionMute is why a node does not lead whose election hangs.
+// electionMute is the reason why a node with a hung election plugin cannot lead.
 const electionMute = "the election plugin does not answer"
 
-// stand reports whether this node could lead now, and why not, for the status. Unlike a report to the plugin it names a hung plugin as a
-// reason: the plugin would read that later, and take it for a fault of the host.
+// stand reports whether this node could lead now, and why not, for the status. Unlike report it gives a hung plugin as a reason: the plugin
+// would read such a report after recovering, and treat the host as unhealthy.
 func (e *election) stand() (bool, string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -208,7 +208,7 @@ func (e *election) isMute() bool {
 	return e.mute
 }
 
-// setMute notes whether the plugin hangs, and reports whether that is new.
+// setMute records whether the plugin is hung, and reports whether that changed.
 func (e *election) setMute(mute bool) (changed bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -217,7 +217,7 @@ func (e *election) setMute(mute bool) (changed bool) {
 	return changed
 }
 
-// setback is why this node's own work has ended its last mastership, and how long ago that was; empty if it has not, or leads.
+// setback returns the failure that made this node step down, and its age. reason is empty if there was none or the node is master.
 func (e *election) setback() (reason string, age time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -240,15 +240,15 @@ func (e *election) roleSince() (contract.RoleReport, time.Duration) {
 	return e.latest, e.clock() - e.received
 }
 
-// checkFault is why the node's own check says no now; empty if it does not.
+// checkFault returns why the health check fails, or "" if it passes.
 func (e *election) checkFault() string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.health.checkFault
 }
 
-// take notes a role report. session identifies the plugin's process: a late report of a process that has died since is
-// ignored. The gate is renewed or shut before any other part of the node hears of it.
+// take applies a role report. session identifies the plugin process, so that a late report from a dead process is ignored. The gate is
+// renewed or closed before any other part of the node sees the new role.
 func (e *election) take(r contract.RoleReport, session <-chan struct{}) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -275,11 +275,11 @@ func (e *election) take(r contract.RoleReport, session <-chan struct{}) {
 	}
 }
 
-// wake fills a channel of capacity 1.
+// wake signals a channel of capacity 1 without blocking.
 func wake(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
-	default: // it is awake
+	default: // already signalled
 	}
 }
 
@@ -303,7 +303,7 @@ func (e *election) noteLocked(r contract.RoleReport) {
 	}
 }
 
-// down forgets the role with the plugin that held it.
+// down clears the role and closes the gate after the plugin has died.
 func (e *election) down(err error) {
 	e.link.clear(err)
 	e.mu.Lock()
@@ -312,7 +312,7 @@ func (e *election) down(err error) {
 	e.gate.Shut("the election plugin has died")
 }
 
-// run keeps a session open with whichever plugin process is there, until ctx ends.
+// run keeps a session open with the current plugin process until ctx ends.
 func (e *election) run(ctx context.Context) {
 	for {
 		plugin, replaced, err := e.link.wait(ctx)
@@ -325,7 +325,7 @@ func (e *election) run(ctx context.Context) {
 			return
 		}
 		e.log.Debug("the session with the election plugin ended", "error", err)
-		// The supervisor hears of a dead plugin at the same time; a living one that hung up gets a new session.
+		// If the plugin died, its supervisor replaces it. If it only closed the stream, it gets a new session after a pause.
 		select {
 		case <-replaced:
 		case <-time.After(e.every):
@@ -335,8 +335,8 @@ func (e *election) run(ctx context.Context) {
 	}
 }
 
-// reportInterval is the time until the next report. A standby has no lease to renew, so it reports once per delay; that is still twice
-// before it is missed.
+// reportInterval is the time until the next report. A standby has no lease to renew, so it reports once per heartbeat interval, which is
+// still twice within its timeout.
 func (e *election) reportInterval() time.Duration {
 	if role, _ := e.role(); role.Role == contract.RoleMaster || e.every <= minReportEvery {
 		return e.every
@@ -390,7 +390,7 @@ func (e *election) report() contract.HostReport {
 	canLead, reason := e.standLocked(now)
 	atRest, led := e.health.atRest && e.declineLocked(canLead), e.terms.led
 	if e.latest.Role == contract.RoleMaster && e.latest.Term == e.terms.declined && canLead {
-		canLead, reason = false, "it has given up term "+e.terms.declined.String() // Said until the election has heard it.
+		canLead, reason = false, "it has given up term "+e.terms.declined.String() // until the election demotes this node
 	}
 	return contract.HostReport{
 		Clock: now, GateOpen: g.Open, Term: g.Term, AtRest: atRest, Heard: &led, CanLead: canLead, Reason: reason,
@@ -401,15 +401,15 @@ func (e *election) report() contract.HostReport {
 	}
 }
 
-// forms are those that every node of the cluster understands.
+// forms returns the format version that every node of the cluster supports.
 func (e *election) forms() adapter.Forms {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return adapter.Forms(e.latest.Forms)
 }
 
-// declineLocked gives the term up if this node is master and may not open its gate. It reports whether no work will begin. After that
-// report another node may start, so the gate never opens in a declined term.
+// declineLocked declines the current term if this node is master but may not open its gate. It reports whether it is certain that no work
+// will begin. Another node may start once that is reported, so the gate never opens in a declined term.
 func (e *election) declineLocked(mayOpen bool) bool {
 	if e.latest.Role != contract.RoleMaster || e.latest.Term == e.terms.declined {
 		return true
@@ -434,7 +434,7 @@ func (e *election) tryOpen() (*gate.Pass, contract.RoleReport, <-chan struct{}) 
 	return nil, e.latest, e.changed
 }
 
-// awaitPromotion returns the term of which this node is master, as soon as the session says so. A term that it has given up does not count.
+// awaitPromotion waits until this node is master in a term that it has not declined, and returns that term.
 func (e *election) awaitPromotion(ctx context.Context) (contract.Term, error) {
 	for {
 		e.mu.Lock()
@@ -451,7 +451,7 @@ func (e *election) awaitPromotion(ctx context.Context) (contract.Term, error) {
 	}
 }
 
-// open opens the gate as soon as this master has a lease: with a quorum the first one comes with the first answer of a majority.
+// open opens the gate as soon as this master has a lease. With a quorum, the first lease begins when a majority has acknowledged.
 func (e *election) open(ctx context.Context) (*gate.Pass, error) {
 	for {
 		pass, r, changed := e.tryOpen() //nolint:contextcheck // an opening outlives this call
@@ -471,8 +471,9 @@ func (e *election) open(ctx context.Context) (*gate.Pass, error) {
 	}
 }
 
-// reportLaterTerm waits until the election has heard of a term later than this one, if the host knows of one. The resignation then names
-// it; otherwise a node that has not heard the new master yet would take this one's end for a vacancy. It waits for a moment at most.
+// reportLaterTerm reports a term higher than term to the election, if the host has seen one, and waits up to laterTermTimeout for the
+// acknowledgement. The resignation then names the higher term. Otherwise a node that has not yet seen the new master would conclude from
+// the resignation that there is no master.
 func (e *election) reportLaterTerm(ctx context.Context, term contract.Term) {
 	e.mu.Lock()
 	later, began := e.health.later(), e.clock()
@@ -502,25 +503,25 @@ func (e *election) reportLaterTerm(ctx context.Context, term contract.Term) {
 // laterTermTimeout is how long a resignation is held back to name the later term.
 const laterTermTimeout = 50 * time.Millisecond
 
-// resign gives up a term; the gate is shut and the work at rest. successor is the node that shall lead next, empty for the best one. The
-// gate does not open in that term again: a plugin that did not answer in time may still hear of the resignation later, and then the others
-// may begin.
+// resign gives up a term. The gate must be closed and the work stopped. successor is the requested next master; empty lets the election
+// choose. The gate never opens in that term again, even on error: a plugin that timed out may still process the resignation, and then
+// another node may start.
 func (e *election) resign(ctx context.Context, term contract.Term, successor string) error {
 	plugin, up, _ := e.link.get()
 	if !up {
-		return nil // a mastership ends with its plugin
+		return nil // the term ended with the plugin
 	}
 	err := plugin.Resign(ctx, term, successor)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.terms.declined.Less(term) { // Not before the call: a report that says so would be a resignation, and name no successor.
+	if e.terms.declined.Less(term) { // Only after the call: reporting a declined term would resign without a successor.
 		e.terms.declined = term
 	}
 	return err
 }
 
-// succession waits until another node leads in a later term than term, or this one does again. heard is when the session said so: the
-// caller may be woken late on a machine that is busy starting a workload.
+// succession waits until any node, including this one, is master in a term higher than term. heard is when that role report arrived; the
+// caller may be scheduled much later on a machine that is busy starting a workload.
 func (e *election) succession(ctx context.Context, term contract.Term) (r contract.RoleReport, heard time.Duration, err error) {
 	for {
 		e.mu.Lock()

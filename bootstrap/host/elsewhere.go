@@ -8,19 +8,18 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// Concluder is a Workload that can do away with messages in flight that another node has finished.
+// Concluder is a Workload that can drop messages in flight that another node has finished.
 type Concluder interface {
-	// FinishedElsewhere returns when every message has been seen to; soon after ctx has ended, and when the workload has
-	// stopped.
+	// FinishedElsewhere returns when every message has been handled, soon after ctx ends, or when the workload has stopped.
 	FinishedElsewhere(ctx context.Context, node string, messageIDs []string) (adapter.Concluded, error)
 }
 
-// concludeTimeout bounds the wait for workers that have such messages in hand. They have their orders, and what comes from the
-// next node is not kept waiting.
+// concludeTimeout limits the wait for workers that are processing such messages. The workers have already been notified, and the report of
+// the next returning node must not be delayed.
 const concludeTimeout = 30 * time.Second
 
-// conclude hears what returning nodes have finished by themselves, and has the workload leave the same messages alone that
-// this node took over. Its life is that of adopt.
+// conclude subscribes to the messages that returning nodes finished while cut off, and makes the workload drop its copies of them. It runs
+// in the background in the same way as adopt.
 func (n *Node) conclude(ctx context.Context, m *mastership) {
 	reconciler, serves := m.plugin.(contract.Reconciler)
 	if concluder, concludes := m.workload.(Concluder); serves && concludes {
@@ -36,7 +35,7 @@ func (n *Node) conclude(ctx context.Context, m *mastership) {
 	}
 }
 
-// finishedElsewhere sees to what one node has finished, and reports it.
+// finishedElsewhere drops the messages that one returning node has finished, and reports the result.
 func (n *Node) finishedElsewhere(ctx context.Context, concluder Concluder, term contract.Term, found contract.FinishedElsewhere) {
 	ids := make([]string, 0, len(found.InFlight))
 	for _, f := range found.InFlight {
@@ -72,5 +71,5 @@ func (n *Node) finishedElsewhere(ctx context.Context, concluder Concluder, term 
 	n.report(c)
 }
 
-// firstOf bounds the names in a report.
+// firstOf truncates a list of ids for a report.
 func firstOf(ids []string) []string { return ids[:min(len(ids), maxUnfinishedNames)] }

@@ -5,8 +5,7 @@ import (
 	"sync"
 )
 
-// eventQueue tells an agent of lifecycle events one after the other, in their order, while the work goes on. The goroutine that does it
-// ends when the queue is empty; flush waits for it.
+// eventQueue delivers lifecycle events to an agent asynchronously and in order. Its goroutine exits when the queue is empty.
 type eventQueue struct {
 	mu      sync.Mutex
 	waiting []func()      // guarded by mu
@@ -39,7 +38,7 @@ func (q *eventQueue) run() {
 	}
 }
 
-// flush returns when everything has been told, or when ctx ends.
+// flush waits until the queue is empty or ctx ends.
 func (q *eventQueue) flush(ctx context.Context) {
 	q.mu.Lock()
 	empty := q.empty

@@ -26,7 +26,7 @@ type gaps struct {
 	warning string        // for that term
 }
 
-// recordTerm notes the term of the mirror's position. A goroutine of saves waits for the disk.
+// recordTerm records the term of the mirror's position. A newer term is saved in the background, in a goroutine of saves.
 func (l *MirrorLink) recordTerm(term contract.Term, saves *sync.WaitGroup) {
 	g := &l.gaps
 	g.mu.Lock()
@@ -60,7 +60,8 @@ func laterOf(a, b contract.Term) contract.Term {
 // succession is what is known of the predecessor's messages just before the mirror is sealed.
 type succession struct {
 	node string
-	// missed is the master that the election has seen end, and held the newest term that this node's mirror has had. Either may be zero.
+	// missed is the term of the previous master, according to the election. held is the newest term that this node's mirror has had. Either
+	// may be zero.
 	missed, held contract.Term
 	inSync       bool
 	// unclean is set if the election may promote a node whose mirror is not in sync.

@@ -13,9 +13,9 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// HookConfig is what is run at each change of role.
+// HookConfig configures the hook that runs at each change of role.
 type HookConfig struct {
-	// Run does it; see CommandHook. ctx ends at the timeout.
+	// Run runs the hook; see CommandHook. ctx ends at the timeout.
 	Run     func(ctx context.Context, event HookEvent) error
 	Timeout time.Duration
 	// Reconcile is for a hook that only sets the current role somewhere else, where it may be lost or overwritten. The hook then runs again at this
@@ -28,23 +28,23 @@ type HookEvent struct {
 	// Number counts up from 1, which is the state at the start.
 	Number uint64
 	Role   HookRole
-	// Term is the one that a master has.
+	// Term is this node's term, if it is master.
 	Term contract.Term
 	// Master is the id of the node that leads; empty if that is not known.
 	Master, Reason string
-	// Confirmed: this node is what it was, but another one took itself for the master, too, and has stood down. A hook
-	// that moves an address has to announce it again.
+	// Confirmed is set if this node stays master after a second master has stepped down. A hook that moves an address must announce it
+	// again.
 	Confirmed bool
 }
 
 // HookRole is a role as a hook sees it.
 type HookRole string
 
-// The roles of hooks. A node that is starting is a standby to them.
+// The roles passed to hooks. A starting node counts as a standby.
 const (
 	HookMaster  HookRole = "master"
 	HookStandby HookRole = "standby"
-	// HookStopped: the node is ending.
+	// HookStopped means that the node is shutting down.
 	HookStopped HookRole = "stopped"
 )
 
@@ -52,11 +52,10 @@ func (e HookEvent) same(other HookEvent) bool {
 	return e.Role == other.Role && e.Term == other.Term && e.Master == other.Master
 }
 
-// maxHookQueue bounds what waits for a slow hook; the oldest is left out then, since the newest is what counts.
+// maxHookQueue limits the events queued for a slow hook. On overflow the oldest is dropped, because the newest matters most.
 const maxHookQueue = 64
 
-// hooks runs something at each change of role: one at a time, in order. Nothing ever waits for it but the end of
-// the node.
+// hooks runs the role hook for each change of role, one at a time and in order. Only the node's shutdown waits for it.
 type hooks struct {
 	cfg    HookConfig
 	log    *slog.Logger
@@ -77,7 +76,7 @@ func newHooks(cfg *HookConfig, log *slog.Logger) *hooks {
 	return &hooks{cfg: *cfg, log: log, wakeUp: make(chan struct{}, 1)}
 }
 
-// become queues a run for a new state; one like the last is none.
+// become queues an event, unless it has the same role, term and master as the previous one.
 func (h *hooks) become(e HookEvent) {
 	if h == nil {
 		return
@@ -111,7 +110,7 @@ func (h *hooks) queueLocked(e HookEvent) {
 	wake(h.wakeUp)
 }
 
-// follow notes the master, while that is another node.
+// follow queues an event if this node is a standby and the master has changed.
 func (h *hooks) follow(master, reason string) {
 	if h == nil {
 		return
@@ -123,7 +122,7 @@ func (h *hooks) follow(master, reason string) {
 	}
 }
 
-// confirm queues one more run of a master's hook, if it was the last.
+// confirm repeats the latest event with Confirmed set, if that event made this node master in term.
 func (h *hooks) confirm(term contract.Term) {
 	if h == nil {
 		return
@@ -136,7 +135,7 @@ func (h *hooks) confirm(term contract.Term) {
 	}
 }
 
-// end queues the last run, in place of all that wait: a node that ends has no time for the past.
+// end queues the final event and discards all waiting ones, so that they do not delay the shutdown.
 func (h *hooks) end(reason string) {
 	if h == nil {
 		return
@@ -149,7 +148,7 @@ func (h *hooks) end(reason string) {
 	wake(h.wakeUp)
 }
 
-// run runs what is queued until the end has been queued and run.
+// run processes the queue until the final event has run.
 func (h *hooks) run(ctx context.Context) {
 	if h.cfg.Reconcile > 0 {
 		h.reconcile(ctx)
@@ -237,7 +236,7 @@ func CommandHook(words []string, node, cluster string, log *slog.Logger) func(ct
 	}
 }
 
-// startHooks runs the hooks until the end, which is a hook, too.
+// startHooks starts the hook runner. end queues the HookStopped event and waits for the runner.
 func (n *Node) startHooks(ctx context.Context) (end func()) {
 	if n.hooks == nil {
 		return func() {}
@@ -256,8 +255,8 @@ func (n *Node) startHooks(ctx context.Context) (end func()) {
 	}
 }
 
-// showMaster runs the hooks of a mastership beside it: master while the gate is open, standby from when it is shut. A lease that has
-// lapsed may come back in the same term, but S later another node may lead.
+// showMaster queues the role hooks of one term: master while the gate is open, standby as soon as it closes. A lapsed lease may be renewed
+// in the same term, but after the detection time another node may be master.
 func (n *Node) showMaster(m *mastership) {
 	if n.hooks == nil {
 		return
@@ -284,8 +283,8 @@ func (n *Node) hookStandby(reason string) {
 	n.hooks.become(e)
 }
 
-// followMaster tells the hooks which other node is the master; and while this one is, that another master has stood down
-// for it.
+// followMaster passes changes of the master to the hooks. While this node is master, it confirms the role whenever a second master has
+// stepped down.
 func (n *Node) followMaster(ctx context.Context) {
 	var term contract.Term
 	won := uint64(0)

@@ -16,7 +16,7 @@ func (h *hooks) reconcile(ctx context.Context) {
 		running, cancel := context.WithCancelCause(ctx)
 		h.mu.Lock()
 		select {
-		case <-h.wakeUp: // It stands for the event that is taken here.
+		case <-h.wakeUp: // The signal is for the event that is read below.
 		default:
 		}
 		event, ended := h.last, h.ended

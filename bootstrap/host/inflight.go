@@ -8,7 +8,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// ErrNoMirror says that this node has no cachesync plugin, or that one cannot say what it holds.
+// ErrNoMirror means that this node has no mirror plugin, or that the plugin does not support the query.
 var ErrNoMirror = errors.New("this node has no mirror")
 
 // InFlight returns what this node's own mirror holds, whatever its role: all messages without their payloads, or, with a
@@ -41,8 +41,8 @@ func (l *MirrorLink) available() (contract.CacheSync, error) {
 	return plugin, nil
 }
 
-// Finished returns which failed messages have come to their end, as far as this node's own mirror knows, see contract.Finisher. The error
-// wraps ErrNoMirror if there is nobody to ask.
+// Finished returns which of the failed messages are finished according to this node's mirror; see contract.Finisher. The error wraps
+// ErrNoMirror if there is no mirror that supports the query.
 func (l *MirrorLink) Finished(ctx context.Context, ids []string, before contract.HeldMessages) ([]string, contract.HeldMessages, error) {
 	const unable = "that knows which messages have come to their end"
 	plugin, err := l.available()
@@ -60,7 +60,7 @@ func (l *MirrorLink) Finished(ctx context.Context, ids []string, before contract
 	return finished, held, err
 }
 
-// isFinished reports whether this node's mirror remembers a message as done. A mirror that cannot be asked for that remembers none.
+// isFinished reports whether this node's mirror records a message as done. It returns false if the mirror does not support the query.
 func (l *MirrorLink) isFinished(ctx context.Context, id string) (bool, error) {
 	finished, _, err := l.Finished(ctx, []string{id}, contract.HeldMessages{})
 	if errors.Is(err, ErrNoMirror) {

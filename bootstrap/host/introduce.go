@@ -9,10 +9,10 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// Where there is no multicast the mirrors of the nodes do not find each other. The election knows every node, so the address of
-// this one's mirror goes to it with the reports; those of the others come back with the roles, and go on to the mirror here.
+// Without multicast the mirrors cannot discover each other, so the election distributes their addresses. The host sends its mirror's
+// address in each host report, receives the other addresses in the role reports, and relays them to its mirror.
 
-// relayAddresses tells the mirror where the others are, until ctx ends.
+// relayAddresses sends the mirror the addresses of the other mirrors, until ctx ends.
 func (l *MirrorLink) relayAddresses(ctx context.Context, plugin contract.CacheSync) {
 	learner, serves := plugin.(contract.PeerLearner)
 	if !serves {

@@ -7,12 +7,12 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// While there is no master the log says so again after ever longer times, of these at most.
+// longestSilence caps the growing interval at which the lack of a master is logged.
 const longestSilence = 10 * time.Minute
 
 // logLeader logs for which master this node waits, or that there is none. Changes of its own role are logged elsewhere.
 func (n *Node) logLeader(ctx context.Context) {
-	firstSilence := 2 * max(n.opt.Election.Patience, time.Second) // an election takes one patience, and a moment
+	firstSilence := 2 * max(n.opt.Election.Patience, time.Second) // an election takes slightly more than the detection time
 	silence := firstSilence
 	var logged contract.RoleReport
 	for {

@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// A workload that cannot ask the gate, a program, needs more of its mastership than the gate: the end of the lease, a
-// copy of the liveness socket, and a way to say that it cannot go on.
+// A workload that cannot check the gate, such as an external program, needs three more things from the host: the end of the lease, a copy
+// of the liveness socket, and a way to report a failure.
 
 // Failing is a Workload that can fail after it has been started.
 type Failing interface {
-	// Failed has an error when the workload cannot go on here. Stop is called then.
+	// Failed delivers an error when the workload cannot continue on this node. The host then calls Stop.
 	Failed() <-chan error
 }
 
@@ -29,7 +29,7 @@ func (n *Node) SetUnready(reason string) {
 	n.election.set(func(h *health) { h.unready = reason })
 }
 
-// failures is where a workload says that it has failed; nil if it never does.
+// failures returns the channel on which a workload reports its failure; nil if it does not implement Failing.
 func failures(w Workload) <-chan error {
 	if f, ok := w.(Failing); ok {
 		return f.Failed()
@@ -37,7 +37,7 @@ func failures(w Workload) <-chan error {
 	return nil
 }
 
-// failed gives a mastership up whose workload cannot go on.
+// failed returns the departure for a workload that has failed.
 func failed(err error, patience time.Duration) departure {
 	d := departure{what: Demotion, reason: "the workload has failed: " + err.Error(), patience: patience, failure: err, setback: true}
 	if cooling := (Cooling)(nil); errors.As(err, &cooling) {
@@ -49,8 +49,8 @@ func failed(err error, patience time.Duration) departure {
 // livenessPause is the time between two attempts to open a liveness socket whose port is taken.
 const livenessPause = 50 * time.Millisecond
 
-// awaitLiveness opens the liveness socket. A former life of this node may still hold a port that was named: the shim of
-// its program does, until nothing is left of that, which takes no longer than the lease.
+// awaitLiveness opens the liveness socket, and retries while the port is in use. The shim of this node's previous process holds a
+// configured port until its program has exited, which takes no longer than the lease.
 func (n *Node) awaitLiveness(ctx context.Context) (*liveness, error) {
 	said := false
 	for deadline := n.opt.Clock() + n.opt.Election.Patience; ; {
@@ -70,15 +70,15 @@ func (n *Node) awaitLiveness(ctx context.Context) (*liveness, error) {
 	}
 }
 
-// holdLiveness notes the socket, before the first mastership.
+// holdLiveness stores the socket for LivenessFile. It is called before the first term.
 func (n *Node) holdLiveness(l *liveness) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.watched = l
 }
 
-// LivenessFile returns a duplicate of the liveness socket's listener, which is the caller's; nil if there is none.
-// As long as one is open a connection to it is not refused. It may be called while the node runs.
+// LivenessFile returns a duplicate of the liveness listener, which the caller must close; nil if there is none. Connections to the socket
+// are not refused while any duplicate is open. It may be called while the node runs.
 func (n *Node) LivenessFile() (*os.File, error) {
 	n.mu.Lock()
 	watched := n.watched

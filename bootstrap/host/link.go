@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// link is the way to a plugin that comes and goes: its supervisor sets it when the plugin is up and clears it
-// when it has died. A caller gets the plugin that is there now, or waits for one.
+// link holds the current process of a plugin across restarts. The plugin's supervisor sets it when the plugin is up, and clears it when the
+// plugin has died.
 type link[T any] struct {
 	mu      sync.Mutex
 	value   T             // guarded by mu
@@ -39,7 +39,7 @@ func (l *link[T]) wakeLocked() {
 	l.changed = make(chan struct{})
 }
 
-// get returns what is there now, and a channel that is closed when that changes.
+// get returns the current plugin, and a channel that is closed when it changes.
 func (l *link[T]) get() (value T, up bool, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -23,8 +23,8 @@ import (
 type LivenessConfig struct {
 	// Listen is host:port, port 0 for a free one. Empty: a free port at the place of Own.
 	Listen string
-	// Own finds out where the others reach this node: the address to listen at, invalid for all of this machine's, and the one to
-	// tell. It is asked unless Listen names an address.
+	// Own returns the address to listen on (invalid for all addresses) and the address to advertise to other nodes. It is called unless
+	// Listen names a specific address.
 	Own func() (listen, advertise netip.Addr, err error)
 	// Follow calls moved with each new address of this machine that replaces from, until ctx ends. nil: the address never changes.
 	Follow func(ctx context.Context, from netip.Addr, moved func(to netip.Addr))
@@ -38,19 +38,17 @@ const (
 	acceptPause  = 50 * time.Millisecond
 )
 
-// liveness is the liveness socket: a node that connects learns which process this is and whether its gate is open, and
-// sees the connection end with it. It says nothing else and listens to nothing, so a stranger gains nothing, and
-// costs one of maxWatchers connections: when they are used up the oldest is closed, and a node that
-// watches comes again.
+// liveness is the liveness socket. A node that connects receives the identity of this process and the state of its gate, and the connection
+// closes when the process exits. The socket sends nothing else and accepts no input, so an unknown client can only occupy one of
+// maxWatchers connections. At that limit the oldest connection is closed, and a watching node reconnects.
 //
-// It must stay open for as long as this process may be working. That a connection to it is refused is to others
-// the proof that nothing is.
+// The socket must stay open as long as this process may be working: other nodes treat a refused connection as proof that it is not.
 type liveness struct {
 	listener net.Listener
 	at       contract.Liveness // as it was advertised at first
 	// movable is set if the listener is on all addresses, and so can advertise another one.
 	movable bool
-	// hello is what a new connection is told now.
+	// hello returns the greeting for a new connection.
 	hello   func() string
 	log     *slog.Logger
 	done    chan struct{}
@@ -108,7 +106,7 @@ func serveLiveness(listener net.Listener, at contract.Liveness, hello func() str
 	return l
 }
 
-// closeEarly sees that the kernel closes a socket before the other files of this process when it dies; release ends that.
+// closeEarly makes the kernel close a socket before the other files when this process dies. release undoes that.
 func (l *liveness) closeEarly(socket any, from int) (release func()) {
 	kernel, ok := socket.(syscall.Conn)
 	if !ok {
@@ -128,15 +126,15 @@ type watching struct {
 	release func()
 }
 
-// Close ends the connection; again does no harm.
+// Close closes the connection. It is idempotent.
 func (w *watching) Close() error {
 	err := w.Conn.Close()
-	w.release() // until then it is open
+	w.release() // the duplicate descriptor keeps the connection open
 	return err
 }
 
-// openLiveness opens the liveness socket, from before the gate to the end of the node. Without one a crash is
-// noticed later, which is no reason not to start, unless the configuration says where it should be.
+// openLiveness opens the liveness socket, which stays open from before the gate first opens until the node stops. Without it a crash is
+// only detected later, so a failure is fatal only if the listen address was configured explicitly.
 func (n *Node) openLiveness(ctx context.Context) (*liveness, error) {
 	if n.opt.Election.Liveness == nil {
 		return nil, nil
@@ -154,7 +152,7 @@ func (n *Node) openLiveness(ctx context.Context) (*liveness, error) {
 	return nil, nil
 }
 
-// drawProcess names this process by chance. 0 is no name.
+// drawProcess returns a random, non-zero id for this process.
 func drawProcess() uint64 {
 	var number [8]byte
 	_, _ = rand.Read(number[:]) // never fails
@@ -168,8 +166,8 @@ func (l *liveness) serve() {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil:
-			// Too many open files, say. The listener stays: to close it would tell the others that this process
-			// is gone.
+			// For example, too many open files. Keep the listener: other nodes would conclude from its closing that this process has
+			// exited.
 			if !failing {
 				l.log.Warn("the liveness socket cannot accept connections; a crash may be noticed late", "error", err)
 			}
@@ -189,7 +187,7 @@ func (l *liveness) serve() {
 	}
 }
 
-// admit notes a connection, in place of the oldest if there are too many.
+// admit registers a connection, and evicts the oldest if there are too many.
 func (l *liveness) admit(conn *watching) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -205,7 +203,7 @@ func (l *liveness) admit(conn *watching) bool {
 	return true
 }
 
-// talk says hello and waits for the other side to go. A node says nothing, so a side that does is a stranger.
+// talk sends the greeting and waits for the client to disconnect. Nodes never send data, so a client that does is disconnected.
 func (l *liveness) talk(conn *watching) {
 	defer l.forget(conn)
 	if conn.SetWriteDeadline(time.Now().Add(helloTimeout)) != nil {
@@ -224,12 +222,12 @@ func (l *liveness) forget(conn *watching) {
 	l.conns = slices.DeleteFunc(l.conns, func(c *watching) bool { return c == conn })
 }
 
-// close ends it: nothing of this process is under way any more. The listener goes first, so that a node that sees its
-// connection end is refused at once.
+// close closes the socket. No work may be in progress. The listener is closed first, so that a node that sees its connection close is
+// refused when it reconnects.
 func (l *liveness) close() error {
 	close(l.done)
 	err := l.listener.Close()
-	l.release() // until then the port is open
+	l.release() // the duplicate descriptor keeps the port open
 	l.mu.Lock()
 	l.ended = true
 	for _, conn := range l.conns {
@@ -240,7 +238,7 @@ func (l *liveness) close() error {
 	return err
 }
 
-// addresses returns where to listen, and the address to tell the others if that is not the one listened at.
+// addresses returns the address to listen on, and the address to advertise; the latter is invalid if Listen names a specific address.
 func (c LivenessConfig) addresses() (listen string, advertise netip.Addr, err error) {
 	if c.Listen != "" {
 		host, _, err := net.SplitHostPort(c.Listen)

@@ -7,20 +7,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// When a process dies, Linux closes its descriptors in the opposite order of their numbers, one after the other. To close one of inotify,
-// which the fs consumer has, takes some 10 ms, and so long the other nodes would wait for the proof that this process is gone. So each
-// liveness socket gets a second descriptor with a higher number than all others have. This rests on the inside of the kernel, and stays
-// because users feel it: without it a takeover after a crash took 97 ms in place of 65 (medians of 25, in turns, on a busy machine).
+// When a process dies, Linux closes its descriptors one by one, highest number first. Closing an inotify descriptor, which the fs consumer
+// has, takes about 10 ms and would delay the other nodes' proof that this process has exited. So each liveness socket gets a duplicate
+// descriptor above all others. This relies on kernel internals, but the gain is noticeable: a takeover after a crash took 65 ms instead of
+// 97 (medians of 25 alternating runs on a busy machine).
 //
-// The listener is above the connections, as it has to be closed before them: a node that sees its connection end is refused at once. A
-// node usually has fewer files open than connectionsFrom, and may always have more than listenerFrom.
+// The listener is above the connections because it must close first: a node that sees its connection close is then refused immediately. A
+// node usually has fewer than connectionsFrom files open, and its limit always allows more than listenerFrom.
 const (
 	connectionsFrom = 512
 	listenerFrom    = 1023
 )
 
-// closeEarly makes the kernel close a socket before the other files of this process when it dies, in the opposite order of
-// from. It stays open until undo is called, which must be once.
+// closeEarly duplicates a socket to a descriptor of at least from, so that the kernel closes it before lower descriptors when this process
+// dies. The socket stays open until undo is called, which must happen exactly once.
 func closeEarly(socket syscall.Conn, from int) (undo func(), err error) {
 	raw, err := socket.SyscallConn()
 	if err != nil {

@@ -6,5 +6,5 @@ import "syscall"
 
 const connectionsFrom, listenerFrom = 0, 0
 
-// closeEarly is for the way in which Linux ends a process.
+// closeEarly does nothing: it depends on the order in which Linux closes descriptors.
 func closeEarly(syscall.Conn, int) (undo func(), err error) { return func() {}, nil }

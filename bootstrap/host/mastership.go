@@ -25,28 +25,28 @@ type mastership struct {
 	sealed *mirror
 	// adopting waits for the goroutines that take over messages from returning nodes.
 	adopting sync.WaitGroup
-	// endedCleanly are the earlier terms that have ended without a crash, as the mirror has it.
+	// endedCleanly are the earlier terms that the mirror records as ended without a crash.
 	endedCleanly []string
 	// releaseOnce is for releaseMirror, which closes released.
 	releaseOnce sync.Once
 	released    chan struct{}
-	// end is when the time for a clean end of this mastership is over, by the clock of the options. It is set before the workload is stopped.
+	// end is the deadline for ending this term cleanly, on Options.Clock. It is set before the workload is stopped.
 	end time.Duration
-	// runs is since when the workload runs; 0: it does not yet.
+	// runs is when the workload started; 0 before that.
 	runs time.Duration
 	// showing waits for the goroutine that runs the role hooks; it ends when the gate has been shut for good.
 	showing sync.WaitGroup
 }
 
-// Pausable is a Workload that can wait at the gate while a lease has lapsed, and continue when the lease comes back in the same term. For
-// any other workload a lapse is the end of the mastership.
+// Pausable is a Workload that can wait at the gate while the lease has lapsed, and continue if it is renewed in the same term. For any
+// other workload a lapse ends the term.
 type Pausable interface{ PausesAtGate() bool }
 
-// work seals the mirror, starts the workload and waits for the end of the mastership. leading ends when the gate is shut for good, stop
-// when the node has been asked to end. The error says why the workload could not start.
+// work seals the mirror, starts the workload and waits for the end of the term. leading is cancelled when the gate closes permanently, and
+// stop when the node is asked to shut down. The error is why the workload could not start or, on a node without an election, why it failed.
 func (n *Node) work(leading, stop context.Context, m *mastership, healthy func()) (departure, error) {
 	n.setPhase(PhasePromoted, "")
-	// What is running outlives the order to stop, so that it can be finished; what is only starting does not.
+	// A shutdown cancels a start in progress. A running workload is not cancelled, so that it can drain.
 	starting, cancel := context.WithCancel(leading)
 	defer cancel()
 	defer context.AfterFunc(stop, func() {
@@ -87,7 +87,7 @@ func (n *Node) work(leading, stop context.Context, m *mastership, healthy func()
 		n.log.Info("this node is stopping: nothing new is received, what is under way is finished", "at_most", d.patience.String())
 	}
 	if n.opt.Part == Alone {
-		return d, d.failure // no other node could go on with it
+		return d, d.failure // no other node can take over
 	}
 	return d, nil
 }
@@ -129,7 +129,7 @@ func (n *Node) start(leading, starting context.Context, m *mastership, report *C
 	return nil
 }
 
-// await waits for the end of a mastership that works.
+// await waits for the event that ends the term of a running workload.
 func (n *Node) await(leading, stop context.Context, failing <-chan error) departure {
 	for {
 		select {
@@ -158,7 +158,7 @@ func (n *Node) await(leading, stop context.Context, failing <-chan error) depart
 	}
 }
 
-// ending is the departure of a node whose gate was shut, or that has been asked to end.
+// ending returns the departure of a node whose gate has closed or that is shutting down.
 func (n *Node) ending(leading, stop context.Context) departure {
 	d := departure{what: Demotion, reason: "this node is stopping", patience: n.opt.Workload.StopTimeout}
 	if leading.Err() != nil && stop.Err() == nil {
@@ -191,9 +191,11 @@ func (n *Node) seal(ctx context.Context, m *mastership) (adapter.Mirror, []adapt
 	return m.sealed, taken, lead.TakenFrom, nil
 }
 
-// standDown ends a mastership: the work is finished if the gate is open and cut off if not, then the mirror is let go, while the
-// workload closes what it has open, and the gate is shut, and only then the others hear of it. Work that cannot be stopped is an
-// errNotAtRest: the others must not be told that they may begin, and only the end of the process ends it.
+// standDown ends a term, in this order: it drains the workload (or aborts it, if the gate is closed), releases the mirror while the
+// workload closes its resources, closes the gate, and only then resigns.
+//
+// If the workload cannot be stopped, standDown returns errNotAtRest without resigning: no other node may start until this process has
+// exited.
 func (n *Node) standDown(ctx context.Context, m *mastership, d departure) error {
 	n.setPhase(PhaseStopping, "")
 	background := context.WithoutCancel(ctx)
@@ -220,9 +222,9 @@ func (n *Node) standDown(ctx context.Context, m *mastership, d departure) error 
 		m.adopting.Wait()
 		return nil
 	}
-	n.releaseMirror(background, m) // while the gate is open: a workload that could not start has survived its messages, too
+	n.releaseMirror(background, m) // before the gate closes, so that a failed start is also recorded as a clean end
 	n.gate.ShutTerm(m.term, d.reason)
-	m.showing.Wait() // what is shown of this mastership comes before the news of its end
+	m.showing.Wait() // queue the role hooks of this term before resigning
 	<-m.released
 	n.election.set(func(h *health) { h.atRest = true })
 	ctx, cancel := context.WithTimeout(background, shutdownTimeout)
@@ -238,8 +240,8 @@ func (n *Node) standDown(ctx context.Context, m *mastership, d departure) error 
 	return nil
 }
 
-// releaseMirror ends this node's writing to the mirror, once, and learns which later term the mirror has met, if any; what the mirror
-// publishes by itself may come later than the end of a drain. It does not wait. No message may be under way any more.
+// releaseMirror ends this node's writes to the mirror, and obtains any higher term that the mirror has seen, because the mirror's own
+// report may arrive after the drain. Only the first call has an effect, and it does not block. No message may be in progress.
 func (n *Node) releaseMirror(ctx context.Context, m *mastership) {
 	m.releaseOnce.Do(func() {
 		leads := m.gate.Check() == nil
@@ -255,8 +257,8 @@ func (n *Node) releaseMirror(ctx context.Context, m *mastership) {
 	})
 }
 
-// noteSurvival notes in the mirror that this mastership has ended in order. So the messages that are left are not suspected to have crashed
-// it.
+// noteSurvival records in the mirror that this term ended cleanly, so that the remaining messages are not suspected of having crashed the
+// node.
 func (n *Node) noteSurvival(ctx context.Context, m *mastership) {
 	if m.sealed == nil || len(m.tally.unfinished()) == 0 || n.election.mirrorWaits() {
 		return
@@ -270,7 +272,7 @@ func (n *Node) noteSurvival(ctx context.Context, m *mastership) {
 	}
 }
 
-// followAgain has the mirror follow the next master. A mirror that hangs costs the others no more than its own timeout.
+// followAgain makes the mirror follow the next master. A hung mirror delays the takeover by at most shutdownTimeout.
 func (n *Node) followAgain(ctx context.Context) {
 	plugin, up, _ := n.mirror.get()
 	if !up || !n.election.mirrorAnswers() {
@@ -288,7 +290,7 @@ func (n *Node) followAgain(ctx context.Context) {
 	}
 }
 
-// drain stops the workload, and says what it has left.
+// drain stops the workload and reports the unfinished messages.
 func (n *Node) drain(ctx context.Context, m *mastership, d departure) (*EndReport, error) {
 	patience, cancel := context.WithTimeout(ctx, d.patience)
 	defer cancel()
@@ -320,7 +322,7 @@ func (n *Node) drain(ctx context.Context, m *mastership, d departure) (*EndRepor
 	return end, nil
 }
 
-// reportEnd reports the end of a mastership. If a successor was named, the report waits for it, beside the node's further life.
+// reportEnd reports the end of a term. After a handover it waits in the background for the successor, to include it in the report.
 func (n *Node) reportEnd(term contract.Term, resigned time.Duration, d departure, end *EndReport) {
 	c := n.change(d.what, term, d.reason)
 	c.Ended = end

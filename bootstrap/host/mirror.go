@@ -57,7 +57,7 @@ func (m *mirror) send(ctx context.Context, op contract.Op) func(context.Context)
 	}
 }
 
-// judge turns a refusal into an error, and a lost term into a shut gate.
+// judge converts a rejected commit to an error, and closes the gate if another term writes the mirror.
 func (m *mirror) judge(op contract.Op, result contract.CommitResult, err error) error {
 	switch {
 	case result == contract.NotLeading:
@@ -103,8 +103,7 @@ func (m *mirror) SendDone(ctx context.Context, messageID string) func(context.Co
 	}
 }
 
-// sendReceived sends the reception of a message, and the record of its produce if the entry has that state. more says that another change
-// follows at once.
+// sendReceived sends OpReceived, followed by OpProducing if the entry is in that state. more is set if another change follows immediately.
 func (m *mirror) sendReceived(ctx context.Context, entry adapter.Entry, more bool) func(context.Context) (bool, error) {
 	op := received(entry)
 	op.More = more || entry.State == cluster.EntryProducing
@@ -133,7 +132,7 @@ func (m *mirror) Step(ctx context.Context, messageID, step string, payload []byt
 	}
 	op.Time = m.now()
 	m.sync.Commit(ctx, m.term, op, true, func(result contract.CommitResult, err error) {
-		// A refused step is no loss: the service runs again. A lost term is noted by the next commit.
+		// A rejected step loses nothing: the service runs again. The next commit reports a lost term.
 		_ = m.judge(op, result, err)
 	})
 	return nil
@@ -158,7 +157,7 @@ func (m *mirror) Hold(ctx context.Context, messageID, reason string) error {
 	return err
 }
 
-// Resume implements adapter.Resumer. A plugin that does not know of it refuses.
+// Resume implements adapter.Resumer. A plugin that does not support it rejects the change.
 func (m *mirror) Resume(ctx context.Context, messageID string) error {
 	_, err := m.commit(ctx, contract.Op{Kind: contract.OpResumed, MessageID: messageID})
 	return err
@@ -186,7 +185,7 @@ func endedCleanly(in []contract.Entry) []string {
 	return nil
 }
 
-// noMirror is used where no cachesync plugin is: nothing is remembered.
+// noMirror stands in for the mirror on a node without a mirror plugin. It stores nothing.
 type noMirror struct{}
 
 func (noMirror) Receive(context.Context, adapter.Entry) (bool, error) { return false, nil }

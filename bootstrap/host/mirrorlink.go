@@ -148,7 +148,7 @@ func (l *MirrorLink) ping(ctx context.Context, plugin contract.CacheSync, replac
 		switch {
 		case err != nil && late:
 			if !hung {
-				// It is not killed, as an election is: it may be the only one that has what is in flight.
+				// Unlike the election plugin it is not killed: it may have the only copy of the messages in flight.
 				l.log.Error(mute+"; this node cannot lead until it does, or is replaced by bootstrap plugins restart. "+
 					"With cachesync.store=memory that drops what only this node had in flight", "error", err)
 				l.silentSince.Store(began.UnixNano())

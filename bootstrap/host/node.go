@@ -1,6 +1,5 @@
-// Package host is the life of a node: it builds the workload, waits at the gate until the election promotes this
-// node, seals the mirror, starts the work, and stops it again in an orderly way when the node is demoted or asked to
-// end. It opens and closes the gate (package gate) as the election decides.
+// Package host runs the lifecycle of a node. It builds the workload, waits until the election promotes the node, seals the mirror, starts
+// the workload, and drains it when the node is demoted or shut down. It opens and closes the gate (package gate) as the election decides.
 package host
 
 import (
@@ -26,29 +25,29 @@ type Workload interface {
 	Init(ctx context.Context) error
 	// Start begins to work. ctx bounds the start only.
 	Start(ctx context.Context, run adapter.Run) error
-	// Stop ends the work: what is under way is finished until ctx ends, then it is cut off. Nothing is under
-	// way when it returns.
+	// Stop drains the work in progress until ctx ends, and then aborts the rest. No work is in progress when it returns.
 	Stop(ctx context.Context) error
 	Close(ctx context.Context) error
 	Status() adapter.Status
 }
 
-// Options is what a Node is made of.
+// Options configures a Node.
 type Options struct {
 	NodeID, Cluster string
 	Part            Part
-	// Workload is what the node runs as master. It counts for nothing in a witness.
+	// Workload is what the node runs as master. A Witness ignores it.
 	Workload WorkloadOptions
-	// Election is how the cluster chooses its master. It counts for nothing in a node that is alone.
+	// Election is how the cluster chooses its master. A node that is Alone ignores it.
 	Election ElectionOptions
-	// Mirror: the node has a plugin that mirrors messages, MirrorPlugin by name; empty is cachesync. A node that is alone, and a witness, have none.
+	// Mirror is set if the node has a mirror plugin. MirrorPlugin is its name; empty means cachesync. A node that is Alone or a Witness has
+	// none.
 	Mirror       bool
 	MirrorPlugin string
-	// Check is the node's own check of its health; nil for none.
+	// Check is the node's health check; nil for none.
 	Check *CheckConfig
-	// Hook is run at each change of role, beside everything else; nil for none.
+	// Hook runs asynchronously at each change of role; nil for none.
 	Hook *HookConfig
-	// Changed is given the report of each change of role, one at a time; it may take its time. nil: they are only logged.
+	// Changed receives the report of each change of role, one at a time, and may block. If it is nil, reports are only logged.
 	Changed func(Change)
 	// Answer answers the questions of other nodes, see MirrorLink.Ask; nil: they are not answered.
 	Answer contract.Answer
@@ -76,40 +75,41 @@ const (
 type WorkloadOptions struct {
 	// ID names it at joinpoints and in the log.
 	ID string
-	// Build makes a workload that has not been initialised. It is called for each mastership.
+	// Build returns a new, uninitialised workload. It is called for each term.
 	Build func() (Workload, error)
-	// Outlives: the workload goes on for a while when this process is killed. What a former life of the node has left of it has
-	// gone when Init has succeeded for the first time; until then this node is not at rest.
+	// Outlives is set if the workload keeps running for a while after this process is killed. The workload of the node's previous process
+	// has exited once Init first succeeds; until then the node reports that work may be in progress.
 	Outlives bool
-	// Hook is that of the agents around its start; nil for none. The workload calls the hooks around everything else.
+	// Hook is the agents' hook around the start of the workload; nil for none. The workload calls the hooks of all other transitions.
 	Hook profiler.Hook
-	// StopTimeout is how long a clean stop may take to finish what is under way.
+	// StopTimeout limits the drain of a clean stop.
 	StopTimeout time.Duration
 }
 
 // ElectionOptions describe the election.
 type ElectionOptions struct {
-	// Hook is that of the failover plugin, which is asked only once the node has been promoted; nil for none.
+	// Hook is the failover plugin's lifecycle hook, which is called only after a promotion; nil for none.
 	Hook profiler.Hook
-	// Preempt: the election takes the role from a sound master for a node of higher priority.
+	// Preempt is set if a node of higher priority takes the role from a healthy master.
 	Preempt bool
-	// Delay is the cluster's heartbeat; Patience is how long a master may be silent before it counts as gone.
+	// Delay is the heartbeat interval. Patience is the detection time: how long a master may be silent before it is considered down.
 	Delay, Patience time.Duration
-	// Beat is how often the other nodes are heard; 0: each Delay.
+	// Beat is the interval at which the other nodes show that they are alive; 0 means Delay.
 	Beat time.Duration
-	// Unnamed: the election knows the other nodes by other ids than the mirror does, so that the mirror cannot be asked about one of them.
+	// Unnamed is set if the election and the mirror use different node ids, so that a peer of the election cannot be looked up in the
+	// mirror.
 	Unnamed bool
-	// Leased: the nodes hear of each other through servers that hold the role.
+	// Leased is set if the role is a lease on external servers, through which the nodes also see each other.
 	Leased bool
 	// Unclean: the election may promote a node whose mirror is not in sync.
 	Unclean bool
 	// Liveness is where the liveness socket listens; nil for none.
 	Liveness *LivenessConfig
-	// Kill ends the process of a failover plugin that hangs, so that it is started again; nil: it cannot be ended.
+	// Kill kills a hung failover plugin, so that it is restarted; nil if that is not possible.
 	Kill func(why string)
 }
 
-// sealTimeout bounds the takeover of the mirror; what the peers did not answer until then they do not have.
+// sealTimeout limits the takeover of the mirror.
 const sealTimeout = 30 * time.Second
 
 // loggedError marks a failure that has already been logged.
@@ -117,16 +117,16 @@ type loggedError struct{ error }
 
 func (e loggedError) Unwrap() error { return e.error }
 
-// errNotAtRest: work of this node could not be stopped.
+// errNotAtRest means that the workload could not be stopped.
 var errNotAtRest = errors.New("the work could not be stopped; this process ends, so that it does")
 
-// shutdownTimeout bounds what is said to plugins at the end.
+// shutdownTimeout limits calls to the plugins and the closing of the workload at the end of a term.
 const shutdownTimeout = 5 * time.Second
 
-// survivalTimeout is how long a master that ends tells the mirror that it has survived its messages: the next one waits for that.
+// survivalTimeout limits the commit that records the clean end of a term. It is short because the next master is waiting.
 const survivalTimeout = 250 * time.Millisecond
 
-// mostSurvivals is how many masters that have ended in good order are remembered: as many as the mirror knows the end of.
+// mostSurvivals is how many cleanly ended terms are recorded. It equals the number of ended terms that the mirror keeps.
 const mostSurvivals = 256
 
 // Node is one running bootstrap.
@@ -138,17 +138,16 @@ type Node struct {
 	election *election
 	mirror   *MirrorLink
 	hooks    *hooks // nil if there are none
-	// orders are handovers that an operator has asked for; unfit is filled when the check says that this node should
-	// not lead, capacity 1.
+	// orders carries the handovers that an operator has requested. unfit is signalled when the health check fails; capacity 1.
 	orders chan departure
 	unfit  chan struct{}
-	// reloaded is filled when another adapter file counts; capacity 1.
+	// reloaded is signalled when the adapter file has been reloaded; capacity 1.
 	reloaded chan struct{}
 	// changes are reports on their way to Options.Changed.
 	changes chan Change
 	// serving is the term whose workload is running; nil while none is, or while it drains.
 	serving atomic.Pointer[mastership]
-	// running are the goroutines of the node, which end with life.
+	// running tracks the node's goroutines, which exit when life is cancelled.
 	running sync.WaitGroup
 	life    context.Context
 
@@ -156,7 +155,7 @@ type Node struct {
 	watched  *liveness     // guarded by mu; the liveness socket, nil if there is none
 	phase    Phase         // guarded by mu
 	moved    chan struct{} // guarded by mu; closed when phase changes
-	workload Workload      // guarded by mu; nil between two
+	workload Workload      // guarded by mu; nil between two workloads
 	fault    string        // guarded by mu; the last reason why the workload could not run
 }
 
@@ -174,18 +173,19 @@ const (
 	PhaseWitness  Phase = "voting"
 )
 
-// A master's host reports to the election so often per heartbeat, a standby's once, but neither more often than minReportEvery.
+// A master's host reports to the election reportsPerDelay times per heartbeat interval, and a standby's host once. Periodic reports are at
+// least minReportEvery apart.
 const (
 	reportsPerDelay = 4
 	minReportEvery  = 10 * time.Millisecond
-	// minPingEvery: a mirror is asked for a sign of life no more often than that, and given as long to answer.
+	// minPingEvery is the lower limit of both the interval and the timeout of the mirror's ping.
 	minPingEvery = 250 * time.Millisecond
 )
 
 // maxWaitingReports bounds the takeover reports that wait for a slow disk.
 const maxWaitingReports = 32
 
-// New returns a node that has not begun to live.
+// New returns a node that is not running yet; see Run.
 func New(opt Options) *Node {
 	// A little early, so that a heartbeat or presence goes out with the report: one wake-up of the plugin instead of two.
 	every := max((opt.Election.Delay-opt.Election.Delay/32)/reportsPerDelay, minReportEvery)
@@ -213,14 +213,14 @@ func New(opt Options) *Node {
 	return n
 }
 
-// FailoverUp is called when the failover plugin is there.
+// FailoverUp is called when the failover plugin is running.
 func (n *Node) FailoverUp(plugin contract.Failover) { n.election.link.set(plugin) }
 
-// FailoverDown is called when the failover plugin has died: it counts as a lost mastership.
+// FailoverDown is called when the failover plugin has died. If this node is master, its term ends.
 func (n *Node) FailoverDown(err error) { n.election.down(err) }
 
-// Reloaded is called when another adapter file counts here. The other nodes learn its digest, and what could not be started by the old file is
-// tried again at once.
+// Reloaded is called after a new adapter file has taken effect. The digest is reported to the other nodes, and a workload that failed to
+// start with the old file is retried immediately.
 func (n *Node) Reloaded(digest string) {
 	n.election.set(func(h *health) {
 		h.digest = digest
@@ -228,12 +228,11 @@ func (n *Node) Reloaded(digest string) {
 	})
 	select {
 	case n.reloaded <- struct{}{}:
-	default: // the one before has not been seen yet
+	default: // already signalled
 	}
 }
 
-// Run lives until ctx ends, which is a clean stop, and returns when nothing of the node is under way. It is
-// called once.
+// Run runs the node until ctx ends, then stops it cleanly and waits for its goroutines. It must be called only once.
 func (n *Node) Run(ctx context.Context) (ended error) {
 	background, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	n.life = background
@@ -255,7 +254,7 @@ func (n *Node) Run(ctx context.Context) (ended error) {
 		}
 		n.holdLiveness(watched)
 		defer func() {
-			// Work that could not be stopped ends with the process, and so does the socket that stands for it.
+			// If the workload could not be stopped, the liveness socket must stay open until the process exits.
 			if watched != nil && !errors.Is(ended, errNotAtRest) {
 				ended = errors.Join(ended, watched.close())
 			}
@@ -287,14 +286,14 @@ func (n *Node) witness(ctx context.Context) error {
 	return nil
 }
 
-// working reports whether the workload runs, and when that changes.
+// working reports whether the workload runs, and returns a channel that is closed when the phase changes.
 func (n *Node) working() (bool, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.phase == PhaseRunning, n.moved
 }
 
-// live goes round once for each mastership.
+// live calls master once per term, with exponential backoff after failures.
 func (n *Node) live(ctx context.Context) error {
 	retry := backoff.NewExponentialBackOff()
 	retry.InitialInterval = max(n.opt.Election.Delay, 100*time.Millisecond)
@@ -312,7 +311,7 @@ func (n *Node) live(ctx context.Context) error {
 			return err
 		}
 		if n.opt.Clock()-began >= retry.MaxInterval {
-			retry.Reset() // It has stood by for long: this is no failure after another.
+			retry.Reset() // The last attempt lasted long, so the failures are not consecutive.
 		}
 		wait := retry.NextBackOff()
 		n.setPhase(PhaseUnable, err.Error())
@@ -331,8 +330,8 @@ func (n *Node) live(ctx context.Context) error {
 	}
 }
 
-// master builds the workload, waits for promotion, works until it ends, and cleans up. healthy is called
-// once the work has started. The error says why the workload could not be run; a demotion is none.
+// master builds the workload, waits for a promotion, works until the term ends, and cleans up. healthy is called once the workload has
+// started. The error is why the workload could not run; a demotion is not an error.
 func (n *Node) master(ctx context.Context, healthy func()) (err error) {
 	w, err := n.prepare(ctx)
 	if err != nil {
@@ -375,7 +374,7 @@ func (n *Node) master(ctx context.Context, healthy func()) (err error) {
 	return errors.Join(failure, n.standDown(ctx, m, leaving))
 }
 
-// doNotStand keeps this node from being promoted until it says otherwise.
+// doNotStand makes this node ineligible for promotion until awaitStart makes it a candidate again.
 func (n *Node) doNotStand(reason string) {
 	n.election.set(func(h *health) { h.canLead, h.reason = false, reason })
 }
@@ -399,10 +398,10 @@ func (n *Node) prepare(ctx context.Context) (Workload, error) {
 // open opens the gate, and returns it as the adapter sees it.
 func (n *Node) open(ctx context.Context) (adapter.Gate, contract.Term, error) {
 	if n.opt.Part == Alone {
-		if ctx.Err() != nil { // An agent has taken its time, and the node is stopping.
+		if ctx.Err() != nil { // The node began to shut down during an agent's hook.
 			return nil, contract.Term{}, context.Cause(ctx)
 		}
-		// The gate of a lone node ends after its work: a clean stop finishes what is under way.
+		// Without an election the gate outlives ctx, so that a clean stop can drain.
 		return gate.AlwaysOpen(context.WithoutCancel(ctx)), contract.Term{}, nil
 	}
 	pass, err := n.election.open(ctx)
@@ -412,8 +411,8 @@ func (n *Node) open(ctx context.Context) (adapter.Gate, contract.Term, error) {
 	return pass, pass.TermHeld(), nil
 }
 
-// withdraw ends a candidacy: a node that is stopping must not be promoted, and if it just was, the others need not
-// wait for its silence.
+// withdraw ends the candidacy of a node that is shutting down. If the node was just promoted it resigns, so that the others need not wait
+// for the detection time.
 func (n *Node) withdraw(ctx context.Context) {
 	n.setPhase(PhaseStopping, "")
 	n.doNotStand("stopping")
@@ -428,8 +427,7 @@ func (n *Node) withdraw(ctx context.Context) {
 	}
 }
 
-// discard closes a workload, whose work is at rest. What does not close properly keeps the node neither from standing by nor from
-// ending.
+// discard closes a stopped workload. An error is only logged: it must not keep the node from standing by or from exiting.
 func (n *Node) discard(ctx context.Context, w Workload) {
 	n.mu.Lock()
 	n.workload = nil
@@ -448,8 +446,8 @@ func (n *Node) joinpoint() profiler.Joinpoint {
 	}
 }
 
-// awaitStart returns when the adapter may start: the agents agree, this node stands for election until the failover plugin's session says
-// that it is the master, and the agents agree once more, because that may be long after. An error is a veto, or the end of the wait.
+// awaitStart returns when the adapter may start. It calls the agents' Before hooks, stands for election until this node is promoted, and
+// calls the hooks again, because much time may have passed. It fails on a veto or when ctx ends.
 func (n *Node) awaitStart(ctx context.Context) error {
 	if err := n.beforeStart(ctx, n.opt.Workload.Hook); err != nil {
 		return err
@@ -463,7 +461,7 @@ func (n *Node) awaitStart(ctx context.Context) error {
 	n.running.Go(contract.Warm)
 	term, err := n.election.awaitPromotion(ctx)
 	if err != nil {
-		n.doNotStand("stopping") // The agents may take their time.
+		n.doNotStand("stopping") // First, because the hooks may be slow.
 		n.afterStart(ctx, err, n.opt.Workload.Hook)
 		return err
 	}
@@ -478,7 +476,7 @@ func (n *Node) awaitStart(ctx context.Context) error {
 	return nil
 }
 
-// beforeStart asks hooks, which may be nil, in their order. After a veto those that had agreed hear that the start does not come.
+// beforeStart calls Before on each non-nil hook in order. After a veto it calls After on the hooks that had already agreed.
 func (n *Node) beforeStart(ctx context.Context, hooks ...profiler.Hook) error {
 	for i, hook := range hooks {
 		if hook == nil {
@@ -492,7 +490,7 @@ func (n *Node) beforeStart(ctx context.Context, hooks ...profiler.Hook) error {
 	return nil
 }
 
-// afterStart tells hooks, which may be nil, how the start went, at the end of the node, too.
+// afterStart passes the result of the start to each non-nil hook, even if ctx has ended.
 func (n *Node) afterStart(ctx context.Context, failure error, hooks ...profiler.Hook) {
 	if ctx.Err() != nil {
 		var cancel context.CancelFunc

@@ -30,11 +30,10 @@ const (
 	outputPatience = time.Second
 )
 
-// maxSaid bounds what an error tells of a program's output, in bytes.
+// maxSaid limits the program output that is quoted in an error, in bytes.
 const maxSaid = 256
 
-// run runs it to its end. When ctx ends its whole process group is killed. The error says how it failed, and what the last
-// line of its output was.
+// run runs the program and waits for it. When ctx ends its process group is killed. The error includes the last line of output.
 func (p program) run(ctx context.Context) error {
 	cmd := exec.CommandContext(ctx, p.words[0], p.words[1:]...)
 	cmd.Env = append(os.Environ(), p.env...)
@@ -48,7 +47,7 @@ func (p program) run(ctx context.Context) error {
 	output.flush()
 	switch {
 	case err == nil, errors.Is(err, exec.ErrWaitDelay) && ctx.Err() == nil:
-		return nil // what it has started and left behind may hold its output open
+		return nil // a leftover child process may hold the output open
 	case ctx.Err() != nil:
 		err = fmt.Errorf("it was killed: %w", context.Cause(ctx))
 	}

@@ -4,5 +4,5 @@ package host
 
 import "os/exec"
 
-// ownGroup: there are no process groups to kill; the program itself is.
+// ownGroup does nothing: without process groups only the program itself is killed.
 func ownGroup(*exec.Cmd) {}

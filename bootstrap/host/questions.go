@@ -8,7 +8,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// Ask gives a question to the host of another node, by the connection of the mirrors, and returns what its Options.Answer says.
+// Ask sends a request to the host of another node over the mirror's connection, and returns the response of its Options.Answer.
 func (l *MirrorLink) Ask(ctx context.Context, nodeID string, question []byte) ([]byte, error) {
 	if !l.opt.Mirror {
 		return nil, ErrNoMirror

@@ -8,10 +8,10 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// The mirror's in-sync sets go to the election with the reports, where a quorum has its voters keep them; that they have
-// comes back with the roles, and goes on to the mirror here. Until then the mirror commits nothing by the new set.
+// The host sends the mirror's in-sync set to the election in its reports. With a quorum, the voters record the set. The confirmation
+// arrives in a role report, and the host relays it to the mirror. Until then the mirror commits nothing under the new set.
 
-// recordedSet is the last set of the mirror that may take effect, as the election says; its version is 0 if none may.
+// recordedSet returns the latest in-sync set that the election allows to take effect; version is 0 if there is none.
 func (e *election) recordedSet() (term contract.Term, version uint64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -25,7 +25,7 @@ func (e *election) recordedSet() (term contract.Term, version uint64) {
 	return role.Term, role.Recorded
 }
 
-// relayRecorded tells the mirror which of its sets are recorded, until ctx ends.
+// relayRecorded notifies the mirror of each recorded in-sync set, until ctx ends.
 func (l *MirrorLink) relayRecorded(ctx context.Context, plugin contract.CacheSync) {
 	recorder, serves := plugin.(contract.SetRecorder)
 	if !serves {
@@ -53,7 +53,7 @@ func (l *MirrorLink) relayRecorded(ctx context.Context, plugin contract.CacheSyn
 	}
 }
 
-// pauseRelay waits before the mirror is told once more, and reports whether ctx lasted.
+// pauseRelay waits before a failed call to the mirror is retried. It returns false if ctx has ended.
 func (l *MirrorLink) pauseRelay(ctx context.Context, err error) bool {
 	l.log.Debug("the mirror could not be told that its in-sync set is recorded; it is told again", "error", err)
 	return wait.Sleep(ctx, l.election.every)

@@ -20,7 +20,7 @@ const (
 	Demotion ChangeKind = "demotion"
 	// HandedOver: it gave the role to another node.
 	HandedOver ChangeKind = "handover"
-	// Returned is no change of this node's role: another node has come back that had led by itself, and had finished messages.
+	// Returned is not a change of this node's role: a node that was master while cut off has rejoined, and had finished messages.
 	Returned ChangeKind = "return"
 )
 
@@ -53,7 +53,8 @@ type List[T any] []T
 // MarshalJSON implements json.Marshaler.
 func (l List[T]) MarshalJSON() ([]byte, error) { return json.Marshal(append([]T{}, l...)) }
 
-// Change is the report of one change of role; of Promoted, Ended and Returned one is set. A lease that lapses and comes back in the same term is none.
+// Change is the report of one change of role. Exactly one of Promoted, Ended and Returned is set. A lease that lapses and is renewed in the
+// same term is not a change.
 type Change struct {
 	What    ChangeKind `json:"what"`
 	Node    string     `json:"node"`
@@ -61,7 +62,7 @@ type Change struct {
 	// Term is the one that was taken, or that was given up.
 	Term string    `json:"term"`
 	Time time.Time `json:"time"`
-	// Reason is why the last master was missed, or why this one no longer leads.
+	// Reason is why the previous master was considered down, or why this node stepped down.
 	Reason string `json:"reason"`
 
 	Promoted *PromotionReport `json:"promotion"`
@@ -69,11 +70,11 @@ type Change struct {
 	Returned *ReturnReport    `json:"return"`
 }
 
-// PromotionReport is how a takeover went. The times follow each other.
+// PromotionReport describes a takeover. Its durations are consecutive phases.
 type PromotionReport struct {
-	// After is the term of the last master; empty if none was ever heard.
+	// After is the term of the previous master; empty if none was seen.
 	After string `json:"after"`
-	// Heard is when each other node had last been heard before the promotion.
+	// Heard is the age of the last contact with each other node at the promotion.
 	Heard List[HeardReport] `json:"heard"`
 	// Detection is from the last sign of life of the last master to the suspicion, Wait from there to the claim, Claim
 	// to the promotion, Gate to the opening of the gate (with a quorum: the first lease), Seal to the mirror under
@@ -84,34 +85,35 @@ type PromotionReport struct {
 	Gate      Millis `json:"gate_ms"`
 	Seal      Millis `json:"seal_ms"`
 	Start     Millis `json:"start_ms"`
-	// InFlight is what the mirror had; it was replayed (or waits for its source to deliver it again), held or dropped.
+	// InFlight counts the messages in the mirror. Each was replayed (or awaits redelivery by its source), held or dropped.
 	InFlight int `json:"in_flight"`
 	Replayed int `json:"replayed"`
 	Held     int `json:"held"`
 	Dropped  int `json:"dropped"`
-	// MirrorFrom is the node that had more of the mirror, if it was taken from one.
+	// MirrorFrom is the node whose more complete mirror was copied; empty if none was.
 	MirrorFrom string `json:"mirror_from"`
 	// Gap is why messages of the predecessor may be missing. Empty if the mirror was complete.
 	Gap string `json:"gap"`
-	// Failed is why the workload does not run; the times end where that came up. Empty if it does.
+	// Failed is why the workload did not start; empty if it did. The durations of later phases are then zero.
 	Failed string `json:"failed"`
 }
 
-// ReturnReport is what a node had finished that had led by itself. The ids are bounded, the counts are of all.
+// ReturnReport lists the messages that a returning node finished while it was a cut-off master. The lists are truncated; the counts are
+// not.
 type ReturnReport struct {
 	// From is the node.
 	From string `json:"from"`
-	// Dropped were in flight here, and no receiver has got them from this node; nothing more is done for them.
+	// Dropped were in flight on this node, which had not yet sent them to a receiver and does not process them further.
 	Dropped      List[string] `json:"dropped"`
 	DroppedCount int          `json:"dropped_count"`
 	// Twice were finished here, too, or given to a receiver: possible duplicates.
 	Twice      List[string] `json:"possible_duplicates"`
 	TwiceCount int          `json:"possible_duplicates_count"`
-	// Unknown were never heard of here. A source that delivers one of them again is told that it is done.
+	// Unknown counts the messages that this node never had. If a source redelivers one, it is acknowledged as done.
 	Unknown int `json:"unknown"`
 }
 
-// HeardReport is when a node had last been heard.
+// HeardReport is the age of the last contact with a node.
 type HeardReport struct {
 	Node string `json:"node"`
 	Age  Millis `json:"age_ms"`
@@ -121,19 +123,20 @@ func (h HeardReport) String() string {
 	return h.Node + " " + time.Duration(h.Age).Round(time.Millisecond).String()
 }
 
-// EndReport is how a mastership ended.
+// EndReport describes the end of a term.
 type EndReport struct {
-	// Drain is how long finishing what was under way took; Missed says that its deadline came first, and Unfinished
-	// names the messages that are not done, whatever the cause. Fate says what becomes of them.
+	// Drain is how long the drain took, and Missed is set if it timed out. Unfinished lists the messages that are not done, for any reason,
+	// and Fate explains what happens to them.
 	Drain      Millis       `json:"drain_ms"`
 	Missed     bool         `json:"deadline_missed"`
 	Unfinished List[string] `json:"unfinished"`
-	// UnfinishedCount counts them all; the names are bounded.
+	// UnfinishedCount is the full count; Unfinished is truncated.
 	UnfinishedCount int    `json:"unfinished_count"`
 	Fate            string `json:"fate"`
 	// To is the node that was to follow; empty if none was named.
 	To string `json:"to"`
-	// Successor leads now, in SuccessorTerm, Takeover after the resignation was said; empty if none came in time.
+	// Successor is the new master and SuccessorTerm its term; both are empty if none took over in time. Takeover is the time from the
+	// resignation until the successor was master.
 	Successor     string `json:"successor"`
 	SuccessorTerm string `json:"successor_term"`
 	Takeover      Millis `json:"takeover_ms"`
@@ -168,7 +171,7 @@ func (n *Node) change(what ChangeKind, term contract.Term, reason string) Change
 	}
 }
 
-// report writes one line to the log and hands the report on. It does not wait for a disk.
+// report logs a change and queues it for Options.Changed. It does not block on that callback.
 func (n *Node) report(c Change) {
 	attrs := []any{"what", string(c.What), "term", c.Term, "reason", c.Reason}
 	if p := c.Promoted; p != nil {
@@ -201,7 +204,7 @@ func (n *Node) report(c Change) {
 	}
 }
 
-// keepReports hands the reports on until changes is closed.
+// keepReports passes the queued reports to Options.Changed until changes is closed.
 func (n *Node) keepReports() {
 	for c := range n.changes {
 		n.opt.Changed(c)

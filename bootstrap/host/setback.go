@@ -5,32 +5,33 @@ import (
 	"time"
 )
 
-// The first failure keeps a node for firstYield from taking the role from another one, each further one for twice as long, up
-// to longestYield. A mastership that worked for stableRun ends the row.
+// After its first failure a node does not preempt another master for firstYield. Each further failure doubles that time, up to
+// longestYield. A term in which the workload ran for stableRun resets the count.
 const (
 	firstYield   = time.Minute
 	longestYield = time.Hour
 	stableRun    = 10 * time.Minute
 )
 
-// setbacks are the masterships in a row that this node's own work has ended: it could not be started, or kept running, or the
-// check failed. With failover.preempt a sound master would be drained for each further attempt, so they become rare while
-// another node leads. When none does, and without preempt, the cooldown alone counts; and not even that if the check says that all
-// is well again: what had failed everywhere for a moment would leave the cluster without a master.
+// setbacks tracks the consecutive terms that ended because this node's workload or health check failed. With failover.preempt each new
+// attempt would drain a healthy master, so attempts back off while another node leads. Without a master, or without preemption, only the
+// cooldown applies. Without a master a passing health check also lifts the cooldown; otherwise a brief failure on all nodes would leave the
+// cluster without a master.
 type setbacks struct {
 	inARow int
 	reason string
-	// last is the latest of them, at its moment; empty once the workload has run to another end.
+	// last is the reason of the latest failure, and at its time. last is cleared when a later term runs the workload and ends without a
+	// failure.
 	last string
 	at   time.Duration
-	// until is the moment before which this node does not stand, yields that before which it does not stand while another one
-	// leads.
+	// The node does not stand for election before until. While another node leads, it does not stand before yields either.
 	until, yields time.Duration
-	// rechecked: until counts only while another node leads, as yields does.
+	// rechecked is set if until applies only while another node leads, like yields.
 	rechecked bool
 }
 
-// noteEnd keeps this node from standing for a while if its own work ends a mastership, in which the workload ran for so long.
+// noteEnd records the end of a term in which the workload ran for the duration ran. After a failure it keeps this node from standing for
+// election for a while.
 func (n *Node) noteEnd(ran time.Duration, d departure) {
 	if n.opt.Part == Alone {
 		return
@@ -54,7 +55,7 @@ func (n *Node) noteEnd(ran time.Duration, d departure) {
 	n.log.Error("this node gives the role up: "+d.reason, pauses...)
 }
 
-// note takes the end of a mastership.
+// note records the end of a term.
 func (s *setbacks) note(now, ran time.Duration, d departure, preempt bool) {
 	if ran >= stableRun {
 		s.inARow = 0
@@ -78,10 +79,11 @@ func (s *setbacks) note(now, ran time.Duration, d departure, preempt bool) {
 	s.yields = now + yield
 }
 
-// forgive ends the row: the work is to be done by another configuration now. A cooldown goes on.
+// forgive resets the backoff after a change of configuration. A running cooldown continues.
 func (s *setbacks) forgive() { s.inARow, s.yields = 0, 0 }
 
-// obstacle says why this node does not stand now, empty if it may. led: another node leads. The check has been found good.
+// obstacle returns why this node may not stand for election now, or "" if it may. led is set if another node leads. The result applies only
+// if the health check passes.
 func (s *setbacks) obstacle(now time.Duration, led bool) string {
 	switch {
 	case now < s.until && !s.rechecked:

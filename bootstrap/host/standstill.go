@@ -6,14 +6,14 @@ import (
 )
 
 const (
-	// standstill is for how long nothing may move in a drain that waits for standbys.
+	// standstill is how long a drain may be blocked waiting for standbys before it is aborted.
 	standstill = 2 * time.Second
-	// standstillLook is how often that is looked at.
+	// standstillLook is the polling interval of endStandstill.
 	standstillLook = 200 * time.Millisecond
 )
 
-// endStandstill ends a drain in which nothing can be finished: the mirror commits nothing before there are more standbys
-// (cachesync.alone=wait), and all that is under way waits for that. It returns when ctx ends.
+// endStandstill aborts a drain that cannot make progress: the mirror blocks commits until there are more standbys (cachesync.alone=wait),
+// and every message in progress is waiting for a commit. It also returns when ctx ends.
 func (n *Node) endStandstill(ctx context.Context, m *mastership, end context.CancelFunc) {
 	look := time.NewTicker(standstillLook)
 	defer look.Stop()

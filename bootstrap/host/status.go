@@ -7,7 +7,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// Status is what a node knows of itself without asking its plugins.
+// Status is the state of a node that is available without calling its plugins.
 type Status struct {
 	NodeID, Cluster string
 	Phase           Phase
@@ -16,18 +16,18 @@ type Status struct {
 	// Role is the last report of the election; its Role is 0 while there is none.
 	Role      contract.RoleReport
 	RoleSince time.Duration
-	// Mute: the failover plugin hangs, so that Role may be out of date; CannotLead says so.
+	// Mute is set if the failover plugin is hung, so that Role may be stale. CannotLead then gives that reason.
 	Mute     bool
 	GateOpen bool
-	// GateLapsed: the gate is shut, and opens again if the lease comes back in the term that is held.
+	// GateLapsed is set if the gate is closed but reopens if the lease is renewed in the current term.
 	GateLapsed bool
 	GateValid  time.Duration
-	// Stalls counts how often this process was found to have stood still.
+	// Stalls counts how often this process was detected to have been paused.
 	Stalls uint64
 	// CanLead: this node stands for election; CannotLead says why not.
 	CanLead    bool
 	CannotLead string
-	// Setback is why this node has given the last mastership up, SetbackAge how long ago; empty if it did not have to.
+	// Setback is the failure that made this node step down, and SetbackAge its age; empty if there was none.
 	Setback    string
 	SetbackAge time.Duration
 	AdapterID  string

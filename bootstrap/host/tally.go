@@ -10,20 +10,20 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// tally wraps the mirror that the adapter writes to, and keeps the ids of the messages in flight. The reports of takeovers are made from
-// it: how many messages were taken over, and which ones a mastership left behind.
+// tally wraps the adapter's mirror and tracks the ids of the messages in flight. Takeover reports use it to count the messages that a term
+// inherited and to list those that it left unfinished.
 type tally struct {
 	adapter.Mirror
 
 	mu   sync.Mutex
 	open map[string]bool // guarded by mu; the id of each message under way, and whether it is held for an operator
-	// inherited is how many messages were in flight at the promotion; held and dropped what the takeover has made of
-	// them, the rest is replayed. Guarded by mu.
+	// inherited counts the messages in flight at the promotion. held and dropped count those that the takeover held or dropped; the rest
+	// are replayed. Guarded by mu.
 	inherited, held, dropped int
 }
 
-// takingOver marks the context of a start: what the adapter changes in the mirror under it is a decision about a
-// message that it has inherited.
+// takingOver is the context key that marks the start of the workload. A change to the mirror under that context concerns an inherited
+// message.
 type takingOver struct{}
 
 func duringTakeover(ctx context.Context) context.Context {
