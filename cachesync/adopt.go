@@ -10,14 +10,14 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// A node that was master on its own, and then was not, may hold messages that nobody else ever got: those that came
-// in above the seal of its term. Before its table is replaced the new master takes them, as if they had come in now.
-// What came in before the seal is the new master's already, whatever the other node has done with it since; but if that one was
-// producing it, a receiver may have it, and it is marked.
+// Adoption. A former master that ran in isolation has a diverged log: it may hold messages that no other node has, namely those received
+// after the seal of its term. Before a snapshot replaces that node's table, the new master adopts these messages by writing them to its own
+// log. The new master already has the messages received before the seal, and ignores the former master's later progress on them, with one
+// exception: a message that the former master was producing is marked as a possible duplicate, because a receiver may have it.
 
-// Adopted calls taken with the messages that were taken from returning nodes since Lead has returned, each once, until ctx
-// ends; and with those that were in flight here before and are possible duplicates because of such a node. They are committed
-// and in flight.
+// Adopted calls taken with the messages adopted from returning nodes since Lead returned, each once, until ctx ends. It also reports
+// messages that were already in flight here and that a returning node made possible duplicates. All reported messages are committed and in
+// flight.
 func (r *Replicator) Adopted(ctx context.Context, taken func([]cluster.Entry)) error {
 	for {
 		if entries := r.adopted.take(); len(entries) > 0 {
@@ -31,9 +31,9 @@ func (r *Replicator) Adopted(ctx context.Context, taken func([]cluster.Entry)) e
 	}
 }
 
-// adopt takes what a standby holds on a log of its own, and renews its snapshot. An error leaves the standby's table
-// as it is. Meanwhile the standby goes on to hear what the in-sync set is: commits may wait until it knows that it is
-// not in it.
+// adopt fetches what a standby has written on a diverged log, and then takes a new snapshot for the standby. After an error the standby's
+// table is unchanged. During the fetch the standby still receives in-sync sets, because commits may be blocked until it acknowledges a set
+// that excludes it.
 func (k *link) adopt(ctx context.Context, stream Stream, batch *Batch, position cluster.Position) error {
 	k.r.mu.Lock()
 	offering, foreign := k.newOffering(), k.progress.foreign
@@ -69,7 +69,7 @@ func (k *link) adopt(ctx context.Context, stream Stream, batch *Batch, position 
 	return nil
 }
 
-// attend sends no more than signs of life and in-sync sets until done gives something.
+// attend sends only heartbeats and in-sync sets until it receives from done.
 func (k *link) attend(ctx context.Context, stream Stream, batch *Batch, done <-chan error) error {
 	life := time.NewTicker(k.r.config.LagTimeout / 4)
 	defer life.Stop()
@@ -99,7 +99,7 @@ func (k *link) attend(ctx context.Context, stream Stream, batch *Batch, done <-c
 	}
 }
 
-// pullBeyond takes what is not on the log, and returns how many messages that were.
+// pullBeyond adopts what the standby has outside this master's log, and returns the number of adopted messages.
 func (k *link) pullBeyond(ctx context.Context, offering *offering) (int, error) {
 	log := offering.log
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -109,7 +109,7 @@ func (k *link) pullBeyond(ctx context.Context, offering *offering) (int, error) 
 	hello := Hello{Node: k.r.config.NodeID, Term: k.reign.term}
 	count := 0
 	err := k.r.peers.Pull(ctx, k.peer, hello, &log, func(c *ledger.Chunk) error {
-		silence.Stop() // writing it may take longer
+		silence.Stop() // writing the chunk may take longer than the timeout
 		defer silence.Reset(k.r.config.LagTimeout)
 		for i := range c.Entries {
 			taken, err := k.r.adoptEntry(k.reign.term, offering, &c.Entries[i])
@@ -129,9 +129,8 @@ func (k *link) pullBeyond(ctx context.Context, offering *offering) (int, error) 
 	return count, err
 }
 
-// adoptEntry writes what is news of one message that the standby has in flight, as if it had come in now, and reports whether
-// that is the message itself. It need not be committed before the standby loses its own: the snapshot that takes the place of
-// that has it.
+// adoptEntry writes the changes that newsLocked returns for one of the standby's in-flight messages, and reports whether the message itself
+// was adopted. The changes need not be committed before the standby's table is replaced, because the replacing snapshot contains them.
 func (r *Replicator) adoptEntry(term cluster.Term, o *offering, e *cluster.Entry) (taken bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -159,8 +158,8 @@ func (r *Replicator) adoptEntry(term cluster.Term, o *offering, e *cluster.Entry
 	return taken, nil
 }
 
-// newsLocked are the changes that bring here what is news of a message that is in flight on a log of its own: all of it, or
-// that a receiver may have it.
+// newsLocked returns the changes to write for a message that is in flight on a diverged log: the whole message if it is new here (taken is
+// true), or only the possible-duplicate mark if it is already in flight here.
 func (r *Replicator) newsLocked(o *offering, e *cluster.Entry) (ops []cluster.Op, taken bool, err error) {
 	o.inFlight[e.MessageID] = true
 	if here, open := r.table.Entry(e.MessageID); open {
@@ -175,12 +174,12 @@ func (r *Replicator) newsLocked(o *offering, e *cluster.Entry) (ops []cluster.Op
 	}
 	switch {
 	case e.Arrival.Term.Node == o.found.Peer && o.log.Forgot(e.Arrival.Term):
-		// It was the master then, so perhaps nobody else has ever had it.
+		// The peer received the message as master, so possibly no other node ever had it.
 		unsure := *e
 		unsure.State, unsure.Reason = cluster.EntryHeld, reasonForgotten
 		e = &unsure
 	case o.log.Holds(e.Arrival):
-		return nil, false, nil // it has come to its end here
+		return nil, false, nil // it was already finished here
 	}
 	ops = adoptionOps(e)
 	if verdict, err := r.table.Decide(&ops[0]); err != nil || verdict != ledger.Accept {
@@ -189,10 +188,10 @@ func (r *Replicator) newsLocked(o *offering, e *cluster.Entry) (ops []cluster.Op
 	return ops, true, nil
 }
 
-// reasonForgotten is why a message waits for an operator that was finished long ago, or never by anybody.
+// reasonForgotten is the reason for holding a message whose term is too old to determine whether the message was finished.
 const reasonForgotten = "a master that was away for more than 256 masterships had it in flight, and nobody remembers whether it was finished since"
 
-// exchangeLocked has the table that was taken from another node on disk, in one piece with the first entries of the term.
+// exchangeLocked stores the table fetched from another node, atomically with the first entries of the term.
 func (r *Replicator) exchangeLocked(g *reign) {
 	if g.exchange == nil {
 		return
@@ -204,8 +203,8 @@ func (r *Replicator) exchangeLocked(g *reign) {
 	g.exchange = nil
 }
 
-// keepOwnLocked writes what this node had on a log of its own, as it would take it from another one. It is in what Lead
-// returns.
+// keepOwnLocked adopts what this node itself had written on a diverged log, as it would for a returning node. The result of Lead includes
+// these messages.
 func (r *Replicator) keepOwnLocked(g *reign) {
 	messages, o := 0, offering{log: r.table.Log(), inFlight: map[string]bool{}, found: Elsewhere{Peer: r.config.NodeID}}
 	for c := range g.exchange.own.Chunks(viewChunk) {
@@ -232,7 +231,8 @@ func (r *Replicator) keepOwnLocked(g *reign) {
 	}
 }
 
-// tellAdopted passes on a message whose change at an index has come from another node, unless this Lead or the next one does.
+// tellAdopted queues a message for Adopted; index is that of its last adopted change. It skips a message that the result of this Lead or of
+// the next one includes.
 func (r *Replicator) tellAdopted(g *reign, id string, index uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -241,9 +241,9 @@ func (r *Replicator) tellAdopted(g *reign, id string, index uint64) {
 	}
 }
 
-// adoptionOps are the changes that bring a message to where it was. A possible duplicate without a finished service counts as
-// being produced, unless an operator has let it go on. Times to come, of a node whose clock was ahead, would have the table forget
-// what is done.
+// adoptionOps returns the changes that recreate a message in its current state. A possible duplicate with no completed service ends in the
+// producing state, unless an operator has released it. Timestamps in the future, from a node whose clock was ahead, are clamped to now:
+// they would expire finished ids from the dedupe window.
 func adoptionOps(e *cluster.Entry) []cluster.Op {
 	ops := []cluster.Op{{
 		Kind: cluster.OpReceived, MessageID: e.MessageID, WorkflowID: e.WorkflowID, Payload: e.Payload, Time: e.Received, Receipt: e.Receipt,

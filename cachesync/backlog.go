@@ -2,18 +2,18 @@ package cachesync
 
 import "github.com/understudy-ha/understudy/cachesync/ledger"
 
-// backlog is the end of the log that some connected standby has not acknowledged yet. It is kept in blocks: a node that joins
-// needs much of it, and every change would wait while that is copied to a larger place or cleared.
+// backlog is the tail of the log that some standby has not acknowledged yet. It is stored in fixed-size blocks: a joining standby needs a
+// long tail, and growing or clearing one large slice would block every commit.
 type backlog struct {
 	blocks fifo[[]logged]
-	spare  []logged // the memory of a block that is not needed any more
-	head   int      // how many entries of the first block are forgotten
-	count  int      // of the entries that are kept
-	before uint64   // index before the first entry
-	size   int      // of the log up to its end, since the reign began
+	spare  []logged // an unused block, kept for reuse
+	head   int      // number of dropped entries in the first block
+	count  int      // number of retained entries
+	before uint64   // index before the first retained entry
+	size   int      // total size of all entries pushed in this term
 }
 
-// logged is an entry, and the size of the log up to its end.
+// logged is a log entry with the cumulative size of the log up to and including it.
 type logged struct {
 	ledger.LogEntry
 	size int
@@ -24,7 +24,7 @@ const blockEntries = 256
 
 func (b *backlog) last() uint64 { return b.before + uint64(b.count) }
 
-// at returns the entry after an index that is kept.
+// at returns the entry at index+1, which must be retained.
 func (b *backlog) at(index uint64) *logged {
 	i := b.head + int(index-b.before)
 	return &b.blocks.all()[i/blockEntries][i%blockEntries]
@@ -43,7 +43,7 @@ func (b *backlog) push(e ledger.LogEntry) {
 	*b.at(b.last() - 1) = logged{e, b.size}
 }
 
-// after is the size of what comes after an index that is kept.
+// after returns the total size of the retained entries after index.
 func (b *backlog) after(index uint64) int {
 	if index = max(index, b.before); index >= b.last() {
 		return 0
@@ -52,12 +52,12 @@ func (b *backlog) after(index uint64) int {
 	return b.size - first.size + first.Size()
 }
 
-// dropTo forgets the entries up to an index.
+// dropTo drops the entries up to and including index.
 func (b *backlog) dropTo(index uint64) {
 	for index = min(index, b.last()); b.before < index; {
 		block := b.blocks.all()[0]
 		n := min(int(index-b.before), blockEntries-b.head)
-		if n < blockEntries || b.spare == nil { // else nobody looks at the block again
+		if n < blockEntries || b.spare == nil { // otherwise the whole block becomes garbage
 			clear(block[b.head : b.head+n])
 		}
 		b.head, b.count, b.before = b.head+n, b.count-n, b.before+uint64(n)

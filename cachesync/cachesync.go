@@ -1,8 +1,8 @@
-// Package cachesync keeps the table of messages in flight the same on every node of a cluster: the master of
-// a term writes, the standbys follow, and the next master takes over what the most complete of them has.
+// Package cachesync replicates the table of in-flight messages to every node of a cluster. The master of a term is the only writer, the
+// standbys apply its log, and the next master continues from the most complete table among them.
 //
-// A Replicator drives the pure table of package ledger over Peers. How nodes find each other and what they
-// speak is no matter of this package; see cachesync/peer.
+// A Replicator applies changes to the table of package ledger and reaches other nodes through Peers. Discovery and the wire protocol are in
+// package cachesync/peer.
 package cachesync
 
 import (
@@ -17,70 +17,69 @@ import (
 
 // Peers is the other nodes of the cluster. All methods may be called from several goroutines.
 type Peers interface {
-	// Known returns the ids of the peers that are believed to live. It is called with locks held and must not
-	// wait for a Replicator.
+	// Known returns the peers that are believed to be alive. It is called with locks held and must not block on a Replicator.
 	Known() []Peer
 	// Changed receives a value after Known has changed. Changes in quick succession may be one value.
 	Changed() <-chan struct{}
-	// Replicate opens a stream to a peer and waits until it has answered the hello. A *RefusedError says that
-	// it will not follow, an error that wraps ErrGone that its process has ended. The stream ends with ctx.
+	// Replicate opens a stream to a peer and waits for the answer to the hello. It returns a *RefusedError if the peer refuses to follow,
+	// and an error that wraps ErrGone if the peer's process has exited. The stream ends with ctx.
 	Replicate(ctx context.Context, peer string, hello Hello) (Stream, Answer, error)
-	// Pull fetches a peer's whole table, or with beyond only the messages whose arrival is not on that log;
-	// chunk gets the parts in order. The peer must have answered a hello of the same term before.
+	// Pull fetches a peer's table and passes the chunks to chunk in order. If beyond is not nil, it fetches only what the peer has written
+	// outside that log. The peer must already have accepted a hello of the same term.
 	Pull(ctx context.Context, peer string, hello Hello, beyond *ledger.Log, chunk func(*ledger.Chunk) error) error
 }
 
-// ErrGone says that nothing listens at the peer's address any more, or that the peer has said goodbye. Its process has ended.
+// ErrGone means that the peer's process has exited: nothing listens at its address, or it has announced its shutdown.
 var ErrGone = errors.New("its process has ended")
 
 // Peer is another node.
 type Peer struct {
 	ID, Address string
-	// Connected: the connection to it stands at the moment.
+	// Connected reports whether the connection to the peer is currently established.
 	Connected bool
-	// Word is what it has said last; Asked is when it was asked for that, by the clock of Parts, so that the word is not
-	// older. It is zero if the peer was never asked.
+	// Word is the peer's latest status report. Asked is when that report was requested, by Parts.Now, so the report is no older than Asked.
+	// Asked is zero if no report was ever requested.
 	Word  Word
 	Asked time.Time
 }
 
-// Word is what a node tells all others about its standing. What it does not say is not known.
+// Word is the status report that a node sends to its peers. A standby that has lost its master uses these reports to decide whether it is
+// still in sync. A zero Word gives no guarantee.
 type Word struct {
-	// Term and Version are those of the last in-sync set that it knows; zero if it knows none.
+	// Term and Version identify the node's latest in-sync set. They are zero if it has none.
 	Term    cluster.Term
 	Version uint64
-	// Attached: it is a master or hears one, so that what it knows may change at any time.
+	// Attached is set if the node is a master or is in contact with one. Its in-sync set may then change at any time.
 	Attached bool
 }
 
-// Hello is what the master of a term says first.
+// Hello is the first message that a master sends on a stream.
 type Hello struct {
 	Node string
 	Term cluster.Term
 }
 
-// Answer is what a standby says to a hello.
+// Answer is a standby's reply to a Hello.
 type Answer struct {
 	Position cluster.Position
-	// Record is the last in-sync set that it knows.
+	// Record is the standby's latest in-sync set.
 	Record Record
 }
 
-// Batch is a run of log entries. An empty one is a sign of life.
+// Batch is a sequence of consecutive log entries. An empty Batch is a heartbeat.
 type Batch struct {
 	Entries []ledger.LogEntry
-	// Member: commits wait for the receiver. Records say the same; builds without them need it.
+	// Member is set if commits wait for the receiving standby. Record implies this, but older versions without Records need the flag.
 	Member bool
-	// Committed is what every in-sync standby has; it is told to members only.
+	// Committed is the position that every in-sync standby has reached. It is sent only to members of the in-sync set.
 	Committed cluster.Position
 	// Record is a new in-sync set, or nil.
 	Record *Record
 }
 
-// Stream goes from the master to one standby. One goroutine sends while another receives. Each message sent
-// is answered by one acknowledgement. What is sent may be reused when the call has returned. Nothing is
-// closed by hand: the stream ends with the context that it was opened with. A send fails with io.EOF if the
-// stream has ended, and ReceiveAck says why.
+// Stream is the replication stream from the master to one standby. One goroutine may send while another receives. The standby acknowledges
+// each message exactly once. The caller may reuse a message after the send returns. There is no Close: the stream ends with the context
+// that opened it. A send on an ended stream returns io.EOF, and ReceiveAck returns the cause.
 type Stream interface {
 	SendChunk(*ledger.Chunk) error
 	SendBatch(*Batch) error
@@ -89,18 +88,18 @@ type Stream interface {
 	ReceiveAck() (cluster.Position, error)
 }
 
-// Recorder has in-sync sets recorded where it takes a quorum. Without one the nodes of the set keep the record.
+// Recorder persists in-sync sets on a quorum of voters. In a cluster without a quorum, only the mirrors store the set.
 type Recorder interface {
-	// Record returns nil when a majority of the voters has the record on disk. It is called again with a later record
-	// when ctx has ended or it has failed.
+	// Record returns nil once a majority of the voters has the record on disk. A failed call is retried; ctx is cancelled when a newer
+	// record supersedes this one.
 	Record(ctx context.Context, record Record) error
 }
 
-// RefusedError is a peer's answer to a master that it will not follow.
+// RefusedError reports that a peer refuses to follow a master.
 type RefusedError struct {
 	// Peer is the node that refuses.
 	Peer string
-	// Term is the higher term that it knows; zero if it refuses for another reason.
+	// Term is the higher term that the peer has seen, or zero if it refuses for another reason.
 	Term   cluster.Term
 	Reason string
 }

@@ -12,20 +12,20 @@ import (
 // Settle is the callback that receives the result of a change. It must not wait for another commit.
 type Settle func(cluster.CommitResult, error)
 
-// callerLimit is how many bytes the caller of Commit, or the goroutine that has received an acknowledgement, sends itself. So much fits into
-// the send buffer that Linux gives a new connection (at least 46 KiB). A standby that has just stopped reading therefore blocks neither
-// Commit nor the callbacks that the acknowledgement has made due.
+// callerLimit is the most bytes that the caller of Commit, or the goroutine that received an acknowledgement, sends itself. This much fits
+// into the send buffer of a new Linux connection (at least 46 KiB). A standby that has just stopped reading therefore blocks neither Commit
+// nor the callbacks of the acknowledged changes.
 const callerLimit = 32 << 10
 
-// Commit queues one change and returns at once, unless more than Config.Backlog waits for the store or for a standby in sync. Changes are
-// applied in the order of the calls.
+// Commit queues one change and returns immediately, unless more than Config.Backlog bytes are waiting for the store or for an in-sync
+// standby. Changes are applied in call order.
 //
-// settle is called once, when the change is committed or refused; with quiet only if it is refused. It may be nil. The calls come in the
-// order of the log, from any goroutine, perhaps before Commit returns. A change that writes nothing, because the message is in flight
-// already or was done before, is settled when the log that says so is committed. While the store cannot write, new messages are refused
-// with NoRoom, and changes of messages in flight wait.
+// settle, which may be nil, is called once, when the change is committed or refused; if quiet is set, only when it is refused. Callbacks
+// run in log order, on any goroutine, possibly before Commit returns. A change that writes nothing, because the message is already in
+// flight or done, is settled once the log entries that establish this are committed. While the store cannot write, new messages are refused
+// with NoRoom, and changes to in-flight messages wait.
 //
-// A change with Op.More goes to the standbys together with the next change, or with the next heartbeat if none follows.
+// A change with Op.More is sent to the standbys with the next change, or with the next heartbeat if none follows.
 func (r *Replicator) Commit(term cluster.Term, op cluster.Op, quiet bool, settle Settle) {
 	switch op.Kind {
 	case cluster.OpElsewhere:
@@ -63,16 +63,16 @@ func (r *Replicator) Commit(term cluster.Term, op cluster.Op, quiet bool, settle
 	r.refuse(settlement{settle, cluster.NotLeading, fmt.Errorf("%w: %v", ErrNotLeading, term)})
 }
 
-// refuse answers a change that was not written.
+// refuse settles a change that was not written.
 func (r *Replicator) refuse(refusal settlement) {
 	if !r.settler.add(refusal) {
 		refusal.give() // Run has ended, and the settler with it
 	}
 }
 
-// flushJournalLocked starts writing the queued changes to this node's store, unless they are about to go to a standby that commits wait
-// for: a batch is under way to it, or more changes follow. Then pumpLocked starts the write when it sends them, so that master and standby
-// write the same changes with one fsync each.
+// flushJournalLocked starts writing the queued changes to this node's store, unless they will soon be sent to a standby that commits wait
+// for, because a batch to it is unacknowledged or more changes follow. In that case pumpLocked starts the write when it sends them, so that
+// master and standby write the same changes with one fsync each.
 func (r *Replicator) flushJournalLocked(g *reign, more bool) {
 	for _, k := range g.links {
 		if r.config.Mode == Sync && k.set.counts() && k.stream != nil && k.stream.ready && !k.stream.closing && (more || !k.underway.idle()) {
@@ -82,7 +82,7 @@ func (r *Replicator) flushJournalLocked(g *reign, more bool) {
 	r.journal.goLocked()
 }
 
-// leadingLocked returns the reign of a term once its backlog has room, or nil if this node does not lead in that term.
+// leadingLocked waits until the backlog has room and returns the state of the term. It returns nil if this node does not lead that term.
 func (r *Replicator) leadingLocked(term cluster.Term) *reign {
 	g := r.reign
 	for g != nil && g.stage == leading && g.term == term && (g.owed > r.config.Backlog || r.journal.bytes > r.config.Backlog) {
@@ -100,7 +100,7 @@ func (r *Replicator) leadingLocked(term cluster.Term) *reign {
 	return g
 }
 
-// writeLocked has the ledger judge a change, appends it to table, log and journal if it is accepted, and queues its callback.
+// writeLocked validates a change against the table, appends it to table, log and journal if it is accepted, and queues its callback.
 func (r *Replicator) writeLocked(g *reign, op cluster.Op, quiet bool, settle Settle) {
 	if op.Time.IsZero() {
 		op.Time = time.Now()
@@ -112,7 +112,7 @@ func (r *Replicator) writeLocked(g *reign, op cluster.Op, quiet bool, settle Set
 	case ledger.Accept:
 		entry := ledger.LogEntry{Position: cluster.Position{Term: g.term, Index: r.table.Position().Index + 1}, Op: op}
 		if err := r.table.Apply(&entry); err != nil {
-			// Decide has accepted it and this is the only writer.
+			// Unreachable: Decide accepted the change, and there is no other writer.
 			panic(fmt.Sprintf("cachesync: the ledger refuses what it has accepted: %v", err))
 		}
 		g.log.push(entry)
@@ -137,8 +137,8 @@ type waiting struct {
 	err    error
 }
 
-// advanceLocked commits the log as far as this node's store and every standby that commits wait for have it, and settles those changes. It
-// drops the entries that no link needs any more, and wakes the callers that wait for room in the backlog.
+// advanceLocked advances the commit index to what this node's store and every standby that commits wait for have, and settles those
+// changes. It drops the log entries that no link needs, and wakes the callers that wait for room in the backlog.
 func (g *reign) advanceLocked(r *Replicator) {
 	committed, owed, needed := g.durableLocked(r), g.log.last(), g.log.last()
 	for _, k := range g.links {
@@ -146,8 +146,8 @@ func (g *reign) advanceLocked(r *Replicator) {
 		switch {
 		case counts && !k.progress.behind && !k.pulse.processEnded:
 			needed = min(needed, k.progress.floor)
-			// A disconnected standby does not make Commit block: when it returns, the master may first have to write the messages that
-			// only this standby has. In async mode it does, because nothing else bounds the log there.
+			// A disconnected standby does not make Commit block: when it reconnects, the master may first have to write the messages that
+			// it adopts from this standby. In async mode it does block Commit, because nothing else bounds the log.
 			if k.stream != nil || r.config.Mode == Async {
 				owed = min(owed, k.progress.floor)
 			}
@@ -162,7 +162,7 @@ func (g *reign) advanceLocked(r *Replicator) {
 		}
 	}
 	if g.shortLocked(r) || g.sets.effective.Version == 0 {
-		// Nothing is committed with too few members, nor before this term's first in-sync set, which excludes the old master, is in force.
+		// Nothing is committed with too few members, or before the term's first in-sync set, which excludes the old master, is effective.
 		committed = g.committed
 	}
 	g.log.dropTo(needed)
@@ -179,7 +179,7 @@ func (g *reign) advanceLocked(r *Replicator) {
 		if w.index > g.committed {
 			break
 		}
-		// A quiet change is answered only if it is refused.
+		// The callback of a quiet change is called only if the change is refused.
 		if !w.quiet || w.result != cluster.Committed {
 			r.settler.add(settlement{w.settle, w.result, w.err})
 		}
@@ -188,7 +188,7 @@ func (g *reign) advanceLocked(r *Replicator) {
 	g.waiting.drop(n)
 }
 
-// abandonLocked refuses the changes that are not committed when the reign ends.
+// abandonLocked fails the uncommitted changes with NotLeading when the term ends.
 func (g *reign) abandonLocked(s *settler) {
 	for _, w := range g.waiting.all() {
 		s.add(settlement{w.settle, cluster.NotLeading, fmt.Errorf("%w: %v", ErrNotLeading, g.term)})

@@ -9,49 +9,50 @@ import (
 	"github.com/understudy-ha/understudy/internal/property"
 )
 
-// Mode says when a change is committed.
+// Mode determines when a change is committed.
 type Mode string
 
 // The modes.
 const (
-	// Sync: when every in-sync standby has it.
+	// Sync commits a change when every in-sync standby has it.
 	Sync Mode = "sync"
-	// Async: at once.
+	// Async commits a change without waiting for the standbys.
 	Async Mode = "async"
 )
 
-// AlonePolicy says what a master does when too few standbys are in sync.
+// AlonePolicy determines what a master does when too few standbys are in sync.
 type AlonePolicy string
 
 // Wait commits nothing until enough standbys are in sync. With the other policy, "go-on", the master logs a warning and goes on.
 const Wait AlonePolicy = "wait"
 
-// Config is how a Replicator behaves.
+// Config configures a Replicator.
 type Config struct {
 	// NodeID is this node's id.
 	NodeID string
 	Mode   Mode
-	// LagTimeout is how long a standby may be silent before the master goes on without it, and how long a
-	// standby that hears nothing believes to be in sync.
+	// LagTimeout is how long a standby may be silent before the master continues without it. It is also how long a standby considers itself
+	// in sync after its last contact with the master.
 	LagTimeout time.Duration
-	// AloneAfter is how long all standbys may be silent before the master goes on alone; never less than LagTimeout. A
-	// standby that hears nothing may believe for as long that its master has not, so it should be longer than a takeover
-	// takes.
+	// AloneAfter is how long all standbys may be silent before the master continues alone; a value below LagTimeout counts as LagTimeout. A
+	// standby that has lost contact may assume for this long that the master has not continued alone, so AloneAfter should be longer than a
+	// takeover.
 	AloneAfter time.Duration
-	// MinInSync is the number of standbys in sync below which Alone says what to do.
+	// MinInSync is the number of in-sync standbys below which the Alone policy applies.
 	MinInSync int
 	Alone     AlonePolicy
-	// SealTimeout is how long a new master waits for each peer to say how far it is.
+	// SealTimeout is how long a new master waits for each peer to report its log position.
 	SealTimeout time.Duration
-	// Backlog is how many bytes of changes may wait for the slowest standby in sync before Commit blocks. For one that joins as
-	// many are kept, or as many as its snapshot has; then it gets a newer one.
+	// Backlog is how many bytes of changes the slowest in-sync standby may leave unacknowledged before Commit blocks. For a joining standby
+	// the master retains this much log, or the size of its snapshot if that is larger. A joining standby that falls further behind gets a
+	// newer snapshot.
 	Backlog int
-	// MessageBytes bounds the batches and the parts of snapshots; a single large entry may exceed it.
+	// MessageBytes limits the size of batches and snapshot chunks. A single large entry may exceed it.
 	MessageBytes int
 	Limits       ledger.Limits
 }
 
-// ConfigFrom takes the properties of the mirror. NodeID is empty.
+// ConfigFrom builds a Config from the mirror's properties. It leaves NodeID empty.
 func ConfigFrom(v property.Values) Config {
 	return Config{
 		Mode: Mode(v.String("cachesync.mode")), LagTimeout: v.Duration("cachesync.lag.timeout"),
@@ -61,7 +62,7 @@ func ConfigFrom(v property.Values) Config {
 	}
 }
 
-// Validate reports every fault, by the key of the property that it comes from.
+// Validate reports every invalid setting, each with the key of its property.
 func (c Config) Validate() error {
 	var faults []error
 	fault := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
@@ -89,7 +90,7 @@ func (c Config) Validate() error {
 	return errors.Join(faults...)
 }
 
-// minSize is the number of nodes without which a master does not go on, itself included.
+// minSize is the smallest in-sync set, including the master, with which the master may commit.
 func (c Config) minSize() int {
 	if c.Alone == Wait {
 		return c.MinInSync + 1

@@ -8,38 +8,37 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// A node that was master on its own, and then was not, may also have finished messages that the new master has in flight:
-// those that came in before the seal and were finished above it. There is nothing left to do for them, and only the
-// returning node knows. So the new master is told which ids it has finished on the log that is given up, before its table
-// is replaced.
+// A former master that ran in isolation may also have finished messages that the new master has in flight: those received before the seal
+// and finished after it. They need no more work, but only the returning node has a record of that. So before that node's table is replaced,
+// the new master fetches the ids that were finished on the diverged log.
 
-// Elsewhere is what one returning node had finished on a log that was given up, or a part of it. Positions are on that log.
+// Elsewhere reports some or all of the messages that one returning node finished on a diverged log. Positions refer to that log.
 type Elsewhere struct {
-	// Peer is the node.
+	// Peer is the id of the returning node.
 	Peer string
-	// InFlight are messages that are in flight here: the workflow must not begin with them, or go on. They are marked.
+	// InFlight are messages that are still in flight here. They are marked in the table, and the workflow must not start or continue them.
 	InFlight []ledger.Finished
-	// Twice are messages that were finished here, and that the other node had finished or was producing: their receiver has
-	// perhaps got them twice. There are TwiceCount of them, of which not more than maxTwice are named.
+	// Twice are messages that were finished here and that the other node finished or was producing, so their receiver may have a duplicate.
+	// TwiceCount is their total number; Twice lists at most maxTwice.
 	Twice      []ledger.Finished
 	TwiceCount int
-	// Unknown is the number of ids that were not known here. They are done before from now on, the latest ones at least.
+	// Unknown is the number of ids that this node had no record of. The most recent ones are added to the dedupe window.
 	Unknown int
 }
 
 const (
-	// maxTwice bounds the messages that are named as finished twice, maxElsewhere those in flight that are told at a time, and
-	// maxIDBytes the ids of either, so that it fits into any message.
+	// maxTwice limits Elsewhere.Twice, maxElsewhere limits Elsewhere.InFlight, and maxIDBytes limits the total size of the ids in each, so
+	// that a report fits into one RPC message.
 	maxTwice     = 1000
 	maxElsewhere = 1000
 	maxIDBytes   = 1 << 20
-	// maxUndelivered bounds what gathers while FinishedElsewhere is not called; the log has it.
+	// maxUndelivered limits the reports queued while nothing calls FinishedElsewhere. Dropped reports have been logged.
 	maxUndelivered = 256
 )
 
-// FinishedElsewhere calls report with what returning nodes had finished, while this node leads, each once, until ctx ends.
-// Messages in flight that were marked before Lead has returned are in what it has returned. What was not fetched when a
-// mastership ends is forgotten.
+// FinishedElsewhere calls report, once each, with the messages that returning nodes had finished, while this node leads and until ctx ends.
+// In-flight messages that were marked before Lead returned are in the result of Lead instead. Reports that are still queued when the next
+// term begins are dropped.
 func (r *Replicator) FinishedElsewhere(ctx context.Context, report func(Elsewhere)) error {
 	for {
 		for _, found := range r.elsewhere.take() {
@@ -53,12 +52,12 @@ func (r *Replicator) FinishedElsewhere(ctx context.Context, report func(Elsewher
 	}
 }
 
-// offering is what a returning node's answer has said of finished messages so far.
+// offering accumulates what a returning node reports about finished messages during one pull.
 type offering struct {
 	log ledger.Log
-	// after is what it had offered in this reign already.
+	// after is the position up to which the node's finished ids were already processed in this term.
 	after cluster.Position
-	// inFlight are ids that it has in flight: they have come again since they were finished.
+	// inFlight are the ids that the node has in flight. If such an id is also listed as finished, it was redelivered afterwards.
 	inFlight map[string]bool
 	found    Elsewhere
 	// twiceBytes is the size of the ids that were finished twice.
@@ -71,7 +70,7 @@ func (k *link) newOffering() *offering {
 	return &offering{log: k.r.table.Log(), after: k.progress.offered, inFlight: map[string]bool{}, found: Elsewhere{Peer: k.peer}}
 }
 
-// sort sorts the finished ids of a part by what they are here.
+// sort classifies the finished ids of one chunk by their state in this node's table.
 func (o *offering) sort(r *Replicator, finished []ledger.Finished) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -86,9 +85,9 @@ func (o *offering) sortLocked(r *Replicator, finished []ledger.Finished) {
 		e, open := r.table.Entry(f.MessageID)
 		switch done, elsewhere := r.table.Finished(f.MessageID); {
 		case open && r.config.Limits.Expired(f.UnixMilli, e.Received.UnixMilli()):
-			// By the rule of the window that is another message with the same id, which is not finished.
+			// The finished id had expired from the dedupe window, so this is a new, unfinished message with the same id.
 		case open && e.FinishedElsewhere:
-			// A third node has said so, and the workflow knows.
+			// A third node has already reported it, and the workflow was notified.
 		case open:
 			o.found.InFlight = append(o.found.InFlight, f)
 		case !done:
@@ -99,7 +98,7 @@ func (o *offering) sortLocked(r *Replicator, finished []ledger.Finished) {
 	}
 }
 
-// twice notes a message that a receiver has perhaps got from both nodes.
+// twice records a message that a receiver may have got from both nodes.
 func (o *offering) twice(f ledger.Finished) {
 	o.found.TwiceCount++
 	o.twiceBytes += len(f.MessageID)
@@ -108,8 +107,8 @@ func (o *offering) twice(f ledger.Finished) {
 	}
 }
 
-// repeatedLocked looks at a message that the other node was producing, and that is not in flight here: if it was finished here,
-// that was without a mark.
+// repeatedLocked handles a message that the other node was producing and that is not in flight here. If it was finished here, it was
+// produced without a possible-duplicate mark, so it counts as finished twice.
 func (o *offering) repeatedLocked(r *Replicator, e *cluster.Entry) {
 	done, elsewhere := r.table.Finished(e.MessageID)
 	if done && !elsewhere && !o.log.Holds(e.Position) && o.after.Less(e.Position) {
@@ -117,14 +116,14 @@ func (o *offering) repeatedLocked(r *Replicator, e *cluster.Entry) {
 	}
 }
 
-// any reports whether there is anything to say.
+// any reports whether there is anything to report.
 func (o *offering) any() bool {
 	return len(o.found.InFlight) > 0 || o.found.TwiceCount > 0 || len(o.unknown) > 0
 }
 
-// ops are the changes that bring this into the table. What is in flight is marked first, so that a later master knows it,
-// too. The latest of the others take the place of older ones in the window that were finished here, so that
-// they are not more than a quarter of it.
+// ops returns the changes that record the offering in the table. In-flight messages are marked first, so that a later master sees the marks
+// too. Of the unknown ids only the most recent are added, up to a quarter of the dedupe window, because they evict ids that were finished
+// here.
 func (o *offering) ops(limits ledger.Limits) []cluster.Op {
 	now := time.Now().UnixMilli()
 	latest := o.unknown[max(0, len(o.unknown)-limits.DedupeCount/4):]
@@ -139,7 +138,7 @@ func (o *offering) ops(limits ledger.Limits) []cluster.Op {
 	return ops
 }
 
-// idsOf names some of them for the log.
+// idsOf returns the first ids of finished, for logging.
 func idsOf(finished []ledger.Finished) (ids []string) {
 	const most = 100
 	for _, f := range finished[:min(len(finished), most)] {
@@ -148,7 +147,7 @@ func idsOf(finished []ledger.Finished) (ids []string) {
 	return ids
 }
 
-// conclude has the table know what was finished, and tells the host.
+// conclude writes the offering's finished ids to the table and queues the reports for the host.
 func (k *link) conclude(o *offering, position cluster.Position) error {
 	marked, err := k.r.remember(k.reign, o.ops(k.r.config.Limits))
 	if err != nil {
@@ -184,7 +183,7 @@ func (k *link) conclude(o *offering, position cluster.Position) error {
 	return nil
 }
 
-// fitting is how many of them are told at a time.
+// fitting returns how many leading elements of finished fit into one report.
 func fitting(finished []ledger.Finished) int {
 	bytes := 0
 	for i, f := range finished {
@@ -195,8 +194,8 @@ func fitting(finished []ledger.Finished) int {
 	return len(finished)
 }
 
-// remember writes what was finished elsewhere, and returns the index of each change. They need not be committed before the
-// standby loses its own: the snapshot that takes the place of that has them.
+// remember writes the changes for messages finished elsewhere, and returns the log index of each. They need not be committed before the
+// standby's table is replaced, because the replacing snapshot contains them.
 func (r *Replicator) remember(g *reign, ops []cluster.Op) (written []uint64, err error) {
 	for _, op := range ops {
 		r.mu.Lock()

@@ -6,10 +6,10 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// View is the table of this node as it was at one moment, whatever the node's role.
+// View is a point-in-time copy of this node's table, in any role.
 type View struct {
 	State cluster.MirrorState
-	// Master is the node whose mirror this is; empty if none is known.
+	// Master is the master whose table this node mirrors, or empty if none is known.
 	Master string
 	// Entries are the messages in flight in the order of their reception. Their payloads belong to the table and must not
 	// be changed.
@@ -19,8 +19,8 @@ type View struct {
 // viewChunk bounds the parts in which a snapshot is read, in bytes.
 const viewChunk = 1 << 20
 
-// Entries returns what is in flight. On a master that includes what is written and not committed yet. Writing waits only
-// while the table's pointers are copied, not while they are sorted.
+// Entries returns the messages in flight. On a master this includes uncommitted changes. Writers are blocked only while the table's
+// pointers are copied, not while they are sorted.
 func (r *Replicator) Entries() View {
 	r.mu.Lock()
 	v, snapshot := r.viewLocked(), r.table.Snapshot()
@@ -46,7 +46,7 @@ func (r *Replicator) viewLocked() View {
 	return View{State: r.stateLocked(), Master: r.masterLocked()}
 }
 
-// masterLocked is the node whose mirror this is, this one included.
+// masterLocked returns the id of the current master, which may be this node.
 func (r *Replicator) masterLocked() string {
 	if g := r.reign; g != nil && g.stage == leading {
 		return r.config.NodeID
@@ -54,7 +54,7 @@ func (r *Replicator) masterLocked() string {
 	return r.following.master
 }
 
-// Finished says which of some messages have come to their end, as far as the table of this node knows, see ledger.Table.FinishedOf.
+// Finished returns those of ids that are finished according to this node's table. See ledger.Table.FinishedOf.
 func (r *Replicator) Finished(ids []string, before cluster.HeldMessages) (finished []string, held cluster.HeldMessages) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

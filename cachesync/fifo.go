@@ -8,7 +8,7 @@ type fifo[T any] struct {
 
 func (q *fifo[T]) len() int { return len(q.items) - q.head }
 
-// all is valid until the next push or drop.
+// all returns the queued items. The slice is valid until the next push or drop.
 func (q *fifo[T]) all() []T { return q.items[q.head:] }
 
 func (q *fifo[T]) push(item T) {
@@ -20,7 +20,7 @@ func (q *fifo[T]) push(item T) {
 	q.items = append(q.items, item)
 }
 
-// drop forgets the first n items.
+// drop removes the first n items.
 func (q *fifo[T]) drop(n int) {
 	clear(q.items[q.head : q.head+n])
 	if q.head += n; q.head == len(q.items) {

@@ -8,33 +8,32 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// groupBytes bounds what one write to the store carries; a single change may be larger.
+// groupBytes limits the size of one write to the store. A single change may be larger.
 const groupBytes = 8 << 20
 
-// partBytes bounds the parts of a table that is replaced.
+// partBytes limits the size of the chunks in which a replacement table is written.
 const partBytes = 1 << 20
 
-// journal carries the table's changes to the store, in order, one write at a time. While one write is under
-// way the next ones gather, so that one fsync is enough for all that wait. Without a store nothing is carried and
-// everything counts as written.
+// journal writes the table's changes to the store, in order, one write at a time. Changes that are queued during a write share the next
+// fsync (group commit). Without a store nothing is queued and everything counts as written.
 type journal struct {
 	store Store
 	wake  chan struct{}
 	ended chan struct{} // closed when run has returned
 
-	// What follows is guarded by Replicator.mu.
+	// The fields below are guarded by Replicator.mu.
 
 	mu         *sync.Mutex
 	afterWrite func()
 	queue      []journalItem
-	spare      []journalItem // the memory of the last batch
+	spare      []journalItem // the previous batch's slice, for reuse
 	bytes      int
 	writer     writer
-	// replacing: a table is about to follow that has the changes in it already.
+	// replacing suppresses single changes, because a replacement table that contains them is about to be queued.
 	replacing bool
-	// due: what has gathered is to be written.
+	// due is set when run should write the queue.
 	due bool
-	// queued and written count the items; a ticket is the number of the last item that a caller waits for.
+	// queued and written count items since the start. A ticket is a value of queued; its items are stored once written >= ticket.
 	queued, written uint64
 	// durable is the position up to which the table is in the store.
 	durable  cluster.Position
@@ -43,11 +42,11 @@ type journal struct {
 	failed   error
 }
 
-// writer is the goroutine that writes to the store.
+// writer identifies which goroutine is writing to the store.
 type writer int
 
 const (
-	// nobody writes.
+	// nobody: no write is in progress.
 	nobody writer = iota
 	// caller: a caller of awaitLocked writes what it waits for.
 	caller
@@ -55,7 +54,7 @@ const (
 	background
 )
 
-// journalItem is one of a change, a new table, a part of a new table, a promise.
+// journalItem holds exactly one of: a change, a replacement table, a chunk of a replacement table, or a promise.
 type journalItem struct {
 	change  ledger.Change
 	table   *ledger.Snapshot
@@ -69,7 +68,7 @@ func newJournal(store Store, mu *sync.Mutex, afterWrite func()) *journal {
 	return &journal{store: store, mu: mu, afterWrite: afterWrite, wake: make(chan struct{}, 1), ended: make(chan struct{}), moved: sync.NewCond(mu)}
 }
 
-// fault says why nothing can be written, or nil.
+// fault returns why the store cannot write at the moment, or nil.
 func (j *journal) fault() error {
 	if j.store == nil {
 		return nil
@@ -82,7 +81,7 @@ func (j *journal) addLocked(item journalItem) {
 	j.queued++
 }
 
-// goLocked has what has gathered written now.
+// goLocked wakes run to write the queue.
 func (j *journal) goLocked() {
 	if j.store != nil {
 		j.due = true
@@ -97,17 +96,17 @@ func (j *journal) wakeUp() {
 	}
 }
 
-// changedLocked follows an operation that the table has just applied.
+// changedLocked queues the change for an operation that the table has just applied.
 func (j *journal) changedLocked(table *ledger.Table, op *cluster.Op) {
 	if j.store == nil || j.replacing {
 		return
 	}
 	change := table.Changed(op)
 	j.bytes += change.Size()
-	j.addLocked(journalItem{change: change}) // goLocked says when it is to be written
+	j.addLocked(journalItem{change: change}) // goLocked starts the write
 }
 
-// replacedLocked follows a table that has taken the place of another one.
+// replacedLocked queues a table that replaces the stored one, and starts the write.
 func (j *journal) replacedLocked(table *ledger.Table) {
 	if j.store == nil {
 		return
@@ -116,7 +115,7 @@ func (j *journal) replacedLocked(table *ledger.Table) {
 	j.goLocked()
 }
 
-// partLocked follows a table that comes in parts, so that a large one is on disk soon after its last part.
+// partLocked queues one chunk of a replacement table. Writing chunks as they arrive makes a large table durable soon after its last chunk.
 func (j *journal) partLocked(part *ledger.Chunk) {
 	if j.store == nil {
 		return
@@ -133,8 +132,8 @@ func (j *journal) promisedLocked(promise Promise) {
 	j.goLocked()
 }
 
-// awaitLocked waits until everything up to a ticket is in the store. If no other goroutine writes, the caller does: that spares two
-// switches between goroutines. It fails if another one writes and is stuck in the store: that must not hold up all callers.
+// awaitLocked waits until all items up to ticket are in the store. If no other goroutine is writing, the caller writes them, which saves
+// two goroutine switches. It fails if another goroutine is stuck in the store, so that one stuck write does not block every caller.
 func (j *journal) awaitLocked(ticket uint64) error {
 	for j.written < ticket && j.failed == nil {
 		if j.writer == nobody {
@@ -152,7 +151,7 @@ func (j *journal) awaitLocked(ticket uint64) error {
 	return j.failed
 }
 
-// writeLocked writes what has gathered up to a ticket, with the lock released meanwhile.
+// writeLocked writes the queue at least up to ticket. It releases the lock during each write.
 func (j *journal) writeLocked(ticket uint64, by writer) {
 	j.writer = by
 	for j.written < ticket && j.failed == nil {
@@ -190,14 +189,14 @@ func (j *journal) stopLocked() {
 	j.goLocked()
 }
 
-// run writes what no caller waits for, until stop, and then what is left. after is called without the lock when something
-// was written.
+// run writes, in the background, the items that no caller waits for. After stopLocked it writes the remaining items and returns. It calls
+// after, without the lock, whenever it has written something.
 func (j *journal) run(after func()) {
 	defer close(j.ended)
 	for {
 		j.mu.Lock()
 		for j.writer != nobody && j.failed == nil {
-			j.moved.Wait() // the caller that writes may leave something
+			j.moved.Wait() // the writing caller may leave items in the queue
 		}
 		before := j.written
 		if j.due {
@@ -220,7 +219,7 @@ func (j *journal) run(after func()) {
 	}
 }
 
-// failLocked wakes the callers that wait for what will not be written any more. The first reason stays.
+// failLocked marks the journal as failed and wakes the waiting callers. The first error is kept.
 func (j *journal) failLocked(err error) {
 	if j.failed == nil {
 		j.failed = err
@@ -229,7 +228,7 @@ func (j *journal) failLocked(err error) {
 	j.wakeUp()
 }
 
-// write brings the first items into the store and returns how many.
+// write writes a prefix of items to the store and returns its length.
 func (j *journal) write(items []journalItem) (int, error) {
 	switch first := items[0]; {
 	case first.table != nil:

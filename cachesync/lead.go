@@ -10,18 +10,18 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// reign is one mastership of this node, from the first question to the last commit. Its mutable fields are
-// guarded by Replicator.mu.
+// reign is the state of one term that this node leads, from the first hello to the last commit. Its mutable fields are guarded by
+// Replicator.mu.
 type reign struct {
 	term   cluster.Term
-	ctx    context.Context // ends with the reign
+	ctx    context.Context // cancelled when the term ends
 	cancel context.CancelFunc
-	// opened is closed when the term has been sealed and the links may replicate.
+	// opened is closed when the earlier terms are sealed and the links may replicate.
 	opened    chan struct{}
 	stage     stage
 	base      cluster.Position // the seal: last position of the earlier terms
 	log       backlog
-	owed      int // size of what a connected standby that commits wait for has not acknowledged
+	owed      int // bytes not yet acknowledged by the slowest connected standby that commits wait for
 	marks     fifo[mark]
 	committed uint64
 	waiting   fifo[waiting]
@@ -30,37 +30,37 @@ type reign struct {
 	warned    warnings
 	returned  returned
 	exchange  *exchange // nil if this node keeps its table
-	refused   error     // a *RefusedError if a higher term has ended the reign
+	refused   error     // a *RefusedError if a higher term has ended this one
 }
 
-// stage is how far a reign has come.
+// stage is the phase of a term that this node leads.
 type stage int
 
 const (
-	// promising: the term is being promised, on disk too. No other node may hear of it yet.
+	// promising: this node is persisting its promise of the term. The term must not be sent to any peer yet.
 	promising stage = iota
-	// sealing: the others are asked what they have.
+	// sealing: the peers are being asked for their log positions.
 	sealing
-	// leading: the first entry of the term is written, and others may follow.
+	// leading: the first entry of the term is written, and further entries are allowed.
 	leading
 )
 
-// exchange puts another node's table in the place of this node's. That happens, on disk too, together with the first entries of the term: a
-// crash before that finds the old table, one after that finds what only this node had written anew.
+// exchange is a pending replacement of this node's table by a peer's. The replacement is atomic with the first entries of the term, on disk
+// too: recovery finds either the old table, or the new one including the messages that only this node had.
 type exchange struct {
 	table *ledger.Table
-	// own is what this node had on a log of its own.
+	// own is what this node had written on a diverged log.
 	own *ledger.Snapshot
 }
 
-// inSyncSets are the in-sync sets of a reign; see membership.go.
+// inSyncSets are the in-sync sets of a term; see membership.go.
 type inSyncSets struct {
-	// effective is the set that all its members know; commits wait for them. proposed is the same, or the next.
+	// effective is the set whose members commits wait for; all of them have acknowledged it. proposed equals effective or is its successor.
 	effective, proposed Record
-	// ticket is that of the journal for proposed.
+	// ticket is the journal ticket of the write that stores proposed.
 	ticket uint64
-	// offered is the last set that all its members know, which a quorum is asked to record; at first it is the last set of an earlier term.
-	// recorded is the version of the last one that a quorum has recorded.
+	// offered is the latest set that all its members have acknowledged, which the quorum is asked to record. Initially it is the last set
+	// of an earlier term. recorded is the version of the latest set that the quorum has recorded.
 	offered  Record
 	recorded uint64
 	recorder *quorumRecorder // nil without a quorum
@@ -68,24 +68,24 @@ type inSyncSets struct {
 	inherited []string
 }
 
-// warnings are what has been logged about standbys, so that it is logged once.
+// warnings records which warnings about standbys were logged, so that each is logged once.
 type warnings struct {
-	few   int  // how many standbys were in sync when they were last said to be too few
-	alone bool // no standby is in sync
-	waits bool // nothing is committed until there are more standbys
+	few   int  // number of in-sync standbys at the last warning
+	alone bool // logged: too few standbys, continuing anyway
+	waits bool // logged: commits wait for more standbys
 }
 
-// returned is what the host has heard from Lead.
+// returned records how much of the log the result of Lead covered.
 type returned struct {
 	done  bool
-	index uint64 // of the last change in it
+	index uint64 // index of the last change in the result
 }
 
-// givenLocked reports whether the host hears of a change by what Lead returns. It must not be told again: by then it may be
-// done with the message.
+// givenLocked reports whether the result of Lead covers the change at index. Such a change must not be reported again, because the host may
+// have finished the message by then.
 func (g *reign) givenLocked(index uint64) bool { return !g.returned.done || index <= g.returned.index }
 
-// members is the number of standbys in the set that can be counted on.
+// members returns the number of standbys for which countedOnLocked holds.
 func (g *reign) members() int {
 	n, now := 0, time.Now()
 	for _, k := range g.links {
@@ -96,13 +96,14 @@ func (g *reign) members() int {
 	return n
 }
 
-// countedOnLocked: it is in the set, and nothing says that it will be left out, or would be if there were enough others.
+// countedOnLocked reports whether the standby is a healthy member of the in-sync set: it needs no snapshot, its process has not exited, and
+// it has not been silent for too long. An unhealthy standby can remain a member if the set may not shrink.
 func (k *link) countedOnLocked(now time.Time) bool {
 	limit := max(k.underway.silenceLimit(k.r.config.LagTimeout), k.r.config.aloneAfter())
 	return k.set.member && !k.progress.behind && !k.pulse.processEnded && k.pulse.silence(now) < limit
 }
 
-// positionAt turns an index of this reign into a position.
+// positionAt converts a log index of this term to a position.
 func (g *reign) positionAt(index uint64) cluster.Position {
 	if index <= g.base.Index {
 		return g.base
@@ -110,10 +111,9 @@ func (g *reign) positionAt(index uint64) cluster.Position {
 	return cluster.Position{Term: g.term, Index: index}
 }
 
-// Lead makes this node the writer of a term: it seals the earlier terms at the position of the most complete
-// peer that answers, takes that peer's table if it has more, and waits until the peers that answered hold
-// the new term or have failed. A term is led once. It fails with a *RefusedError if a peer knows a higher
-// term, and with the context's error; the node follows then.
+// Lead makes this node the writer of a term. It seals the earlier terms at the position of the most complete peer that answers, fetches
+// that peer's table if the peer is ahead, and waits until each peer that answered has the new term or has failed. A term can be led only
+// once. Lead returns a *RefusedError if a peer has seen a higher term, or the context's error; in both cases the node remains a standby.
 func (r *Replicator) Lead(ctx context.Context, term cluster.Term) (cluster.Lead, error) {
 	g, asked, err := r.beginReign(term)
 	if err != nil {
@@ -133,7 +133,7 @@ func (r *Replicator) Lead(ctx context.Context, term cluster.Term) (cluster.Lead,
 	return lead, nil
 }
 
-// beginReign promises the term to itself, leaves the stream of the old master and asks all peers.
+// beginReign persists this node's promise of the term, drops the old master's stream, and starts a link to every known peer.
 func (r *Replicator) beginReign(term cluster.Term) (*reign, []*link, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -159,7 +159,7 @@ func (r *Replicator) beginReign(term cluster.Term) (*reign, []*link, error) {
 	r.promise.Term, r.refusedBy = term, cluster.Term{}
 	r.journal.promisedLocked(r.promise)
 	r.following = following{}
-	r.adopted.take() // what was not fetched is in the table, too
+	r.adopted.take() // undelivered messages are in the table too, so Lead returns them
 	r.elsewhere.take()
 	g := &reign{term: term, stage: promising, opened: make(chan struct{}), links: make(map[string]*link), sets: inSyncSets{offered: r.promise.Record}}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
@@ -191,7 +191,7 @@ func (r *Replicator) linkUpLocked() []*link {
 	return added
 }
 
-// linkToLocked gives a peer a link, or returns nil if it has one.
+// linkToLocked starts a link to a peer. It returns nil if the peer already has one or is this node.
 func (r *Replicator) linkToLocked(g *reign, peer string) *link {
 	if peer == r.config.NodeID || g.links[peer] != nil {
 		return nil
@@ -218,7 +218,7 @@ func (r *Replicator) seal(ctx context.Context, g *reign, asked []*link) (cluster
 		return cluster.Lead{}, err
 	}
 	if ctx.Err() != nil {
-		return cluster.Lead{}, ctx.Err() // the host has given up
+		return cluster.Lead{}, ctx.Err() // the host has cancelled the call
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -237,7 +237,7 @@ func (r *Replicator) seal(ctx context.Context, g *reign, asked []*link) (cluster
 	return lead, nil
 }
 
-// offer is what a link has learned from its peer's answer.
+// offer is a peer's answer to the first hello, with the link that received it.
 type offer struct {
 	link   *link
 	answer Answer
@@ -261,7 +261,7 @@ func askAll(ctx context.Context, g *reign, asked []*link) ([]offer, error) {
 	return offers, nil
 }
 
-// takeMostComplete fetches the table of the peer that has most, if that is more than this node has, and returns its id.
+// takeMostComplete fetches the table of the peer with the highest position, if that peer is ahead of this node, and returns the peer's id.
 func (r *Replicator) takeMostComplete(ctx context.Context, g *reign, offers []offer) (string, error) {
 	failed := make(map[*link]bool)
 	for {
@@ -291,7 +291,7 @@ func (r *Replicator) takeMostComplete(ctx context.Context, g *reign, offers []of
 	}
 }
 
-// pull fetches a peer's table, which open puts in the place of this node's. It gives up when no part has come for the lag timeout.
+// pull fetches a peer's table, which open later installs. It fails if no chunk arrives for the lag timeout.
 func (r *Replicator) pull(ctx context.Context, g *reign, from offer) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -354,7 +354,7 @@ func (r *Replicator) open(g *reign, offers []offer) error {
 	g.sets.effective = Record{InSyncSet: cluster.InSyncSet{Term: g.term, Members: members}}
 	g.sets.inherited = last.Members
 	for _, id := range g.sets.effective.Members {
-		// A member that has not answered is waited for as if it had fallen silent now.
+		// A member that has not answered is treated as silent from now on.
 		r.linkToLocked(g, id)
 	}
 	for id, k := range g.links {
@@ -363,10 +363,11 @@ func (r *Replicator) open(g *reign, offers []offer) error {
 		k.pulse.awaitAnswer(time.Now())
 	}
 	for _, o := range offers {
-		// Enrolled here, they all count before the first of them can acknowledge anything.
+		// Register all these standbys here, so that commits wait for each of them before the first can acknowledge anything.
 		o.link.progress.has = 0
 		o.link.beginStreamLocked(o.answer.Position)
-		// Where there was no set before they make the first one together; a standby that joins later has to wait for the others' word.
+		// If there was no earlier set, they form the first one together. A standby that joins later must wait until the members have
+		// acknowledged the new set.
 		o.link.set.joining = last.Version == 0 && !o.link.progress.behind
 	}
 	g.stage = leading
@@ -399,7 +400,7 @@ func (r *Replicator) awaitStandbys(ctx context.Context, g *reign, offers []offer
 	return nil
 }
 
-// warnIfAloneLocked says, once for each number of them, that fewer standbys than should hold what is written from now on.
+// warnIfAloneLocked logs a warning when fewer than Config.MinInSync standbys are in sync, and again whenever their number changes.
 func (r *Replicator) warnIfAloneLocked(g *reign) {
 	insync := g.members()
 	if !g.returned.done || r.config.Alone == Wait || insync >= r.config.MinInSync || g.warned.alone && insync == g.warned.few {
@@ -414,7 +415,7 @@ func (r *Replicator) warnIfAloneLocked(g *reign) {
 	r.log.Warn("mirror: no standby is in sync, going on alone: messages in flight are held by this node only", "term", g.term.String())
 }
 
-// sayWaitingLocked says when commits begin to wait for standbys that are missing, and when that is over.
+// sayWaitingLocked logs when commits start and stop waiting for missing standbys.
 func (r *Replicator) sayWaitingLocked(g *reign) {
 	short := g.shortLocked(r)
 	if !g.returned.done || r.config.Alone != Wait || short == g.warned.waits {

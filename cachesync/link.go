@@ -28,10 +28,10 @@ var (
 	errSlow     = errors.New("behind for longer than cachesync.lag.timeout")
 )
 
-// link replicates the master's log to one standby. It connects, sends what the standby lacks, and connects again when the stream breaks.
-// It lasts until the reign ends, or until the peer is no longer known and commits do not wait for it.
+// link replicates the master's log to one standby. It connects, sends what the standby lacks, and reconnects when the stream breaks. It
+// runs until the term ends, or until the peer is no longer known and commits do not wait for it.
 //
-// The link does the I/O and combines the verdicts of its parts. Each part has a file, link_*.go, and knows nothing of the link.
+// The link does the I/O. Its state is split into parts, each in a file link_*.go, which do not refer back to the link.
 type link struct {
 	r     *Replicator
 	reign *reign
@@ -62,8 +62,8 @@ type lane struct {
 	// sending is set while a goroutine sends; batch belongs to that goroutine.
 	sending bool
 	batch   Batch
-	// closing is set when the master ends the stream, because the standby is silent or needs more of the log than is kept. The only
-	// message that may still be sent is an in-sync set that leaves the standby out.
+	// closing is set when the master ends the stream, because the standby is silent or needs more log than is retained. The only message
+	// that may still be sent is an in-sync set that excludes the standby.
 	closing bool
 }
 
@@ -86,7 +86,7 @@ func (k *link) wakeUp() {
 	}
 }
 
-// longestRest bounds the pause before a standby that could not keep up is tried again.
+// longestRest limits the pause before retrying a standby that could not keep up.
 const longestRest = time.Minute
 
 // run is the link's goroutine: it runs one stream after the other, with a pause between failed attempts.
@@ -107,8 +107,8 @@ func (k *link) run() {
 			pause = redialFirst
 		}
 		if k.progress.keepExhausted && errors.Is(err, errOutrun) {
-			// Another attempt would fail, too, while so much is written. Pausing for as long as this one took leaves half of the
-			// bandwidth to others, and still lets the standby join soon after the load has fallen.
+			// Another attempt would fail too at this write rate. Pausing for as long as this attempt took leaves half of the bandwidth to
+			// others, and still lets the standby join soon after the load drops.
 			if !wait.Sleep(k.reign.ctx, min(time.Since(begun), longestRest)) {
 				return
 			}
@@ -126,8 +126,8 @@ func (k *link) run() {
 	}
 }
 
-// retryAfter takes note of why a stream has failed, and reports whether to connect again. If not, it removes the link from the reign: the
-// peer is no longer known, and commits do not wait for it.
+// retryAfter records why a stream failed, and reports whether to reconnect. If the peer is no longer known and commits do not wait for it,
+// retryAfter removes the link and returns false.
 func (k *link) retryAfter(err error) bool {
 	var refused *RefusedError
 	if errors.As(err, &refused) && refused.Term.IsZero() && k.loggedRefusal != refused.Reason {
@@ -180,7 +180,7 @@ func (k *link) runStream() (connected bool, err error) {
 	return true, k.replicate(ctx, cancel, stream, answer.Position)
 }
 
-// refused ends the reign if the peer follows a higher term.
+// refused ends this node's term if err shows that the peer follows a higher term.
 func (k *link) refused(err error) {
 	var refused *RefusedError
 	if errors.As(err, &refused) {
@@ -206,7 +206,7 @@ func (k *link) beginStreamLocked(position cluster.Position) {
 	k.snapshotLocked()
 }
 
-// snapshotLocked takes the snapshot that the standby gets, in place of an earlier one.
+// snapshotLocked takes the snapshot to send to the standby, replacing any earlier one.
 func (k *link) snapshotLocked() {
 	k.snapshot = k.r.table.Snapshot()
 	k.progress.beginSnapshot(k.snapshot.Position().Index, k.r.table.Bytes())
@@ -247,7 +247,7 @@ func (k *link) replicate(ctx context.Context, cancel context.CancelCauseFunc, st
 	if err := k.send(ctx, stream, position); !errors.Is(err, io.EOF) {
 		cancel(err)
 	}
-	// After io.EOF the receiving goroutine learns why the stream has ended, and returns by itself.
+	// After io.EOF the receiving goroutine gets the cause and returns without being cancelled.
 	receiving.Wait()
 	cause := context.Cause(ctx)
 	k.refused(cause)
@@ -255,12 +255,13 @@ func (k *link) replicate(ctx context.Context, cancel context.CancelCauseFunc, st
 	return cause
 }
 
-// detach forgets a stream that has ended. If commits wait for the standby, they go on waiting until it is back or out of the in-sync set.
+// detach clears the state of an ended stream. If commits wait for the standby, they keep waiting until it reconnects or is removed from the
+// in-sync set.
 func (k *link) detach() {
 	k.r.mu.Lock()
 	defer k.r.mu.Unlock()
 	k.pulse.endStream(time.Now(), k.followsLocked())
-	if k.stream != nil && k.stream.closing { // The master has given up waiting; a stream that breaks has not stalled.
+	if k.stream != nil && k.stream.closing { // Only a stream that the master closed counts as stalled, not one that broke.
 		k.stalls.endStream(k.underway.bytes)
 	}
 	k.set.cancelJoin()
@@ -272,8 +273,8 @@ func (k *link) detach() {
 	}
 }
 
-// expelLocked ends the stream of a silent standby. The stream gets a quarter of the lag timeout to carry the set that leaves the standby
-// out. The link connects again.
+// expelLocked closes the stream of a silent standby. The stream stays open for a quarter of the lag timeout to deliver the set that
+// excludes the standby. The link then reconnects.
 func (k *link) expelLocked() {
 	lane := k.stream
 	if lane == nil || lane.closing || lane.cancel == nil {

@@ -2,7 +2,7 @@ package cachesync
 
 import "sync"
 
-// firstAttempt is the part of a link that tells Lead how the first connection to the peer went. Lead waits for answer to seal the
+// firstAttempt is the part of a link that reports the outcome of the first connection to Lead. Lead waits for answer before it seals the
 // earlier terms, and for settled before it returns.
 type firstAttempt struct {
 	// answer gets the peer's answer to the first hello, or is closed if there is none.

@@ -10,8 +10,8 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// send is the sending half of a stream. It sends the in-sync set, takes over what only the standby has (adopt.go), sends the snapshot if
-// one is needed, and then batches until the stream ends.
+// send is the sending half of a stream. It sends the in-sync set, adopts what only the standby has (adopt.go), sends a snapshot if one is
+// needed, and then sends batches until the stream ends.
 func (k *link) send(ctx context.Context, stream Stream, position cluster.Position) error {
 	var batch Batch
 	if err := k.sendFirst(stream, &batch); err != nil {
@@ -26,8 +26,8 @@ func (k *link) send(ctx context.Context, stream Stream, position cluster.Positio
 	return k.feed(ctx)
 }
 
-// feed sends heartbeats, which are empty batches, and the batches that other goroutines leave to it, until the stream ends. Most batches
-// are sent by the goroutine that has written the entries or received an acknowledgement, which spares waking this one.
+// feed sends heartbeats (empty batches), and any batch that another goroutine did not send, until the stream ends. Most batches are sent by
+// the goroutine that wrote the entries or received an acknowledgement, which avoids waking this one.
 func (k *link) feed(ctx context.Context) error {
 	r := k.r
 	// A tick is skipped if a message was sent within the interval, so the standby gets one at least every quarter of the lag timeout.
@@ -110,9 +110,9 @@ func (k *link) readyLocked(heartbeat bool) bool {
 	return k.progress.next <= g.log.last() || k.set.unaware || k.setDueLocked() || heartbeat
 }
 
-// sendFirst sends the first batch of a stream. It tells the standby whether it is in the in-sync set, since the standby cannot rely on
-// what an earlier master has said. The batch carries no entries if a snapshot follows, if the stream is closing, or if the standby is
-// slow. A slow standby must learn quickly that it is left out, or commits would wait for it for ever.
+// sendFirst sends the first batch of a stream. The batch states whether the standby is in the in-sync set, because the standby cannot rely
+// on a set from an earlier master. It carries no entries if a snapshot follows, if the stream is closing, or if the standby is slow. A slow
+// standby must receive its exclusion quickly, or commits would wait for it forever.
 func (k *link) sendFirst(stream Stream, batch *Batch) error {
 	k.r.mu.Lock()
 	k.fillLocked(batch)
@@ -158,7 +158,7 @@ func (k *link) sendSnapshot(ctx context.Context, stream Stream) error {
 	return nil
 }
 
-// awaitWindow waits for room in the window, and notes a message of that size as under way.
+// awaitWindow waits for room in the window, and records a message of that size as unacknowledged.
 func (k *link) awaitWindow(ctx context.Context, size int) error {
 	for {
 		k.r.mu.Lock()
@@ -208,9 +208,9 @@ func (k *link) fillLocked(b *Batch) {
 	}
 }
 
-// setDueLocked reports whether the proposed in-sync set is to be sent now. A standby that needs a snapshot is not sent a set that has it,
-// because it will be left out soon. A joining standby gets the set last: it could take over on the strength of that set, and by then no
-// other member may go by the previous one.
+// setDueLocked reports whether to send the proposed in-sync set now. A standby that needs a snapshot is not sent a set that includes it,
+// because it will soon be excluded. A joining standby gets the set last: the set entitles it to take over, so by then no other member may
+// still be using the previous set.
 func (k *link) setDueLocked() bool {
 	proposed := &k.reign.sets.proposed
 	if k.set.sent >= proposed.Version || k.progress.behind && proposed.Has(k.peer) {

@@ -10,11 +10,11 @@ import (
 // mostKept bounds the log that is kept for a standby that commits do not wait for, as a multiple of Config.Backlog.
 const mostKept = 8
 
-// logProgress is the part of a link that tracks how far the standby is, and how much of the log the master keeps for it.
+// logProgress is the part of a link that tracks the standby's log position, and how much log the master retains for it.
 type logProgress struct {
 	// position is the last position that the standby has reported. It may lie on another master's log.
 	position cluster.Position
-	// has is the index up to which the standby has this reign's log.
+	// has is the index up to which the standby has acknowledged this master's log.
 	has uint64
 	// floor is the index after which the log is kept for the standby: has, or the index of the snapshot that it gets.
 	floor uint64
@@ -22,19 +22,19 @@ type logProgress struct {
 	next uint64
 	// keep is how many bytes of the log are kept for the standby while commits do not wait for it.
 	keep int
-	// keepExhausted is set if keep was at its maximum when the standby last fell further behind than that.
+	// keepExhausted is set if keep was already at its maximum when the standby last fell more than keep bytes behind.
 	keepExhausted bool
 	// behind is set from when the standby connects at a position from which the log cannot continue, until it has acknowledged a snapshot.
 	behind bool
-	// foreign is set while the master fetches what the standby has written on a log of its own; the snapshot is sent after that. No log
-	// is kept for the standby meanwhile, because the fetched messages may be larger than the backlog.
+	// foreign is set while the master fetches what the standby has written on a diverged log; the snapshot is sent afterwards. No log is
+	// retained for the standby meanwhile, because the fetched messages may be larger than the backlog.
 	foreign bool
-	// offered is the position of the standby's own log up to which the master has taken over the ids of finished messages.
+	// offered is the position on the standby's diverged log up to which the master has adopted the ids of finished messages.
 	offered cluster.Position
 }
 
-// beginStream notes the position that the standby reports on a new stream, and returns whether the log can continue from there. If not,
-// the standby needs a snapshot. onLog says whether the position lies on this reign's log.
+// beginStream records the position that the standby reports on a new stream, and reports whether the log can continue from there. If not,
+// the standby needs a snapshot. onLog is true if the position is on this master's log.
 func (p *logProgress) beginStream(position cluster.Position, onLog bool, log *backlog, backlogBytes int) (continues bool) {
 	continues = onLog && position.Index <= log.last() && position.Index >= log.before && position.Index >= p.has
 	p.position, p.behind, p.foreign = position, !continues, false
@@ -59,8 +59,8 @@ func (p *logProgress) take(log *backlog, batch []ledger.LogEntry, limit int) ([]
 	return batch, size
 }
 
-// acknowledge notes an acknowledged index of this reign's log, and reports whether it counts. An index before floor does not: the
-// standby is still receiving its snapshot.
+// acknowledge records an acknowledged index of this master's log. It ignores an index before floor and returns false: the standby is still
+// receiving its snapshot.
 func (p *logProgress) acknowledge(index uint64) bool {
 	if index < p.floor {
 		return false
@@ -78,7 +78,7 @@ func (p *logProgress) kept(log *backlog) int { return log.after(p.floor) }
 // outrun reports whether the standby needs more of the log than may be kept for it.
 func (p *logProgress) outrun(log *backlog) bool { return p.kept(log) > p.keep }
 
-// keepMore doubles what is kept for the next attempt of a standby that was outrun. It returns false if the maximum was reached already.
+// keepMore doubles keep for the next attempt of a standby that fell too far behind. It returns false if keep was already at its maximum.
 func (p *logProgress) keepMore(backlogBytes int) bool {
 	most := mostKept * backlogBytes
 	p.keepExhausted = p.keep >= most
@@ -86,7 +86,7 @@ func (p *logProgress) keepMore(backlogBytes int) bool {
 	return !p.keepExhausted
 }
 
-// mark says where the log ended at some time, to measure how far behind a standby is.
+// mark records the last log index at a point in time. Marks are used to measure a standby's lag.
 type mark struct {
 	at    time.Time
 	index uint64

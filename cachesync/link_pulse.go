@@ -9,7 +9,7 @@ type pulse struct {
 	processEnded bool
 	// silentFrom and slowFrom are when the standby became silent or slow; zero if it is not.
 	silentFrom, slowFrom time.Time
-	// steadyFrom is the time since which the standby has certainly heard the master without a gap; zero if that is not certain.
+	// steadyFrom is the time since which the standby has certainly been in continuous contact with the master, or zero if unknown.
 	steadyFrom time.Time
 	// acks counts the acknowledgements that have come without a gap, and lastAck is when the last one came.
 	acks    int
@@ -26,7 +26,7 @@ func (p *pulse) beginStream() {
 	p.steadyFrom, p.acks = time.Time{}, 0
 }
 
-// endStream notes that the stream has ended. The standby is silent from now on, unless it was before.
+// endStream records that the stream has ended. The standby's silence starts now, unless it was already silent.
 func (p *pulse) endStream(now time.Time, followed bool) {
 	if followed {
 		p.partedAt = now
@@ -39,10 +39,10 @@ func (p *pulse) endStream(now time.Time, followed bool) {
 // awaitAnswer notes that the master begins to wait for the standby.
 func (p *pulse) awaitAnswer(now time.Time) { p.silentFrom = now }
 
-// acknowledge notes an acknowledgement, which ends the silence.
+// acknowledge records an acknowledgement, which ends the silence.
 //
-// A standby knows only that a message was sent after its previous acknowledgement had arrived, so that is the time at which it counts
-// the master as heard (see following.heard). It has therefore heard the master without a gap if any four acknowledgements in a row come
+// A message proves to the standby only that the master was alive after the standby's previous acknowledgement, so the standby uses that
+// time as its last contact (see following.heard). Its contact is therefore continuous if every four consecutive acknowledgements fall
 // within the lag timeout.
 func (p *pulse) acknowledge(sentAt, now time.Time, lagTimeout time.Duration) {
 	p.roundTrip, p.silentFrom = now.Sub(sentAt), time.Time{}
@@ -63,8 +63,9 @@ func (p *pulse) silence(now time.Time) time.Duration {
 	return now.Sub(p.silentFrom)
 }
 
-// staleWordExpires returns the time from which no other node relies on a Word that the standby has given before now. Nodes rely on a
-// Word for validFor. If the standby has heard the master for all that time, each such Word says Attached, and so promises nothing.
+// staleWordExpires returns the time from which no node relies on a Word that the standby sent before now. A Word is valid for validFor. If
+// the standby was in contact with the master for that whole period, each such Word has Attached set and guarantees nothing, so there is no
+// need to wait.
 func (p *pulse) staleWordExpires(now time.Time, validFor time.Duration) time.Time {
 	if !p.steadyFrom.IsZero() && !p.steadyFrom.After(now.Add(-validFor)) {
 		return now
@@ -75,8 +76,8 @@ func (p *pulse) staleWordExpires(now time.Time, validFor time.Duration) time.Tim
 // slow reports whether the standby is slow.
 func (p *pulse) slow() bool { return !p.slowFrom.IsZero() }
 
-// judgePace makes the standby slow when its lag reaches limit. recovered ends that. The result left is the time until the verdict may
-// change, or until a master that has no other standby stops waiting for the slow one; it is not positive if there is no such deadline.
+// judgePace marks the standby as slow when lag reaches limit, and clears the mark if recovered is true. left is the time until the result
+// may change, or until a master with no other standby stops waiting for the slow one. It is not positive if there is no such deadline.
 func (p *pulse) judgePace(now time.Time, lag, limit, aloneAfter time.Duration, recovered bool) (left time.Duration, becameSlow bool) {
 	switch {
 	case p.slow() && recovered:

@@ -42,5 +42,5 @@ func (s *largeStalls) acknowledge(bytes int) {
 	}
 }
 
-// suspected needs two stalls, because any outage can interrupt one large message.
+// suspected reports whether the path seems to drop large packets. It takes two stalls, because any outage can interrupt one large message.
 func (s *largeStalls) suspected() bool { return s.count >= 2 }

@@ -3,16 +3,16 @@ package cachesync
 import "time"
 
 const (
-	// window is how many messages may be under way to a standby. Log entries gather while the window is full, so a window of one
-	// makes the largest batches. On loopback with many writers its median latency was a little lower than that of two; a connection
-	// with a long round trip may want more.
+	// window is how many messages to a standby may be unacknowledged. Log entries accumulate while the window is full, so a window of one
+	// gives the largest batches. On loopback with many writers its median latency was slightly lower than with two; a connection with a
+	// long round trip might benefit from more.
 	window = 1
-	// patiencePerMiB is added to the lag timeout for each MiB that a standby has to take, so that a large message on a slow connection
+	// patiencePerMiB is added to the lag timeout for each MiB that a standby has to receive, so that a large message on a slow connection
 	// is not mistaken for silence.
 	patiencePerMiB = 250 * time.Millisecond
 )
 
-// patience is the lag timeout, extended by the time that a standby gets to take so many bytes.
+// patience returns the lag timeout, extended by the time allowed for receiving bytes.
 func patience(lagTimeout time.Duration, bytes int) time.Duration {
 	return lagTimeout + time.Duration(bytes>>20)*patiencePerMiB
 }
@@ -24,7 +24,7 @@ type underway struct {
 	sentAt   time.Time // when the last message was sent
 }
 
-// message is what the master remembers of a batch, or of a part of a snapshot, until the standby acknowledges it.
+// message is the master's record of a batch or snapshot chunk that the standby has not acknowledged yet.
 type message struct {
 	bytes int
 	// setVersion is the version of the in-sync set that the message carries, or 0. leavesOut says that the standby is not in that set.

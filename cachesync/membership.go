@@ -8,14 +8,14 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// The in-sync set, as its master keeps it.
+// The master's side of the in-sync set.
 //
-// A reign has an effective record, which all its members know, and perhaps a proposed one, which they are being told.
-// Commits wait for everybody in the effective record, and for standbys that are about to join. A record without a
-// standby becomes effective when all that stay know it, and when that standby cannot believe to be in any more: it
-// was told, or its process has ended, or it has been silent for so long that it counts itself out.
+// A term has an effective set, which all its members have acknowledged, and possibly a proposed set, which is being sent to them. Commits
+// wait for every member of the effective set, and for joining standbys. A set that excludes a standby becomes effective only when all
+// remaining members have acknowledged it and the excluded standby can no longer consider itself a member: it has acknowledged the set, its
+// process has exited, or it has been silent for so long that it considers itself out of sync.
 
-// whyLostLocked returns why the in-sync set should continue without a standby; nil if it should not.
+// whyLostLocked returns why the standby should be removed from the in-sync set, or nil.
 func (k *link) whyLostLocked(now time.Time) error {
 	switch {
 	case k.pulse.processEnded:
@@ -30,7 +30,8 @@ func (k *link) whyLostLocked(now time.Time) error {
 	return nil
 }
 
-// markLocked notes where the log ends if any standby lacks a part of it, at most once in every, and forgets what all have reached.
+// markLocked adds a mark for the current end of the log if any standby is behind it, at most once per every. It drops the marks that all
+// standbys have reached.
 func (g *reign) markLocked(now time.Time, every time.Duration) {
 	reached := g.log.last()
 	for _, k := range g.links {
@@ -50,8 +51,8 @@ func (g *reign) markLocked(now time.Time, every time.Duration) {
 	}
 }
 
-// paceLocked judges whether a standby that answers is behind for longer than the lag timeout, or longer if there is much to carry. It
-// returns when to look again.
+// paceLocked decides whether a responsive standby is slow: its lag has reached the lag timeout, extended by the size of what it lacks. It
+// returns the time until the next check.
 func (k *link) paceLocked(now time.Time) (left time.Duration) {
 	g, config := k.reign, &k.r.config
 	lag, limit := k.progress.lag(g.marks.all(), now), patience(config.LagTimeout, g.log.after(k.progress.has))
@@ -68,20 +69,20 @@ func (k *link) overdueLocked(now time.Time) bool {
 	return k.pulse.silence(now) >= k.underway.silenceLimit(k.r.config.LagTimeout)
 }
 
-// knowsToBeOutLocked reports whether a standby cannot take itself for a member any more, now that a record leaves it out.
+// knowsToBeOutLocked reports whether a standby that record excludes can no longer consider itself a member.
 func (k *link) knowsToBeOutLocked(record Record, now time.Time) bool {
 	if k.pulse.processEnded || k.set.hasAcknowledged(record) {
 		return true
 	}
 	informed := func(id string) bool {
-		other := k.reign.links[id] // nil for this node itself, which is a master and says so
+		other := k.reign.links[id] // nil for this node, whose Word always has Attached set while it is master
 		return record.Has(id) && (other == nil || other.set.vouchesFor(record, now))
 	}
 	return k.overdueLocked(now) && (k.pulse.silence(now) >= k.r.config.aloneAfter() || k.set.hasWitnesses(k.peer, informed))
 }
 
-// wantedLocked returns the nodes that should be in the in-sync set; nil if that cannot be decided yet, because a standby that would be left out may
-// still take itself for a member, or because too few would be left.
+// wantedLocked returns the nodes that should form the in-sync set. It returns nil if the set cannot change yet, because an excluded standby
+// might still consider itself a member, or because too few members would remain.
 func (g *reign) wantedLocked(r *Replicator, now time.Time) []string {
 	members := []string{r.config.NodeID}
 	var silent, slow []*link
@@ -99,7 +100,7 @@ func (g *reign) wantedLocked(r *Replicator, now time.Time) []string {
 		}
 	}
 	if len(members) == 1 {
-		// Nobody is quicker, and for a while it is better to be slow than to be alone.
+		// No standby keeps up. Up to AloneAfter, prefer waiting for slow standbys to running alone.
 		for _, k := range slow {
 			if k.set.mayClaimMembership() && now.Sub(k.pulse.slowFrom) < r.config.aloneAfter() {
 				members = append(members, k.peer)
@@ -119,12 +120,12 @@ func (g *reign) wantedLocked(r *Replicator, now time.Time) []string {
 	return members
 }
 
-// caughtUpLocked reports whether the standby has all that is committed, and commits wait for it.
+// caughtUpLocked reports whether the standby is joining and has every committed entry. In async mode, joining is enough.
 func (k *link) caughtUpLocked() bool {
 	return k.set.joining && (k.progress.has >= k.reign.committed || k.r.config.Mode == Async)
 }
 
-// reviewLocked proposes another in-sync set if one is wanted, and lets the proposed one take effect if it may.
+// reviewLocked proposes a new in-sync set if the wanted members have changed, and makes the proposed set effective if that is safe.
 func (r *Replicator) reviewLocked(g *reign) {
 	if r.reign != g || g == nil || g.stage < leading {
 		return
@@ -137,7 +138,7 @@ func (r *Replicator) reviewLocked(g *reign) {
 	r.sayWaitingLocked(g)
 }
 
-// proposeLocked makes a new record and has all nodes told of it.
+// proposeLocked creates the next in-sync set, queues it for the store, and wakes the links to send it.
 func (r *Replicator) proposeLocked(g *reign, members []string) {
 	g.sets.proposed = Record{
 		InSyncSet:  cluster.InSyncSet{Term: g.term, Version: g.sets.proposed.Version + 1, Members: members},
@@ -152,7 +153,7 @@ func (r *Replicator) proposeLocked(g *reign, members []string) {
 	r.publishLocked()
 }
 
-// takeEffectLocked makes the proposed record the effective one, if it may.
+// takeEffectLocked makes the proposed set effective if recordedLocked allows it.
 func (r *Replicator) takeEffectLocked(g *reign, now time.Time) {
 	if g.sets.effective.Version == g.sets.proposed.Version || !r.recordedLocked(g, now) {
 		return
@@ -182,14 +183,14 @@ func (r *Replicator) takeEffectLocked(g *reign, now time.Time) {
 	r.publishLocked()
 }
 
-// letLeadGoOnLocked lets Lead continue when a standby is in the set and has the beginning of the term.
+// letLeadGoOnLocked unblocks Lead once the standby is in the effective set and has the first entry of the term.
 func (k *link) letLeadGoOnLocked() {
 	if k.set.member && k.reign.sets.effective.Version > 0 && k.progress.has > k.reign.base.Index {
 		k.first.settle()
 	}
 }
 
-// membersKnowLocked reports whether the members that stay know the proposed set, and no node relies on what they have said before that.
+// membersKnowLocked reports whether the remaining members have acknowledged the proposed set, and their earlier Words have expired.
 func (g *reign) membersKnowLocked(now time.Time) bool {
 	for id, k := range g.links {
 		if k.set.member && g.sets.proposed.Has(id) && !k.set.vouchesFor(g.sets.proposed, now) {
@@ -199,7 +200,8 @@ func (g *reign) membersKnowLocked(now time.Time) bool {
 	return true
 }
 
-// recordedLocked reports whether all members know the proposed record, and no standby that it leaves out can take itself for a member.
+// recordedLocked reports whether the proposed set may take effect: all its members have acknowledged it, the quorum (if any) has recorded
+// it, and no excluded standby can still consider itself a member.
 func (r *Replicator) recordedLocked(g *reign, now time.Time) bool {
 	if !r.knownLocked(g) || !r.offeredLocked(g) {
 		return false
@@ -212,7 +214,7 @@ func (r *Replicator) recordedLocked(g *reign, now time.Time) bool {
 	return true
 }
 
-// knownLocked reports whether all members of the proposed record know it, on disk where they have one.
+// knownLocked reports whether every member of the proposed set has it, on disk if the member has a store.
 func (r *Replicator) knownLocked(g *reign) bool {
 	if r.journal.store != nil && r.journal.written < g.sets.ticket {
 		return false
@@ -225,8 +227,8 @@ func (r *Replicator) knownLocked(g *reign) bool {
 	return true
 }
 
-// offeredLocked has a quorum record the proposed set once all its members know it, and reports whether that is done. In this order a member
-// that does not know what a quorum has recorded has lost what it had.
+// offeredLocked asks the quorum to record the proposed set, and reports whether it has. It is called only after all members have
+// acknowledged the set. This order guarantees that a member which lacks a set recorded by the quorum has lost its data.
 func (r *Replicator) offeredLocked(g *reign) bool {
 	if g.sets.recorder == nil {
 		return true
@@ -239,8 +241,8 @@ func (r *Replicator) offeredLocked(g *reign) bool {
 	return g.sets.recorded >= g.sets.proposed.Version
 }
 
-// firstSetLocked is the in-sync set with which a new term begins: the last recorded one that any node that has answered knows, without its
-// master unless that has answered. No member is left out without being told.
+// firstSetLocked returns the members with which a new term begins, and the set they derive from: the latest set held by this node or by a
+// peer that answered. That set's master is dropped unless it answered. Any other member can be removed only by a new set.
 func (r *Replicator) firstSetLocked(offers []offer) (members []string, last Record) {
 	last = r.promise.Record
 	answered := make(map[string]bool)
@@ -260,7 +262,7 @@ func (r *Replicator) firstSetLocked(offers []offer) (members []string, last Reco
 	return members, last
 }
 
-// beforeLocked is the set whose members have all that is committed until the offered one takes effect; nil when it has.
+// beforeLocked returns the members that have every commit until the offered set takes effect, or nil once it has.
 func (g *reign) beforeLocked() []string {
 	switch g.sets.effective.Version {
 	case g.sets.offered.Version:
@@ -271,14 +273,13 @@ func (g *reign) beforeLocked() []string {
 	return g.sets.effective.Members
 }
 
-// shortLocked reports whether there are too few members to commit anything. With cachesync.alone=wait the missing ones then stay in the
-// set.
+// shortLocked reports whether there are too few members to commit. With cachesync.alone=wait the missing members then stay in the set.
 func (g *reign) shortLocked(r *Replicator) bool {
 	least := r.config.minSize()
 	return len(g.sets.effective.Members) < least || r.config.Alone == Wait && 1+g.members() < least
 }
 
-// durableLocked is the index of this reign up to which everything is in this node's store.
+// durableLocked returns the index up to which this term's log is in this node's store.
 func (g *reign) durableLocked(r *Replicator) uint64 {
 	if r.journal.store == nil {
 		return g.log.last()

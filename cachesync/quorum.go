@@ -6,13 +6,13 @@ import (
 	"github.com/understudy-ha/understudy/internal/wait"
 )
 
-// quorumRecorder has the in-sync sets of one reign recorded by a quorum, one at a time, the last one next.
+// quorumRecorder passes the in-sync sets of one term to the Recorder, one at a time. A newer set supersedes an unrecorded one.
 type quorumRecorder struct {
 	r     *Replicator
 	reign *reign
-	// proposed holds the set that is to be recorded next; only the last one counts.
+	// proposed holds the next set to record.
 	proposed chan Record
-	// cancel ends the recording that is under way; guarded by Replicator.mu.
+	// cancel cancels the recording in progress. It is guarded by Replicator.mu.
 	cancel context.CancelFunc
 }
 
@@ -26,7 +26,7 @@ func newQuorumRecorder(r *Replicator, g *reign) *quorumRecorder {
 	return q
 }
 
-// next has a set recorded instead of the one before. It is called with the Replicator's lock held.
+// next cancels the recording in progress and queues record instead. The caller holds Replicator.mu.
 func (q *quorumRecorder) next(record Record) {
 	q.cancel()
 	select {
@@ -36,7 +36,7 @@ func (q *quorumRecorder) next(record Record) {
 	q.proposed <- record
 }
 
-// run records until the reign ends.
+// run records sets until the term ends.
 func (q *quorumRecorder) run() {
 	for {
 		select {
@@ -48,7 +48,7 @@ func (q *quorumRecorder) run() {
 	}
 }
 
-// record tries until a quorum has the set, or there is another one.
+// record retries until a quorum has recorded the set, a newer set supersedes it, or the term ends.
 func (q *quorumRecorder) record(record Record) {
 	ctx, cancel := context.WithCancel(q.reign.ctx)
 	defer cancel()

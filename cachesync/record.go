@@ -6,12 +6,12 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// Record is an in-sync set as the mirrors store it and send it to each other. The master of a term makes the Records of that term and is
-// a member of each. It commits without a node only after all remaining members know a Record that leaves the node out.
+// Record is an in-sync set as the mirrors store and exchange it. The master of a term creates that term's Records and is a member of each.
+// It commits without a node only after all remaining members have acknowledged a Record that excludes the node.
 type Record struct {
 	// Members is never changed. Before is always empty: only the election needs it, and gets it from cluster.MirrorState.
 	cluster.InSyncSet
-	// AloneAfter is how long the master waits before it goes on alone, if all its standbys are silent.
+	// AloneAfter is how long the master waits before it continues alone when all its standbys are silent.
 	AloneAfter time.Duration
 }
 

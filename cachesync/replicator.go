@@ -14,17 +14,17 @@ import (
 
 // Errors of a Replicator.
 var (
-	// ErrNotLeading: this node does not write the term, or no longer.
+	// ErrNotLeading means that this node is not, or is no longer, the writer of the term.
 	ErrNotLeading = errors.New("this node does not write the mirror in that term")
-	// ErrClosed: the Replicator has ended.
+	// ErrClosed means that the Replicator has stopped.
 	ErrClosed = errors.New("the mirror has been shut down")
 )
 
-// positionInterval is how often watchers hear of a change that is nothing but progress.
+// positionInterval is how often watchers are notified when only the log position changes.
 const positionInterval = 100 * time.Millisecond
 
-// Replicator keeps this node's copy of the table. It follows until Lead, and again after Follow or after a
-// peer has shown a higher term. All methods may be called from several goroutines.
+// Replicator maintains this node's copy of the table. It is a standby until Lead is called, and again after Follow or after it sees a
+// higher term. All methods are safe for concurrent use.
 type Replicator struct {
 	config   Config
 	peers    Peers
@@ -32,41 +32,40 @@ type Replicator struct {
 	now      func() time.Time
 	log      *slog.Logger
 	settler  *settler
-	links    sync.WaitGroup // the goroutines of all reigns; Run waits for them
+	links    sync.WaitGroup // the goroutines of all terms; Run waits for them
 	adopted  *undelivered[cluster.Entry]
-	// elsewhere is what returning nodes had finished.
+	// elsewhere queues the reports for FinishedElsewhere.
 	elsewhere *undelivered[Elsewhere]
 
-	mu     sync.Mutex // guards everything below, and what reigns, links and sessions say that it guards
-	room   *sync.Cond // on mu: the backlog has shrunk, or the reign is over
+	mu     sync.Mutex // guards the fields below, and the fields of reign, link and Session that are documented so
+	room   *sync.Cond // on mu: the backlog has shrunk, or the term has ended
 	closed bool
 	table  *ledger.Table
-	// promise is the highest term that this node has led or followed; lower ones are refused. With it goes the last
-	// in-sync set that this node has made or was told.
+	// promise holds the highest term that this node has led or followed, and the latest in-sync set that it has created or received. Lower
+	// terms are refused.
 	promise   Promise
 	refusedBy cluster.Term
 	reign     *reign    // nil unless this node leads, or is about to
-	following following // empty while there is a reign
+	following following // zero while reign is not nil
 	journal   *journal
-	changed   chan struct{} // closed and replaced at every change that others must hear of at once
-	resting   bool          // a watcher has seen no progress for a while, and wants to hear of the next one
+	changed   chan struct{} // closed and replaced at every change that watchers must see immediately
+	resting   bool          // a watcher has stopped polling, and must be woken when the position advances
 }
 
-// Parts are what a Replicator works with.
+// Parts are the dependencies of a Replicator.
 type Parts struct {
 	Peers Peers
 	// Store keeps the table on disk; nil keeps it in memory only. The caller closes it, after Run.
 	Store Store
 	// Recorder is nil without a quorum.
 	Recorder Recorder
-	// Now is the clock by which a standby judges how long its master has been silent, the same as that of the Peers. It
-	// should go on while the machine is suspended, as Go's own does not on Linux; nil is time.Now all the same.
+	// Now is the clock by which a standby measures its master's silence. Peers must use the same clock. It should keep running while the
+	// machine is suspended, which Go's monotonic clock does not on Linux. If Now is nil, time.Now is used anyway.
 	Now func() time.Time
 	Log *slog.Logger
 }
 
-// New returns a Replicator with the table that the store has kept, else with an empty one. Nothing happens before
-// Run.
+// New returns a Replicator with the table recovered from the store, or with an empty table. It starts nothing; see Run.
 func New(config Config, parts Parts) (*Replicator, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
@@ -96,7 +95,7 @@ func New(config Config, parts Parts) (*Replicator, error) {
 	return r, nil
 }
 
-// recover takes over what an earlier process has kept.
+// recover loads the table and the promise from the store.
 func (r *Replicator) recover(store Store) error {
 	restorer := ledger.NewRestorer(r.config.Limits)
 	promise, err := store.Load(func(c *ledger.Chunk) error {
@@ -112,7 +111,7 @@ func (r *Replicator) recover(store Store) error {
 	r.promise = promise
 	position := r.table.Position()
 	if promise.Term.Less(position.Term) {
-		r.promise.Term = position.Term // the promise of a term comes first, so this is a store of old
+		r.promise.Term = position.Term // a term is promised before it is written, so an older version wrote this store
 	}
 	r.journal.durable = position
 	r.log.Info("mirror: recovered from disk", "path", store.Path(), "messages", r.table.Len(), "bytes", r.table.Bytes(),
@@ -120,9 +119,9 @@ func (r *Replicator) recover(store Store) error {
 	return nil
 }
 
-// Run watches over the deadlines and answers commits until ctx ends. It is called once. When it returns, every
-// open commit has been settled, what was written is in the store, and no goroutine is left. While the store can write nothing, what
-// is not written is given up; nobody was told that it is committed. It fails if the store does.
+// Run enforces the timeouts and settles commits until ctx ends. It must be called once. When it returns, every pending commit is settled,
+// all changes are in the store, and no goroutine is left. If the store cannot write at that time, the unwritten changes are discarded; none
+// of them was reported as committed. Run returns an error if the store fails.
 func (r *Replicator) Run(ctx context.Context) error {
 	settled := make(chan struct{})
 	go func() {
@@ -147,7 +146,7 @@ func (r *Replicator) Run(ctx context.Context) error {
 	return err
 }
 
-// awaitJournal waits until the store has everything, if there is room for it.
+// awaitJournal waits until the journal has written everything, unless the store is full or hung.
 func (r *Replicator) awaitJournal() error {
 	if r.journal.store == nil {
 		return nil
@@ -172,14 +171,14 @@ func (r *Replicator) awaitJournal() error {
 	return nil
 }
 
-// writtenLocked hears that more is in the store.
+// writtenLocked is called by the journal after each write to the store.
 func (r *Replicator) writtenLocked() {
 	r.room.Broadcast()
 	g := r.reign
 	if g == nil || g.stage < leading {
 		return
 	}
-	if r.journal.writer == background { // which helps afterwards
+	if r.journal.writer == background { // journal.run calls settler.help afterwards
 		r.settler.expectHelp(true)
 		defer r.settler.expectHelp(false)
 	}
@@ -189,10 +188,9 @@ func (r *Replicator) writtenLocked() {
 	g.advanceLocked(r)
 }
 
-// watchOver starts links to new peers and ends what has been silent for too long.
+// watchOver starts links to new peers and calls expire at each deadline.
 func (r *Replicator) watchOver(ctx context.Context) {
-	// A deadline is never nearer than the lag timeout when it is set, so a look at every quarter finds all of
-	// them in time.
+	// A new deadline is always at least the lag timeout away, so checking every quarter of it finds each deadline in time.
 	quarter := r.config.LagTimeout / 4
 	timer := time.NewTimer(quarter)
 	defer timer.Stop()
@@ -212,12 +210,12 @@ func (r *Replicator) watchOver(ctx context.Context) {
 	}
 }
 
-// expire ends what is due and returns the time until the next deadline.
+// expire handles the deadlines that have passed, and returns the time until the next one.
 func (r *Replicator) expire(now time.Time) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.journal.lookLocked()
-	r.publishLocked() // time alone changes some of what others must hear
+	r.publishLocked() // parts of the state change with time alone
 	next := r.config.LagTimeout
 	soon := func(left time.Duration) {
 		if left > 0 {
@@ -225,7 +223,7 @@ func (r *Replicator) expire(now time.Time) time.Duration {
 		}
 	}
 	if !r.following.heard.IsZero() {
-		soon(r.following.heard.Add(r.config.LagTimeout).Sub(r.now())) // then this node may count itself out
+		soon(r.following.heard.Add(r.config.LagTimeout).Sub(r.now())) // this node may be out of sync from then on
 	}
 	if r.reign == nil {
 		return next
@@ -242,7 +240,7 @@ func (r *Replicator) expire(now time.Time) time.Duration {
 		soon(k.underway.silenceLimit(r.config.LagTimeout) - silence)
 		soon(r.config.aloneAfter() - silence)
 		for _, other := range r.reign.links {
-			soon(other.set.trustedFrom.Sub(now)) // then it may be left out
+			soon(other.set.trustedFrom.Sub(now)) // the standby may be excluded from then on
 		}
 		if k.overdueLocked(now) {
 			k.expelLocked()
@@ -259,7 +257,7 @@ func (r *Replicator) publishLocked() {
 	r.changed = make(chan struct{})
 }
 
-// movedLocked wakes the watchers that rest.
+// movedLocked wakes the watchers that have stopped polling. It is called when the log advances.
 func (r *Replicator) movedLocked() {
 	if r.resting {
 		r.resting = false
@@ -267,14 +265,14 @@ func (r *Replicator) movedLocked() {
 	}
 }
 
-// Changed returns a channel that is closed after the next change of what Word says, and sometimes without one.
+// Changed returns a channel that is closed after the next change to the result of Word. It may also be closed spuriously.
 func (r *Replicator) Changed() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.changed
 }
 
-// State returns how the mirror is now.
+// State returns the current state of the mirror.
 func (r *Replicator) State() cluster.MirrorState {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -303,8 +301,8 @@ func (r *Replicator) stateLocked() cluster.MirrorState {
 	return s
 }
 
-// Watch calls changed with the state, at once and after changes, until ctx ends. Mere progress is told ten
-// times a second at most. It returns nil when ctx ends.
+// Watch calls changed with the current state, and again after each change, until ctx ends; then it returns nil. Changes of the position
+// alone are reported at most ten times a second.
 func (r *Replicator) Watch(ctx context.Context, changed func(cluster.MirrorState)) error {
 	progress := time.NewTicker(positionInterval)
 	defer progress.Stop()
@@ -313,7 +311,7 @@ func (r *Replicator) Watch(ctx context.Context, changed func(cluster.MirrorState
 		r.mu.Lock()
 		state, again := r.stateLocked(), r.changed
 		same := !first && reflect.DeepEqual(state, last)
-		// Whom no master counts on goes by what the others say, and nobody tells when that changes.
+		// A standby that no master waits for derives its state from its peers' Words. Their changes are not signalled, so keep polling.
 		rest := looked && same && (state.Leading || r.countedOnLocked(r.now()))
 		r.resting = r.resting || rest
 		r.mu.Unlock()
@@ -322,7 +320,7 @@ func (r *Replicator) Watch(ctx context.Context, changed func(cluster.MirrorState
 			last = state
 		}
 		if rest {
-			// There is nothing to look at before something moves.
+			// Stop polling until the next change.
 			progress.Stop()
 			select {
 			case <-ctx.Done():
@@ -343,8 +341,8 @@ func (r *Replicator) Watch(ctx context.Context, changed func(cluster.MirrorState
 	}
 }
 
-// Follow ends the writing. Open commits end as NotLeading. It returns State's RefusedBy, which is forgotten then. Following
-// twice is no fault.
+// Follow makes this node stop leading. Pending commits are settled as NotLeading. It returns the state's RefusedBy and resets it. Follow
+// may be called repeatedly.
 func (r *Replicator) Follow() (refusedBy cluster.Term) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -354,7 +352,7 @@ func (r *Replicator) Follow() (refusedBy cluster.Term) {
 	return refusedBy
 }
 
-// endReignLocked stops sealing or leading, if this node does. The links end by themselves.
+// endReignLocked stops sealing or leading, if this node is doing either. The links exit asynchronously.
 func (r *Replicator) endReignLocked() {
 	g := r.reign
 	if g == nil {
@@ -367,13 +365,13 @@ func (r *Replicator) endReignLocked() {
 	r.publishLocked()
 }
 
-// refusedLocked ends a reign because a higher term has been seen.
+// refusedLocked ends the term of g if by is a higher term.
 func (r *Replicator) refusedLocked(g *reign, by cluster.Term, peer string) {
 	if r.reign != g || g == nil || !g.term.Less(by) {
 		return
 	}
 	if r.promise.Term.Less(by) {
-		// Nobody may make this node write an older term than one it knows of.
+		// This node must never write in a term lower than one that it has seen.
 		r.promise.Term = by
 		r.journal.promisedLocked(r.promise)
 	}

@@ -21,9 +21,9 @@ type Session struct {
 	answered time.Time
 }
 
-// Accept answers a master's hello with a session, which replaces any older one, or with a *RefusedError if this node knows a higher term.
-// Once a term is accepted, all lower terms are refused, and this node stops leading a lower one. With a store the accepted term is on disk
-// before Accept returns; while the store cannot write, every hello that needs a write is refused.
+// Accept answers a master's hello with a session, which replaces any older one, or with a *RefusedError if this node has seen a higher
+// term. Once a term is accepted, all lower terms are refused, and this node stops leading a lower one. With a store the accepted term is on
+// disk before Accept returns; while the store cannot write, every hello that needs a write is refused.
 func (r *Replicator) Accept(hello Hello) (*Session, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -61,7 +61,7 @@ func (r *Replicator) Accept(hello Hello) (*Session, error) {
 	return s, nil
 }
 
-// acceptableLocked says why a hello cannot be accepted, or nil.
+// acceptableLocked returns why a hello cannot be accepted, or nil.
 func (r *Replicator) acceptableLocked(hello Hello) error {
 	switch {
 	case r.closed:
@@ -89,8 +89,8 @@ func (s *Session) heardLocked() {
 	s.answered = s.r.now()
 }
 
-// Chunk takes a part of a snapshot, and returns the position to acknowledge. With the last part the snapshot replaces the table. That is
-// how a node drops the changes that it had above the seal of their term.
+// Chunk receives one chunk of a snapshot, and returns the position to acknowledge. With the last chunk the snapshot replaces the table,
+// which discards any changes that this node had after the seal of their term.
 func (s *Session) Chunk(c *ledger.Chunk) (cluster.Position, error) {
 	// The parts are put together outside the lock.
 	if c.First || s.restorer == nil {
@@ -162,7 +162,7 @@ func (s *Session) Batch(b *Batch) (cluster.Position, error) {
 	return position, err
 }
 
-// recordLocked takes a new in-sync set.
+// recordLocked stores an in-sync set received from the master.
 func (s *Session) recordLocked(record Record) error {
 	if record.Term != s.hello.Term || !record.Has(s.hello.Node) {
 		return fmt.Errorf("the in-sync set %v is not one of the master of term %v", record, s.hello.Term)
@@ -189,7 +189,7 @@ func (s *Session) currentLocked() error {
 	return errSuperseded
 }
 
-// Close says that the stream has ended.
+// Close records that the stream has ended.
 func (s *Session) Close() {
 	s.r.mu.Lock()
 	defer s.r.mu.Unlock()

@@ -15,8 +15,8 @@ type settlement struct {
 
 func (a settlement) give() { a.settle(a.result, a.err) }
 
-// settler calls the callbacks of changes in order, one at a time, and never with the Replicator's lock held. It has a goroutine of its own.
-// A goroutine that has just added settlements may instead run the callbacks itself, by help, which spares a switch between goroutines.
+// settler runs the callbacks of changes in order, one at a time, and never with Replicator.mu held. It has a dedicated goroutine. A
+// goroutine that has just added settlements may instead run the callbacks itself by calling help, which saves a goroutine switch.
 type settler struct {
 	mu       sync.Mutex // guards what follows
 	due      []settlement

@@ -8,24 +8,24 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// Status is for people and metrics.
+// Status describes the mirror for operators and metrics.
 type Status struct {
 	State cluster.MirrorState
 	// Entries and Bytes are the messages in flight, DedupeIDs the ids in the dedupe window.
 	Entries, Bytes, DedupeIDs int
 	// Record is the last in-sync set that this node knows.
 	Record Record
-	// Store is where the table is kept, empty if that is memory; Fault says why nothing can be written there.
+	// Store is the path of the store, or empty if the table is only in memory. Fault is why the store cannot write, if it cannot.
 	Store, Fault string
-	// Master is the node whose mirror this is; empty if none is known.
+	// Master is the master whose table this node mirrors, or empty if none is known.
 	Master string
-	// Heard is, on a standby, for how long that node has not certainly lived and counted on this one; negative if it never
-	// has, or this node leads.
+	// Heard is, on a standby, the time since the last confirmed contact with the master. It is negative if there was none, or if this node
+	// leads.
 	Heard time.Duration
-	// Lag is, on a standby, since when it may lack something that is committed; negative if it never had all of it, or this
-	// node leads.
+	// Lag is, on a standby, the time since it last certainly had every committed change. It is negative if it never had, or if this node
+	// leads.
 	Lag time.Duration
-	// Peers is empty on a standby: only the master talks to all.
+	// Peers is empty on a standby: only the master replicates to the other nodes.
 	Peers []PeerStatus
 }
 
@@ -34,15 +34,15 @@ type PeerStatus struct {
 	ID                string
 	Connected, InSync bool
 	Acknowledged      cluster.Position
-	// LagEntries is the number of log entries that it has not acknowledged. Lag is since when it has lacked something: for how
-	// long the oldest message under way to it has been waited for, or for how long it has not followed.
+	// LagEntries is the number of log entries that the standby has not acknowledged. If there are any, Lag is how long the master has been
+	// waiting for its acknowledgement, or how long ago the standby stopped following the log.
 	LagEntries uint64
 	Lag        time.Duration
 	// LargeMessagesStall reports that the standby answers small messages while large ones stall repeatedly.
 	LargeMessagesStall bool
 }
 
-// Status returns how the mirror is now.
+// Status returns the current status of the mirror.
 func (r *Replicator) Status() Status {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -7,31 +7,31 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// Store keeps the table where it survives the process. What it has written is durable when the call returns:
-// all of it or nothing. Fault may be called from several goroutines, everything else by one at a time.
+// Store persists the table. Each write is atomic, and durable when the call returns. Fault is safe for concurrent use; calls of the other
+// methods must be serialised.
 type Store interface {
-	// Load gives what was kept: the table in parts, none if there is no table, and the promise.
+	// Load passes the stored table to chunk, in chunks, and returns the stored promise. It does not call chunk if there is no table.
 	Load(chunk func(*ledger.Chunk) error) (Promise, error)
-	// Append follows the table. It blocks while there is a Fault. After an error the store is of no use any more.
+	// Append writes changes to the stored table. It blocks while Fault is not nil. After an error the store is unusable.
 	Append(changes []ledger.Change) error
-	// Replace takes another table in parts, in order. The last part puts it in the place of the kept one, durably;
-	// until then nothing has changed. A first part begins anew.
+	// Replace writes one chunk of a replacement table; chunks must come in order. The stored table is unchanged until the last chunk
+	// replaces it durably. A first chunk discards any incomplete replacement.
 	Replace(part *ledger.Chunk) error
-	// Keep keeps the promise.
+	// Keep stores the promise.
 	Keep(promise Promise) error
 	// Fault returns why nothing can be written at the moment, or nil: the disk is full, or the error wraps ErrHung. It names the path.
 	Fault() error
-	// Path is where the store is, for messages.
+	// Path returns the location of the store, for logs and errors.
 	Path() string
 }
 
-// ErrHung says that a disk does not answer. Nobody knows whether it ever will.
+// ErrHung means that a disk operation has not returned, and may never return.
 var ErrHung = errors.New("the disk does not answer")
 
-// Promise is what a node must not forget beside its table.
+// Promise is the state that a node persists in addition to its table.
 type Promise struct {
-	// Term is the highest one that it has led or followed; it follows no lower one.
+	// Term is the highest term that the node has led or followed. The node refuses lower terms.
 	Term cluster.Term
-	// Record is the last in-sync set that it was told or has made.
+	// Record is the latest in-sync set that the node has received or created.
 	Record Record
 }

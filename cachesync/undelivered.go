@@ -2,11 +2,11 @@ package cachesync
 
 import "sync"
 
-// undelivered keeps news for the host until the host asks for it.
+// undelivered queues notifications until the host fetches them.
 type undelivered[T any] struct {
-	// most bounds what gathers; the oldest goes then. 0 means that nothing goes.
+	// most limits the length of the queue; when it is full, the oldest item is dropped. 0 means no limit.
 	most  int
-	added chan struct{} // signalled when there is something
+	added chan struct{} // signalled after each add
 	mu    sync.Mutex    // guards news
 	news  []T
 }
