@@ -8,32 +8,32 @@ import (
 	"github.com/understudy-ha/understudy/failover/election/quorum"
 )
 
-// change is a master's change of the list of voters. Only one node joins or leaves at a time, so that any majority before and any majority
-// after have a node in common. The first change of a term proposes the old list again, with a stamp of this term: then a change that an
-// earlier master has left half done cannot count any more, which was the flaw of Raft's single-server changes.
+// change is a master's change of the voter list. Only one node joins or leaves at a time, so any majority of the old list intersects any
+// majority of the new one. The first change of a term first proposes the unchanged list with a stamp of this term. That supersedes any
+// change that an earlier master left incomplete, which was the flaw in Raft's single-server changes.
 //
-// The newest list is in the Vote; the methods get it as current.
+// The newest list is in the Vote; the methods receive it as current.
 type change struct {
 	term    uint64        // the number of the master's term
 	timeout time.Duration // how long a proposal waits for a majority
 
-	// target is the list that is wanted in the end; empty if no change is under way.
+	// target is the final list; empty if no change is under way.
 	target quorum.Voters
 	// before is the list that current replaces, until a majority has current on disk; else empty. current was proposed at proposedAt.
 	before     quorum.Voters
 	proposedAt time.Duration
-	// earlier is the value of before that withdraw goes back to.
+	// earlier is the value of before that withdraw restores.
 	earlier quorum.Voters
 }
 
 // underWay reports whether the list of voters is being changed.
 func (c *change) underWay() bool { return len(c.target.IDs) > 0 || c.pending() }
 
-// pending reports whether a proposed list waits for its majority. Until then the list before counts as well.
+// pending reports whether a proposed list is waiting for its majority. Until then a majority of the previous list also counts.
 func (c *change) pending() bool { return len(c.before.IDs) > 0 }
 
-// begin starts the change that an operator asks for, and returns the first list to propose, or why it refuses. Both are empty if the change
-// has been made already. setPending: the voters have not recorded an in-sync set of this term yet, and there is one to record.
+// begin starts the change that an operator has requested, and returns the first list to propose or the reason for refusing. Both are empty
+// if the change has already been made. setPending is true if the voters have yet to record the first in-sync set of this term.
 func (c *change) begin(request ChangeMembers, current quorum.Voters, nodes electorate, setPending bool) (first quorum.Voters, refusal string) {
 	if c.underWay() {
 		return quorum.Voters{}, "another change is still under way"
@@ -45,7 +45,7 @@ func (c *change) begin(request ChangeMembers, current quorum.Voters, nodes elect
 		return quorum.Voters{}, refusal
 	}
 	if setPending {
-		// Only the old voters know the last set. After two changes there may be a majority without any of them.
+		// Only the old voters have the last in-sync set. After two changes, a majority might include none of them.
 		return quorum.Voters{}, "the voters have not heard yet which mirrors are in sync in this term: try again"
 	}
 	var target quorum.Voters
@@ -65,13 +65,13 @@ func (c *change) begin(request ChangeMembers, current quorum.Voters, nodes elect
 	return target, ""
 }
 
-// isDone reports whether the request is a replacement whose first half has been done: the old voter has left the list, and the new one is on
-// it, or there is room for it among so many members.
+// isDone reports whether the request is a replacement whose removal is complete: the old voter is off the list, and either the new voter is
+// on it or the list has fewer than members entries.
 func (r ChangeMembers) isDone(current quorum.Voters, members int) bool {
 	return r.Remove != "" && r.Add != "" && !current.Has(r.Remove) && (current.Has(r.Add) || len(current.IDs) < members)
 }
 
-// check says what is wrong with the nodes that the request names; empty if nothing is.
+// check returns why the nodes in the request cannot be removed or added; empty if they can.
 func (r ChangeMembers) check(current quorum.Voters, nodes electorate) string {
 	switch {
 	case r.Remove == "" && r.Add == "":
@@ -106,7 +106,7 @@ func (c *change) propose(current, next quorum.Voters, now time.Duration) quorum.
 	return next
 }
 
-// withdraw takes back the last proposal, which could not be saved here and which no other node has heard of. restored is the list on disk.
+// withdraw undoes the last proposal, which could not be saved and was therefore never sent. restored is the list on disk.
 func (c *change) withdraw(restored quorum.Voters, now time.Duration) {
 	*c = change{term: c.term, timeout: c.timeout, before: c.earlier}
 	if c.pending() {
@@ -120,14 +120,14 @@ type changeStep uint8
 const (
 	changeWaits     changeStep = iota // nothing
 	changeContinues                   // propose the target
-	changeReverts                     // propose the target, which is the list before again: too few voters have answered
+	changeReverts                     // too few voters have answered: propose the target, which has been reset to the previous list
 	changeDone
 )
 
-// advance moves a change on once a majority of current has that list on disk; any majority of the list before has one of these nodes. The
-// same majority must also support the lease that the host was given, because the next change may bring majorities without any node of the
-// list before. No other answers are awaited: a node that was lost or removed may never answer. Without a lease another master may lead, and
-// nothing is done.
+// advance moves a change forward once a majority of current has that list on disk; such a majority intersects every majority of the
+// previous list. A majority of current must also back the lease that the host holds, because after the next change a majority may be
+// disjoint from a majority of the previous list. advance waits for no other voters, since a failed or removed node may never answer.
+// Without a valid lease it does nothing, because another master may lead.
 func (c *change) advance(current quorum.Voters, support *quorum.Support, l *lease, now time.Duration) changeStep {
 	if !c.pending() || !l.valid(now) {
 		return changeWaits
@@ -147,7 +147,7 @@ func (c *change) advance(current quorum.Voters, support *quorum.Support, l *leas
 	return changeDone
 }
 
-// changeMembers begins a change of the list of voters. It returns why not; empty if the change has begun, or is done already.
+// changeMembers begins a change of the voter list. It returns the reason for refusing; empty if the change has begun or is already done.
 func (m *Machine) changeMembers(request ChangeMembers) string {
 	master := m.role.master()
 	switch {
@@ -182,7 +182,7 @@ func (m *Machine) withdrawProposal(reason string) {
 	m.changeRefusal = "the list of voters could not be saved here: " + reason
 	if master := m.role.master(); master != nil {
 		master.change.withdraw(m.vote.Voters, m.now)
-		master.lease.confirmed = master.supported(m.vote.Voters) // A lease must not rest on the withdrawn list.
+		master.lease.confirmed = master.supported(m.vote.Voters) // The lease must not depend on the withdrawn list.
 	}
 }
 

@@ -7,24 +7,25 @@ import (
 	"time"
 )
 
-// A life is one run of a node's process. Its boot number is its start time, so a later life has a greater number. Of two lives of one node id
-// the other nodes accept only the one with the greater number. Two lives meet when two processes use one id, by mistake or after a copy of
-// the data folder, and when a node has lost its disk while its clock is behind.
+// An incarnation (called a life in identifiers) is one start of a node's process. Its boot number is its start time, so a later incarnation
+// has a greater number. For each node id, peers accept only the incarnation with the greatest boot number. Incarnations conflict when two
+// processes use one id, by mistake or after the data directory was copied, and when a node loses its disk while its clock is behind.
 //
 // The process that has been running longer keeps the id: it takes a greater boot number at once, and stays master if it is one. The other
-// life is then unheard: it must not lead, and it takes a greater number only when the first has been silent for the detection time.
+// process is then unheard, which means that peers drop its messages. It must not lead, and it takes a greater boot number only after the
+// first process has been silent for the detection time.
 
-// identity is this node's id and boot number, and what it knows of a later life of that id.
+// identity holds this node's id and boot number, and tracks any later incarnation with the same id.
 type identity struct {
 	id               string
 	delay, suspicion time.Duration // as in Config
 
-	// boot is the number of this life, which has had it since that time.
+	// boot is the current boot number; since is when this process took it.
 	boot  uint64
 	since time.Duration
 	// previous is the number to go back to if boot cannot be saved; 0 unless the last event has changed boot.
 	previous uint64
-	// later is the greatest number that another life of this id has used; laterAt is when that life was last heard.
+	// later is the greatest boot number seen from another incarnation of this id; laterAt is when that incarnation was last seen.
 	later   uint64
 	laterAt time.Duration
 }
@@ -38,9 +39,9 @@ type origin uint8
 
 const (
 	thisProcess    origin = iota // multicast comes back to its sender
-	previousLife                 // the message was still under way when this life began
-	earlierProcess               // another running process, which has to give way
-	laterProcess                 // another running process, to which this one has to give way
+	previousLife                 // the previous incarnation; the message was in flight when this one began
+	earlierProcess               // another running process with a smaller boot number
+	laterProcess                 // another running process with a greater boot number
 )
 
 // originOf judges a message with this node's id by its boot number.
@@ -56,17 +57,17 @@ func (i *identity) originOf(boot uint64, now time.Duration) origin {
 	return earlierProcess
 }
 
-// noteLaterLife records that a later life of this id was heard, and reports whether its number is new.
+// noteLaterLife records that a later incarnation of this id was seen, and reports whether its boot number is new.
 func (i *identity) noteLaterLife(boot uint64, at time.Duration) (isNew bool) {
 	isNew = boot > i.later
 	i.later, i.laterAt = max(i.later, boot), max(i.laterAt, at)
 	return isNew
 }
 
-// isUnheard reports whether the other nodes drop this node's messages, because they know a later life of its id.
+// isUnheard reports whether peers drop this node's messages because they have seen a later incarnation of its id.
 func (i *identity) isUnheard() bool { return i.later > i.boot }
 
-// laterIsForged reports whether the number of the later life is too great to be a start time. No number above it can be taken.
+// laterIsForged reports whether the later incarnation's boot number is too large to be a start time. Such a number cannot be outbid.
 func (i *identity) laterIsForged() bool { return i.later >= math.MaxInt64 }
 
 // obstacle explains to an operator why an unheard node cannot lead.
@@ -78,8 +79,8 @@ func (i *identity) obstacle() string {
 		"the others do not hear this one until that has been silent for %v", i.id, i.suspicion)
 }
 
-// renewalAt is when this node takes a greater boot number if the later life stays silent; never if it need not, or cannot. notBefore delays
-// that after a stall, when messages of the other life may wait unread in the socket, and after a failed write.
+// renewalAt returns when this node takes a greater boot number if the later incarnation stays silent; never if it need not or cannot.
+// notBefore postpones that after a failed write, and after a stall, when messages of the other incarnation may be unread in the socket.
 func (i *identity) renewalAt(notBefore time.Duration) time.Duration {
 	if !i.isUnheard() || i.laterIsForged() {
 		return never
@@ -87,8 +88,8 @@ func (i *identity) renewalAt(notBefore time.Duration) time.Duration {
 	return max(i.laterAt+i.suspicion, notBefore)
 }
 
-// renew takes a boot number above that of the later life if that is due, and reports whether it has. Two running processes cannot outbid
-// each other more than once per detection time, because each has to miss the other for so long.
+// renew outbids the later incarnation if that is due, and reports whether it did. Two running processes can do so at most once per
+// detection time, because each must first see the other silent for that long.
 func (i *identity) renew(now, notBefore time.Duration) bool {
 	if at := i.renewalAt(notBefore); at == never || now < at {
 		return false
@@ -97,7 +98,7 @@ func (i *identity) renew(now, notBefore time.Duration) bool {
 	return true
 }
 
-// outbid takes a boot number above that of the later life.
+// outbid takes a boot number above that of the later incarnation.
 func (i *identity) outbid(now time.Duration) { i.previous, i.boot, i.since = i.boot, i.later+1, now }
 
 // commit makes the boot number final: all writes of the last event have succeeded.
@@ -114,16 +115,16 @@ func (i *identity) rollBack(done []Action) bool {
 	return true
 }
 
-// unheardPeers are the other nodes whose messages this node drops, because it knows a later life of their id. It tells them so in its own
-// messages: they may have no other way to find out.
+// unheardPeers are the peers whose messages this node drops because it has seen a later incarnation of their id. This node lists them in
+// its own messages, since they may have no other way to detect the conflict.
 type unheardPeers []unheardPeer
 
 type unheardPeer struct {
 	id string
-	// boot is the number of the later life, at is when that was last heard, and uptime how long it had been running then.
+	// boot is the boot number of the later incarnation, at is when that was last seen, and uptime is its uptime then.
 	boot       uint64
 	at, uptime time.Duration
-	// until is when this node stops telling it.
+	// until is when the entry expires.
 	until time.Duration
 }
 
@@ -170,15 +171,15 @@ func (m *Machine) receiveFromOwnID(at time.Duration, msg *Message) {
 
 const duplicateAdvice = "give each node its own node.id, or delete data/node-id on one"
 
-// keepID takes a boot number above that of another life of this id if this process is the older one, and reports whether it has. The other
-// life was heard at the time at, with that uptime.
+// keepID outbids another incarnation of this id if this process has been running longer, and reports whether it did. boot and uptime are
+// those of the other incarnation, as seen at the time at.
 func (m *Machine) keepID(boot uint64, at, uptime time.Duration) bool {
 	older := uptime > 0 && uptime < at-m.cfg.Start-m.cfg.Delay
 	if !older || m.self.isUnheard() || boot >= math.MaxInt64 || !m.host.speaks(m.now) {
 		return false
 	}
 	if m.role.is(Master) && m.quorum() && m.hearsOldVersion() {
-		return false // Such a voter takes the idle clone for the end of this term, and may vote for another master.
+		return false // An old voter treats the idle clone as the end of this term, and may vote for another master.
 	}
 	if m.role.is(Candidate) {
 		m.becomeStandby("claim withdrawn: another node uses the id " + m.cfg.ID) // Grants are bound to the boot number.
@@ -197,8 +198,8 @@ func (m *Machine) hearsOldVersion() bool {
 	return slices.ContainsFunc(m.peers, func(p *peer) bool { return p.live(m.now) && p.about.Uptime == 0 })
 }
 
-// receiveFromOldLife handles a message whose sender has had the greater number boot. Only its list of unheard nodes is read, because two
-// nodes may each drop the messages of the other.
+// receiveFromOldLife handles a message whose sender has already been seen with the greater boot number boot. Only the message's list of
+// unheard nodes is read, because two nodes may each be dropping the other's messages.
 func (m *Machine) receiveFromOldLife(at time.Duration, msg *Message, boot uint64) {
 	sender := unheardPeer{id: msg.From, boot: boot, at: m.cfg.Start, until: m.now + 2*m.cfg.Delay}
 	if p := m.peers.find(msg.From); p != nil {
@@ -211,8 +212,8 @@ func (m *Machine) receiveFromOldLife(at time.Duration, msg *Message, boot uint64
 	m.unheard.add(sender, m.now)
 }
 
-// receiveUnheard looks for this node in another node's list of unheard nodes. So it detects a later life whose messages it does not receive:
-// another process on a network without multicast, or its own life before it lost its disk.
+// receiveUnheard looks for this node in a peer's list of unheard nodes. This detects a later incarnation whose messages do not arrive here:
+// another process on a network without multicast, or this node itself before it lost its disk.
 func (m *Machine) receiveUnheard(at time.Duration, unheard []Unheard) {
 	for _, u := range unheard {
 		heardAt := at - max(u.Age, 0)
@@ -229,7 +230,7 @@ func (m *Machine) receiveUnheard(at time.Duration, unheard []Unheard) {
 	}
 }
 
-// renewBoot makes an unheard node heard again when the later life is gone.
+// renewBoot gives an unheard node a greater boot number once the later incarnation has been silent for the detection time.
 func (m *Machine) renewBoot() {
 	if !m.self.renew(m.now, m.turn.notBefore) {
 		return

@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-ha/understudy/failover/election/quorum"
 )
 
-// electorate is a view of all nodes as voters at one moment: which are heard, and which can vote. It changes nothing.
+// electorate is a read-only view of all nodes at one moment: which are live, and which can vote.
 type electorate struct {
 	self  string
 	own   voterFacts
@@ -31,7 +31,7 @@ func (m *Machine) electorate() electorate {
 	return electorate{self: m.cfg.ID, own: own, peers: m.peers, now: m.now}
 }
 
-// facts returns what a node has last said of itself, however long ago: no vote comes back unless an operator acts.
+// facts returns what a node last reported about itself. The report does not expire, because only an operator can restore a lost vote.
 func (e electorate) facts(id string) (facts voterFacts, known bool) {
 	if p := e.peers.find(id); p != nil {
 		bound := max(min(p.about.Bound, p.patience), e.now-p.at) - (e.now - p.at)
@@ -43,7 +43,7 @@ func (e electorate) facts(id string) (facts voterFacts, known bool) {
 	return voterFacts{}, false
 }
 
-// disk is the number of the disk that a node votes with; 0 for a node that was never heard.
+// disk returns a node's Vote.Disk; 0 for an unknown node.
 func (e electorate) disk(id string) uint64 {
 	facts, _ := e.facts(id)
 	return facts.disk
@@ -74,8 +74,8 @@ func (e electorate) abstaining(v quorum.Voters) map[string]string {
 	return reasons
 }
 
-// lostVoteRemedy says what an operator can do about a voter that has lost its vote file. As long as a majority of the voters has theirs, the
-// master can admit it anew.
+// lostVoteRemedy returns advice to the operator about a voter that has lost its vote file. The master can readmit that voter as long as a
+// majority of the voters still have their vote files.
 func (e electorate) lostVoteRemedy(v quorum.Voters, id string) string {
 	var lost []string
 	for _, id := range v.IDs {
@@ -93,7 +93,7 @@ func (e electorate) lostVoteRemedy(v quorum.Voters, id string) string {
 	return "it has lost its vote file: admit it anew with 'bootstrap members replace " + id + " " + id + "' on the master"
 }
 
-// hearsMajority reports whether a majority of a list is heard and votes. This node counts as heard.
+// hearsMajority reports whether a majority of v is live and able to vote. This node counts as live.
 func (e electorate) hearsMajority(v quorum.Voters) bool {
 	return v.Agree(func(id string) bool { return (id == e.self || e.peers.hears(id, e.now)) && e.abstention(v, id) == "" })
 }
@@ -141,7 +141,8 @@ func (e electorate) inadmissible(id string) string {
 	return ""
 }
 
-// knowsList reports whether an admissible node has heard of a list. A new voter that hears nothing would only make a majority harder to find.
+// knowsList reports whether an admissible node has received the list v. A new voter that receives no messages would only make a majority
+// harder to reach.
 func (e electorate) knowsList(id string, v quorum.Voters) bool {
 	return id == e.self || e.peers.find(id).voters.Stamp == v.Stamp
 }

@@ -6,15 +6,15 @@ import (
 	"github.com/understudy-ha/understudy/failover/election/quorum"
 )
 
-// enrol finds the voters when a cluster is born. Of N nodes that all hear each other and have no list yet, the one with the least id
-// proposes a list of them. Each of them writes the proposal to disk and does not agree to another; the list holds when all N have agreed.
-// So two lists with a common node can never both hold.
+// enrol establishes the first voter list of a new cluster. Among N nodes that all reach each other and have no list yet, the node with the
+// smallest id proposes a list of those N. Each writes the proposal to disk and accepts no other. The list is settled when all N have
+// accepted it, so two lists that share a node can never both be settled.
 func (m *Machine) enrol() {
 	if !m.quorum() || m.cfg.Observer {
 		return
 	}
 	if m.voteFile.lacksVoters(&m.vote) && m.now >= m.voteFile.retryAt {
-		// The disk is new, or has failed before. The others count on what is kept.
+		// The vote file is new, or an earlier write failed. Peers see only the list that is on disk.
 		m.saveVote()
 		m.presence.next = m.now
 	}
@@ -63,7 +63,7 @@ func (m *Machine) enrolWithoutQuorum() {
 
 // proposalWithoutQuorum is the list that a master without failover.members can propose now; empty if there is none.
 func (m *Machine) proposalWithoutQuorum() quorum.Voters {
-	const leastMembers = 3 // With fewer the other voters are no majority.
+	const leastMembers = 3 // With fewer, the other voters are not a majority.
 	var ids []string
 	members := 0
 	for _, p := range m.peers {
@@ -100,7 +100,7 @@ func (m *Machine) proposal() quorum.Voters {
 		case p.about.Members != m.cfg.Members && (p.about.Members != 0 || !v.Counts(p.id, p.about.Disk)): // See enrolWithoutQuorum.
 		case v.Settled:
 			return quorum.Voters{}
-		case v.Counts(p.id, p.about.Disk): // Else it was agreed to on a disk that is gone, and the node has told of no list since.
+		case v.Counts(p.id, p.about.Disk): // Otherwise the peer accepted this list with a vote file that it has since lost.
 			if v.Counts(m.cfg.ID, m.vote.Disk) && len(v.IDs) == m.cfg.Members && (len(follow.IDs) == 0 || slices.Compare(v.IDs, follow.IDs) < 0) {
 				follow = v
 			}
@@ -112,7 +112,7 @@ func (m *Machine) proposal() quorum.Voters {
 	if len(follow.IDs) > 0 {
 		return follow.Clone()
 	}
-	blank = slices.DeleteFunc(blank, func(id string) bool { return slices.Contains(asked, id) }) // They may agree to that list at this moment.
+	blank = slices.DeleteFunc(blank, func(id string) bool { return slices.Contains(asked, id) }) // They may be accepting that list now.
 	if len(blank) < m.cfg.Members {
 		return quorum.Voters{}
 	}
@@ -133,8 +133,8 @@ func (m *Machine) firstVoters(ids []string) quorum.Voters {
 	return v
 }
 
-// isPreceded reports whether other nodes hear one with a lesser id that this node does not hear. That node may be proposing a list at this
-// moment, and if some agreed to its list and some to this node's, neither would ever hold.
+// isPreceded reports whether a peer reaches a node with a smaller id that this node does not reach. That node may be proposing a list now.
+// If some nodes accepted its list and others this node's, neither list would ever be settled.
 func (m *Machine) isPreceded() bool {
 	for _, p := range m.peers {
 		for _, h := range p.about.Hears {
@@ -146,7 +146,7 @@ func (m *Machine) isPreceded() bool {
 	return false
 }
 
-// allHear reports whether all of a list say that they hear all others of it.
+// allHear reports whether every peer in ids lists all the other ids as live.
 func (m *Machine) allHear(ids []string) bool {
 	for _, id := range ids {
 		if id == m.cfg.ID {
@@ -165,7 +165,7 @@ func (m *Machine) allHear(ids []string) bool {
 	return true
 }
 
-// settleBirth makes the proposed list hold when all have agreed.
+// settleBirth settles the first voter list once all of its members have accepted it.
 func (m *Machine) settleBirth() {
 	if len(m.undecided()) > 0 {
 		return
@@ -178,7 +178,7 @@ func (m *Machine) settleBirth() {
 	m.presence.next = m.now
 }
 
-// undecided returns the proposed voters that are not known to have agreed; none if one of them says that all have.
+// undecided returns the proposed voters that are not known to have accepted the list; none if one of them reports it as settled.
 func (m *Machine) undecided() []string {
 	var ids []string
 	for _, id := range m.vote.Voters.IDs {
@@ -194,7 +194,7 @@ func (m *Machine) undecided() []string {
 	return ids
 }
 
-// adoptVoters takes over a later list of voters, from whichever node it comes.
+// adoptVoters adopts a newer settled voter list, whichever peer sent it.
 func (m *Machine) adoptVoters(v quorum.Voters) {
 	if !m.quorum() || !v.Settled || len(v.IDs) == 0 || len(v.IDs) > MaxPeers || m.role.is(Master) {
 		return
@@ -209,10 +209,10 @@ func (m *Machine) adoptVoters(v quorum.Voters) {
 	case !was && is && !v.Counts(m.cfg.ID, m.vote.Disk):
 		m.report(Disagreement, "", "this node is on the list of voters and does not vote: %s", m.electorate().lostVoteRemedy(v, m.cfg.ID))
 	case !was && is:
-		m.presence.next = m.now // The others count on its vote when they have heard that it knows of it.
+		m.presence.next = m.now // Announce at once that this node has the list, so that peers can count on its vote.
 	}
 	m.keepVoters(v.Clone())
-	m.highest = max(m.highest, v.Stamp.Number) // A master in an earlier term than its list could not change that.
+	m.highest = max(m.highest, v.Stamp.Number) // A master could not change a list that is stamped with a later term.
 	m.saveVote()
 	m.report(Progress, "", "the voters are %v", v.IDs)
 	if m.role.is(Candidate) {

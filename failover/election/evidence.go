@@ -6,7 +6,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// Watch is the host whose life matters to this node: that of the master that it follows, or its own while it leads.
+// Watch identifies the host process that this node monitors: that of the master that it follows, or its own while it leads.
 type Watch struct {
 	Term     cluster.Term
 	Liveness cluster.Liveness
@@ -23,8 +23,7 @@ func (m *Machine) Watch() Watch {
 	return Watch{Term: m.leader.term, Liveness: m.leader.liveness}
 }
 
-// evidence says that the host which worked in a term was gone at a time. It stands until a heartbeat of the term
-// is heard later than that.
+// evidence records that the master's host of term had exited by the time at. A later heartbeat of that term refutes it.
 type evidence struct {
 	term cluster.Term
 	at   time.Duration
@@ -35,9 +34,9 @@ func (m *Machine) dead(l *leader) bool {
 	return !l.term.IsZero() && l.term == m.masterHost.gone.term && l.at <= m.masterHost.gone.at
 }
 
-// peerGone takes in that the process of a host has ended. Only that of the followed master matters, and only the process that its last
-// heartbeats were for: the news may come late, when a restarted node leads again. A master whose own host has ended stops to vouch for it;
-// otherwise it would object to the claims of others until it is silent itself.
+// peerGone applies evidence that a host process has exited. The evidence counts only for the process named in the last heartbeats of the
+// followed master, because it may arrive late, when the restarted node leads again. A master whose own host has exited stops its heartbeats
+// at once; otherwise it would object to claims until the host's last report expired.
 func (m *Machine) peerGone(at time.Duration, w Watch) {
 	if m.role.is(Master) && w == m.Watch() {
 		m.host.at = never
@@ -55,8 +54,8 @@ func (m *Machine) peerGone(at time.Duration, w Watch) {
 	m.reconsider()
 }
 
-// reconsider answers a claim once more that this node has let pass, now that it misses the master as well. So it costs no time in which
-// order the nodes learn of a master's end.
+// reconsider answers a passed claim again, now that this node suspects the master too. The order in which the nodes detect the master's
+// failure therefore does not delay the election.
 func (m *Machine) reconsider() {
 	if m.role.is(Candidate) || m.now >= m.turn.passed.until {
 		return

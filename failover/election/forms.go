@@ -2,19 +2,19 @@ package election
 
 import "time"
 
-// formsMemory is how long a silent node counts when the others choose the forms of their data: it may come back with the version that it had.
+// formsMemory is how long a silent peer still limits the format version: it may return with its old software.
 const formsMemory = time.Hour
 
-// peerForms is what another node has told of the forms that it understands.
+// peerForms is the newest format version that a peer supports.
 type peerForms struct {
 	newest uint32
-	// known: its host has reported since this node first heard it. Before that a node says nothing of its forms, and cannot lead.
+	// known is true once the peer's host has reported. Until then the peer advertises no format version and cannot lead.
 	known bool
-	// behind: it was reported to understand less than this node.
+	// behind is true if the peer has been reported as supporting an older format version than this node.
 	behind bool
 }
 
-// noteForms takes what a node has just told, and reports once that it is of an older version.
+// noteForms records a peer's format version, and reports once if it is older than this node's.
 func (m *Machine) noteForms(p *peer) {
 	if a := &p.about; !a.CanLead && !a.GateOpen && !a.AtRest {
 		return // its host has not reported yet
@@ -30,7 +30,7 @@ func (m *Machine) noteForms(p *peer) {
 	p.forms.behind = behind
 }
 
-// forms is the greatest number of forms that this node and all others understand.
+// forms returns the newest format version that this node and all its peers support.
 func (m *Machine) forms() uint32 {
 	newest := m.host.Forms
 	for _, p := range m.peers {

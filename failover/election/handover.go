@@ -6,9 +6,9 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// succession is the node that the last master wants to lead next. It holds for the time of a claim.
+// succession is the successor named by the last master. The preference lasts for one claim window.
 type succession struct {
-	term  cluster.Term // the one that was given up
+	term  cluster.Term // the term that was resigned
 	id    string
 	until time.Duration
 }
@@ -23,7 +23,7 @@ func (m *Machine) isSuccessor(id string) bool {
 	return m.turn.successor.id == id && m.now < m.turn.successor.until
 }
 
-// noteSuccessor takes in which node shall lead next, once for each term, since it is said several times.
+// noteSuccessor records the named successor, only once per term because a resignation is sent several times.
 func (m *Machine) noteSuccessor(term cluster.Term, id string) {
 	if m.turn.successor.term != term {
 		m.turn.successor = succession{term: term, id: id, until: m.now + m.cfg.Window()}
@@ -38,7 +38,8 @@ func (m *Machine) electable(p *peer) (wait time.Duration, obstacle string) {
 	return m.electorate().electable(p)
 }
 
-// considerPreemption looks for a node of higher priority that has been there long enough, with failover.preempt.
+// considerPreemption implements failover.preempt: it requests a handover to a node of higher priority that has been able to lead for
+// PreemptDelay.
 func (m *Machine) considerPreemption(master *mastership) {
 	if !m.cfg.Preempt {
 		return

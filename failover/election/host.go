@@ -8,7 +8,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// ownHost is the last report of this node's host. The machine vouches for the host only while its reports keep coming.
+// ownHost is the last report of this node's host. The host counts as alive only while its reports keep arriving.
 type ownHost struct {
 	cluster.HostReport
 	// at is when the report came; never before the first one, and after the host was lost.
@@ -19,10 +19,10 @@ type ownHost struct {
 	exited bool
 }
 
-// speaks reports whether the host has reported lately.
+// speaks reports whether the host's last report is still valid.
 func (h *ownHost) speaks(now time.Duration) bool { return now-h.at <= h.patience }
 
-// silence says why the machine cannot vouch for the host.
+// silence describes why there is no valid report of the host.
 func (h *ownHost) silence(now time.Duration) string {
 	if h.at == never {
 		return "the host has gone, or has broken with this process"
@@ -45,7 +45,7 @@ func (h *ownHost) obstacle(now time.Duration) string {
 	return ""
 }
 
-// heldSet is the in-sync set by which the mirror of this host, that of the node id, holds all committed messages; zero if there is none.
+// heldSet returns the stamp of the host's in-sync set if the node id is a member of that set; otherwise zero.
 func (h *ownHost) heldSet(id string) cluster.SetStamp {
 	if !h.Set.Has(id) {
 		return cluster.SetStamp{}

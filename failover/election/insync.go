@@ -9,12 +9,14 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// The in-sync set names the nodes whose mirrors hold all committed messages. With a quorum a majority of the voters has a set on disk before
-// the master commits anything without the nodes that the set leaves out. So in any majority that grants a claim at least one voter knows
-// whether the claimant was left out, whatever the claimant believes. That voter may be a witness, which has no mirror.
+// The in-sync set names the nodes whose mirrors hold all committed messages.
 //
-// The last set is in the Vote. recording is the master's side, mirrorCheck that of voters and claimants; package insync has the rules that
-// other elections share.
+// Invariant, with a quorum: a majority of the voters has a set on disk before the master commits anything without the nodes that the set
+// excludes. Any majority that grants a claim therefore includes a voter that can detect whether the claimant was excluded, even if the
+// claimant considers itself in sync. That voter may be a witness, which has no mirror.
+//
+// The last set is in the Vote. recording is the master's side, and mirrorCheck is that of voters and claimants. Package insync has the
+// rules shared with the other election plugins.
 
 // recording is how far the voters have recorded the in-sync sets of a master's term. The master writes a set to its own disk and then sends
 // it with its heartbeats. A voter has the set on disk when it acknowledges such a heartbeat.
@@ -39,8 +41,8 @@ func (r *recording) wanted(host *ownHost, last cluster.InSyncSet) (set cluster.I
 // restart makes only the acknowledgements of later heartbeats count: there is a new set, or a write has failed.
 func (r *recording) restart() { r.beat = 0 }
 
-// carried is the set that a heartbeat carries: the last one of this term that was written here. While a later one cannot be saved, the one
-// before is still sent, because a new voter that had heard of no set would let any node lead.
+// carried returns the set to send in a heartbeat: the last one of this term that this node has written. While a newer set cannot be saved,
+// the previous one is still sent, because a new voter without any set would let any node lead.
 func (r *recording) carried(file *voteFile) cluster.InSyncSet {
 	if file.written.Set.Term != r.term {
 		return cluster.InSyncSet{}
@@ -74,7 +76,7 @@ type mirrorCheck struct {
 
 	// masterMirrored: the last master had a mirror to be in sync with.
 	masterMirrored bool
-	// setAt is when the last in-sync set was heard of, or when the host began to report after a silence.
+	// setAt is when the last in-sync set was received, or when the host resumed reporting after a silence.
 	setAt time.Duration
 	// refused is the last refusal that was reported.
 	refused mirrorRefusal
@@ -95,7 +97,7 @@ func (k *mirrorCheck) goesBySet(last cluster.InSyncSet) bool {
 	return k.quorum && !k.unclean && !last.IsZero()
 }
 
-// lack says what a claimant's mirror may lack of the committed messages.
+// lack returns why a claimant's mirror may lack committed messages, or insync.Nothing.
 func (k *mirrorCheck) lack(c Claim, sets *insync.Sets) insync.Lack {
 	if !k.goesBySet(sets.Last) {
 		return insync.Nothing
@@ -108,8 +110,9 @@ func (k *mirrorCheck) lack(c Claim, sets *insync.Sets) insync.Lack {
 
 func mirrorOf(c Claim) insync.Mirror { return insync.Mirror{Node: c.Term.Node, Holds: c.Set} }
 
-// missingSet is the last recorded set if this node's mirror does not hold what was committed by it; zero if it does, or if that is not known
-// yet. The mirror hears of a set before the election does, but the host's report may be late: only a report that is late enough counts.
+// missingSet returns last, the last recorded set, if this node's mirror lacks messages committed under it; zero if it lacks none, or if
+// that is not known yet. The mirror receives a set before the election does, but the host's report may lag. So only a report that arrived
+// at least host.patience after setAt counts.
 func (k *mirrorCheck) missingSet(last cluster.SetStamp, host *ownHost, now time.Duration) cluster.SetStamp {
 	if !host.speaks(now) || !host.MirrorKnown || host.at < k.setAt+host.patience || host.heldSet(k.id).Compare(last) >= 0 {
 		return cluster.SetStamp{}
@@ -155,7 +158,7 @@ func (m *Machine) recordSet(master *mastership) {
 	}
 }
 
-// takeSet takes over a later in-sync set, or the news that the last one has replaced the set before.
+// takeSet adopts a newer in-sync set, or the confirmation that the current set has replaced the previous one.
 func (m *Machine) takeSet(set cluster.InSyncSet) {
 	if !set.Supersedes(m.vote.Set) {
 		return
@@ -166,7 +169,7 @@ func (m *Machine) takeSet(set cluster.InSyncSet) {
 	m.vote.Set = set
 }
 
-// sets is the last recorded set, with what this node and the live peers say of their mirrors.
+// sets returns the last recorded set, with the mirror status of this node and of the live peers.
 func (m *Machine) sets() *insync.Sets {
 	own := insync.Mirror{Node: m.cfg.ID, Holds: m.host.heldSet(m.cfg.ID), Lacks: m.mirrors.missingSet(m.vote.Set.Stamp(), &m.host, m.now)}
 	s := &insync.Sets{Last: m.vote.Set, Own: own, Witness: m.cfg.Witness, Others: make([]insync.Mirror, 0, len(m.peers))}
@@ -178,7 +181,7 @@ func (m *Machine) sets() *insync.Sets {
 	return s
 }
 
-// sendSetTo sends the last set to a peer while no node leads, if the election waits for that peer to say whether it holds the set.
+// sendSetTo sends the last set to a peer if there is no master and the election is waiting for that peer's mirror status.
 func (m *Machine) sendSetTo(p *peer) {
 	last := &m.vote.Set
 	awaited := last.Has(p.id) || slices.Contains(last.Before, p.id)

@@ -6,28 +6,28 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// A master whose heartbeats do not come may be at work all the same, and only its datagrams not arrive here. So before it is
-// missed its host is asked, at its liveness socket: that knows until when its gate is open. Since that is never later than the detection time
-// after the last heartbeat that was sent, a master that has stopped is replaced no later than without the question.
+// When heartbeats stop arriving, the master may still be working, with only its datagrams being lost. So before a node suspects the master,
+// it asks the master's host, at its liveness socket, how long its gate stays open. The gate never stays open for more than the detection
+// time after the last heartbeat was sent, so the question does not delay the replacement of a master that has stopped.
 
-// masterHost is what is known of the master's host beside its heartbeats.
+// masterHost holds what is known about the master's host apart from heartbeats.
 type masterHost struct {
 	gone    evidence // that its process has ended
-	word    hostWord // what it has said of itself
+	word    hostWord // its answer to an Ask
 	askedAt time.Duration
 }
 
-// hostWord is until when the gate of a master's host is open in its term, as that host says.
+// hostWord is the answer of a master's host to an Ask: its gate is open in term until the time until.
 type hostWord struct {
 	term  cluster.Term
 	until time.Duration
 }
 
-// deafText is what people can do about it.
+// deafText is the advice to the operator when the master's host answers but no heartbeats arrive.
 const deafText = "its process says that it works, but nothing that it sends is heard here: look at failover.port (UDP; over tcp failover.tcp.port) " +
 	"in the firewalls, at multicast in the network, and at failover.interface"
 
-// missedAt is when a master counts as silent if nothing more is heard of it.
+// missedAt returns when a master counts as silent unless another heartbeat, or an answer of its host, arrives.
 func (m *Machine) missedAt(l *leader) time.Duration {
 	at := m.silentAt(l)
 	if l.term == m.masterHost.word.term {
@@ -36,22 +36,22 @@ func (m *Machine) missedAt(l *leader) time.Duration {
 	return at
 }
 
-// silentAt is missedAt without regard to what the master's host has said.
+// silentAt is missedAt based on heartbeats alone.
 func (m *Machine) silentAt(l *leader) time.Duration {
 	return l.at + m.patience(l.term.Node)
 }
 
-// livedAt is the last sign of a master's life. What its host says counts like the heartbeat after which the master would be missed at the
-// same time, so that a node that hears no heartbeats can tell a starting neighbour who leads.
+// livedAt returns the time of the master's last sign of life. An answer of its host counts as the heartbeat that would give the same
+// deadline, so that a node that receives no heartbeats can still report the master to a starting peer.
 func (m *Machine) livedAt(l *leader) time.Duration {
 	return m.missedAt(l) - m.patience(l.term.Node)
 }
 
-// deaf reports whether this node follows its master only on the word of that master's host.
+// deaf reports whether this node follows its master only because of the answers of the master's host.
 func (m *Machine) deaf() bool { return m.fresh(&m.leader) && m.now >= m.silentAt(&m.leader) }
 
-// doubtedHost is the host that could say whether the master works: that of the master which this node follows, or would follow if it had
-// not just stood still. After a start, until a master is heard, it is the host of the last one before.
+// doubtedHost returns the host to ask whether the master works: that of the master that this node follows, or would follow had this process
+// not just stalled. After a start, until a master is detected, it is the host saved on disk.
 func (m *Machine) doubtedHost() Watch {
 	l := &m.leader
 	switch {
@@ -65,7 +65,7 @@ func (m *Machine) doubtedHost() Watch {
 	return Watch{}
 }
 
-// hostOfLeader is the host of a master. A node that has heard of that master only from others may know its host from before a restart.
+// hostOfLeader returns the host of a master. A node that learned of the master only through peers may have the host saved on disk.
 func (m *Machine) hostOfLeader(l *leader) Watch {
 	if l.liveness.Address == "" && l.term == m.cfg.Master.Term {
 		return m.cfg.Master
@@ -73,8 +73,8 @@ func (m *Machine) hostOfLeader(l *leader) Watch {
 	return Watch{Term: l.term, Liveness: l.liveness}
 }
 
-// askHostAt is when the master's host is asked next: when a heartbeat is late by half the usual interval, and each half delay from then on.
-// In a healthy cluster that does not happen.
+// askHostAt returns when the master's host is next asked: once a heartbeat is half an interval late, and then every half delay. A healthy
+// cluster never asks.
 func (m *Machine) askHostAt() time.Duration {
 	w := m.doubtedHost()
 	if w.Liveness.Address == "" {
@@ -92,8 +92,8 @@ func (m *Machine) askHost() {
 	}
 }
 
-// peerLives takes in what a master's host has answered. The answer counts from the moment of the question, for the detection time at most,
-// and only for the term that was asked about: anything more is left to heartbeats, which can be authenticated.
+// peerLives applies the answer of a master's host. The answer counts from the time of the question, for at most the detection time, and
+// only for the term that was asked about. Anything more requires heartbeats, which can be authenticated.
 func (m *Machine) peerLives(e PeerLives) {
 	l := &m.leader
 	until := e.Asked + min(m.cfg.certain(e.Open), m.patience(e.Watch.Term.Node))
@@ -108,18 +108,18 @@ func (m *Machine) peerLives(e PeerLives) {
 	}
 	l.liveness = e.Watch.Liveness
 	if m.masterHost.word.term == l.term {
-		until = max(until, m.masterHost.word.until) // A slow answer takes nothing back.
+		until = max(until, m.masterHost.word.until) // A slow answer never shortens the deadline.
 	}
 	m.masterHost.word.term, m.masterHost.word.until = l.term, until
 	if !m.fresh(l) {
-		return // It has resigned, or is gone.
+		return // The master has resigned or exited.
 	}
 	m.turn.from = never
 	if !m.role.is(Standby) {
 		m.becomeStandby(leads(l.term))
 	}
 	if m.deaf() && !l.secondHand {
-		l.secondHand = true // That its datagrams do not arrive is told now.
+		l.secondHand = true // The Deaf report replaces the SecondHand report.
 		m.report(Deaf, l.term.Node, "%s", deafText)
 	}
 }

@@ -5,25 +5,25 @@ import (
 	"time"
 )
 
-// Pause is an operator's word whether nodes may be promoted. The latest one counts.
+// Pause is an operator's command to pause or resume promotions. The latest command wins.
 type Pause struct {
 	Counter uint64
-	// Node is where it was said.
+	// Node is the node on which the command was given.
 	Node string
 	On   bool
 }
 
-// later reports whether p was said after other; two said at once are ordered by node.
+// later reports whether p is newer than other. Concurrent commands are ordered by node id.
 func (p Pause) later(other Pause) bool {
 	return cmp.Or(cmp.Compare(p.Counter, other.Counter), cmp.Compare(p.Node, other.Node)) > 0
 }
 
-// setPause pauses promotions, or ends the pause. The others hear of it with each message from now on.
+// setPause pauses or resumes promotions. Every later message carries the command to the peers.
 func (m *Machine) setPause(on bool) {
 	m.takePause(Pause{Counter: m.pause.Counter + 1, Node: m.cfg.ID, On: on})
 }
 
-// takePause takes in a later word on the pause than the known one, and confirms it at once.
+// takePause applies p if it is newer than the current pause state, and announces it at once.
 func (m *Machine) takePause(p Pause) {
 	if !p.later(m.pause) {
 		return
@@ -41,8 +41,8 @@ func (m *Machine) takePause(p Pause) {
 	}
 }
 
-// Unconfirmed are the other nodes that have not said that they know the last word on promotions, in the order of their ids; those known
-// from the disk alone as well. The age is that since they were heard, or since this node was started.
+// Unconfirmed returns the peers that have not confirmed the latest pause or resume, sorted by id, including peers known only from disk. Age
+// is the time since a peer's last message or, if there was none, since this node started.
 func (m *Machine) Unconfirmed(now time.Duration) []Hearing {
 	var missing []Hearing
 	if m.pause == (Pause{}) {

@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// peer is another node as it was last heard.
+// peer is the last known state of another node.
 type peer struct {
 	id             string
 	boot, sequence uint64
@@ -19,25 +19,26 @@ type peer struct {
 	// patience is how long it may be silent: the detection time, or the peer's own if that is longer, as it is while the settings are changed
 	// node by node.
 	patience time.Duration
-	// behindOthersUntil: its mastership has just ended, so until then no claim waits for its answer, unless it has shown that it stays.
+	// behindOthersUntil is set when the peer's term as master ends. Until that time the peer ranks last, and no claim waits for its answer
+	// unless stays is set (see the function stays).
 	behindOthersUntil time.Duration
 	stays             bool
-	// left: its last message said that it ends.
+	// left is true if the peer's last message announced its shutdown.
 	left   bool
 	about  About
 	voters quorum.Voters // the last list that it has sent
 	forms  peerForms
 
-	// The rest is what has been reported of it, so that nothing is reported twice.
+	// The remaining fields hold what has been reported about the peer, so that nothing is reported twice.
 	compared                 Settings
 	ownAdapter, otherAdapter string // the digests that differ; empty while they are equal
 	abstains                 string // why it does not vote
 }
 
-// live reports whether the peer was heard lately.
+// live reports whether a message from the peer has arrived within its patience.
 func (p *peer) live(now time.Duration) bool { return now-p.at < p.patience }
 
-// putBehindOthers gives the other nodes precedence over a peer whose mastership has just ended.
+// putBehindOthers gives the other nodes precedence over a peer whose term as master has just ended.
 func (p *peer) putBehindOthers(until time.Duration) { p.behindOthersUntil, p.stays = until, false }
 
 // isAwaited reports whether a claim waits for the peer's answer.
@@ -48,7 +49,7 @@ func (p *peer) isAwaited(now time.Duration) bool {
 // peerList holds the other nodes in the order of their ids.
 type peerList []*peer
 
-// find returns nil for a node that was never heard. There are few peers, so a loop is faster than a map.
+// find returns nil for an unknown node. There are few peers, so a loop is faster than a map.
 func (l peerList) find(id string) *peer {
 	for _, p := range l {
 		if p.id == id {
@@ -58,7 +59,7 @@ func (l peerList) find(id string) *peer {
 	return nil
 }
 
-// hears reports whether a node was heard lately.
+// hears reports whether a node is a live peer.
 func (l peerList) hears(id string, now time.Duration) bool {
 	p := l.find(id)
 	return p != nil && p.live(now)
@@ -86,8 +87,8 @@ func (m *Machine) patience(id string) time.Duration {
 	return m.cfg.Suspicion()
 }
 
-// noteSender records the state of a message's sender. It returns nil if the message must be dropped, and whether the message is the latest
-// of its sender, since one may overtake another on the way.
+// noteSender records the state of a message's sender. It returns nil if the message must be dropped. latest is false for a message that is
+// duplicated or arrives out of order.
 func (m *Machine) noteSender(at time.Duration, msg *Message) (p *peer, latest bool) {
 	if msg.From == m.cfg.ID {
 		m.receiveFromOwnID(at, msg)
@@ -206,8 +207,7 @@ func (m *Machine) compareAdapters(p *peer) {
 	}
 }
 
-// asked are the nodes whose answers a claim waits for: those heard lately, and those that the last master listed and this node has never
-// heard.
+// asked returns the nodes whose answers a claim waits for: the awaited live peers and the unknownMembers.
 func (m *Machine) asked() map[string]bool {
 	ids := make(map[string]bool)
 	for _, p := range m.peers {
@@ -221,8 +221,7 @@ func (m *Machine) asked() map[string]bool {
 	return ids
 }
 
-// position counts the nodes that should claim before this one. A node that the last master listed and this one never
-// heard is among them, because it may be the better one.
+// position counts the nodes that should claim before this one. It includes the unknownMembers, because they may rank higher.
 func (m *Machine) position() int {
 	ahead := len(m.unknownMembers())
 	for _, p := range m.peers {
@@ -234,7 +233,7 @@ func (m *Machine) position() int {
 	return ahead
 }
 
-// unknownMembers are the nodes that the last master listed and this node has never heard.
+// unknownMembers returns the nodes that the last master listed but from which this node has never received a message.
 func (m *Machine) unknownMembers() []string {
 	var ids []string
 	for _, id := range m.leader.members {
@@ -245,7 +244,8 @@ func (m *Machine) unknownMembers() []string {
 	return ids
 }
 
-// order lists the live peers as they would claim: those that can lead, best first, but the one that has just led last of them; then the others.
+// order returns the live peers in the order in which they would claim. Peers that can lead come first, by rank, with a master that has just
+// stepped down last among them.
 func (m *Machine) order() []string {
 	ids := make([]string, 0, len(m.peers))
 	for _, h := range m.hears() {

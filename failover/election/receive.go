@@ -6,8 +6,7 @@ import (
 	"github.com/understudy-ha/understudy/failover/election/insync"
 )
 
-// receive takes a message in. What it tells about its sender, and what its sender tells of the master, counts
-// whatever its body is.
+// receive handles a message: first the state of its sender, then its body.
 func (m *Machine) receive(at time.Duration, msg *Message) {
 	if !consistent(msg) {
 		m.report(Impossible, msg.From, "a message that contradicts itself was dropped: %v", msg.Body)
@@ -59,8 +58,7 @@ func (m *Machine) receive(at time.Duration, msg *Message) {
 	}
 }
 
-// consistent reports whether a message may have come from a node that keeps the rules: no node speaks for
-// the term of another one.
+// consistent reports whether a correct node could have sent msg: a node sends heartbeats, claims and resignations only for its own terms.
 func consistent(msg *Message) bool {
 	switch body := msg.Body.(type) {
 	case Heartbeat:
@@ -75,8 +73,8 @@ func consistent(msg *Message) bool {
 	return false
 }
 
-// noteRivalStoodDown ends a conflict that this master has won. The host hears of it by ConflictsWon, so that it can take back what the rival
-// has claimed meanwhile, such as a shared address.
+// noteRivalStoodDown ends a conflict that this master has won. ConflictsWon signals that to the host, so that it can reclaim what the rival
+// took in the meantime, such as a shared address.
 func (m *Machine) noteRivalStoodDown(msg *Message) {
 	master := m.role.master()
 	if master == nil || msg.From != master.rival {
@@ -94,7 +92,7 @@ func (m *Machine) noteRivalStoodDown(msg *Message) {
 	}
 }
 
-// receiveAbout takes in what a sender knows of the master.
+// receiveAbout applies the pause state and the view of the master that a sender reports.
 func (m *Machine) receiveAbout(at time.Duration, p *peer, msg *Message) {
 	a := &msg.About
 	m.takePause(a.Pause)
@@ -134,7 +132,7 @@ func (m *Machine) receiveHeartbeat(at time.Duration, beat Heartbeat, site uint64
 func (m *Machine) receiveClaim(p *peer, c Claim) {
 	m.highest = max(m.highest, c.Term.Number)
 	if master := m.role.master(); master != nil {
-		// The best objection is a sign of life. A muted master gives none: its host may be dead.
+		// A master objects with a heartbeat. A muted master does not object, because its host may be dead.
 		if !master.muted {
 			m.repeatHeartbeatTo(master, p)
 			m.announce(master)
@@ -147,7 +145,7 @@ func (m *Machine) receiveClaim(p *peer, c Claim) {
 	if own := m.role.claim(); own != nil {
 		mine := own.body
 		if !m.isSuccessor(p.id) && (m.isSuccessor(m.cfg.ID) || !outranks(c.Standing, p.id, mine.Standing, m.cfg.ID)) {
-			return // It will hear this node's claim, and withdraw.
+			return // The peer will withdraw when it receives this node's claim.
 		}
 		m.becomeStandby("claim withdrawn for the better one of " + p.id)
 	}
@@ -169,9 +167,9 @@ func (m *Machine) receiveClaim(p *peer, c Claim) {
 	m.answer(c, verdict)
 }
 
-// hearOut ends the listening after a start early. The claimant has heard no master for a whole delay, and this node, which has asked twice,
-// has not either. So of nodes that start together the best one leads, not the one that was some milliseconds earlier. A node that has only
-// just started asks once more, and decides when the claim is repeated.
+// hearOut ends the listening period after a start early. The claimant has detected no master for a whole delay, and neither has this node
+// after asking twice. Among nodes that start together, the highest-ranked one therefore leads, not the one that started a few milliseconds
+// earlier. A node that has only just started asks once more, and decides when the claim is repeated.
 func (m *Machine) hearOut(c Claim) {
 	if !m.role.is(Starting) || m.turn.heardOut || !c.HeardTerm.IsZero() || !m.leader.term.IsZero() || !m.everybodyStarts() {
 		return
@@ -196,8 +194,7 @@ func (m *Machine) hasGrantedBetter(c Claim) bool {
 		outranks(h.claim.Standing, h.claim.Term.Node, c.Standing, c.Term.Node)
 }
 
-// repeatHeartbeatTo sends the last heartbeat to one node that seems not to have heard it: a message to it alone may arrive where one to all
-// does not.
+// repeatHeartbeatTo resends the last heartbeat to a peer that seems to have missed it: unicast may get through where multicast does not.
 func (m *Machine) repeatHeartbeatTo(master *mastership, p *peer) {
 	heard := p.about.Heard
 	if (heard.Term != master.term || heard.Sequence+2 <= master.support.Beats) && p.about.Address != "" && master.support.Beats > 0 {
@@ -205,7 +202,7 @@ func (m *Machine) repeatHeartbeatTo(master *mastership, p *peer) {
 	}
 }
 
-// answer sends the verdict on a claim; the grant of a voter is on disk before.
+// answer sends the verdict on a claim. A voter's grant is saved to disk first.
 func (m *Machine) answer(c Claim, verdict Verdict) {
 	if verdict == Grant && m.votes() {
 		m.keepGrant(GrantedTerm{c.Term, m.peers.find(c.Term.Node).boot})
@@ -220,7 +217,7 @@ func (m *Machine) answer(c Claim, verdict Verdict) {
 	m.sendTo(c.Term.Node, answer)
 }
 
-// judge decides about a claim. Nodes notice the same silence at slightly different times, so a suspicion counts that is almost due.
+// judge returns the verdict on a claim. Nodes time out at slightly different moments, so a suspicion due within one Stagger counts.
 func (m *Machine) judge(c Claim) Verdict {
 	switch {
 	case m.votes() && !m.mayGrant(c):
@@ -257,13 +254,13 @@ func (m *Machine) receiveAnswer(p *peer, disk uint64, a Answer) {
 			own.grants[p.id] = disk
 		}
 	case Defer:
-		// A node whose mirror is not in sync leads only when none answers whose mirror is.
+		// A node whose mirror is not in sync yields to any answering node that is in sync and can lead.
 		if s := p.about.Standing; s.InSync && p.about.CanLead && !own.body.Standing.InSync {
 			m.turn.notBefore = max(m.turn.notBefore, m.now+m.cfg.Delay)
 			m.becomeStandby("claim withdrawn: the mirror of " + p.id + " is in sync, that of this node is not")
 		}
 	case Object:
-		// If the objection told of a living master, observe has withdrawn the claim before. Else it is out of
-		// date: its master has resigned, or is missed here by now for all that the objector knows.
+		// If the objection reported a live master, observe has already withdrawn the claim. Otherwise the objection is stale: that master
+		// has resigned, or even the heartbeat that the objector reports has timed out here.
 	}
 }

@@ -104,9 +104,9 @@ func (m *Machine) receiveResignation(at time.Duration, p *peer, r Resignation, h
 	m.observe(at-max(heard.Age, 0), heard.Term, heard.Sequence, false)
 }
 
-// noteIdleMaster ends the master's term if the latest message of the master's node reports that it does not lead and is idle: it was
-// demoted, or restarted. That does not count if the master is known only through other nodes, because the message may then be older than
-// the term. Nor does it count from another site, because a clone is idle while the original works.
+// noteIdleMaster ends the master's term if the latest message from its node reports that the node is idle and not master: it was demoted or
+// restarted. The message is ignored if the master is known only through peers, because it may then predate the term. It is also ignored if
+// it comes from another site, because a clone is idle while the original works.
 func (m *Machine) noteIdleMaster(p *peer) {
 	a, l := &p.about, &m.leader
 	idle := a.Role != Master && a.AtRest && !a.GateOpen

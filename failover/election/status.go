@@ -8,7 +8,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// Decision is what the election has decided for this node, as its host has to know it.
+// Decision is the outcome of the election for this node, as reported to its host.
 type Decision struct {
 	// Role is never Candidate: to the outside that is a standby.
 	Role Role
@@ -16,19 +16,19 @@ type Decision struct {
 	Term cluster.Term
 	// Leader is the term of the master that this node follows, or its own; zero if there is none.
 	Leader cluster.Term
-	// Reason is for people.
+	// Reason explains the role to the operator.
 	Reason string
-	// Takeover tells how this mastership came about; nil if this node does not lead.
+	// Takeover describes how this node became master; nil if it does not lead.
 	Takeover *Takeover
-	// Handover asks this master to make room for another node; zero if nothing asks for that.
+	// Handover asks this master to resign in favour of another node; zero if there is no such request.
 	Handover cluster.Handover
-	// ConflictsWon counts the other masters that have stood down for this one in its term.
+	// ConflictsWon counts the rival masters that have stepped down during this term.
 	ConflictsWon uint64
 	// Records: this node is a master whose in-sync sets the voters record. Recorded is the version of the last set of Term that a majority has
 	// on disk.
 	Records  bool
 	Recorded uint64
-	// Forms is the greatest number of forms that every node understands: see cluster.HostReport.
+	// Forms is the newest format version that every node supports: see cluster.HostReport.
 	Forms uint32
 }
 
@@ -39,12 +39,12 @@ type State struct {
 	Obstacle string
 	// Since is when the role began.
 	Since time.Duration
-	// Lease is until when this node's host may work; never later than the moment when the others may begin to miss it. Zero if this node does
-	// not lead or does not vouch for its host.
+	// Lease is until when this node's host may work. It is never later than the earliest time at which a peer may suspect this master. It
+	// is zero if this node does not lead or is muted.
 	Lease time.Duration
 }
 
-// Quorum is the state of the voting, for people.
+// Quorum is the status of the voters, for display.
 type Quorum struct {
 	Voters quorum.Voters
 	// Voter: this node is one of them. Withheld is why it grants nothing at the moment.
@@ -83,8 +83,8 @@ func (m *Machine) unacknowledged(master *mastership, id string) bool {
 // Pause returns the latest pause or resume of promotions.
 func (m *Machine) Pause() Pause { return m.pause }
 
-// Order lists the live peers that can lead as they would claim if the master went now, best first. A peer whose mastership has just
-// ended is among them once it has shown that it is still there.
+// Order lists the live peers that can lead, in the order in which they would claim if the master failed now. A peer that has just stepped
+// down is included once it has sent a presence that shows that it can lead again.
 func (m *Machine) Order() []string {
 	return slices.DeleteFunc(m.order(), func(id string) bool {
 		p := m.peers.find(id)
@@ -93,13 +93,13 @@ func (m *Machine) Order() []string {
 	})
 }
 
-// Change tells what has become of the last ChangeMembers: under way, refused for a reason, or done.
+// Change returns the status of the last ChangeMembers: under way, refused with a reason, or done.
 func (m *Machine) Change() (underWay bool, refusal string) {
 	master := m.role.master()
 	return master != nil && master.change.underWay(), m.changeRefusal
 }
 
-// Address is where a peer alone can be reached, as it says; empty if that is not known.
+// Address returns the unicast address that a peer advertises; empty if unknown.
 func (m *Machine) Address(id string) string {
 	if p := m.peers.find(id); p != nil {
 		return p.about.Address
@@ -110,13 +110,13 @@ func (m *Machine) Address(id string) string {
 // Voters returns the list of voters that this node knows.
 func (m *Machine) Voters() quorum.Voters { return m.vote.Voters }
 
-// Peer is another node as it was last heard.
+// Peer is the last known state of another node.
 type Peer struct {
 	ID    string
 	About About
-	// At is when it was heard.
+	// At is when its last message arrived.
 	At time.Duration
-	// Left: it has ended in order since.
+	// Left: it has announced a clean shutdown.
 	Left bool
 	// Replaced: it led when it was last heard, and another node has led in a higher term since.
 	Replaced bool
@@ -174,8 +174,8 @@ func (m *Machine) replaced(p *peer) bool {
 	return p.about.Role == Master && p.at <= since && p.about.Heard.Term.Less(term)
 }
 
-// followsAnother reports whether this node follows a master other than itself. A lost term of its own is remembered like another master's,
-// so that this node does not miss a master too early.
+// followsAnother reports whether this node follows a master other than itself. The check is needed because leader also holds a term that
+// this node has lost, so that the node does not claim again too early.
 func (m *Machine) followsAnother() bool {
 	return m.fresh(&m.leader) && m.leader.term.Node != m.cfg.ID
 }

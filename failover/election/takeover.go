@@ -6,22 +6,22 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// Takeover tells how a mastership came about.
+// Takeover describes how a node became master.
 type Takeover struct {
 	Cause Cause
-	// After is the term of the master that was missed; zero if there was none.
+	// After is the term of the previous master; zero if there was none.
 	After cluster.Term
-	// Detection is from the last sign of life of that master to the suspicion, 0 if it has resigned or its process was seen to
-	// end; Wait is from there to the claim, Claim from there to the promotion.
+	// Detection is the time from that master's last heartbeat to the suspicion; 0 if it resigned or its process was seen to exit. Wait is
+	// the time from the suspicion to the claim, and Claim the time from the claim to the promotion.
 	Detection, Wait, Claim time.Duration
-	// Heard is how long ago each peer had been heard when the promotion came.
+	// Heard holds the age of each live peer's last message at the time of the promotion.
 	Heard []Hearing
 }
 
-// Hearing is how long ago a node was heard.
+// Hearing is the age of the last message received from a node.
 type Hearing struct {
 	NodeID string
 	Age    time.Duration
-	// Address is where it can be reached; only where nodes are introduced to each other.
+	// Address is the node's unicast address; set only with Config.Introduce.
 	Address string
 }

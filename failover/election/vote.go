@@ -168,7 +168,7 @@ func (m *Machine) keepGrant(g GrantedTerm) {
 // with the highest number does not always win.
 func (m *Machine) mayAcknowledge(term cluster.Term) bool {
 	if term.Number < max(m.vote.Voters.Stamp.Number, m.vote.Set.Term.Number) {
-		return false // Only an elected master creates a list or a set, so a later one exists. A readmitted voter may have no record of the grant.
+		return false // A later list or set proves that a later master was elected. A readmitted voter may have no record of that grant.
 	}
 	later := func(g GrantedTerm) bool { return g.Term.Number > term.Number }
 	if !slices.ContainsFunc(m.vote.Open, later) {

@@ -20,7 +20,7 @@ func (m *Machine) noteQuorum(p *peer) {
 	}
 }
 
-// quorumObstacle says why a node without failover.members must not lead in a cluster with a quorum: it would ask no majority.
+// quorumObstacle explains why a node without failover.members must not lead in a cluster with a quorum: it would bypass the majority.
 func (m *Machine) quorumObstacle() string {
 	if m.quorumKnownBy != "" {
 		return "failover.members is not set here, and " + m.quorumKnownBy + " has a quorum: set it as there"
@@ -37,7 +37,7 @@ func (m *Machine) enrolled() bool {
 // votes reports whether this node votes. A voter that only observes neither grants claims nor acknowledges heartbeats.
 func (m *Machine) votes() bool { return m.enrolled() && !m.cfg.Observer }
 
-// noteAbstention has the master report a voter that does not vote, once for each reason.
+// noteAbstention reports, on the master, a voter that does not vote, once for each reason.
 func (m *Machine) noteAbstention(p *peer) {
 	why := ""
 	if m.role.is(Master) && m.quorum() && m.vote.Voters.Has(p.id) {

@@ -1,17 +1,17 @@
-// Package insync says which node's mirror may lack messages that were committed, so that it must not lead. Every election that records the
-// in-sync sets of its masters can use it.
+// Package insync decides whether a node's mirror may lack committed messages, in which case the node must not lead. Any election that
+// records the in-sync sets of its masters can use it.
 //
 // The rules:
-//
-//   - A master's mirror tells which nodes hold all that is committed: its in-sync set. The election records a new set where every node that may
-//     lead later finds it, and says so (Recorded in a role report). The mirror commits nothing without a node that it leaves out before that.
-//   - So of two sets the later one counts, by term and version, whatever a node believes of itself. A node may lead if it is in the last set
-//     and knows that, or if it is in a later one, which was not recorded in time.
-//   - All members know a set before it is recorded. A member that does not know it has lost what it had, as after a restart with a mirror in
-//     memory.
-//   - If all members are there, and each says that it has lost what it had, there is nothing to wait for: the node with the latest set leads.
-//   - A master without a mirror has an empty set recorded if there was another one. It keeps nobody from leading.
-//   - failover.unclean=true is the operator's word that messages may be lost: nothing is asked then.
+//   - The master's mirror reports its in-sync set: the nodes that hold every commit. The election stores each new set where any future
+//     master will find it, and confirms that (Recorded in a role report). Until then the mirror commits nothing without a node that the new
+//     set excludes.
+//   - The later of two sets, by term and version, therefore wins, even if an excluded node considers itself in sync. A node may lead if it
+//     is a member of the last recorded set and holds that set, or of a later set that was not recorded in time.
+//   - Every member receives a set before it is recorded. A member that does not hold the set has lost its data, for example by a restart
+//     with an in-memory mirror.
+//   - If all members are live and each reports that it has lost its data, waiting cannot help: the node with the latest set leads.
+//   - A master without a mirror replaces any recorded set with an empty one, which keeps no node from leading.
+//   - With failover.unclean=true the operator accepts the loss of messages, and none of these checks apply.
 package insync
 
 import (
@@ -21,38 +21,39 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// Mirror is what a node that is there tells of its mirror.
+// Mirror is the mirror status that a live node reports.
 type Mirror struct {
 	Node string
-	// Holds is the last set by which it holds all that is committed, Lacks the last one by which it does not; zero if it has said neither.
+	// Holds is the last set under which the mirror holds every commit. Lacks is the last set under which it does not. Each is zero if the
+	// node has not reported one.
 	Holds, Lacks cluster.SetStamp
 }
 
-// Sets is the last recorded set, as one node judges by it.
+// Sets is one node's view of the last recorded set and of the mirrors.
 type Sets struct {
 	Last cluster.InSyncSet
-	// Own is the mirror of the node that judges. Witness: it has none and never leads.
+	// Own is this node's mirror. Witness is true if this node has no mirror and never leads.
 	Own     Mirror
 	Witness bool
-	// Others are those of the nodes that are there.
+	// Others are the mirrors of the live peers.
 	Others []Mirror
 }
 
-// Lack is what keeps a claimant's mirror from leading.
+// Lack is the reason why a claimant's mirror keeps it from leading.
 type Lack uint8
 
-// The lacks.
+// The values of Lack.
 const (
 	Nothing Lack = iota
-	// LeftOut: it is not in the set that was recorded last.
+	// LeftOut: the claimant is not in the last recorded set.
 	LeftOut
-	// Lost: it is, and has lost what it had there.
+	// Lost: the claimant is in the last recorded set, but has lost its data.
 	Lost
-	// Behind: so have all others of that set, and the mirror of another node is the better choice.
+	// Behind: all members of the last recorded set have lost their data, and another node holds a later set than the claimant.
 	Behind
 )
 
-// Lacks says what a claimant's mirror may lack.
+// Lacks returns why a claimant's mirror may lack committed messages, or Nothing.
 func (s *Sets) Lacks(claimant Mirror) Lack {
 	switch {
 	case s.Last.IsZero() || claimant.Holds.Compare(s.Last.Stamp()) >= 0:
@@ -68,7 +69,7 @@ func (s *Sets) Lacks(claimant Mirror) Lack {
 	return LeftOut
 }
 
-// Explain is for people; "" means that nothing is lacking.
+// Explain describes l for the operator; empty for Nothing.
 func (s *Sets) Explain(l Lack, claimant Mirror) string {
 	const hint = "%s %v that was recorded last; one of %v is waited for: start it, or, if none will come back, set failover.unclean=true on the others " +
 		"and restart them, and messages in flight that only these had are lost"
@@ -85,9 +86,9 @@ func (s *Sets) Explain(l Lack, claimant Mirror) string {
 	return ""
 }
 
-// nobodyHolds reports whether all members of the last set are there and have lost what they had, because they were restarted and had it in
-// memory only. Then there is nothing to wait for. The members of the set before must be there as well, as long as the last set may never have
-// counted. The node that judges must know its own mirror, too: it may hold everything by the set before.
+// nobodyHolds reports whether all members of the last set are live and have lost their data, as after a restart with in-memory mirrors.
+// Waiting cannot help then. While the last set may never have taken effect, the members of the previous set must also have reported their
+// mirror status. So must this node, which may hold every commit under the previous set.
 func (s *Sets) nobodyHolds() bool {
 	for _, id := range s.Last.Members {
 		if s.of(id).Lacks.Compare(s.Last.Stamp()) < 0 {
@@ -102,7 +103,7 @@ func (s *Sets) nobodyHolds() bool {
 	return len(s.Last.Members) == 0 || s.Witness || s.HasTold(s.Own.Node)
 }
 
-// HasTold reports whether a node has told how its mirror is since it knows the last set.
+// HasTold reports whether a node has sent its mirror status since it learned of the last set.
 func (s *Sets) HasTold(id string) bool {
 	m := s.of(id)
 	return max(m.Holds.Compare(s.Last.Stamp()), m.Lacks.Compare(s.Last.Stamp())) >= 0
@@ -120,8 +121,8 @@ func (s *Sets) of(id string) Mirror {
 	return Mirror{Node: id}
 }
 
-// awaited returns the other nodes that may hold what a claimant lacks: the members of the last set, and of the one before if that may
-// count, except those that say that they have lost it.
+// awaited returns the other nodes that may hold what a claimant lacks: the members of the last set, and of the previous set if that may
+// still apply, except those that report having lost their data.
 func (s *Sets) awaited(claimant string) []string {
 	ids := slices.Concat(s.Last.Members, s.Last.Before)
 	slices.Sort(ids)
@@ -129,13 +130,13 @@ func (s *Sets) awaited(claimant string) []string {
 		return id == claimant || s.of(id).Lacks.Compare(s.Last.Stamp()) >= 0
 	})
 	if len(ids) == 0 {
-		return s.Last.Members // The claimant itself has not said so yet.
+		return s.Last.Members // Only the claimant has yet to report its loss.
 	}
 	return ids
 }
 
-// best is the best mirror of those left out of the last set; the claimant's if there is no better one. The set without them may never have
-// counted, and then they hold everything.
+// best returns the mirror that holds the latest set; the claimant's in a tie. It is used when no member of the last set has its data. That
+// set may never have taken effect, in which case the nodes that it excludes hold every commit.
 func (s *Sets) best(claimant Mirror) Mirror {
 	best := claimant
 	if s.Own.Holds.Compare(best.Holds) > 0 {

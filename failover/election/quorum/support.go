@@ -8,11 +8,11 @@ import (
 // Never is the time of what has not happened.
 const Never = time.Duration(-1 << 62)
 
-// kept is how many heartbeats can be under way at once. An acknowledgement of an older one is worth nothing.
+// kept is the number of recent heartbeats whose send times are stored. An acknowledgement of an older heartbeat is ignored.
 const kept = 64
 
-// Support is what the voters have acknowledged of one master's heartbeats. An acknowledgement counts from the moment when its heartbeat was
-// sent: that is certainly not later than the moment from which the voter withholds its vote from others.
+// Support tracks the voters' acknowledgements of one master's heartbeats. An acknowledgement counts from the send time of its heartbeat,
+// which is never later than the start of the voter's promise.
 type Support struct {
 	// Beats counts the heartbeats, the last of which was sent At.
 	Beats uint64
@@ -28,9 +28,9 @@ type Support struct {
 
 // Acknowledged is what a voter has acknowledged.
 type Acknowledged struct {
-	// Disk is the one on which the voter keeps its promises.
+	// Disk identifies the voter's vote file.
 	Disk uint64
-	// At is when the last heartbeat was sent that it has acknowledged, Sequence the number of that.
+	// At and Sequence are the send time and the number of the last heartbeat that the voter has acknowledged.
 	At       time.Duration
 	Sequence uint64
 	// Voters is the list of voters that it had on disk then.
@@ -49,7 +49,7 @@ func (s *Support) Beat(at time.Duration) {
 	s.sent[s.Beats%kept] = at
 }
 
-// Acknowledge takes the acknowledgement of a heartbeat, and reports whether it says anything new.
+// Acknowledge records the acknowledgement of a heartbeat, and reports whether it changed anything.
 func (s *Support) Acknowledge(id string, disk, sequence uint64, voters Stamp) bool {
 	if sequence == 0 || sequence > s.Beats || sequence+kept <= s.Beats {
 		return false
@@ -70,7 +70,7 @@ func (s *Support) Acknowledge(id string, disk, sequence uint64, voters Stamp) bo
 // Of returns what a node has acknowledged.
 func (s *Support) Of(id string) Acknowledged { return s.acks[id] }
 
-// All returns when each node has acknowledged last.
+// All returns, for each node, the send time of the last heartbeat that it has acknowledged.
 func (s *Support) All() map[string]time.Duration {
 	all := make(map[string]time.Duration, len(s.acks))
 	for id, a := range s.acks {
@@ -79,7 +79,7 @@ func (s *Support) All() map[string]time.Duration {
 	return all
 }
 
-// Since is the latest moment up to which a majority of a list has acknowledged, Never if none has.
+// Since returns the latest time t such that a majority of v has acknowledged a heartbeat sent at or after t; Never if there is none.
 func (s *Support) Since(v Voters) time.Duration {
 	var buffer [16]time.Duration
 	times := buffer[:0]
@@ -100,7 +100,7 @@ func (s *Support) Since(v Voters) time.Duration {
 	return times[len(times)-v.Majority()]
 }
 
-// HasList reports whether a majority of a list has that list on disk. The master has written it before any voter heard of it.
+// HasList reports whether a majority of v has the list v on disk. The master counts, because it saves a list before sending it.
 func (s *Support) HasList(v Voters) bool {
 	return v.Agree(func(id string) bool {
 		a := s.acks[id]

@@ -1,5 +1,5 @@
-// Package quorum knows whose votes count, what the voters have acknowledged of a master's heartbeats, and until when a majority of them stands
-// behind it. It decides nothing: package election does.
+// Package quorum tracks the voter list, the voters' acknowledgements of a master's heartbeats, and the last heartbeat that a majority has
+// acknowledged. Package election makes the decisions.
 package quorum
 
 import (
@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// Stamp orders the lists of voters: by the number of the term in which one was made, then by count within it.
-// The list of a cluster's birth has the stamp 0/1.
+// Stamp orders voter lists: by the number of the term in which a list was created, then by a counter within that term. The first list of a
+// cluster has the stamp 0/1.
 type Stamp struct{ Number, Count uint64 }
 
 // Compare is negative if s is older than other.
@@ -16,15 +16,16 @@ func (s Stamp) Compare(other Stamp) int {
 	return cmp.Or(cmp.Compare(s.Number, other.Number), cmp.Compare(s.Count, other.Count))
 }
 
-// Voters are the nodes whose votes count, each with the disk on which it keeps its promises: a node that has lost that is another voter, and
-// votes when it is admitted as such. (So do the directory ids of Kafka's KIP-853.) A majority has to grant a term and to acknowledge a master.
+// Voters is the list of nodes whose votes count. A voter is a node id together with a disk, the number that identifies its vote file. A
+// node that has lost that file is a different voter and must be readmitted, as with the directory ids of Kafka's KIP-853. A majority of the
+// voters must grant a term and acknowledge its master.
 type Voters struct {
 	Stamp Stamp
 	// IDs are sorted.
 	IDs []string
-	// Disks are those of the nodes, in the same order. A list from elsewhere may not have them all.
+	// Disks identify the vote files, in the order of IDs. In a list received from a peer it may be shorter than IDs.
 	Disks []uint64
-	// Settled: the list holds. At the birth of a cluster it is proposed first.
+	// Settled is true if the list is in force. The first list of a cluster is only a proposal until all of its members accept it.
 	Settled bool
 }
 
@@ -37,7 +38,7 @@ func (v Voters) Counts(id string, disk uint64) bool {
 	return i >= 0 && disk != 0 && disk == v.disk(i)
 }
 
-// disk is 0 if the list does not say.
+// disk returns the disk of voter i; 0 if the list has none.
 func (v Voters) disk(i int) uint64 {
 	if i < len(v.Disks) {
 		return v.Disks[i]
@@ -45,10 +46,10 @@ func (v Voters) disk(i int) uint64 {
 	return 0
 }
 
-// Majority is how many of the voters are one.
+// Majority returns the number of voters that form a majority.
 func (v Voters) Majority() int { return len(v.IDs)/2 + 1 }
 
-// Agree reports whether a majority says yes.
+// Agree reports whether yes returns true for a majority of the voters.
 func (v Voters) Agree(yes func(id string) bool) bool {
 	count := 0
 	for _, id := range v.IDs {
@@ -83,10 +84,10 @@ func (v Voters) Clone() Voters {
 	return v
 }
 
-// Equal reports whether both are one list.
+// Equal reports whether both lists have the same stamp and the same voters.
 func (v Voters) Equal(other Voters) bool { return v.Stamp == other.Stamp && v.Same(other) }
 
-// Same reports whether the same voters are on both.
+// Same reports whether both lists have the same voters, regardless of their stamps.
 func (v Voters) Same(other Voters) bool {
 	if !slices.Equal(v.IDs, other.IDs) {
 		return false
