@@ -119,7 +119,7 @@ func (t *tally) sendReceived(
 	}
 }
 
-// begin counts a message, and returns what it was before: whether it was held, and whether it was known at all.
+// begin records a message as in flight, and returns its previous state: whether it was held, and whether it was tracked at all.
 func (t *tally) begin(id string) (isHeld, known bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -130,7 +130,7 @@ func (t *tally) begin(id string) (isHeld, known bool) {
 	return isHeld, known
 }
 
-// answered undoes begin if the mirror has refused the message, or says that it is done already.
+// answered undoes begin if the mirror has rejected the message or reports it as already done.
 func (t *tally) answered(id string, done bool, err error, before, known bool) {
 	switch refused := errors.Is(err, adapter.ErrRefused); {
 	case refused && known:
@@ -140,13 +140,13 @@ func (t *tally) answered(id string, done bool, err error, before, known bool) {
 	}
 }
 
-// Step takes a message up again that was held, as the mirror does.
+// Step resumes a held message, as the mirror does.
 func (t *tally) Step(ctx context.Context, messageID, step string, payload []byte, wait bool) error {
 	t.takeUp(messageID)
 	return t.Mirror.Step(ctx, messageID, step, payload, wait)
 }
 
-// Resume implements adapter.Resumer: it takes a message up again that was held, if the mirror does.
+// Resume implements adapter.Resumer. The message stops counting as held if the mirror accepts the change.
 func (t *tally) Resume(ctx context.Context, messageID string) error {
 	resumer, ok := t.Mirror.(adapter.Resumer)
 	if !ok {
@@ -159,7 +159,7 @@ func (t *tally) Resume(ctx context.Context, messageID string) error {
 	return err
 }
 
-// Producing takes a message up again that was held, as the mirror does.
+// Producing resumes a held message, as the mirror does.
 func (t *tally) Producing(ctx context.Context, messageID string) error {
 	t.takeUp(messageID)
 	return t.Mirror.Producing(ctx, messageID)
@@ -226,7 +226,7 @@ func (t *tally) end(id string) {
 	delete(t.open, id)
 }
 
-// unfinished are the ids of the messages that are under way and do not wait for an operator.
+// unfinished returns the sorted ids of the messages that are in flight and not held.
 func (t *tally) unfinished() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -240,7 +240,7 @@ func (t *tally) unfinished() []string {
 	return ids
 }
 
-// takenOver is what has become of the messages that were in flight at the promotion.
+// takenOver counts the messages that were in flight at the promotion, by outcome.
 func (t *tally) takenOver() (inherited, replayed, held, dropped int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

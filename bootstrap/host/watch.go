@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// A failover plugin is looked at each electionLook. A plugin that has said nothing for two delays, and not less than minMute, is said to
-// hang; after the patience of the cluster, and not less than minHang, it is killed. The next one has killPause: a supervisor gives
-// up a plugin that dies five times within a minute, and the node with it.
+// The failover plugin is checked every electionLook. It counts as hung after two heartbeat intervals without an answer (at least minMute),
+// and is killed after the detection time (at least minHang). Kills are at least killPause apart, because a plugin that dies five times
+// within a minute is not restarted, and the node exits.
 const (
 	electionLook = time.Second
 	minMute      = 5 * time.Second
@@ -16,8 +16,8 @@ const (
 	killPause    = 20 * time.Second
 )
 
-// watchElection has a failover plugin that hangs replaced: its node would stand by for nothing. Looks are counted, not time: when
-// this process did not run itself, that is no fault of the plugin.
+// watchElection restarts a hung failover plugin, without which this node could never be promoted. It counts ticks instead of measuring
+// time, so that a pause of this process is not blamed on the plugin.
 func (n *Node) watchElection(ctx context.Context) {
 	ticker := time.NewTicker(electionLook)
 	defer ticker.Stop()
@@ -46,7 +46,7 @@ func (n *Node) watchElection(ctx context.Context) {
 			n.log.Error("the election plugin does not answer; this node cannot lead until it does, and the plugin is restarted if it goes on like that",
 				"silent_for", silent.String())
 		}
-		// The lease of a master may still come back, if the plugin does.
+		// Do not kill a master's plugin while its lease can still be renewed.
 		if silent < hangs || n.gate.State().Opened || n.opt.Clock() < next || n.opt.Election.Kill == nil {
 			continue
 		}

@@ -14,13 +14,13 @@ import (
 	"time"
 )
 
-// Action controls or probes a warm program. It is the words of a property: the name of a signal, a URL with an optional method before
-// it, or a command.
+// Action controls or probes a warm program. It holds the words of a property: a signal name, a URL with an optional method before it, or a
+// command.
 type Action []string
 
 var signalName = regexp.MustCompile(`^SIG[A-Z0-9]+$`)
 
-// signal returns the name of the signal, or "" if the action is none.
+// signal returns the name of the signal, or "" if the action is not a signal.
 func (a Action) signal() string {
 	if len(a) == 1 && signalName.MatchString(a[0]) {
 		return a[0]
@@ -28,7 +28,7 @@ func (a Action) signal() string {
 	return ""
 }
 
-// request returns the URL of an action that is one, and its method if that is given.
+// request returns the URL and the optional method of an HTTP action. Both are empty for other actions.
 func (a Action) request() (method, address string) {
 	isURL := func(word string) bool {
 		word = strings.ToLower(word)
@@ -91,7 +91,7 @@ func call(ctx context.Context, method, address, term string) error {
 	return err
 }
 
-// runCommand runs a command to its end, and kills its process group when ctx ends. An error has the end of its output.
+// runCommand runs a command and waits for it, and kills its process group when ctx ends. An error includes the end of its output.
 func runCommand(ctx context.Context, words []string, dir string, env []string) error {
 	path, err := findProgram(words[0])
 	if err != nil {

@@ -9,13 +9,13 @@ import (
 	"github.com/understudy-ha/understudy/internal/boottime"
 )
 
-// alarm rings at a moment of the boot clock. Go's own timers stand still while the machine sleeps and would ring
-// late by as much; this one rings when it wakes up.
+// alarm is a timer on the boot clock. Go's timers do not advance while the machine is suspended, and would fire late by that long. An
+// overdue alarm fires as soon as the machine resumes.
 type alarm struct {
 	file *os.File
 	fd   int
 	at   time.Duration
-	// ring has a value when the moment has come.
+	// ring is signalled when the alarm fires.
 	ring chan struct{}
 }
 
@@ -42,7 +42,7 @@ func (a *alarm) listen() {
 	}
 }
 
-// set has it ring at a moment, in place of the one set before.
+// set schedules the alarm for at, replacing the previous time.
 func (a *alarm) set(at time.Duration) error {
 	if at == a.at {
 		return nil

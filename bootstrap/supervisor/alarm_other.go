@@ -8,11 +8,11 @@ import (
 	"github.com/understudy-ha/understudy/internal/boottime"
 )
 
-// alarm rings at a moment of the boot clock.
+// alarm is a timer on the boot clock.
 type alarm struct {
 	at time.Duration
-	// ring has a value when the moment may have come: it rings at least every alarmStep while it is set, because the
-	// timer below may stand still while the machine sleeps.
+	// ring is signalled when the alarm may be due. It fires at least every alarmStep while the alarm is set, because timer may not advance
+	// while the machine is suspended.
 	ring  chan struct{}
 	timer *time.Timer
 }

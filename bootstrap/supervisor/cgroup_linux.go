@@ -14,14 +14,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cgroup is a control group (version 2) that holds a program and all that it starts, whatever they do. The zero
-// value is none.
+// cgroup is a control group (version 2) that contains a program and all its descendants. The zero value means no control group.
 type cgroup struct{ dir string }
 
 func (c cgroup) usable() bool { return c.dir != "" }
 
-// forRun makes a group below c for one run. A group that has been killed once is of no more use: since Linux 6.14 what
-// is started into it is killed, too.
+// forRun creates a child group of c for one run. A killed group cannot be reused: since Linux 6.14, a process started in it is killed too.
 func (c cgroup) forRun() (*os.File, error) {
 	dir, err := os.MkdirTemp(c.dir, "run-")
 	if err != nil {
@@ -30,8 +28,8 @@ func (c cgroup) forRun() (*os.File, error) {
 	return os.OpenFile(dir, unix.O_DIRECTORY|os.O_RDONLY, 0)
 }
 
-// attributes has a process start in a control group (nil for that of its parent), as the leader of a session of its
-// own, and killed if the thread that starts it ends before it does.
+// attributes makes a process start in a control group (nil for its parent's) and in a new session, and be killed when the thread that
+// started it exits.
 func attributes(group *os.File) *syscall.SysProcAttr {
 	attr := &syscall.SysProcAttr{Setsid: true, Pdeathsig: unix.SIGKILL}
 	if group != nil {
@@ -43,7 +41,7 @@ func attributes(group *os.File) *syscall.SysProcAttr {
 // kill kills everything in the group at once.
 func (c cgroup) kill() {
 	if c.usable() {
-		// A kernel before 5.14 does not know the file; then descent has to do.
+		// Kernels before 5.14 lack this file; the caller also kills the processes individually.
 		_ = os.WriteFile(filepath.Join(c.dir, "cgroup.kill"), []byte("1"), 0)
 	}
 }
@@ -57,8 +55,7 @@ func (c cgroup) populated() bool {
 	return err == nil && bytes.Contains(events, []byte("populated 1"))
 }
 
-// sweep kills what is in the group although it is no descendant of ours: it was put there from outside. It
-// waits until it is gone, for a while.
+// sweep kills the remaining processes in the group, such as those moved there from outside, and waits a limited time for them to exit.
 func (c cgroup) sweep() {
 	for patience := 100; patience > 0 && c.populated(); patience-- {
 		c.kill()
@@ -66,7 +63,7 @@ func (c cgroup) sweep() {
 	}
 }
 
-// makeCgroup makes a control group below that of this process. An error says why there is none.
+// makeCgroup creates a child of this process's control group.
 func makeCgroup(name string) (cgroup, error) {
 	parent, err := ownCgroup()
 	if err != nil {
@@ -79,7 +76,7 @@ func makeCgroup(name string) (cgroup, error) {
 	return cgroup{dir: dir}, nil
 }
 
-// remove takes the group away, and those of its runs. They are empty then.
+// remove deletes the group and the groups of its runs, which must be empty.
 func (c cgroup) remove() {
 	if !c.usable() {
 		return
@@ -96,7 +93,7 @@ func (c cgroup) removeRuns() {
 }
 
 func removeGroup(dir string) {
-	// The kernel needs a moment after the last process.
+	// The group stays busy for a moment after its last process has exited.
 	for patience := 50; patience > 0; patience-- {
 		if err := os.Remove(dir); err == nil || !errors.Is(err, unix.EBUSY) {
 			return
@@ -105,7 +102,7 @@ func removeGroup(dir string) {
 	}
 }
 
-// removeOldCgroups takes away what a node left behind that was killed together with its shim.
+// removeOldCgroups empties and deletes the groups left by a node that was killed together with its shim.
 func removeOldCgroups(prefix string) {
 	parent, err := ownCgroup()
 	if err != nil {
@@ -119,7 +116,7 @@ func removeOldCgroups(prefix string) {
 	}
 }
 
-// ownCgroup is the folder of the control group in which this process is.
+// ownCgroup returns the directory of this process's control group.
 func ownCgroup() (string, error) {
 	mounts, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
@@ -137,8 +134,7 @@ func ownCgroup() (string, error) {
 	return "", errors.New("this process is in no control group of version 2")
 }
 
-// findCgroup looks a group's path up among the mounts: fields 4 and 5 of a line are what of the file system is
-// mounted, and where.
+// findCgroup maps a group's path to a directory. Fields 4 and 5 of a mountinfo line are the root of the mount and the mount point.
 func findCgroup(mountinfo []byte, path string) (string, error) {
 	lines := bufio.NewScanner(bytes.NewReader(mountinfo))
 	for lines.Scan() {

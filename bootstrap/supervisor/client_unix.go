@@ -35,7 +35,7 @@ type shimProcess struct {
 	ended, abandoned chan struct{}
 	abandonOnce      sync.Once
 	reading          sync.WaitGroup
-	// writing keeps concurrent orders apart.
+	// writing serialises writes to control.
 	writing sync.Mutex
 	// destroying guards destroyed, which is set when the shim and all its processes are gone.
 	destroying sync.Mutex
@@ -56,9 +56,9 @@ func (s *shimProcess) contained() string {
 }
 
 const (
-	// readyTimeout is how long a shim may take to come up.
+	// readyTimeout limits the start of a shim.
 	readyTimeout = 10 * time.Second
-	// orderTimeout is how long an order may wait for a place in the socket's buffer, which holds hundreds.
+	// orderTimeout is how long an order may wait for space in the socket's buffer, which holds hundreds of orders.
 	orderTimeout = 100 * time.Millisecond
 )
 
@@ -115,7 +115,7 @@ func launchShim(ctx context.Context, opt Options, kind shimKind, lock *os.File, 
 	if s.process, err = fork(opt, s.mark, append([]*os.File{errsTheirs}, files...)); err != nil {
 		return abandon(err)
 	}
-	// Before anything can go wrong: what reads from the shim ends when the other ends are closed everywhere.
+	// Close these before the handshake can fail: the readers see EOF only when every copy of the shim's ends is closed.
 	closeAll(append(theirs, errsTheirs))
 	theirs = nil
 	s.pid = s.process.Pid
@@ -123,7 +123,7 @@ func launchShim(ctx context.Context, opt Options, kind shimKind, lock *os.File, 
 	return s, s.handshake(ctx, with)
 }
 
-// fork starts the process of a shim, with files as its standard error and what comes after it.
+// fork starts a shim process. files become its descriptors from 2 (standard error) upwards.
 func fork(opt Options, mark string, files []*os.File) (*os.Process, error) {
 	command, err := opt.Shim()
 	if err != nil {
@@ -136,8 +136,8 @@ func fork(opt Options, mark string, files []*os.File) (*os.Process, error) {
 	defer null.Close()
 	attr := &syscall.ProcAttr{
 		Env: append(os.Environ(), shimName+"="+mark),
-		// A session of its own: what is sent to our group or comes from a terminal does not reach it. No parent-death
-		// signal: it is there to survive us.
+		// A new session shields the shim from signals sent to the host's process group or by a terminal. There is no parent-death signal,
+		// because the shim must outlive the host.
 		Sys: &syscall.SysProcAttr{Setsid: true},
 	}
 	for _, f := range append([]*os.File{null, null}, files...) {
@@ -153,11 +153,11 @@ func fork(opt Options, mark string, files []*os.File) (*os.Process, error) {
 	if err != nil {
 		return nil, &os.PathError{Op: "start", Path: command[0], Err: err}
 	}
-	return os.FindProcess(pid) // our child, whose number is its own until we wait for it
+	return os.FindProcess(pid) // a child's process id is not reused until it is reaped
 }
 
-// number is that of an open file. File.Fd would make it block, and with it every duplicate: to wait for
-// connections at the liveness socket would then take a whole thread, and could not be stopped.
+// number returns the descriptor of f. File.Fd would switch the file and all its duplicates to blocking mode; Accept on the liveness socket
+// would then occupy a thread and could not be interrupted.
 func number(f *os.File) (fd uintptr, err error) {
 	conn, err := f.SyscallConn()
 	if err != nil {
@@ -227,7 +227,7 @@ func (s *shimProcess) alive() bool {
 	}
 }
 
-// order sends an order. It does not wait for a shim that takes none.
+// order sends an order. It times out quickly if the shim is not reading.
 func (s *shimProcess) order(o order) error {
 	data, err := encode(o)
 	if err != nil {
@@ -274,7 +274,7 @@ func (s *shimProcess) send(o order, files ...*os.File) error {
 	return err
 }
 
-// end ends a shim whose program does not run.
+// end stops a shim whose program is not running.
 func (s *shimProcess) end(ctx context.Context) error {
 	if s.order(order{Op: opEnd}) == nil {
 		select {
@@ -285,17 +285,17 @@ func (s *shimProcess) end(ctx context.Context) error {
 	return s.destroy()
 }
 
-// endProgram kills the program, and leaves the shim alone. It returns how many processes there were.
+// endProgram kills the program's processes but not the shim, and returns how many it found.
 func (s *shimProcess) endProgram(patience time.Duration) int {
 	program := trace{name: markName, mark: s.mark, lock: s.lock}
 	left := len(marked(program))
 	if left > 0 {
-		_ = killMarked(program, s.cgroup, patience) // What hangs in the kernel is seen to at the end of the mastership.
+		_ = killMarked(program, s.cgroup, patience) // Processes stuck in the kernel are handled at the end of the term.
 	}
 	return left
 }
 
-// destroyTimeout is how long killed processes may take to go.
+// destroyTimeout is how long killed processes may take to exit.
 const destroyTimeout = 5 * time.Second
 
 // destroy kills the shim and all its processes. It may be called after the shim has exited, and more than once. An error names the
@@ -347,17 +347,17 @@ const (
 
 // trace identifies the processes of a shim.
 type trace struct {
-	// name and mark: the environment with which a process was started has the variable name, and its value begins with mark.
+	// A process matches if its initial environment has the variable name, with a value that begins with mark.
 	name, mark string
-	// lock is the path of the lock that a program inherits: many servers write over their environment, to show a title. Empty for
-	// none.
+	// lock is the path of the lock that a program inherits; empty for none. It identifies servers that overwrite their environment to set a
+	// process title.
 	lock string
 }
 
 // newMark returns a value that no other shim has. Its prefix is the same for all shims of one kind and data folder.
 func newMark(kind shimKind, dataDir string) string { return markPrefix(kind, dataDir) + rand.Text() }
 
-// markPrefix names a data folder by what it is, not by its path, which may mean other folders to other processes.
+// markPrefix identifies a data folder by device and inode, because the same path may name different folders in other processes.
 func markPrefix(kind shimKind, dataDir string) string {
 	prefix := ""
 	if !kind.runsProgram() {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// shimProcess is never made here: Supported says why.
+// shimProcess is a stub: there are no shims on Windows, see Supported.
 type shimProcess struct {
 	pid    int
 	mark   string

@@ -20,40 +20,38 @@ import (
 	"unicode"
 )
 
-// Restart says when a program that has ended by itself is started again.
+// Restart is the policy for restarting a program that has exited on its own.
 type Restart string
 
 // The restart policies.
 const (
-	// RestartAlways starts it again however it ended.
+	// RestartAlways restarts the program after any exit.
 	RestartAlways Restart = "always"
-	// RestartOnFailure starts it again unless it ended with exit code 0: then its work is done, and stays done
-	// until another mastership begins.
+	// RestartOnFailure restarts the program unless it exited with code 0. In that case it is not started again until the next term.
 	RestartOnFailure Restart = "on-failure"
-	// RestartNever never starts it again. An exit code other than 0 means that this node cannot lead.
+	// RestartNever never restarts the program. A non-zero exit code makes this node step down.
 	RestartNever Restart = "never"
 )
 
-// Config is what to run and how. It is not changed by anything here.
+// Config describes the program and how to run it. This package does not modify it.
 type Config struct {
 	// Command is the program and its arguments. A program without a slash is looked for in PATH.
 	Command []string
-	// Dir is the folder in which it is started; empty for the node's own.
+	// Dir is the working directory; empty for that of the node.
 	Dir string
-	// Env are NAME=value that are set beside the node's own environment.
+	// Env are NAME=value pairs that are added to the node's environment.
 	Env []string
-	// StopSignal asks the program to end; the name of a signal, say SIGTERM.
+	// StopSignal is the name of the signal that asks the program to exit, such as SIGTERM.
 	StopSignal string
-	// StopTimeout is how long it may take to do so when the mastership is lost. What is left then is killed.
+	// StopTimeout is how long the program may take to exit after the role is lost. Remaining processes are then killed.
 	StopTimeout time.Duration
 
-	// NoCgroup has the program run without a control group of its own. With one, which needs the right to make it,
-	// nothing that it starts can get away even if the shim dies.
+	// NoCgroup runs the program without a dedicated control group. With one, which needs the permission to create it, no descendant can
+	// escape even if the shim dies.
 	NoCgroup bool
 
 	Restart Restart
-	// RestartMax is how many times it is started again within RestartWindow. After that this node gives the
-	// mastership up.
+	// RestartMax is how many restarts are allowed within RestartWindow. After that this node steps down.
 	RestartMax    int
 	RestartWindow time.Duration
 	// CoolDown is how long the node then does not stand for election.
@@ -62,7 +60,7 @@ type Config struct {
 	Warm WarmConfig
 }
 
-// Validate reports the faults that the table of properties cannot know, each with its property key.
+// Validate reports the errors that the property table cannot detect, each with its property key.
 func (c Config) Validate() error {
 	var faults []error
 	fault := func(key, format string, args ...any) {
@@ -127,7 +125,7 @@ func findProgram(name string) (string, error) {
 	return filepath.Abs(path)
 }
 
-// Name is what the program is called where a short name is wanted: the last part of its path.
+// Name returns the short name of the program: the last element of its path.
 func (c Config) Name() string {
 	if len(c.Command) == 0 {
 		return ""

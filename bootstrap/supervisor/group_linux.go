@@ -9,17 +9,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// adopt makes this process the parent of descendants whose own parents have ended: a daemon is still our child
-// then, and "no children" means that no process is left.
+// adopt makes this process a subreaper, the new parent of orphaned descendants. A daemon then remains its child, and having no children
+// means that no process of the program is left.
 func adopt() error {
 	return os.NewSyscallError("prctl", unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0))
 }
 
-// reap collects whatever ends, until nothing is left.
+// reap reaps children until there are none.
 func (g *group) reap() {
 	for {
 		var info unix.Siginfo
-		// Looked at, not collected: the number stays taken until we hold the lock.
+		// WNOWAIT leaves the zombie, so that its process id is not reused before collect holds g.mu.
 		err := unix.Waitid(unix.P_ALL, 0, &info, unix.WEXITED|unix.WNOWAIT, nil)
 		if errors.Is(err, unix.EINTR) {
 			continue
@@ -37,7 +37,7 @@ func (g *group) reap() {
 	}
 }
 
-// collect takes one process that has ended.
+// collect reaps one child. If that is the first process, it sends the stop signal to its process group and reports the exit.
 func (g *group) collect() {
 	g.mu.Lock()
 	var status unix.WaitStatus
@@ -45,7 +45,7 @@ func (g *group) collect() {
 		g.mu.Unlock()
 		return
 	}
-	// The number of its group is its own, or not in use yet: numbers are given out in turn.
+	// The process group id still belongs to the program or is unused, because the kernel assigns ids sequentially.
 	_ = unix.Kill(-g.main, g.stopSignal)
 	g.reaped = true
 	left := len(children())
@@ -53,8 +53,8 @@ func (g *group) collect() {
 	g.events <- groupEvent{exit: exitOf(status), left: left}
 }
 
-// askRest sends the stop signal to what the first process has left behind. Its process group has got it already:
-// a second one means to some programs that they should hurry.
+// askRest sends the stop signal to the children that outlived the first process. It skips that process's group, which collect has already
+// signalled: some programs treat a second signal as a demand to exit immediately.
 func (g *group) askRest() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -66,8 +66,7 @@ func (g *group) askRest() {
 	}
 }
 
-// kill kills everything that is left. A process that is born meanwhile is killed by the next call: the children of the dead
-// have become ours then.
+// kill kills all remaining processes. A process forked meanwhile is reparented to the shim, and killed by the next call.
 func (g *group) kill() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -103,7 +102,7 @@ func children() []child {
 	return found
 }
 
-// processes are the numbers of all that are there.
+// processes returns the ids of all processes in /proc.
 func processes() []int {
 	proc, err := os.Open("/proc")
 	if err != nil {

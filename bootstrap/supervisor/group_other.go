@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// adopt: without a system that hands us orphans, what leaves the process group gets away.
+// adopt does nothing: without a subreaper, a process that leaves the process group escapes.
 func adopt() error { return nil }
 
 // killChildren has nothing to do, because no orphans are adopted here.
@@ -61,7 +61,7 @@ func (g *group) kill() {
 	g.signal(unix.SIGKILL)
 }
 
-// cgroup is a thing of Linux.
+// cgroup is a stub: control groups exist only on Linux.
 type cgroup struct{ dir string }
 
 func makeCgroup(string) (cgroup, error) {

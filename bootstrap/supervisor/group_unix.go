@@ -16,9 +16,8 @@ import (
 	"github.com/understudy-ha/understudy/internal/pipe"
 )
 
-// group is everything that has come of one program: its first process and all descendants. One goroutine owns it
-// from the start of the first until the last is gone, and keeps its thread, because that is what the parent-death
-// signal hangs on.
+// group is the process tree of one program: its first process and all descendants. One goroutine owns it from the start until the last
+// process has exited. That goroutine is locked to its thread, because the parent-death signal is tied to the thread.
 type group struct {
 	cgroup   cgroup
 	keptOpen []uintptr
@@ -26,38 +25,37 @@ type group struct {
 	// stopSignal asks a process to end.
 	stopSignal syscall.Signal
 	events     chan groupEvent
-	// output are the readers of what it says.
+	// output tracks the goroutines that read the program's output.
 	output sync.WaitGroup
 
 	mu sync.Mutex
-	// main is the first process; guarded by mu, and so is every collecting of a process that has ended: while mu is
-	// held, the numbers of our children belong to them.
+	// main is the id of the first process; guarded by mu. On Linux children are also reaped only under mu, so their ids cannot be reused
+	// while mu is held.
 	main   int
 	reaped bool
 	killed bool
-	// ours are our ends of the program's streams.
+	// ours are the read ends of the program's standard output and standard error.
 	ours [2]*os.File
 }
 
 func newGroup(control cgroup, keptOpen []uintptr, stop syscall.Signal, out *outlet) *group {
-	// Two events a run.
+	// Each run sends two events.
 	return &group{cgroup: control, keptOpen: keptOpen, outlet: out, stopSignal: stop, events: make(chan groupEvent, 2)}
 }
 
-// groupEvent is what has happened to a group: its first process has ended (exit is set), or nothing is left of it.
+// groupEvent reports that the first process has exited (exit is set), or that all processes have.
 type groupEvent struct {
 	exit *exit
 	// left is how many processes the first one has left behind.
 	left int
-	// killed: something had to be killed.
+	// killed is set if any process had to be killed.
 	killed bool
 }
 
-// drainTime is how long we read on after all has ended: a process that has got away may hold the streams open.
+// drainTime is how long output is still read after the last process has exited. An escaped process may hold the pipes open.
 const drainTime = 100 * time.Millisecond
 
-// start starts the program. The result is the number of its first process, and a remark if it is contained less
-// well than it should be.
+// start starts the program and returns the id of its first process. remark is a warning if it could not be put in its control group.
 func (g *group) start(r *runOrder) (pid int, remark string, err error) {
 	type result struct {
 		pid    int
@@ -110,7 +108,7 @@ func (g *group) spawn(r *runOrder) (pid int, remark string, err error) {
 	return pid, remark, nil
 }
 
-// explain says what the kernel means where its words mislead: the program was there a moment ago.
+// explain adds the likely cause to a misleading exec error, such as ENOENT for a program that exists.
 func explain(err error, r *runOrder) error {
 	switch {
 	case errors.Is(err, unix.ENOEXEC):
@@ -127,13 +125,13 @@ func explain(err error, r *runOrder) error {
 	return err
 }
 
-// finish is the last that happens to a run.
+// finish ends a run and sends its last event.
 func (g *group) finish(e groupEvent) {
 	g.mu.Lock()
 	ours := g.ours
 	g.main = 0
 	g.mu.Unlock()
-	// The readers end by themselves unless a process that got away still has the other end.
+	// The readers reach EOF unless an escaped process still holds the write end.
 	time.AfterFunc(drainTime, func() {
 		pipe.AwaitRead(ours[:]...)
 		closeAll(ours[:])
@@ -141,7 +139,7 @@ func (g *group) finish(e groupEvent) {
 	g.events <- e
 }
 
-// fork starts the process in the control group, or without one if that cannot be.
+// fork starts the process in the control group, or without one if that fails.
 func (g *group) fork(command []string, attr *syscall.ProcAttr) (pid int, remark string, err error) {
 	if g.cgroup.usable() {
 		run, err := g.cgroup.forRun()
@@ -153,7 +151,7 @@ func (g *group) fork(command []string, attr *syscall.ProcAttr) (pid int, remark 
 		if err == nil {
 			return pid, "", nil
 		}
-		// The control group may be the reason, or the program itself: that is seen without the group.
+		// Either the control group or the program caused the failure. Retrying without the group shows which.
 		remark = fmt.Sprintf("the program could not be started in its control group (%v), so that only descent tells what belongs to it", err)
 	}
 	attr.Sys = attributes(nil)
@@ -165,7 +163,7 @@ func (g *group) fork(command []string, attr *syscall.ProcAttr) (pid int, remark 
 
 func closeAll(files []*os.File) {
 	for _, f := range files {
-		_ = f.Close() // a nil file only answers that it is one
+		_ = f.Close() // harmless on a nil file
 	}
 }
 

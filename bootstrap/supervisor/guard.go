@@ -6,70 +6,71 @@ import (
 	"time"
 )
 
-// action is what the guard wants done. They are done in the order given.
+// action is a step that the guard asks its caller to perform. Actions must be performed in order.
 type action uint8
 
 const (
 	// askMain sends the stop signal to the program's first process.
 	askMain action = iota + 1
-	// askRest sends it to all that is left of the program after its first process has ended.
+	// askRest sends the stop signal to the processes that remain after the first one has exited.
 	askRest
-	// kill kills all that is left.
+	// kill kills all remaining processes.
 	kill
-	// reportStopping tells the host that the program is being stopped, and why.
+	// reportStopping reports to the host that the program is being stopped, and why.
 	reportStopping
-	// reportEnded tells the host that nothing of the program is left.
+	// reportEnded reports to the host that all processes have exited.
 	reportEnded
-	// quit ends the shim: the listener is closed now.
+	// quit makes the shim exit, which closes its copy of the liveness listener.
 	quit
 )
 
 type phase uint8
 
 const (
-	// idle: nothing of the program exists.
+	// idle: the program has no processes.
 	idle phase = iota
-	// running: the first process lives.
+	// running: the first process is running.
 	running
-	// stopping: what is left has been asked to end.
+	// stopping: the remaining processes have been asked to exit.
 	stopping
-	// killing: what is left is being killed.
+	// killing: the remaining processes are being killed.
 	killing
 )
 
-// guard decides when the program has to stop. It is a pure machine: events come in with the time at which they
-// happened, actions go out, and next says when tick wants to be called.
+// guard decides when the program must stop. It is a pure state machine: each event carries its time and returns actions, and next returns
+// when tick must be called. Times are on CLOCK_BOOTTIME.
 //
-// Times are those of CLOCK_BOOTTIME. The one invariant: from until-margin on, the phase is idle or killing.
+// Invariant: from until-margin on, the phase is idle or killing.
 type guard struct {
 	// stopTimeout is how long the program may take to end, margin how long before until it is killed.
 	stopTimeout, margin time.Duration
 
-	// warm: the host demotes the program before the lease ends, so the guard sends no stop signal then, and only kills.
+	// warm is set for a warm program. The host demotes it before the lease ends, so at the end of the lease the guard kills it without a
+	// stop signal.
 	warm bool
 
 	phase phase
-	// until is the moment at which nothing of the program may be left. Only limit moves it back.
+	// until is the end of the lease, by which all processes must have exited. Only limit can decrease it.
 	until time.Duration
-	// killAt is when patience with a program that is stopping ends.
+	// killAt is when a stopping program is killed.
 	killAt time.Duration
 	// why the program is being stopped: the first reason.
 	why string
-	// rounds counts those of killing in this run.
+	// rounds counts the kill actions of this run.
 	rounds int
-	// leaving: the shim is to end as soon as nothing is left.
+	// leaving is set if the shim must exit as soon as the phase is idle.
 	leaving bool
 }
 
-// The reasons of the guard's own.
+// The stop reasons that originate in the guard.
 const (
 	whyLease    = "the mastership was not renewed in time"
 	whyHostGone = "the host is gone"
 	whyLeft     = "its first process has ended"
 )
 
-// killEvery is the time between the first rounds of killing: a process that is left in the second was born during the first, or
-// hangs in the kernel. After patientRounds of them it is killSlowly.
+// Kills are repeated every killEvery, because a process may have been forked during the last round or be stuck in the kernel. After
+// patientRounds the interval grows to killSlowly.
 const (
 	killEvery     = 5 * time.Millisecond
 	killSlowly    = 100 * time.Millisecond
@@ -78,7 +79,7 @@ const (
 
 var errBusy = errors.New("the program of the run before has not ended")
 
-// run begins a run, or says why that may not be. The caller starts the program if there is no error.
+// run begins a run, or returns why it cannot. The caller starts the program if there is no error.
 func (g *guard) run(now time.Duration) error {
 	switch {
 	case g.phase != idle:
@@ -92,16 +93,16 @@ func (g *guard) run(now time.Duration) error {
 	return nil
 }
 
-// errShort: there is no sense in starting a program that would have to be stopped at once.
+// errShort rejects a start if so little of the lease is left that the program would have to be stopped immediately.
 var errShort = errors.New("what is left of the mastership is too short to start the program")
 
-// notStarted takes a run back.
+// notStarted undoes run after the program failed to start.
 func (g *guard) notStarted() []action {
 	g.phase = idle
 	return g.leave(nil)
 }
 
-// soft is when a running program is asked to end.
+// soft returns when a running program is sent the stop signal.
 func (g *guard) soft() time.Duration {
 	if g.warm {
 		return g.hard()
@@ -109,7 +110,7 @@ func (g *guard) soft() time.Duration {
 	return before(g.until, g.stopTimeout+g.margin)
 }
 
-// hard is when nothing may be waited for any more.
+// hard returns when the program is killed, at the latest.
 func (g *guard) hard() time.Duration { return before(g.until, g.margin) }
 
 // before is t less d; forever stays forever.
@@ -120,8 +121,7 @@ func before(t, d time.Duration) time.Duration {
 	return t - d
 }
 
-// renew moves the end of the mastership on. A program that is being stopped already is stopped all the same, but may
-// take the time that it was given.
+// renew extends the lease. It does not cancel a stop in progress, but may let that stop use its full timeout.
 func (g *guard) renew(until time.Duration) { g.until = max(g.until, until) }
 
 // limit sets the deadline of a warm program: the end of the lease before a promotion, and forever after a confirmed demotion.
@@ -137,7 +137,7 @@ func (g *guard) abort(why string) []action {
 	return []action{kill}
 }
 
-// stop has the program ended by deadline at the latest.
+// stop asks the program to exit, and kills it at deadline.
 func (g *guard) stop(now, deadline time.Duration, why string) []action {
 	switch g.phase {
 	case running:
@@ -149,13 +149,13 @@ func (g *guard) stop(now, deadline time.Duration, why string) []action {
 	return nil
 }
 
-// hostGone: the lease cannot be renewed any more, so there is nothing to wait for.
+// hostGone handles the exit of the host. The lease cannot be renewed any more, so the program is stopped now and the shim exits.
 func (g *guard) hostGone(now time.Duration) []action {
 	g.leaving = true
 	return g.leave(g.stop(now, now+g.stopTimeout, whyHostGone))
 }
 
-// end ends the shim when nothing is left, as the host wishes.
+// end handles the host's order to exit: the program is stopped, and then the shim exits.
 func (g *guard) end(now time.Duration) []action {
 	g.leaving = true
 	return g.leave(g.stop(now, now+g.stopTimeout, "the shim ends"))
@@ -166,7 +166,7 @@ func (g *guard) ask(now, deadline time.Duration, why string) []action {
 	return append([]action{askMain, reportStopping}, g.tick(now)...)
 }
 
-// mainExited: the first process has ended. What it has left behind is asked to follow.
+// mainExited handles the exit of the first process: the remaining processes are asked to exit.
 func (g *guard) mainExited(now time.Duration) []action {
 	switch g.phase {
 	case running:
@@ -178,7 +178,7 @@ func (g *guard) mainExited(now time.Duration) []action {
 	return nil
 }
 
-// empty: nothing of the program is left.
+// empty handles the exit of the last process.
 func (g *guard) empty() []action {
 	if g.phase == idle {
 		return nil
@@ -194,7 +194,7 @@ func (g *guard) leave(actions []action) []action {
 	return actions
 }
 
-// tick does what the time has come for.
+// tick returns the actions that are due at now.
 func (g *guard) tick(now time.Duration) []action {
 	switch {
 	case g.phase == running && now >= g.hard():
@@ -214,7 +214,7 @@ func (g *guard) tick(now time.Duration) []action {
 	return nil
 }
 
-// next is when tick wants to be called; forever if never.
+// next returns when tick must be called, or forever.
 func (g *guard) next(now time.Duration) time.Duration {
 	switch g.phase {
 	case running:

@@ -6,34 +6,33 @@ import (
 	"time"
 )
 
-// Lease is a mastership as the host knows it: until when it is valid, by the host's clock, and a channel that is
-// closed when that changes. It is read from several goroutines.
+// Lease is the host's view of the master's lease. Until returns its end on the host's clock, and a channel that is closed when that
+// changes. It must be safe for concurrent use.
 type Lease interface {
 	Until() (until time.Duration, renewed <-chan struct{})
 }
 
-// forever is the end of a mastership that cannot be taken away: that of a node without an election.
+// forever is a deadline that never passes, such as the end of the lease on a node without an election.
 const forever = time.Duration(math.MaxInt64)
 
-// The lease is renewed with each heartbeat that arrives. lateBeats of them may be late or lost before the program is
-// stopped: with fewer, one lost datagram would stop it.
+// lateBeats is how many heartbeats, each of which renews the lease, may be late or lost before the program is stopped. With fewer, a single
+// lost datagram would stop it.
 const lateBeats = 2
 
-// killMargin is the time before the end of the lease at which the program is killed: for the kernel to end all of its
-// processes, and for what the clocks of two machines may differ by in one lease, 1 % each.
+// killMargin is how long before the end of the lease the program is killed. It allows for the kernel to end all its processes, and for a
+// clock drift of 1 % on each of two machines.
 func killMargin(lease time.Duration) time.Duration {
 	return 100*time.Millisecond + lease/50
 }
 
-// most is how long a program may take to end, if the lease is renewed every beat; and what is kept for the kill.
+// most returns the longest possible stop timeout for a lease that is renewed every beat, and the kill margin.
 func most(lease, beat time.Duration) (stop, margin time.Duration) {
 	margin = killMargin(lease)
 	return lease - lateBeats*beat - margin, margin
 }
 
-// Fit checks that a program which may take stop to end can be stopped within the lease of a cluster whose master
-// counts as gone after retries heartbeats of delay that did not come. With a quorum that is shorter, because clocks may be wrong by
-// drift; else drift is 0. The error has the numbers.
+// Fit checks that a program with the stop timeout stop can be stopped within the lease, which lasts retries heartbeat intervals of delay.
+// With a quorum the lease is shortened to allow for the clock drift; otherwise drift is 0. The error shows the calculation.
 func Fit(stop, delay time.Duration, retries int, drift float64) error {
 	lease := time.Duration(retries) * delay
 	most, margin := most(lease, delay)
@@ -55,8 +54,8 @@ func Fit(stop, delay time.Duration, retries int, drift float64) error {
 		stop, delay, retries, lease, quorum, lateBeats*delay, lateBeats, margin, max(most, 0).Truncate(time.Millisecond), remedy)
 }
 
-// FitPings is Fit for a member of an Interlok cluster, which pings every interval and may work for a lease after each. The
-// error has the numbers.
+// FitPings is Fit for a member of an Interlok cluster, which pings every interval and may work for lease after each ping. The error shows
+// the calculation.
 func FitPings(stop, interval, lease time.Duration) error {
 	most, margin := most(lease, interval)
 	if stop <= most {

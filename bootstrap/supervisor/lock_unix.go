@@ -37,7 +37,7 @@ func takeOver(ctx context.Context, kind shimKind, dataDir string, within time.Du
 		return nil, errors.Join(err, f.Close())
 	}
 	awaitShimExit(ctx, prefix)
-	// Programs that close what they inherit hold no lock.
+	// A leftover program that closed its inherited descriptors does not hold the lock.
 	if err := killLeftovers(f, prefix, log); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}

@@ -14,15 +14,15 @@ import (
 	"github.com/understudy-ha/understudy/internal/boottime"
 )
 
-// lockFile is the number under which a program inherits the lock.
+// lockFile is the descriptor at which a program inherits the lock.
 const lockFile = 3
 
-// marked lists the living processes that are known by a trace. Those of other users cannot be seen without the right to.
+// marked lists the running processes that match a trace. Processes of other users are visible only with sufficient privileges.
 func marked(t trace) []int {
 	return slices.DeleteFunc(processes(), func(pid int) bool { return pid == os.Getpid() || !t.of(pid) })
 }
 
-// of says whether a process has left the trace.
+// of reports whether a process matches the trace.
 func (t trace) of(pid int) bool {
 	proc := "/proc/" + strconv.Itoa(pid)
 	// A zombie's environment is empty.
@@ -42,13 +42,13 @@ func (t trace) of(pid int) bool {
 	return err == nil && bytes.Contains(info, []byte("FLOCK"))
 }
 
-// openPath is the path of an open file as the kernel tells it of every process; "" if it does not.
+// openPath returns the path of an open file as /proc shows it, or "" if that is unavailable.
 func openPath(f *os.File) string {
 	path, _ := os.Readlink("/proc/self/fd/" + strconv.Itoa(int(f.Fd())))
 	return path
 }
 
-// killMarked kills what is known by a trace, and what is in the control group, until nothing is left.
+// killMarked kills the processes that match a trace or are in the control group. It fails if any remain after patience.
 func killMarked(t trace, control cgroup, patience time.Duration) error {
 	for deadline := boottime.Now() + patience; ; {
 		control.kill()
@@ -56,7 +56,7 @@ func killMarked(t trace, control cgroup, patience time.Duration) error {
 		if len(left) == 0 && !control.populated() {
 			return nil
 		}
-		// Before the deadline is checked: on a busy machine the search alone can use up a short one.
+		// Kill before checking the deadline: on a busy machine the search alone can exceed a short one.
 		for _, pid := range left {
 			killOne(pid, func() bool { return t.of(pid) })
 		}
@@ -67,7 +67,7 @@ func killMarked(t trace, control cgroup, patience time.Duration) error {
 	}
 }
 
-// killOne kills a process that is still the one that was meant: its number may belong to another by now.
+// killOne kills a process if meant confirms its identity, because the id may have been reused.
 func killOne(pid int, meant func() bool) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if errors.Is(err, unix.ENOSYS) && meant() { // before Linux 5.3

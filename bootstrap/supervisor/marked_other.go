@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// marked: the environment of other processes cannot be read here.
+// marked finds nothing: the environment of other processes cannot be read on this system.
 func marked(trace) []int { return nil }
 
-// killMarked: what a dead shim has left cannot be found here. The README says so.
+// killMarked does nothing: the processes of a dead shim cannot be found on this system.
 func killMarked(trace, cgroup, time.Duration) error { return nil }
 
 func openPath(*os.File) string { return "" }

@@ -16,7 +16,7 @@ type order struct {
 	Setup *setup `json:"setup,omitempty"`
 	// run:
 	Run *runOrder `json:"run,omitempty"`
-	// renew: Until is the end of the mastership, Number is sent back. All times are nanoseconds of the boot clock.
+	// renew: Until is the end of the lease, and Number is echoed in the reply. All times are nanoseconds on the boot clock.
 	Until  time.Duration `json:"until,omitempty"`
 	Number uint64        `json:"number,omitempty"`
 	// stop: Deadline is when the processes are killed.
@@ -55,7 +55,7 @@ type setup struct {
 	Margin      time.Duration `json:"margin"`
 	// GroupDir is the folder of the program's control group; empty for none.
 	GroupDir string `json:"group_dir,omitempty"`
-	// KeptOpen are the numbers of files that are open as long as anything of the program may live: the liveness listener, the lock. The
+	// KeptOpen are the descriptors that stay open while any process of the program may be running: the lock and the liveness listener. The
 	// program inherits them.
 	KeptOpen []int `json:"held,omitempty"`
 }
@@ -65,7 +65,7 @@ type runOrder struct {
 	Command []string `json:"command"`
 	Dir     string   `json:"dir,omitempty"`
 	Env     []string `json:"env,omitempty"`
-	// Until is the first end of the mastership.
+	// Until is the initial end of the lease.
 	Until time.Duration `json:"until"`
 }
 
@@ -86,7 +86,7 @@ type event struct {
 	PID    int    `json:"pid,omitempty"`
 	Text   string `json:"text,omitempty"`
 	Exit   *exit  `json:"exit,omitempty"`
-	// Short: a run was refused because the mastership ends too soon.
+	// Short is set if a run was refused because the lease ends too soon.
 	Short bool `json:"short,omitempty"`
 	// Left is how many processes the first one left behind, Killed whether anything had to be killed.
 	Left   int  `json:"left,omitempty"`

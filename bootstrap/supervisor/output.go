@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// What a program says goes through the shim to the host line by line: a frozen or dead host must neither stop the
-// program nor keep it from saying its last words.
+// The shim forwards a program's output to the host line by line. A frozen or dead host must not block the program or break its output pipes
+// while it shuts down.
 
 // stream is where a line comes from.
 type stream byte
@@ -18,7 +18,7 @@ type stream byte
 const (
 	stdout stream = 1
 	stderr stream = 2
-	// lost is no line but the number of lines that were dropped because they were not read in time.
+	// lost marks a record that holds the number of lines dropped because the host did not read them in time.
 	lost stream = 3
 )
 
@@ -29,10 +29,10 @@ func (s stream) String() string {
 	return "stdout"
 }
 
-// line is one line without its end, or a piece of a longer one.
+// line is one line without its newline, or a fragment of a longer one.
 type line struct {
 	stream stream
-	// more: the line goes on in the next one of its stream.
+	// more is set if the line continues in the next record of its stream.
 	more bool
 	text []byte
 }
@@ -47,7 +47,7 @@ const (
 	linePatience = time.Second
 )
 
-// outlet is the way of all lines to the host.
+// outlet queues the program's output for the host.
 type outlet struct {
 	lines chan line
 	// stuck: the host has not read for linePatience.
@@ -75,7 +75,7 @@ func (o *outlet) read(s stream, from io.Reader) {
 	}
 }
 
-// put waits for a host that is slow, but not for one that is not there.
+// put queues a line. It waits for a slow host, but drops the line if the host is stuck.
 func (o *outlet) put(l line) {
 	select {
 	case o.lines <- l:
@@ -117,7 +117,7 @@ func (o *outlet) write(to io.Writer, done <-chan struct{}) {
 		if n := o.dropped.Swap(0); n > 0 {
 			writeLine(out, line{stream: lost, text: binary.AppendUvarint(nil, n)})
 		}
-		// The error stays with the writer: everything after it is thrown away.
+		// The writer's error is sticky, so all later output is discarded.
 		_ = out.Flush()
 		o.stuck.Store(false)
 	}
@@ -133,7 +133,7 @@ func writeLine(to *bufio.Writer, l line) {
 	_, _ = to.Write(l.text)
 }
 
-// readLines gives the host what the shim has sent, until the shim has gone. The text is valid during the call.
+// readLines passes each line from the shim to take, until the shim exits. The text is valid only during the call.
 func readLines(from io.Reader, take func(l line, dropped uint64)) {
 	in := bufio.NewReaderSize(from, 4*maxLine)
 	var text [maxLine]byte

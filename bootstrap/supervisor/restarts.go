@@ -21,16 +21,16 @@ func (e exit) String() string {
 	return fmt.Sprintf("exit code %d", e.Code)
 }
 
-// verdict is what becomes of a program that has ended by itself.
+// verdict is the decision about a program that has exited on its own.
 type verdict struct {
-	// again: it is started after wait.
+	// again is set if the program is restarted, after wait.
 	again bool
 	wait  time.Duration
-	// failed is why this node gives the mastership up. With neither again nor failed the work is done.
+	// failed is why this node steps down. If neither again nor failed is set, the program has finished its work.
 	failed error
 }
 
-// restarts keeps the budget of restarts over one mastership.
+// restarts tracks the restart budget of one term.
 type restarts struct {
 	cfg   Config
 	pause *backoff.ExponentialBackOff
@@ -51,7 +51,7 @@ func newRestarts(cfg Config) *restarts {
 	}}
 }
 
-// ended judges an end at now of a run that began at began.
+// ended decides how to handle the exit, at now, of a run that started at began.
 func (r *restarts) ended(began, now time.Duration, e exit) verdict {
 	switch {
 	case r.cfg.Restart == RestartNever && e.Code == 0, r.cfg.Restart == RestartOnFailure && e.Code == 0:

@@ -25,7 +25,7 @@ type cleanup struct {
 	Crashed   *Hook              `json:"crashed,omitempty"`
 }
 
-// RoleConfig describes how the role of a node shows outside of it.
+// RoleConfig configures the external effects of a node's role: floating addresses and the role hook.
 type RoleConfig struct {
 	Addresses []floating.Address
 	// Expired is run when a frozen master's lease ends, and Crashed when the host exits without Close. Both are nil without a role hook.

@@ -8,55 +8,55 @@ import (
 	"github.com/understudy-ha/understudy/internal/boottime"
 )
 
-// tenure is the program under one mastership: it is started, started again when it ends, renewed, and stopped. One
-// goroutine, run, has it all; nothing in it waits for the shim, which may be frozen.
+// tenure supervises the program during one term: it starts, restarts and stops the program, and forwards lease renewals. The goroutine of
+// run owns all its state, and never blocks indefinitely on the shim, which may be frozen.
 type tenure struct {
 	w          *Workload
 	shim       *shimProcess
 	mastership Mastership
 	restarts   *restarts
 
-	// started has the outcome of the first start.
+	// started receives the result of the first start.
 	started chan error
-	// done is closed when it is over; stuck is set before: what could not be ended.
+	// done is closed when run returns. stuck is set before that, if processes could not be killed.
 	done  chan struct{}
 	stuck error
 
-	// events are the shim's; nil when it is lost.
+	// events are the shim's events; nil after the shim was lost.
 	events <-chan event
-	// program is how the program is, and began when it was last started.
+	// program is the program's state, and began when it was last started.
 	program programState
 	began   time.Duration
-	// over: it is not to be started again. stopping: the host wants the end, so it is over as well.
+	// over is set if the program must not be started again. stopping is set once Stop was called, and implies over.
 	over, stopping bool
-	// again rings when it is to be started again.
+	// again fires when a restart is due.
 	again *time.Timer
-	// deadline is by when the end was asked for, late counts the looks since then.
+	// deadline is the deadline of the requested stop. late counts the checks since it, or the lease, expired.
 	deadline time.Duration
 	late     int
-	// last rings when the shim should have ended the program, because the mastership is nearly over.
+	// last fires just before the end of the lease, when the shim should already have killed the program.
 	last *time.Timer
 
-	// sent and answered number the renewals; silent counts the looks at an unanswered one.
+	// sent and answered are the numbers of the last renewal sent and acknowledged. silent counts the checks while one is unacknowledged.
 	sent, answered uint64
 	silent         int
 }
 
-// programState is how a program is under its mastership.
+// programState is the state of the program within a term.
 type programState int
 
 const (
-	// ended: nothing is left of it, or it was never started.
+	// ended: all processes have exited, or the program was never started.
 	ended programState = iota
-	// alive: from the order to run until nothing is left.
+	// alive: from the order to run until all processes have exited.
 	alive
-	// awaitsLease: nothing is left of it, and it is started when the mastership is renewed.
+	// awaitsLease: the program is not running, and is started when the lease is renewed.
 	awaitsLease
 )
 
-// A shim that has not answered a renewal for deafAfter looks, one each lookEvery, is frozen: it would not stop the
-// program in time. So is one that has not reported an end for as long after its deadline. Looks are counted and not the time, because
-// this process may itself have stood still, and what the shim has said meanwhile is yet to be heard.
+// The shim is checked every lookEvery. It counts as frozen, and so unable to stop the program in time, if for deafAfter checks it has not
+// acknowledged a renewal or not reported an overdue exit. Checks are counted instead of time, because the host itself may have been paused
+// and not yet have read the shim's events.
 const (
 	lookEvery = 100 * time.Millisecond
 	deafAfter = 20
@@ -110,12 +110,12 @@ func (t *tenure) run() {
 	}
 }
 
-// until is the end of the mastership by the boot clock.
+// until returns the end of the lease on the boot clock, and a channel that is closed at the next renewal.
 func (t *tenure) until() (until time.Duration, renewed <-chan struct{}) {
 	return t.mastership.until(t.w.opt.Clock)
 }
 
-// begin has the program started.
+// begin orders the shim to start the program.
 func (t *tenure) begin() {
 	if t.over || t.program == alive {
 		return
@@ -129,8 +129,9 @@ func (t *tenure) begin() {
 	t.endOverdue()
 }
 
-// endOverdue kills what there still is of the program when the shim should have done so, half of the margin ago: that may be frozen, and it
-// does not show while there is nothing to renew. What becomes of the role is not decided by this. Before that time it only sets the alarm.
+// endOverdue kills the program from the host if it still runs half a kill margin after the shim should have killed it. The shim may be
+// frozen, which goes undetected while there are no renewals. This does not affect the node's role. If called earlier, endOverdue only sets
+// the timer.
 func (t *tenure) endOverdue() {
 	until, _ := t.until()
 	if t.program != alive || until == forever {
@@ -155,7 +156,7 @@ func (t *tenure) order(o order) {
 	}
 }
 
-// renew tells the shim the new end, and returns what announces the next one.
+// renew sends the new end of the lease to the shim, and returns the channel for the next renewal.
 func (t *tenure) renew() <-chan struct{} {
 	until, renewed := t.until()
 	t.sent++
@@ -167,7 +168,7 @@ func (t *tenure) renew() <-chan struct{} {
 	return renewed
 }
 
-// look watches the shim: a frozen one answers nothing, and ends nothing.
+// look checks whether the shim is frozen; see deafAfter.
 func (t *tenure) look() {
 	t.silent++
 	if t.sent == t.answered {
@@ -185,7 +186,7 @@ func (t *tenure) look() {
 	}
 }
 
-// ask has the program ended by a deadline. It is not started again.
+// ask orders the shim to stop the program by a deadline, and prevents further restarts.
 func (t *tenure) ask(deadline time.Duration, why string) {
 	t.over = true
 	t.again.Stop()
@@ -221,11 +222,11 @@ func (t *tenure) hear(e event) {
 	}
 }
 
-// report gives the outcome of the first start.
+// report delivers the result of the first start.
 func (t *tenure) report(err error) {
 	select {
 	case t.started <- err:
-	default: // a later one
+	default: // only the first result is read
 	}
 }
 
@@ -239,20 +240,20 @@ func (t *tenure) notStarted(e event) {
 		t.w.log.Info("the program is not started yet", "reason", e.Text)
 	case t.over:
 	case t.restarts.count == 0:
-		// A file that is not there will not come by trying again.
+		// The first start is not retried: an error such as a missing file is permanent.
 		t.fail(errors.New(e.Text))
 	default:
 		t.judge(exit{Code: 127}, e.Text)
 	}
 }
 
-// ended: nothing of the program is left.
+// ended handles the exit of the program's last process.
 func (t *tenure) ended(e event) {
 	t.program = ended
 	if !t.over && e.Text == whyLease {
 		t.program = awaitsLease
 	}
-	// Before it is logged: the status must say the same as the log.
+	// Update the status first, so that it never lags behind the log.
 	t.w.change(func(s *Status) {
 		s.PID = 0
 		if t.over {
@@ -280,7 +281,7 @@ func (t *tenure) ended(e event) {
 	t.judge(how, how.String())
 }
 
-// judge decides what becomes of a program that has ended by itself.
+// judge applies the restart policy to a program that has exited on its own.
 func (t *tenure) judge(how exit, text string) {
 	v := t.restarts.ended(t.began, boottime.Now(), how)
 	switch {
@@ -311,7 +312,7 @@ func (t *tenure) fail(err error) {
 	}
 }
 
-// lose ends what a dead or deaf shim can no longer end.
+// lose kills a dead or frozen shim's program, and the shim itself.
 func (t *tenure) lose(err error) {
 	t.events, t.program = nil, ended
 	t.sent = t.answered

@@ -21,7 +21,7 @@ var (
 type warmTerm struct {
 	w *Warm
 	m Mastership
-	// ctx ends when the program has to be demoted for good, and overdue when the time for that is over.
+	// ctx ends when the program must be demoted for the rest of the term, and overdue when the time for that demotion has run out.
 	ctx, overdue context.Context
 	stop, expire context.CancelCauseFunc
 	// promoted has the result of the first promotion.

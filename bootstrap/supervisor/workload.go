@@ -16,20 +16,20 @@ import (
 // ShimArgument as first argument makes the binary a shim; see ShimMain.
 const ShimArgument = "-command-shim"
 
-// Options is what a Workload is made of.
+// Options configures a Workload, Warm, Jobs or Role.
 type Options struct {
 	Config          Config
 	NodeID, Cluster string
-	// DataDir is the node's data folder, an absolute path to a folder that is there.
+	// DataDir is the absolute path of the node's data folder, which must exist.
 	DataDir string
-	// Lease is how long a mastership is valid without a renewal; 0 for a node without an election.
+	// Lease is how long the lease lasts without a renewal; 0 for a node without an election.
 	Lease time.Duration
-	// Clock is the one in which Mastership.Lease speaks.
+	// Clock is the clock of Mastership.Lease.
 	Clock func() time.Duration
 	// Shim returns the command line of a shim: this binary and ShimArgument.
 	Shim func() ([]string, error)
-	// Liveness gives a duplicate of the liveness listener, which is the caller's, or nil if there is none. The shim
-	// and the program hold it, so that a connection is refused only when nothing of the program is left.
+	// Liveness returns a duplicate of the liveness listener, which the caller must close, or nil if there is none. The shim and the program
+	// hold it open, so that connections are refused only after all processes of the program have exited.
 	Liveness func() (*os.File, error)
 	Log      *slog.Logger
 }
@@ -55,21 +55,21 @@ const (
 	StateDemoting  State = "being demoted"
 )
 
-// Status is how a program is.
+// Status describes a program.
 type Status struct {
 	Command []string
 	State   State
 	// PID is 0 while it does not run. Shim is the process that owns it.
 	PID, Shim int
-	// Restarts are those of this mastership.
+	// Restarts counts the restarts in this term, or all restarts of a warm program.
 	Restarts int
-	// LastExit says how it last ended by itself; empty if it has not.
+	// LastExit describes the program's last exit; empty if it has not exited.
 	LastExit string
-	// Contained says by what it is known what belongs to the program.
+	// Contained is how the program's processes are identified: by control group and descent, or by descent only.
 	Contained string
 }
 
-// GaveUp is why a mastership is given up: the program cannot be kept running here.
+// GaveUp is the error with which a node steps down because it cannot keep the program running.
 type GaveUp struct {
 	Err error
 	// Pause is how long this node should not stand for election.
@@ -82,8 +82,8 @@ func (g *GaveUp) Unwrap() error { return g.Err }
 // CoolDown is how long this node should not stand for election.
 func (g *GaveUp) CoolDown() time.Duration { return g.Pause }
 
-// Workload runs a program for one mastership at a time. Init, Start, Stop and Close are called in that order, by one
-// goroutine; the other methods may be called at any time.
+// Workload runs a program for one term at a time. Init, Start, Stop and Close are called in that order, by one goroutine; the other methods
+// may be called at any time.
 type Workload struct {
 	opt     Options
 	log     *slog.Logger
@@ -99,10 +99,10 @@ type Workload struct {
 	status Status // guarded by mu
 }
 
-// stopRequest has the program ended by a moment of the boot clock.
+// stopRequest asks for the program to be stopped by a deadline on the boot clock.
 type stopRequest struct{ deadline time.Duration }
 
-// New returns a workload that has touched nothing.
+// New returns a Workload that has started nothing.
 func New(opt Options) *Workload {
 	return &Workload{
 		opt: opt, log: opt.Log.With("program", opt.Config.Name()),
@@ -111,14 +111,14 @@ func New(opt Options) *Workload {
 	}
 }
 
-// Init looks whether the program could be started, ends what a former life of this node may have left of it, and
-// starts the shim. The program itself is not started.
+// Init checks that the program exists, ends any instance left by this node's previous process, and starts the shim. It does not start the
+// program.
 func (w *Workload) Init(ctx context.Context) error {
 	var err error
 	if w.program, err = w.opt.Config.Find(); err != nil {
 		return err
 	}
-	// Without an election it is not a lease that ends the program of a former life.
+	// Without an election there is no lease, and the previous instance has StopTimeout to exit.
 	if w.lock, err = takeOver(ctx, programShim, w.opt.DataDir, max(w.opt.Lease, w.opt.Config.StopTimeout), w.log); err != nil {
 		return fmt.Errorf("workload.command: %w", err)
 	}
@@ -161,9 +161,8 @@ func (w *Workload) Start(ctx context.Context, m Mastership) error {
 	}
 }
 
-// Stop ends the program: it may take until ctx ends as long as the mastership is held, and Config.StopTimeout when it
-// has been lost, but never longer than the mastership is valid. Then what is left is killed. Nothing of it is left
-// when Stop returns, except after an error.
+// Stop stops the program. The program may take until ctx ends while the node is master, and Config.StopTimeout once the role is lost, but
+// never longer than the lease. Remaining processes are then killed. None is left when Stop returns without an error.
 func (w *Workload) Stop(ctx context.Context) error {
 	t := w.tenure
 	if t == nil {
@@ -178,11 +177,11 @@ func (w *Workload) Stop(ctx context.Context) error {
 	}
 	select {
 	case w.stop <- stopRequest{deadline}:
-	default: // it has been asked already
+	default: // a request is already pending
 	}
 	<-t.done
 	w.tenure = nil
-	select { // what was asked of a tenure that had ended by itself
+	select { // discard a request that the tenure did not read
 	case <-w.stop:
 	default:
 	}
@@ -192,7 +191,7 @@ func (w *Workload) Stop(ctx context.Context) error {
 	return t.stuck
 }
 
-// Close ends the shim and lets everything go.
+// Close stops the program and the shim, and releases the lock.
 func (w *Workload) Close(ctx context.Context) error {
 	err := w.Stop(ctx)
 	if w.shim != nil {
@@ -206,7 +205,7 @@ func (w *Workload) Close(ctx context.Context) error {
 	return err
 }
 
-// Failed has an error, a *GaveUp, when the program could not be kept running. Stop is still to be called.
+// Failed delivers a *GaveUp when the program could not be kept running. Stop must still be called.
 func (w *Workload) Failed() <-chan error { return w.failed }
 
 // Status may be called at any time.
@@ -222,7 +221,7 @@ func (w *Workload) change(f func(*Status)) {
 	f(&w.status)
 }
 
-// environment is what the program gets beside the node's own environment.
+// environment returns the variables that are added to the node's environment for the program.
 func (w *Workload) environment(m Mastership) []string {
 	return slices.Concat(w.opt.Config.Env, m.environment(), w.opt.environment(w.shim.mark))
 }
