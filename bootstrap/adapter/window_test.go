@@ -50,6 +50,11 @@ func (m pipelined) SendDone(ctx context.Context, id string) func(context.Context
 	}
 }
 
+func (m pipelined) Release(ctx context.Context, id string) error {
+	_, err := afterRoundTrip(false, m.mirror.Release(ctx, id))(ctx)
+	return err
+}
+
 // startWindowed starts a workflow with a window of four. factory is that of the world, or wraps it. memory may be nil.
 func (w *world) startWindowed(t *testing.T, factory adapter.Factory, memory *budget.Budget, inFlight []adapter.Entry, settings ...string) *adapter.Adapter {
 	t.Helper()
@@ -199,6 +204,24 @@ func TestWindowKeepsTheOrderOverAStop(t *testing.T) {
 		time.Sleep(time.Minute)
 		if got := w.sequence(toProducer); got != "a a* b c d" || len(w.mirrored()) > 0 {
 			t.Errorf("%s: %q", got, w.calls())
+		}
+		stop(t, a)
+	})
+}
+
+// A stop gives the messages of a window back to their source in order, after one round trip.
+func TestStopReleasesAWindowAtOnce(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		w.factory.services = map[string]serviceFunc{"s": slowly}
+		w.source().put("a", "b", "c", "d")
+		a := w.startWindowed(t, w.factory, nil, nil, "services: [{id: s, do: x}]")
+		time.Sleep(2 * roundTrip)
+		start := time.Now()
+		if _, err := a.StopWorkflows(within(t, time.Second/2), "w"); err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(start); took != time.Second/2+roundTrip || w.sequence("settle") != "a b c d" || len(w.mirrored()) > 0 {
+			t.Errorf("after %s: %q", took, w.calls())
 		}
 		stop(t, a)
 	})

@@ -102,6 +102,11 @@ func (t *task) receiveAtStop() flow.Event {
 	return inserted(term.lastWriter().Insert(ctx, t.entry(cluster.EntryReceived), false))
 }
 
+func (t *task) releaseAtStop() flow.Event {
+	l := t.loop
+	return halted(l.term.Writer(l.Workflow.Log).Release(l.term.Work, t.id))
+}
+
 func (t *task) insert(e ports.Entry) flow.Event {
 	l := t.loop
 	if t.parent != nil {

@@ -39,7 +39,10 @@ func (t *task) perform(request flow.Request) flow.Event {
 		return halted(err)
 	case flow.Release:
 		if r.AtStop {
-			return halted(l.term.Writer(l.Workflow.Log).Release(l.term.Work, t.id))
+			if e, ok := t.answered(); ok {
+				return e
+			}
+			return t.releaseAtStop()
 		}
 		return halted(l.writer.Release(l.ctx, t.id))
 	case flow.Withdraw:

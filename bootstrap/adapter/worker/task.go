@@ -150,12 +150,14 @@ func (t *task) run() flow.Outcome {
 	}
 }
 
-// runUntilFinish is run up to the request Finish. It returns false if the message has ended without that.
-func (t *task) runUntilFinish() bool {
+// runUntilLastCommit is run up to a request that window.finishLater can send. It returns false if there is none.
+func (t *task) runUntilLastCommit() bool {
 	for {
-		switch t.request.(type) {
+		switch r := t.request.(type) {
 		case flow.Finish:
-			return true
+			return t.loop.halted() == nil
+		case flow.Release:
+			return r.AtStop
 		case flow.End:
 			return false
 		}

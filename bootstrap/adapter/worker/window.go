@@ -81,10 +81,16 @@ func (w *window) admit(ctx context.Context, t *task) bool {
 
 func (w *window) vacate() { <-w.places }
 
-// finishLater sends the end of a message whose request is Finish, and takes over its task.
+// finishLater sends the end of a message whose request is Finish, or Release at a stop, and takes over its task.
 func (w *window) finishLater(t *task) {
-	committed := w.mirror.SendDone(w.loop.ctx, t.id)
-	t.answer = func(ctx context.Context) (flow.Event, error) { return flow.Event{}, committed(ctx) }
+	if _, releases := t.request.(flow.Release); releases { // a stop has no time for a round trip for each message of the window
+		released := make(chan flow.Event, 1)
+		go func() { released <- t.releaseAtStop() }()
+		t.answer = func(context.Context) (flow.Event, error) { return <-released, nil }
+	} else {
+		committed := w.mirror.SendDone(w.loop.ctx, t.id)
+		t.answer = func(ctx context.Context) (flow.Event, error) { return flow.Event{}, committed(ctx) }
+	}
 	w.finishing <- t
 }
 

@@ -149,7 +149,7 @@ func (w *worker) handle(t *task) {
 		w.putDown(t, t.complete)
 		return
 	}
-	if t.inWindow && t.runUntilFinish() && w.loop.halted() == nil {
+	if t.inWindow && t.runUntilLastCommit() {
 		w.putDown(t, func() { t.claim.Carry(t, nil) })
 		t.memory, w.pauses = w.memory.Move(), 0
 		w.loop.window.finishLater(t)
