@@ -2,29 +2,29 @@ package ledger
 
 import "github.com/understudy-ha/understudy/internal/cluster"
 
-// Change is what one log entry has made of its message: all that a store needs to follow the table.
+// Change is the effect of one log entry on its message. It is all that a store needs to stay equal to the table.
 type Change struct {
 	Position cluster.Position
 	// MessageID is empty if the entry concerns no message.
 	MessageID string
-	// Entry is the message as it is now; nil if it is not in flight any more. It must not be changed.
+	// Entry is the message's new state, or nil if it is no longer in flight. It must not be modified.
 	Entry *cluster.Entry
-	// Payload: the entry's payload is another one than before.
+	// Payload is set if the entry's payload has changed.
 	Payload bool
-	// Finished: the id has entered the dedupe window, at UnixMilli.
+	// Finished is set if the id has entered the dedupe window, at time UnixMilli.
 	Finished  bool
 	UnixMilli int64
-	// Elsewhere: another node has finished it.
+	// Elsewhere is set if another node finished the message.
 	Elsewhere bool
-	// Receipt is that of the finished id.
+	// Receipt is the receipt of the finished id.
 	Receipt string
 	// InFlight is the number of messages in flight after the change.
 	InFlight int
-	// Seals are set where a term begins.
+	// Seals is set only for the first entry of a term.
 	Seals *Seals
 }
 
-// Size is about what the change costs in memory, in bytes.
+// Size returns the approximate memory size of the change in bytes.
 func (c *Change) Size() int {
 	if c.Entry == nil {
 		return (&cluster.Entry{MessageID: c.MessageID}).Size()
@@ -35,7 +35,7 @@ func (c *Change) Size() int {
 	return c.Entry.Size()
 }
 
-// Changed says what an operation has changed. It must be the one that was applied last.
+// Changed returns the effect of op, which must be the operation applied last.
 func (t *Table) Changed(op *cluster.Op) Change {
 	c := Change{Position: t.position, MessageID: op.MessageID, UnixMilli: op.Time.UnixMilli(), InFlight: len(t.entries)}
 	switch op.Kind {

@@ -6,21 +6,21 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// GapError refuses a log entry that does not follow the table's position.
+// GapError is the error for a log entry whose index does not directly follow the table's position.
 type GapError struct{ Have, Got cluster.Position }
 
 func (e *GapError) Error() string {
 	return fmt.Sprintf("log entry %v does not follow %v: want index %d", e.Got, e.Have, e.Have.Index+1)
 }
 
-// LowerTermError refuses a log entry of a term that is over.
+// LowerTermError is the error for a log entry whose term is lower than the table's.
 type LowerTermError struct{ Have, Got cluster.Term }
 
 func (e *LowerTermError) Error() string {
 	return fmt.Sprintf("log entry of term %v, but term %v has begun", e.Got, e.Have)
 }
 
-// InvalidError refuses an operation that makes no sense in the table's state.
+// InvalidError is the error for an operation that is malformed or not allowed in the table's state.
 type InvalidError struct {
 	Op cluster.OpKind
 	// MessageID may be empty, or cut short if it is too long.
@@ -32,7 +32,7 @@ func (e *InvalidError) Error() string {
 	return fmt.Sprintf("%v of message %q: %s", e.Op, e.MessageID, e.Reason)
 }
 
-// SnapshotError refuses a snapshot whose parts do not make a table.
+// SnapshotError is the error for a snapshot whose chunks do not form a valid table.
 type SnapshotError struct{ Reason string }
 
 func (e *SnapshotError) Error() string { return "snapshot: " + e.Reason }

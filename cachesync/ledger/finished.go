@@ -2,16 +2,15 @@ package ledger
 
 import "github.com/understudy-ha/understudy/internal/cluster"
 
-// FinishedOf says which of some messages have come to their end, for a node that keeps copies of failed messages of its own and must know
-// which of these nobody needs any more. before are those that were held at an earlier position, as this method has returned them.
+// FinishedOf returns those of ids that are finished, and those that are held. A node that keeps local copies of failed messages uses it to
+// find the copies that it can delete. before is the held result of an earlier call.
 //
-// A message has come to its end
-//   - if its id is in the dedupe window, or
-//   - if it was held at a position of this very log and is not in the table now. Nothing but its end takes a held message out of the table, so
-//     this is true however long ago it happened, and also if the node was away meanwhile.
+// A message is finished if its id is in the dedupe window. It is also finished if it was held at an earlier position of this log and is no
+// longer in the table. Only finishing removes a held message, so this rule holds however long ago that happened, even if the node was down
+// at the time.
 //
-// A message that is missing for another reason counts as not finished: one that was never mirrored, or one that was lost with all nodes that had
-// it, because the log that held it is not continued by this one.
+// A message that is missing for any other reason does not count as finished: it was never mirrored, or it was lost with all the nodes that
+// had it, on a log that this one does not continue.
 func (t *Table) FinishedOf(ids []string, before cluster.HeldMessages, nowMilli int64) (finished []string, held cluster.HeldMessages) {
 	wasHeld := make(map[string]bool, len(before.IDs))
 	if log := t.Log(); log.Holds(before.Position) && !log.Forgot(before.Position.Term) {
@@ -26,7 +25,7 @@ func (t *Table) FinishedOf(ids []string, before cluster.HeldMessages, nowMilli i
 		case inFlight && wasHeld[id] && before.Position.Less(e.Arrival):
 			finished = append(finished, id) // this is a later message with the same id
 		case inFlight && (e.State == cluster.EntryHeld || wasHeld[id]):
-			held.IDs = append(held.IDs, id) // an operator may just have it tried again
+			held.IDs = append(held.IDs, id) // an operator may be retrying it right now
 		case inFlight:
 		case wasHeld[id], t.finished.contains(id, nowMilli):
 			finished = append(finished, id)

@@ -1,14 +1,13 @@
-// Package ledger is the mirrored table of messages in flight as a pure state machine: log entries in, a
-// table out. Every replica that applies the same entries holds the same table. There is no I/O here, no
-// clock and no randomness: the time is inside the operations, written by the master.
+// Package ledger implements the mirrored table of in-flight messages as a deterministic state machine: replicas that apply the same log
+// entries hold the same table. It has no I/O, clock or randomness; the master puts a timestamp into each operation.
 //
-// A Table is not safe for concurrent use. Entries that it hands out are never changed afterwards, and
-// neither may the caller change their payloads; that is what makes a Snapshot cheap.
+// A Table is not safe for concurrent use. It never modifies an entry that it has returned, and callers must not modify payloads. This is
+// what makes a Snapshot cheap.
 package ledger
 
 import "github.com/understudy-ha/understudy/internal/cluster"
 
-// Limits of one operation, in bytes. An operation beyond them is Invalid.
+// Size limits of one operation, in bytes. An operation that exceeds them is Invalid.
 const (
 	// MaxPayload is the largest message that can be mirrored.
 	MaxPayload = 64 << 20
@@ -16,13 +15,13 @@ const (
 	MaxText = 32 << 10
 )
 
-// LogEntry is one change at its place in the log.
+// LogEntry is one operation and its position in the log.
 type LogEntry struct {
 	Position cluster.Position
 	Op       cluster.Op
 }
 
-// Size is about what the entry costs in memory and on the wire, in bytes.
+// Size returns the approximate size of the entry in memory and on the wire, in bytes.
 func (e *LogEntry) Size() int { return e.Op.Size() }
 
 // Finished is one id of the dedupe window.
@@ -30,10 +29,10 @@ type Finished struct {
 	MessageID string
 	// UnixMilli is the time of cluster.OpDone.
 	UnixMilli int64
-	// Position is that of cluster.OpDone, or of cluster.OpElsewhere.
+	// Position is the log position of the cluster.OpDone or cluster.OpElsewhere.
 	Position cluster.Position
-	// Elsewhere: another node has finished it, as cluster.OpElsewhere has said.
+	// Elsewhere is set if another node finished the message, as recorded by cluster.OpElsewhere.
 	Elsewhere bool
-	// Receipt is the last receipt of its entry.
+	// Receipt is the last receipt of the message's entry.
 	Receipt string
 }

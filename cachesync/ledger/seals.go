@@ -6,10 +6,10 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// maxSeals is how many terms a table remembers the end of.
+// maxSeals is the number of past terms whose seals a table retains.
 const maxSeals = 256
 
-// Seals is where the terms before the current one ended. Of terms before From nothing is known.
+// Seals lists the seal, that is the last log position, of each earlier term. The seals of terms before From have been dropped.
 type Seals struct {
 	// Ends are the last positions, oldest first. The slice is never changed.
 	Ends []cluster.Position
@@ -30,17 +30,17 @@ func (s Seals) with(end cluster.Position) Seals {
 	return s
 }
 
-// Log is what a table knows of the log that made it.
+// Log summarises the log that produced a table: its last position and the seals of the earlier terms.
 type Log struct {
 	Position cluster.Position
 	Seals    Seals
 }
 
-// Log returns where the table is and where the earlier terms ended.
+// Log returns the table's position and seals.
 func (t *Table) Log() Log { return Log{Position: t.position, Seals: t.seals} }
 
-// Holds reports whether a place lies on this log: not after the end that its term has there. Of a term too old to
-// be remembered everything counts as held, so that nothing that was finished long ago is mistaken for news.
+// Holds reports whether position p is part of this log, that is, not after the last index of p's term in this log. It returns true for any
+// position of a term whose seal was dropped, so that a message finished long ago is not mistaken for a new one.
 func (l Log) Holds(p cluster.Position) bool {
 	if p.Term == l.Position.Term {
 		return p.Index <= l.Position.Index
@@ -56,12 +56,13 @@ func (l Log) Holds(p cluster.Position) bool {
 	return p.Index == 0
 }
 
-// Forgot reports whether so many terms have begun since that it is not known any more where this one ended.
+// Forgot reports whether term is so old that its seal was dropped.
 func (l Log) Forgot(term cluster.Term) bool {
 	return len(l.Seals.Ends) == maxSeals && term.Less(l.Seals.From)
 }
 
-// Shared is the index up to which a node whose own log ends at p has this log, too. Of a term too old to be remembered it is that of p.
+// Shared returns the last index that this log has in common with a log that ends at p. If the seal of p's term was dropped, it returns
+// p.Index.
 func (l Log) Shared(p cluster.Position) uint64 {
 	if l.Holds(p) {
 		return p.Index
@@ -75,9 +76,12 @@ func (l Log) Shared(p cluster.Position) uint64 {
 	return min(shared, p.Index)
 }
 
-// Beyond returns what the node with the other log can know nothing of: messages in flight whose arrival, and finished ids whose end, is not
-// on that log, and messages of a term that is forgotten there. An id that is both is in flight. If the only news of a message in flight is
-// that a third node has finished it, it counts as finished; if it is that a receiver may have it, it comes without its payload.
+// Beyond returns the part of the snapshot that a node with the other log may lack: in-flight messages that were received outside that log
+// or in a term whose seal it has dropped, and ids that were finished outside that log. An id that is both finished and in flight is listed
+// as in flight.
+//
+// If the other node has an in-flight message and may lack only that a third node finished it, the message is listed as finished. If it may
+// lack only the possible-duplicate mark, the message is listed without its payload.
 func (s *Snapshot) Beyond(other Log) *Snapshot {
 	beyond := &Snapshot{position: s.position, seals: s.seals}
 	open := make(map[string]bool, len(s.entries))
@@ -87,7 +91,7 @@ func (s *Snapshot) Beyond(other Log) *Snapshot {
 		case !other.Holds(e.Arrival) || other.Forgot(e.Arrival.Term):
 			beyond.entries = append(beyond.entries, e)
 		case e.FinishedElsewhere && !other.Holds(e.Position):
-			// The message is known there, and perhaps not that a third node has finished it.
+			// The other node has the message, but may not have the mark that a third node finished it.
 			beyond.finished = append(beyond.finished, Finished{
 				MessageID: e.MessageID, UnixMilli: e.Changed.UnixMilli(), Position: e.Position, Elsewhere: true, Receipt: e.Receipt,
 			})

@@ -8,8 +8,8 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// Snapshot is a table as it was at one position. It costs one pointer for each message in flight: the
-// entries are shared. It may be read by another goroutine than the table's.
+// Snapshot is an immutable view of a table at one position. It shares the entries with the table, and so costs one pointer per in-flight
+// message. It may be read while another goroutine changes the table.
 type Snapshot struct {
 	position cluster.Position
 	entries  []*cluster.Entry
@@ -29,7 +29,7 @@ func (t *Table) Snapshot() *Snapshot {
 // Position is where the snapshot was taken.
 func (s *Snapshot) Position() cluster.Position { return s.position }
 
-// Seals is where the terms before it ended.
+// Seals returns the seals of the terms before the snapshot's.
 func (s *Snapshot) Seals() Seals { return s.seals }
 
 func (s *Snapshot) sort() { sortByArrival(s.entries) }
@@ -43,7 +43,7 @@ type Chunk struct {
 	Seals       Seals
 }
 
-// Size is about what the chunk costs on the wire, in bytes.
+// Size returns the approximate size of the chunk on the wire, in bytes.
 func (c *Chunk) Size() int {
 	size := 64 // its fixed fields
 	for i := range c.Entries {
@@ -60,13 +60,13 @@ func finishedSize(f Finished) int {
 	return len(f.MessageID) + len(f.Receipt) + len(f.Position.Term.Node) + 32
 }
 
-// Chunks cuts the snapshot into parts of at most limit bytes; an entry that is larger has a part of its
-// own. There is always at least one part. It must be called only once at a time.
+// Chunks splits the snapshot into chunks of at most limit bytes; a larger entry gets a chunk to itself. There is always at least one chunk.
+// Iterations over the same snapshot must not run concurrently.
 func (s *Snapshot) Chunks(limit int) iter.Seq[Chunk] {
 	return func(yield func(Chunk) bool) {
 		s.sort()
 		chunk, size := Chunk{First: true}, 0
-		// room makes room for something and reports whether to go on.
+		// room reserves n bytes, yielding the current chunk first if they do not fit. It returns false if the iteration should stop.
 		room := func(n int) bool {
 			if size > 0 && size+n > limit {
 				if !yield(chunk) {
@@ -94,21 +94,21 @@ func (s *Snapshot) Chunks(limit int) iter.Seq[Chunk] {
 	}
 }
 
-// Restorer makes a table from the parts of a snapshot.
+// Restorer builds a table from the chunks of a snapshot.
 type Restorer struct {
 	table *Table
 	begun bool
-	// top is the highest index of an entry or of a finished id: the snapshot cannot be older.
+	// top is the highest index of any entry or finished id. The snapshot's position must not be lower.
 	top uint64
-	// term is that of the last finished id.
+	// term is the term of the last finished id.
 	term cluster.Term
 }
 
 // NewRestorer returns a Restorer for one snapshot. The limits are those of the new table.
 func NewRestorer(limits Limits) *Restorer { return &Restorer{table: New(limits)} }
 
-// Add takes the next part, and returns the table with the last one. It fails with a *SnapshotError, and is
-// of no use after that.
+// Add takes the next chunk. It returns the table for the last chunk, and nil before that. Any error is a *SnapshotError and leaves the
+// Restorer unusable.
 func (r *Restorer) Add(c *Chunk) (*Table, error) {
 	if r.table == nil {
 		return nil, &SnapshotError{Reason: "a part after the last one or after a broken one"}
@@ -148,7 +148,7 @@ func (r *Restorer) add(c *Chunk) (*Table, error) {
 		}
 		r.top = max(r.top, f.Position.Index)
 		if f.Position.Term == r.term {
-			f.Position.Term = r.term // one string for all of a term
+			f.Position.Term = r.term // share one node id string among all ids of a term
 		}
 		r.term = f.Position.Term
 		t.finished.add(f)
@@ -167,7 +167,7 @@ func (r *Restorer) add(c *Chunk) (*Table, error) {
 	return t, nil
 }
 
-// checkSeals wants ends in order, before the position.
+// checkSeals checks that the seals are in order and before position.
 func checkSeals(s Seals, position cluster.Position) error {
 	last := cluster.Position{}
 	for _, end := range s.Ends {

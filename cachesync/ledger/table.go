@@ -19,8 +19,8 @@ type Limits struct {
 	DedupeTime time.Duration
 }
 
-// Expired reports whether an id that was finished at one time is not remembered any more at another one, both in milliseconds
-// since 1970: a message with that id is a new one then.
+// Expired reports whether an id finished at finishedMilli has left the dedupe window by nowMilli, both in Unix milliseconds. A message with
+// that id then counts as new.
 func (l Limits) Expired(finishedMilli, nowMilli int64) bool {
 	return nowMilli-finishedMilli > l.DedupeTime.Milliseconds()
 }
@@ -32,12 +32,12 @@ type Verdict uint8
 const (
 	// Accept: write the operation to the log and apply it.
 	Accept Verdict = iota + 1
-	// InFlight: Received, without a new receipt, of a message that is in flight already, or Elsewhere of one that is marked. There is nothing to
-	// write, and the entry keeps its progress: the engine goes on with it.
+	// InFlight: the operation is an OpReceived without a new receipt for a message that is already in flight, or an OpElsewhere for one
+	// that is already marked. Nothing is written. The entry keeps its progress, and the engine continues with it.
 	InFlight
-	// DoneBefore: Received or Elsewhere of an id in the dedupe window. There is nothing to write.
+	// DoneBefore: the operation is an OpReceived or OpElsewhere for an id in the dedupe window. Nothing is written.
 	DoneBefore
-	// Invalid: the operation makes no sense.
+	// Invalid: the operation is malformed or not allowed in the table's state.
 	Invalid
 )
 
@@ -45,7 +45,7 @@ const (
 type Table struct {
 	position cluster.Position
 	entries  map[string]*cluster.Entry // the entries themselves are never changed, only replaced
-	notes    int                       // how many of them are no messages
+	notes    int                       // number of entries that are notes; see Notes
 	bytes    int
 	finished window
 	seals    Seals
@@ -56,22 +56,22 @@ func New(limits Limits) *Table {
 	return &Table{entries: make(map[string]*cluster.Entry), finished: newWindow(limits)}
 }
 
-// Position is that of the last entry applied.
+// Position returns the position of the last applied log entry.
 func (t *Table) Position() cluster.Position { return t.position }
 
 // Len is the number of entries: messages in flight, and notes.
 func (t *Table) Len() int { return len(t.entries) }
 
-// Notes is how many entries are no messages, because they belong to no workflow.
+// Notes returns the number of notes: entries that belong to no workflow and are therefore not messages.
 func (t *Table) Notes() int { return t.notes }
 
-// Bytes is about what the messages in flight cost in memory.
+// Bytes returns the approximate memory size of the in-flight messages.
 func (t *Table) Bytes() int { return t.bytes }
 
 // FinishedLen is the number of ids in the dedupe window.
 func (t *Table) FinishedLen() int { return len(t.finished.ids) }
 
-// FinishedBytes is about what the ids in the dedupe window take in a snapshot.
+// FinishedBytes returns the approximate size of the dedupe window in a snapshot.
 func (t *Table) FinishedBytes() int { return t.finished.bytes }
 
 // Finished reports whether an id is in the dedupe window, however old, and whether another node has finished it.
@@ -103,8 +103,8 @@ func (t *Table) Entries() []cluster.Entry {
 	return entries
 }
 
-// Decide tells the writer what to do with an operation; the table does not change. The error is an
-// *InvalidError if the verdict is Invalid, and nil otherwise.
+// Decide returns what the writer must do with an operation, without changing the table. The error is an *InvalidError if the verdict is
+// Invalid, and nil otherwise.
 func (t *Table) Decide(op *cluster.Op) (Verdict, error) {
 	if op.Kind == cluster.OpTermBegun {
 		return Invalid, invalid(op, "only the beginning of a mastership writes this")
@@ -131,9 +131,8 @@ func replacesReceipt(op *cluster.Op, e *cluster.Entry) bool {
 	return op.Kind == cluster.OpReceived && op.Receipt != "" && op.Receipt != e.Receipt
 }
 
-// Apply applies the next entry of the log. It fails, and changes nothing, with a *GapError or a
-// *LowerTermError for an entry out of order and with an *InvalidError for one that makes no sense, which
-// tells a replica that its table is not the writer's.
+// Apply applies the next log entry. It returns a *GapError or a *LowerTermError for an entry that is out of order, and an *InvalidError for
+// an invalid one, which on a replica means that its table differs from the writer's. After an error the table is unchanged.
 func (t *Table) Apply(e *LogEntry) error {
 	switch order := e.Position.Term.Compare(t.position.Term); {
 	case order < 0:
@@ -157,8 +156,8 @@ func (t *Table) Apply(e *LogEntry) error {
 	return nil
 }
 
-// check holds the rules that the writer and the replicas share. A replica may remember more finished ids
-// than the writer, so it is no fault here to receive one of them.
+// check enforces the rules common to the writer and the replicas. A replica may retain more finished ids than the writer, so receiving an
+// id that is in the dedupe window is not an error here.
 func (t *Table) check(op *cluster.Op) error {
 	if op.Kind < cluster.OpReceived || op.Kind > cluster.OpElsewhere {
 		return invalid(op, "unknown kind of operation")
@@ -268,8 +267,8 @@ func (t *Table) remove(e *cluster.Entry) {
 	}
 }
 
-// sortByArrival orders entries as they came in. Messages of the same millisecond are ordered by their last
-// change, then by id, so that every replica has the same order.
+// sortByArrival sorts entries by the time they were received. Ties within a millisecond are broken by the index of the last change, then by
+// id, so that every replica has the same order.
 func sortByArrival(entries []*cluster.Entry) {
 	slices.SortFunc(entries, func(a, b *cluster.Entry) int {
 		return cmp.Or(a.Received.Compare(b.Received),

@@ -2,21 +2,20 @@ package ledger
 
 import "slices"
 
-// window remembers finished ids, first in first out, bounded by number and by age. The age is measured by
-// the times of the operations, so that every replica forgets the same ids at the same position. A writer
-// whose clock is far ahead empties the window: time can only be as good as the clocks.
+// window is the dedupe window: a FIFO of finished ids, bounded by count and by age. Age is measured by the timestamps of the operations, so
+// every replica drops the same ids at the same position. As a consequence, a writer whose clock is far ahead empties the window.
 type window struct {
 	limits Limits
 	ids    map[string]int64 // id -> time of its last Done
-	// elsewhere are those of the ids that another node has finished; nil if there are none, which is the rule.
+	// elsewhere is the set of ids that another node finished. It is usually nil.
 	elsewhere map[string]bool
-	// receipts are those of the ids that have one.
+	// receipts maps an id to its receipt, if it has one.
 	receipts map[string]string
-	// order[head:] are the ids of the map, as they came in; one that has come again is there twice. Snapshots share the array: it is appended to, and
-	// replaced when it is worth compacting, but never overwritten.
+	// order[head:] lists the ids in the order they were added; an id that was finished again is listed again. Snapshots share the array, so
+	// it is only appended to, or replaced by compact, and never overwritten.
 	order []Finished
 	head  int
-	// bytes is about what order[head:] takes in a snapshot.
+	// bytes is the approximate size of order[head:] in a snapshot.
 	bytes int
 }
 
@@ -24,7 +23,7 @@ func newWindow(limits Limits) window {
 	return window{limits: limits, ids: make(map[string]int64), receipts: make(map[string]string)}
 }
 
-// contains reports whether the id was finished, and not too long before now.
+// contains reports whether the id is in the window and has not expired by nowMilli.
 func (w *window) contains(messageID string, nowMilli int64) bool {
 	finished, found := w.ids[messageID]
 	return found && !w.expired(finished, nowMilli)
@@ -34,7 +33,7 @@ func (w *window) expired(finishedMilli, nowMilli int64) bool {
 	return w.limits.Expired(finishedMilli, nowMilli)
 }
 
-// prune forgets what is too old at a time.
+// prune drops the ids that have expired by nowMilli.
 func (w *window) prune(nowMilli int64) {
 	for w.head < len(w.order) && w.expired(w.order[w.head].UnixMilli, nowMilli) {
 		w.forgetOldest()
@@ -65,7 +64,7 @@ func (w *window) add(f Finished) {
 }
 
 func (w *window) forgetOldest() {
-	if oldest := &w.order[w.head]; w.ids[oldest.MessageID] == oldest.UnixMilli { // else it has come again
+	if oldest := &w.order[w.head]; w.ids[oldest.MessageID] == oldest.UnixMilli { // otherwise the id was finished again later
 		delete(w.ids, oldest.MessageID)
 		delete(w.elsewhere, oldest.MessageID)
 		delete(w.receipts, oldest.MessageID)
@@ -74,14 +73,14 @@ func (w *window) forgetOldest() {
 	w.head++
 }
 
-// compact gives the forgotten ids back to the collector, seldom enough to cost nothing per operation.
+// compact releases the memory of dropped ids. It copies rarely enough that the amortised cost is constant.
 func (w *window) compact() {
 	if w.head >= 1024 && w.head > len(w.order)/2 {
 		w.order, w.head = slices.Clone(w.order[w.head:]), 0
 	}
 }
 
-// remembered returns the ids, oldest first. The slice stays as it is whatever happens to the window.
+// remembered returns the ids, oldest first. Later changes to the window do not affect the slice.
 func (w *window) remembered() []Finished {
 	return w.order[w.head:len(w.order):len(w.order)]
 }

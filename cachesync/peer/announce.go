@@ -14,10 +14,10 @@ import (
 const (
 	// magic begins every announcement: "UMIR".
 	magic = 0x554d4952
-	// version is what this build speaks, minVersion the oldest that it understands; of datagrams and streams.
+	// version is the protocol version of this build, and minVersion the oldest that it supports. Both apply to datagrams and streams.
 	version    = 1
 	minVersion = 1
-	// maxAnnouncement bounds what is looked at, maxName the names in it.
+	// maxAnnouncement limits the size of an announcement, and maxName the length of each name in it.
 	maxAnnouncement = 2048
 	maxName         = 255
 )
@@ -34,7 +34,7 @@ const (
 	dropCrowd     dropCause = "too-many-peers"
 	dropStranger  dropCause = "refused-stream"
 	dropForged    dropCause = "not-authentic"
-	dropSilent    dropCause = "too-many-connections" // that have not said what they are
+	dropSilent    dropCause = "too-many-connections" // too many unidentified connections
 )
 
 // dropError says why a datagram was dropped.
@@ -49,7 +49,7 @@ func dropf(cause dropCause, format string, args ...any) error {
 	return &dropError{cause, fmt.Sprintf(format, args...)}
 }
 
-// decodeAnnouncement reads and checks a datagram, which any machine of the network may have sent.
+// decodeAnnouncement parses and validates a datagram. The input is untrusted: any machine on the network may have sent it.
 func decodeAnnouncement(data []byte, cluster string) (*mirrorv1.Announcement, error) {
 	if len(data) > maxAnnouncement {
 		return nil, dropf(dropBroken, "%d bytes, an announcement has %d at most", len(data), maxAnnouncement)
@@ -76,7 +76,7 @@ func decodeAnnouncement(data []byte, cluster string) (*mirrorv1.Announcement, er
 	return a, nil
 }
 
-// checkVersion reports whether this build and another understand each other.
+// checkVersion returns an error unless the peer's range of protocol versions overlaps this build's.
 func checkVersion(theirs, theirMin uint32) error {
 	if theirs < minVersion || theirMin > version {
 		return fmt.Errorf("it speaks versions %d to %d of the mirror's protocol, this node %d to %d: bring both to releases that overlap",
@@ -85,7 +85,7 @@ func checkVersion(theirs, theirMin uint32) error {
 	return nil
 }
 
-// checkAddress wants a host:port that can be dialled.
+// checkAddress checks that address is a host:port that can be dialled.
 func checkAddress(address string) error {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {

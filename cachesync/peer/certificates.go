@@ -13,16 +13,15 @@ import (
 	"github.com/understudy-ha/understudy/internal/certs"
 )
 
-// Certificates are PEM files of a node's own, in place of what the cluster's keys make: all three, or none.
+// Certificates names the PEM files that a node uses for TLS instead of certificates derived from the cluster keys. Set all three or none.
 type Certificates struct {
-	// Certificate is this node's, with those between it and the authority behind it; Key is its private key.
+	// Certificate is this node's certificate, followed by any intermediates. Key is its private key.
 	Certificate, Key string
-	// Authority has the certificates of the authorities that sign those of the nodes. A process with a certificate of theirs is a node of this
-	// cluster.
+	// Authority holds the CA certificates. Any process with a certificate signed by one of them is accepted as a node of this cluster.
 	Authority string
 }
 
-// Validate reports which of them is missing, by the key of its property.
+// Validate reports each missing file by the key of its property.
 func (c Certificates) Validate() error {
 	if c == (Certificates{}) {
 		return nil
@@ -38,7 +37,7 @@ func (c Certificates) Validate() error {
 	return errors.Join(faults...)
 }
 
-// Check reports why a node could not work with these files; nil if there are none.
+// Check returns why a node could not use these files. It returns nil if they are usable or none is set.
 func (c Certificates) Check() error {
 	if c == (Certificates{}) {
 		return nil
@@ -47,7 +46,7 @@ func (c Certificates) Check() error {
 	return err
 }
 
-// load reads them, and sees that the other nodes will take this node for one of theirs.
+// load reads the files and verifies the certificate as the other nodes will.
 func (c Certificates) load() (*trust, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
@@ -95,7 +94,7 @@ func readPEM(key, path string) ([]byte, error) {
 	return content, nil
 }
 
-// renewed is the trust of files that are replaced before they expire.
+// renewed reloads the certificate files on each use, so that they can be rotated without a restart.
 type renewed struct {
 	files Certificates
 	log   *slog.Logger
@@ -105,7 +104,7 @@ type renewed struct {
 	fault string
 }
 
-// trust is what the files say now, or did when they could be used last: they are not replaced all at once.
+// trust returns the current contents of the files, or the last usable contents: during a rotation the files are not all replaced at once.
 func (r *renewed) trust() *trust {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -63,7 +63,7 @@ func (h *Hub) Replicate(ctx context.Context, peer string, hello cachesync.Hello)
 	return h.openLine(ctx, r, hello)
 }
 
-// greet says hello and waits for the answer.
+// greet sends the hello and waits for the answer.
 func (h *Hub) greet(s *stream, hello cachesync.Hello) (cachesync.Answer, error) {
 	// If the send fails, the receive below reports why.
 	_ = s.call.Send(&mirrorv1.ReplicateRequest{Body: &mirrorv1.ReplicateRequest_Hello{Hello: &mirrorv1.Hello{

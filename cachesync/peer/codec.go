@@ -8,7 +8,8 @@ import (
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
-// batchEncoder turns batches into messages and reuses the memory of the last one: a message is encoded when Send returns.
+// batchEncoder converts batches to protocol messages. It reuses the previous message's memory, which is safe because Send serialises a
+// message before it returns.
 type batchEncoder struct {
 	request mirrorv1.ReplicateRequest
 	body    mirrorv1.ReplicateRequest_Batch
@@ -41,7 +42,7 @@ func (e *batchEncoder) encode(b *cachesync.Batch) *mirrorv1.ReplicateRequest {
 	return &e.request
 }
 
-// release lets go of the payloads of the last batch.
+// release drops the references to the last batch's payloads.
 func (e *batchEncoder) release() {
 	for _, entry := range e.batch.Entries {
 		entry.Op.Payload = nil

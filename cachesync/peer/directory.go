@@ -17,11 +17,11 @@ import (
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
-// maxPeers bounds what strangers can make this node remember.
+// maxPeers limits the memory that announcements from untrusted senders can consume.
 const maxPeers = 64
 
-// directory is the peers that are believed to live, each with a connection that is kept open: a new master
-// has no time to dial, and a refused connection tells it at once that a peer is gone.
+// directory tracks the peers that are believed to be alive, and keeps a gRPC connection open to each: a new master has no time to dial, and
+// a refused connection shows immediately that a peer has exited.
 type directory struct {
 	changed chan struct{}
 	watches sync.WaitGroup
@@ -31,7 +31,7 @@ type directory struct {
 	closed  bool
 	remotes map[string]*remote
 	dropped map[dropCause]uint64
-	// left are the ids of the nodes that have said goodbye.
+	// left is the set of nodes that have announced their shutdown.
 	left map[string]bool
 }
 
@@ -40,9 +40,9 @@ type remote struct {
 	id, boot, address string
 	conn              *grpc.ClientConn
 	heard             time.Time
-	word              cachesync.Word // what it said last
-	asked             time.Time      // when it was asked for that
-	ready             bool           // the connection stands
+	word              cachesync.Word // the peer's latest status report
+	asked             time.Time      // when that report was requested
+	ready             bool           // the connection is established
 	// stalledHandshakes counts the TLS handshakes in a row that have timed out on an established connection.
 	stalledHandshakes atomic.Int32
 }
@@ -75,7 +75,7 @@ func (d *directory) known() []cachesync.Peer {
 	return peers
 }
 
-// find returns a peer to talk to.
+// find returns the peer with this id. The error wraps cachesync.ErrGone if the peer has announced its shutdown.
 func (d *directory) find(id string) (*remote, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -105,9 +105,9 @@ func (d *directory) drops() map[string]uint64 {
 	return counts
 }
 
-// heard books an announcement; connections are kept warm until ctx ends. asked is when this node has put the question
-// that it answers, or zero: then it changes nothing of what the peer has said, because it may have lain in a buffer.
-// stale is the age at which a process that still has a connection may be replaced by another one of the same id.
+// heard records an announcement, and keeps a connection to its sender open until ctx ends. asked is when this node sent the request that
+// the announcement answers. If it is zero, a known peer's Word is not updated, because the announcement may have been delayed in a buffer.
+// stale is how long a connected process must be silent before another process with the same node id may replace it.
 func (d *directory) heard(ctx context.Context, a *mirrorv1.Announcement, asked, now time.Time, stale time.Duration) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -153,12 +153,12 @@ func (d *directory) heard(ctx context.Context, a *mirrorv1.Announcement, asked, 
 	return nil
 }
 
-// wordOf is what an announcement says of its sender's standing.
+// wordOf extracts the sender's status report from an announcement.
 func wordOf(a *mirrorv1.Announcement) cachesync.Word {
 	return cachesync.Word{Term: clusterproto.ToTerm(a.SetTerm), Version: a.SetVersion, Attached: a.Attached}
 }
 
-// keepWarm holds the connection open until it is closed for good.
+// keepWarm keeps the connection established and r.ready up to date, until the connection is closed or ctx ends.
 func (d *directory) keepWarm(ctx context.Context, r *remote) {
 	for changed := true; changed; {
 		state := r.conn.GetState()

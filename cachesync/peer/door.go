@@ -10,31 +10,31 @@ import (
 	"time"
 )
 
-// admission is how long a connection may take to be secured and to say what it is.
+// admission is how long a new connection has to complete the TLS handshake and identify its protocol.
 const admission = 5 * time.Second
 
-// maxStrangers bounds the connections that have not said yet what they are. One more closes the oldest of them: a peer takes
-// milliseconds for that, so that others in any number do not keep it out, and cost no memory.
+// maxStrangers limits the number of strangers: connections that have not identified themselves yet. At the limit the oldest stranger is
+// closed. A real peer identifies itself within milliseconds, so any number of idle connections can neither lock it out nor exhaust memory.
 const maxStrangers = 256
 
-// door accepts the connections of a port, secures them, and looks at their first bytes: lines are served here, everything
-// else is gRPC's, whose listener it is.
+// door multiplexes the node's port. It accepts connections, performs the TLS handshake and reads the first bytes. It serves lines (see
+// line.go) itself, and passes all other connections to gRPC, for which it is the net.Listener.
 type door struct {
 	net.Listener
 	identity   *identity
 	turnedAway func(error)
 	crowded    func() // a stranger was closed because there are too many
-	// serveLine serves a line; it calls admitted when that is no stranger any more.
+	// serveLine serves a line. It calls admitted when the hello has arrived.
 	serveLine func(raw, conn net.Conn, admitted func())
 
 	handed  chan net.Conn // to gRPC
-	failed  chan error    // of accepting
+	failed  chan error    // errors from Accept
 	closed  chan struct{}
 	closing sync.Once
 	busy    sync.WaitGroup
 
 	mu        sync.Mutex                 // guards what follows
-	conns     map[net.Conn]*list.Element // with their place among the strangers; nil if they are none
+	conns     map[net.Conn]*list.Element // each with its element in strangers, or nil once identified
 	strangers list.List                  // of net.Conn, the oldest first
 }
 
@@ -47,7 +47,7 @@ func newDoor(listener net.Listener, h *Hub, serveLine func(raw, conn net.Conn, a
 	return d
 }
 
-// Accept implements net.Listener: it returns the next connection for gRPC, which waits a little after a failure that passes.
+// Accept implements net.Listener. It returns the next connection for gRPC, which backs off after a temporary error.
 func (d *door) Accept() (net.Conn, error) {
 	select {
 	case conn := <-d.handed:
@@ -59,7 +59,7 @@ func (d *door) Accept() (net.Conn, error) {
 	}
 }
 
-// Close implements net.Listener. Lines end.
+// Close implements net.Listener. It also closes all lines.
 func (d *door) Close() error {
 	err := net.ErrClosed
 	d.closing.Do(func() {
@@ -74,7 +74,7 @@ func (d *door) Close() error {
 	return err
 }
 
-// await waits until no connection is served any more, but for those that wait for a full disk: they end with the store.
+// await waits for the goroutines that serve connections, for a limited time: those blocked on a full disk end only with the store.
 func (d *door) await() {
 	over := make(chan struct{})
 	go func() {
@@ -107,7 +107,7 @@ func (d *door) acceptAll() {
 	}
 }
 
-// track notes a connection that Close has to close, and that is a stranger; it returns false if that has been called.
+// track registers a new connection as a stranger, and for Close to close. It returns false if the door is already closed.
 func (d *door) track(conn net.Conn) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -120,13 +120,13 @@ func (d *door) track(conn net.Conn) bool {
 	if d.strangers.Len() > maxStrangers {
 		oldest := d.strangers.Remove(d.strangers.Front()).(net.Conn)
 		d.conns[oldest] = nil
-		_ = oldest.Close() // the goroutine that admits it sees that
+		_ = oldest.Close() // its admit goroutine then fails and cleans up
 		d.crowded()
 	}
 	return true
 }
 
-// admitted says that a connection is no stranger any more.
+// admitted removes a connection from the strangers.
 func (d *door) admitted(conn net.Conn) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -147,7 +147,7 @@ func (d *door) forget(conn net.Conn) {
 	delete(d.conns, conn)
 }
 
-// admit finds out what a connection is, and serves it if it is a line.
+// admit identifies a connection's protocol. It serves a line itself and hands anything else to gRPC.
 func (d *door) admit(raw net.Conn) {
 	if !d.track(raw) {
 		_ = raw.Close()
@@ -168,8 +168,8 @@ func (d *door) admit(raw net.Conn) {
 	_ = raw.Close()
 }
 
-// secure returns the connection as it is to be used from now on, and the first bytes that came on it. The time that it has for
-// more is still limited.
+// secure performs the TLS handshake, if the node has an identity, and returns the connection to use and its first bytes. The admission
+// deadline stays set.
 func (d *door) secure(raw net.Conn) (net.Conn, []byte, error) {
 	if err := raw.SetDeadline(time.Now().Add(admission)); err != nil {
 		return nil, nil, err
@@ -206,7 +206,7 @@ func (d *door) hand(conn net.Conn) bool {
 	}
 }
 
-// begun is a connection whose first bytes have been read.
+// begun is a connection whose first bytes were already consumed. Read returns them again.
 type begun struct {
 	net.Conn
 	first []byte

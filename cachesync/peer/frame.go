@@ -11,18 +11,18 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// linePreface is what a master sends first on a line; a gRPC client says "PRI ".
+// linePreface is the first four bytes that a master sends on a line. A gRPC client sends "PRI " instead.
 const linePreface = "UMIR"
 
 const (
 	// maxHello bounds what is read from a peer that is not accepted yet.
 	maxHello = 64 << 10
-	// keptFrame is the largest memory that is kept for the next frame.
+	// keptFrame is the largest buffer that is kept for reuse.
 	keptFrame = 1 << 20
 	headBytes = 4
 )
 
-// frames are messages on a connection, each with its length before it: four bytes, the highest first. One goroutine may read
+// frames reads and writes messages on a connection, each prefixed by its length as a 4-byte big-endian integer. One goroutine may read
 // while another writes.
 type frames struct {
 	conn    net.Conn
@@ -34,7 +34,7 @@ func newFrames(conn net.Conn) *frames {
 	return &frames{conn: conn, reader: bufio.NewReaderSize(conn, 16<<10)}
 }
 
-// message is what a line carries. The code that is generated for it takes half the time of what works for any message.
+// message is a protobuf message with generated marshalling code, which takes half the time of the reflection-based code.
 type message interface {
 	proto.Message
 	SizeVT() int
@@ -66,7 +66,7 @@ func (f *frames) read(limit int, into message) error {
 	return into.UnmarshalVT(data)
 }
 
-// write writes one message, with before in front of it. The message may be changed when it returns.
+// write writes before and then one framed message. The caller may modify the message after write returns.
 func (f *frames) write(before string, m message) error {
 	size := m.SizeVT()
 	if size > maxMessage {

@@ -1,6 +1,5 @@
-// Package peer is how the nodes of a cluster find each other and carry the mirror: announcements by datagram,
-// one gRPC port per node, one stream from the master to each standby. A Hub is a cachesync.Peers and serves
-// a cachesync.Replicator to the others.
+// Package peer implements discovery and transport for the mirror: announcements by datagram, one TCP port per node, and one replication
+// stream from the master to each standby. A Hub implements cachesync.Peers, and serves a cachesync.Replicator to the other nodes.
 package peer
 
 import (
@@ -22,12 +21,11 @@ import (
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
-// Datagrams carries announcements to all nodes and back. What this node sends may come back to it.
+// Datagrams broadcasts announcements to all nodes and receives theirs. A node may receive its own announcements.
 type Datagrams interface {
-	// Send hands one datagram over. It may be lost.
+	// Send sends one datagram. Delivery is not guaranteed.
 	Send(data []byte) error
-	// Packets gives what others have sent. Each slice belongs to the receiver. The channel is closed when
-	// nothing will come any more.
+	// Packets returns the received datagrams. The receiver owns each slice. The channel is closed when no more can arrive.
 	Packets() <-chan []byte
 	Close() error
 }
@@ -36,24 +34,24 @@ type Datagrams interface {
 type Replica interface {
 	Accept(hello cachesync.Hello) (*cachesync.Session, error)
 	Offer(hello cachesync.Hello, beyond *ledger.Log) (*ledger.Snapshot, error)
-	// Word is what the others are told of this node's standing, and whether they are asked for theirs.
+	// Word returns this node's status report, and whether to request the reports of its peers.
 	Word() (word cachesync.Word, ask bool)
-	// Changed returns a channel that is closed after the next change of that, and sometimes without one.
+	// Changed returns a channel that is closed after the next change to the result of Word. It may also be closed spuriously.
 	Changed() <-chan struct{}
 }
 
-// Config is how a Hub behaves.
+// Config configures a Hub.
 type Config struct {
 	NodeID, Cluster string
-	// BootID is another one for each process.
+	// BootID is unique to each process.
 	BootID string
 	// Listen is host:port for the peers; port 0 takes a free one.
 	Listen string
-	// Advertise is the host that peers are told, if Listen names none that they could use.
+	// Advertise is the host announced to peers, for when they cannot use the host in Listen.
 	Advertise string
-	// Keys are those of the cluster. The first one seals, all open. Without any, each announcement is believed.
+	// Keys are the cluster keys. The first one signs, and any of them verifies. Without keys, announcements are not authenticated.
 	Keys []Key
-	// Certificates secure the connections in place of the keys, if there are any.
+	// Certificates, if set, secure the connections instead of the keys.
 	Certificates Certificates
 	// Interval is the time between announcements, Forget how long a peer without a connection may be silent.
 	Interval, Forget time.Duration
@@ -66,36 +64,36 @@ func DefaultConfig() Config {
 	return Config{Interval: time.Second, Forget: 5 * time.Second, Now: time.Now}
 }
 
-// Hub is this node's line to its peers.
+// Hub connects this node to its peers.
 type Hub struct {
 	config    Config
 	log       *slog.Logger
 	datagrams Datagrams
-	visits    *visits // the datagrams where there is no multicast; else nil
+	visits    *visits // replaces multicast; nil if multicast is used
 	listener  *movableListener
 	peers     *directory
 	identity  *identity // nil without keys
-	// turnedAway: the first peer without the key is logged, the others are counted.
+	// turnedAway ensures that only the first unauthenticated peer is logged. All are counted.
 	turnedAway sync.Once
-	// answer is the host's to the questions of others; nil while it takes none.
+	// answer is the host's handler for questions from other nodes, or nil if none is registered.
 	answer atomic.Pointer[Answer]
-	asking atomic.Int32 // the number of this host's questions that are under way
-	// What follows belongs to discover.
+	asking atomic.Int32 // number of Ask calls in progress
+	// The fields below are used only by the goroutine that runs discover.
 
 	replica Replica
-	// said is what was told last, sequence the number of that announcement.
+	// said is the Word in the last announcement sent, and sequence that announcement's sequence number.
 	said     cachesync.Word
 	sequence uint64
-	// asked is when the questions of late were put, by their sequences.
+	// asked maps the sequence number of each recent request for Words to the time it was sent.
 	asked map[uint64]time.Time
-	// questions are the last ones of others that are not answered yet.
+	// questions maps a peer's id to the sequence number of its latest unanswered request.
 	questions map[string]uint64
 	// complained remembers which causes of drops have been logged.
 	complained map[dropCause]bool
 }
 
-// Listen opens the port. The datagrams belong to the Hub from now on, also if Listen fails. Without any (nil) this node finds
-// only the peers that Learn names. Nobody is served or told before Run; a Hub that is not run is closed with Close.
+// Listen opens the port. The Hub takes ownership of datagrams, even if Listen fails. If datagrams is nil, this node finds only the peers
+// passed to Learn. Nothing is served or announced before Run. Call Close on a Hub that is never run.
 func Listen(config Config, datagrams Datagrams, log *slog.Logger) (*Hub, error) {
 	var visits *visits
 	if datagrams == nil {
@@ -119,7 +117,7 @@ func Listen(config Config, datagrams Datagrams, log *slog.Logger) (*Hub, error) 
 		identity:   identity,
 		asked:      make(map[uint64]time.Time),
 		questions:  make(map[string]uint64),
-		sequence:   rand.Uint64() >> 1, // not the numbers of an earlier process
+		sequence:   rand.Uint64() >> 1, // avoids the numbers of an earlier process
 		complained: make(map[dropCause]bool),
 	}
 	connect := func(address string) (*grpc.ClientConn, error) {
@@ -139,7 +137,7 @@ func Listen(config Config, datagrams Datagrams, log *slog.Logger) (*Hub, error) 
 	return h, nil
 }
 
-// Learn says where all other nodes can be reached, if this one was given no datagrams to find them by.
+// Learn sets the addresses of all other nodes. It has an effect only if Listen was called without datagrams.
 func (h *Hub) Learn(addresses []string) {
 	if h.visits != nil {
 		h.visits.learn(addresses)
@@ -158,7 +156,7 @@ func (h *Hub) HandshakesStall(peer string) bool {
 	return r.stalledHandshakes.Load() >= 2 && time.Since(r.heard) < 2*h.config.Interval
 }
 
-// Dropped counts the datagrams and streams of strangers by the cause of their refusal.
+// Dropped returns the number of rejected datagrams and connections, by cause.
 func (h *Hub) Dropped() map[string]uint64 { return h.peers.drops() }
 
 // Close releases a Hub that is not run.
@@ -171,8 +169,8 @@ func (h *Hub) Close() error {
 	return errors.Join(err, h.datagrams.Close())
 }
 
-// Run serves the replica and announces this node until ctx ends, then says goodbye and closes everything. It
-// is called once. An error means that the port was lost, or that something could not be closed.
+// Run serves the replica and announces this node until ctx ends; it then announces the shutdown and closes everything. It must be called
+// once. An error means that the listener failed, or that something could not be closed.
 func (h *Hub) Run(ctx context.Context, replica Replica) error {
 	service := &service{hub: h, replica: replica}
 	server := newServer(service)
@@ -206,7 +204,7 @@ func (h *Hub) Run(ctx context.Context, replica Replica) error {
 func (h *Hub) discover(ctx context.Context) {
 	tick := time.NewTicker(h.config.Interval)
 	defer tick.Stop()
-	var soon <-chan time.Time // nil while there is nothing to tell before the next tick
+	var soon <-chan time.Time // nil while no announcement is due before the next tick
 	lastAnswer := time.Now()
 	packets := h.datagrams.Packets()
 	h.announce(true, false)
@@ -232,7 +230,7 @@ func (h *Hub) discover(ctx context.Context) {
 				packets = nil // connected peers stay connected
 				continue
 			}
-			// A question is answered, but not a flood of them.
+			// Answer requests, with a rate limit.
 			if h.hear(ctx, data) && time.Since(lastAnswer) >= h.config.Interval/20 {
 				lastAnswer = time.Now()
 				h.announce(false, false)
@@ -241,13 +239,13 @@ func (h *Hub) discover(ctx context.Context) {
 	}
 }
 
-// due reports whether there is something to tell soon: others judge their own standing by what this node says of its own.
+// due reports whether to announce before the next tick. Peers use this node's Word to decide whether they are in sync.
 func (h *Hub) due() bool {
 	word, ask := h.replica.Word()
 	return ask || word != h.said || len(h.questions) > 0
 }
 
-// announce tells all nodes that this one is there, asks them to do so too, or says goodbye.
+// announce sends an announcement to all nodes. ask requests their announcements in return; leaving announces this node's shutdown.
 func (h *Hub) announce(ask, leaving bool) {
 	h.said, _ = h.replica.Word()
 	h.sequence++
@@ -256,7 +254,7 @@ func (h *Hub) announce(ask, leaving bool) {
 		Cluster: h.config.Cluster, NodeId: h.config.NodeID, BootId: h.config.BootID, Address: h.Address(),
 		Ask: ask, Leaving: leaving,
 		SetTerm: h.said.Term.Proto(), SetVersion: h.said.Version, Attached: h.said.Attached, Sequence: h.sequence,
-		Lines: true, // a master of version 0.1.0 uses gRPC for a node that does not say so
+		Lines: true, // without this flag a version 0.1.0 master replicates over gRPC
 	}
 	for id, sequence := range h.questions {
 		message.Answers = append(message.Answers, &mirrorv1.Answered{NodeId: id, Sequence: sequence})
@@ -274,7 +272,7 @@ func (h *Hub) announce(ask, leaving bool) {
 	}
 }
 
-// remember notes when the announcement that is about to be sent has asked.
+// remember records the send time of the request in the next announcement, and drops old records.
 func (h *Hub) remember(now time.Time) {
 	for sequence, at := range h.asked {
 		if now.Sub(at) > h.config.Forget {
@@ -284,10 +282,11 @@ func (h *Hub) remember(now time.Time) {
 	h.asked[h.sequence] = now
 }
 
-// maxQuestions bounds what is answered at a time; an announcement must fit into a datagram.
+// maxQuestions limits the requests answered by one announcement, which must fit into a datagram.
 const maxQuestions = 16
 
-// answered notes a question and returns when this node has asked what the announcement answers.
+// answered records the announcement's request, if it has one. It returns when this node sent the request that the announcement answers, or
+// zero if it answers none.
 func (h *Hub) answered(a *mirrorv1.Announcement) time.Time {
 	if a.Ask && a.Sequence != 0 && len(h.questions) < maxQuestions {
 		h.questions[a.NodeId] = a.Sequence
@@ -300,7 +299,7 @@ func (h *Hub) answered(a *mirrorv1.Announcement) time.Time {
 	return time.Time{}
 }
 
-// hear takes a datagram, from wherever it comes, and reports whether it asks for an announcement.
+// hear handles an untrusted datagram, and reports whether it requests an announcement.
 func (h *Hub) hear(ctx context.Context, data []byte) (asked bool) {
 	var a *mirrorv1.Announcement
 	data, err := h.identity.open(data)
@@ -329,7 +328,7 @@ func (h *Hub) hear(ctx context.Context, data []byte) (asked bool) {
 	return false
 }
 
-// turnAway counts a connection whose other end does not have the cluster's key. It says so once.
+// turnAway counts a connection that failed authentication. Only the first one is logged.
 func (h *Hub) turnAway(err error) {
 	h.peers.drop(dropForged)
 	h.turnedAway.Do(func() { h.log.Warn("mirror: a connection is not authentic", "error", err) })

@@ -24,7 +24,7 @@ var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interv
 // deadPeerTimeout is how long keepAlive takes to give up. Data that was sent may stay unacknowledged by TCP for as long.
 const deadPeerTimeout = 16 * time.Second
 
-// openLine dials a peer and says hello.
+// openLine dials a peer and sends the hello.
 func (h *Hub) openLine(ctx context.Context, r *remote, hello cachesync.Hello) (cachesync.Stream, cachesync.Answer, error) {
 	raw, err := (&net.Dialer{KeepAliveConfig: keepAlive}).DialContext(ctx, "tcp", r.address)
 	if err != nil {
@@ -89,7 +89,7 @@ type lineServe struct {
 	*frames
 	raw      net.Conn
 	limit    int    // of the next message: maxHello for the first one, then maxMessage
-	admitted func() // tells the door that the hello has arrived
+	admitted func() // notifies the door that the hello has arrived
 }
 
 func (c *lineServe) Send(m *mirrorv1.ReplicateResponse) error { return c.write("", m) }

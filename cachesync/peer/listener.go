@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// movableListener is the port of a Hub, which can move to another address while it is served.
+// movableListener is a Hub's listener. It can be rebound to another address while Accept is running.
 type movableListener struct {
 	mu         sync.Mutex // guards all
 	current    net.Listener
@@ -49,7 +49,7 @@ func (h *Hub) Address() string {
 	return h.listener.advertised
 }
 
-// Move advertises another address of this machine, with the same port, and listens there unless all addresses are listened on.
+// Move advertises another address of this machine, with the same port. It rebinds the listener unless that is bound to all addresses.
 func (h *Hub) Move(to netip.Addr) error {
 	l := h.listener
 	l.mu.Lock()
@@ -67,7 +67,7 @@ func (h *Hub) Move(to netip.Addr) error {
 		if err != nil {
 			return fmt.Errorf("listen for the mirror's peers: %w", err)
 		}
-		_ = l.current.Close() // Its address is gone, so nobody waits in its queue.
+		_ = l.current.Close() // Its address no longer exists, so no connection is queued on it.
 		l.current = next
 	}
 	l.advertised = address

@@ -10,13 +10,13 @@ import (
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
-// Answer is what a node's host says to a question of another node's.
+// Answer is a host's handler for a question from another node's host.
 type Answer func(ctx context.Context, node string, question []byte) ([]byte, error)
 
-// maxAsking bounds the questions under way: they take streams of a connection that a takeover needs, too.
+// maxAsking limits concurrent Ask calls, because they use gRPC streams on a connection that a takeover also needs.
 const maxAsking = 8
 
-// Ask brings a question to a peer's host and returns its answer.
+// Ask sends a question to a peer's host and returns its answer.
 func (h *Hub) Ask(ctx context.Context, peer string, question []byte) ([]byte, error) {
 	defer h.asking.Add(-1)
 	if h.asking.Add(1) > maxAsking {
@@ -35,14 +35,15 @@ func (h *Hub) Ask(ctx context.Context, peer string, question []byte) ([]byte, er
 	return response.GetAnswer(), nil
 }
 
-// Questions has the questions of others answered until ctx ends. A later call replaces an earlier one.
+// Questions registers answer as the handler for other nodes' questions, and blocks until ctx ends. A later call replaces the handler.
 func (h *Hub) Questions(ctx context.Context, answer Answer) {
 	h.answer.Store(&answer)
 	<-ctx.Done()
 	h.answer.CompareAndSwap(&answer, nil)
 }
 
-// Ask serves another node's host. What it may be told to do is for nodes of this cluster only, and they are known by their keys.
+// Ask serves a question from another node's host. A question can be a command, so it is accepted only from authenticated nodes of this
+// cluster.
 func (s *service) Ask(ctx context.Context, request *mirrorv1.AskRequest) (*mirrorv1.AskResponse, error) {
 	if request.GetCluster() != s.hub.config.Cluster {
 		s.hub.peers.drop(dropCluster)

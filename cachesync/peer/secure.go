@@ -29,26 +29,26 @@ import (
 // Key is a secret that the nodes of a cluster share.
 type Key = [32]byte
 
-// macSize is the length of the code at the end of an announcement.
+// macSize is the length of the HMAC at the end of an announcement.
 const macSize = sha256.Size
 
-// identity is how a node shows that it has the cluster's key, and how it knows others by that. Every key makes a
-// certificate authority, the same one on every node; each process has a certificate of its own, which the authority
-// of the first key has signed and the one of any key is trusted for. Certificates from elsewhere take the place of those, not
-// of the keys for announcements. Without either there is no identity, and each peer is believed.
+// identity authenticates this node to its peers, and its peers to this node. A certificate authority is derived from each cluster key,
+// identically on every node. Each process creates its own certificate, signed by the first key's authority, and trusts the authorities of
+// all keys. Configured certificates replace the derived ones, but announcements are still authenticated with the keys. With neither keys
+// nor certificates the identity is nil, and peers are not authenticated.
 type identity struct {
 	macs []Key
-	// trust is what counts for the next connection.
+	// trust returns the certificates to use for the next connection.
 	trust func() *trust
-	// lacks says what may be wrong on a peer that is turned away.
+	// lacks is the hint in the error for a rejected peer.
 	lacks string
 }
 
-// trust is how a node proves its identity on a connection, and which proofs of others it accepts.
+// trust holds a node's TLS certificate and the authorities that it accepts.
 type trust struct {
 	certificate tls.Certificate
 	roots       *x509.CertPool
-	// at is when certificates are judged; now if it is zero.
+	// at is the time at which certificates must be valid. Zero means the current time.
 	at time.Time
 }
 
@@ -96,7 +96,7 @@ func keyIdentity(keys []Key, node string) (*identity, error) {
 	return id, nil
 }
 
-// derive gives a key for one purpose only.
+// derive derives a subkey for one purpose.
 func derive(key Key, purpose string) (Key, error) {
 	out, err := hkdf.Key(sha256.New, key[:], nil, "understudy mirror "+purpose, len(key))
 	if err != nil {
@@ -105,8 +105,8 @@ func derive(key Key, purpose string) (Key, error) {
 	return Key(out), nil
 }
 
-// Certificates never expire: the keys decide which nodes take part, and the clocks of nodes may be wrong. So they are checked as of a fixed
-// time. The years are for other builds, which check them by their clocks.
+// Derived certificates never expire: the keys alone decide membership, and the clocks of nodes may be wrong. They are therefore verified at
+// a fixed time. The validity period is wide for the sake of other builds, which verify against their clocks.
 var (
 	notBefore = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 	judgedAt  = time.Date(2050, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -155,24 +155,24 @@ func newCertificate(authority *x509.Certificate, signer ed25519.PrivateKey, node
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: private}, nil
 }
 
-// config is that of both ends. The other end is known by its certificate alone: addresses change, and mean nothing.
+// config returns the TLS configuration for both client and server. A peer is identified by its certificate alone, because addresses change.
 func (id *identity) config() *tls.Config {
 	return &tls.Config{
 		MinVersion:           tls.VersionTLS13,
 		GetCertificate:       func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &id.trust().certificate, nil },
 		ClientAuth:           tls.RequireAnyClientCert,
-		InsecureSkipVerify:   true, // of the name; VerifyConnection does the rest for both ends
+		InsecureSkipVerify:   true, // skips the host name check; VerifyConnection verifies the chain at both ends
 		VerifyConnection:     func(s tls.ConnectionState) error { return id.trust().verify(s.PeerCertificates) },
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &id.trust().certificate, nil },
-		// A connection is kept for long; tickets would only spare a handshake.
+		// Connections are long-lived, so session resumption would gain little.
 		SessionTicketsDisabled: true,
-		// Small records at first would help a browser.
+		// Small initial records help only browsers.
 		DynamicRecordSizingDisabled: true,
-		NextProtos:                  []string{"h2"}, // gRPC wants it; lines do not mind
+		NextProtos:                  []string{"h2"}, // gRPC requires it; lines ignore it
 	}
 }
 
-// verify judges a certificate, with those between it and the authority behind it.
+// verify verifies a certificate chain, given leaf first, against the trusted authorities.
 func (t *trust) verify(chain []*x509.Certificate) error {
 	if len(chain) == 0 {
 		return errors.New("it shows no certificate")
@@ -188,7 +188,7 @@ func (t *trust) verify(chain []*x509.Certificate) error {
 	return err
 }
 
-// seal ends an announcement with a code that takes the key to make.
+// seal appends an HMAC made with the first key to an announcement.
 func (id *identity) seal(data []byte) []byte {
 	if id == nil || len(id.macs) == 0 {
 		return data
@@ -196,7 +196,7 @@ func (id *identity) seal(data []byte) []byte {
 	return append(data, mac(id.macs[0], data)...)
 }
 
-// open checks the code of an announcement and takes it off.
+// open verifies an announcement's HMAC against every key, and strips it.
 func (id *identity) open(data []byte) ([]byte, error) {
 	if id == nil || len(id.macs) == 0 {
 		return data, nil
@@ -219,7 +219,7 @@ func mac(key Key, data []byte) []byte {
 	return h.Sum(nil)
 }
 
-// transport is the credentials of the side that dials. failed is called when a handshake fails.
+// transport returns the gRPC client credentials. failed is called when a handshake fails authentication.
 func (id *identity) transport(failed func(error)) credentials.TransportCredentials {
 	if id == nil {
 		return insecure.NewCredentials()
@@ -227,7 +227,7 @@ func (id *identity) transport(failed func(error)) credentials.TransportCredentia
 	return &watchedCredentials{TransportCredentials: credentials.NewTLS(id.config()), identity: id, failed: failed}
 }
 
-// watchedCredentials counts the peers that are turned away.
+// watchedCredentials reports handshakes that fail authentication.
 type watchedCredentials struct {
 	credentials.TransportCredentials
 	identity *identity
@@ -242,8 +242,8 @@ func (w *watchedCredentials) ClientHandshake(ctx context.Context, authority stri
 	return secured, info, err
 }
 
-// cutOff reports whether a handshake has failed because the connection ended or stalled, which says nothing about the peer's identity:
-// a process that is killed, or a network that fails.
+// cutOff reports whether a handshake failed because the connection ended or stalled, as when a process is killed or the network fails. Such
+// a failure is not an authentication failure.
 func cutOff(err error) bool {
 	for _, end := range []error{io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, syscall.ECONNRESET, syscall.ECONNABORTED, syscall.EPIPE, syscall.ETIMEDOUT, os.ErrDeadlineExceeded} {
 		if errors.Is(err, end) {
@@ -253,7 +253,7 @@ func cutOff(err error) bool {
 	return false
 }
 
-// strangerError is why the other end of a connection is not believed.
+// strangerError returns the error for a peer that failed authentication.
 func (id *identity) strangerError(conn net.Conn, err error) error {
 	return fmt.Errorf("%v is no node of this cluster, or %s: %w", conn.RemoteAddr(), id.lacks, err)
 }

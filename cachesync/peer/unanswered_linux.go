@@ -7,8 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// limitUnanswered has a connection end when what was written to it is not answered for so long: keep-alive says nothing then, and
-// the system would try for a quarter of an hour. Where that cannot be set the system does.
+// limitUnanswered sets TCP_USER_TIMEOUT, so that the connection fails when sent data stays unacknowledged for limit. Keep-alive does not
+// apply while data is unacknowledged, and the kernel would retransmit for about 15 minutes. If the option cannot be set, that default
+// applies.
 func limitUnanswered(conn *net.TCPConn, limit time.Duration) {
 	raw, err := conn.SyscallConn()
 	if err != nil {

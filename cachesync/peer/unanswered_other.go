@@ -7,5 +7,5 @@ import (
 	"time"
 )
 
-// limitUnanswered does nothing: how long the system tries is its own affair.
+// limitUnanswered does nothing on this platform: the system's retransmission timeout applies.
 func limitUnanswered(*net.TCPConn, time.Duration) {}

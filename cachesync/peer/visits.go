@@ -14,17 +14,17 @@ import (
 )
 
 const (
-	// maxLetters is how many announcements wait for a peer before the oldest is lost, and how many of others for this node.
+	// maxLetters is the capacity of each peer's send queue, which drops its oldest announcement when full, and of the receive queue.
 	maxLetters = 16
-	// attempts is how often a peer that never was reached is visited before that is said.
+	// attempts is the number of failed deliveries to a peer that was never reached after which a warning is logged.
 	attempts = 3
-	// visit is how long one may take to be delivered, farewell how long Close waits for the last ones.
+	// visit is the timeout of one delivery. farewell is how long Close waits for the last deliveries.
 	visit    = 2 * time.Second
 	farewell = 250 * time.Millisecond
 )
 
-// visits are the Datagrams of a network without multicast: each announcement is brought to every peer that is configured or was learned,
-// to the port where its table is served.
+// visits implements Datagrams for a network without multicast. It sends each announcement by gRPC to the mirror port of every configured or
+// learned peer.
 type visits struct {
 	log     *slog.Logger
 	dial    func(address string) (*grpc.ClientConn, error)
@@ -35,14 +35,14 @@ type visits struct {
 
 	mu    sync.Mutex // guards what follows
 	hosts map[string]*host
-	last  []byte // what was sent last, for the next host that is learned; nil after Close
+	last  []byte // the last announcement, sent to each newly learned host; nil after Close
 }
 
-// host is where announcements are brought to.
+// host is one destination of announcements.
 type host struct {
 	address string
 	conn    *grpc.ClientConn
-	letters chan []byte // closed when there are no more
+	letters chan []byte // the send queue; closed when the host is removed
 }
 
 func newVisits(log *slog.Logger) *visits {
@@ -51,7 +51,7 @@ func newVisits(log *slog.Logger) *visits {
 	return v
 }
 
-// learn names all peers there are; those that are not named any more are forgotten.
+// learn replaces the set of peer addresses.
 func (v *visits) learn(addresses []string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -79,7 +79,7 @@ func (v *visits) learn(addresses []string) {
 	}
 }
 
-// deliver brings announcements to one peer until there are no more.
+// deliver sends announcements to one peer until its queue is closed.
 func (v *visits) deliver(to *host) {
 	defer to.conn.Close()
 	client := mirrorv1.NewPeerServiceClient(to.conn)
@@ -92,7 +92,7 @@ func (v *visits) deliver(to *host) {
 			met = true
 			continue
 		}
-		// The election may still tell of a node that has just been stopped.
+		// Do not warn at the first failure: the election may still list a node that has just stopped.
 		if failed++; !met && failed == attempts && v.life.Err() == nil {
 			v.log.Warn("mirror: another node cannot be reached; if it runs, does a firewall stand between? Its cachesync.listen fixes the port to open",
 				"address", to.address, "error", err)
@@ -120,7 +120,7 @@ func (v *visits) Send(data []byte) error {
 	return nil
 }
 
-// take is a visit of another node. What comes too fast is lost.
+// take queues an announcement received from another node, or drops it if the queue is full.
 func (v *visits) take(data []byte) {
 	select {
 	case v.packets <- data:
@@ -131,7 +131,7 @@ func (v *visits) take(data []byte) {
 // Packets implements Datagrams.
 func (v *visits) Packets() <-chan []byte { return v.packets }
 
-// Close implements Datagrams. It waits a moment for what was sent before: that is the goodbye.
+// Close implements Datagrams. It waits briefly for the queued announcements, which include the shutdown announcement.
 func (v *visits) Close() error {
 	v.mu.Lock()
 	v.last = nil

@@ -11,10 +11,10 @@ import (
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
-// scratch is memory for one record at a time: a batch copies what it is given.
+// scratch holds reusable buffers for one record at a time. Reuse is safe because a Pebble batch copies keys and values.
 type scratch struct{ key, value []byte }
 
-// text is the key of a record with a text at its end.
+// text returns the key made of kind, generation and text.
 func (s *scratch) text(kind byte, generation uint64, text string) []byte {
 	s.key = append(binary.BigEndian.AppendUint64(append(s.key[:0], kind), generation), text...)
 	return s.key

@@ -15,27 +15,27 @@ import (
 	"github.com/understudy-ha/understudy/cachesync"
 )
 
-// disk is the file system under Pebble, which must not hear of a failed write: it panics then with its locks held, or tries
-// again at once and for ever. So what finds no room waits until there is some, and any other failure ends the process.
+// disk wraps the file system under Pebble so that Pebble never sees a failed write: it would panic with its locks held, or retry in a busy
+// loop forever. An operation that finds the disk full blocks until there is space. Any other failure exits the process.
 type disk struct {
 	vfs.FS
 	path     string        // of the store
-	retry    time.Duration // how often a full disk is looked at
+	retry    time.Duration // how often a full disk is probed
 	patience time.Duration // how long an operation may take
 	log      *slog.Logger
 	// failed must not return.
 	failed func(error)
-	// opened: before that Open says what has failed. loaded: the table is in memory.
+	// opened is set once Open has succeeded; until then errors are returned, for Open to report. loaded is set once the table is in memory.
 	opened, loaded atomic.Bool
 	full           atomic.Pointer[fullError]
-	// late is the number of operations that have taken too long, and go on.
+	// late is the number of operations in progress that have exceeded patience.
 	late atomic.Int32
 
 	looking sync.Mutex    // held by the goroutine that waits for room
-	found   atomic.Uint64 // how often there was room again
+	found   atomic.Uint64 // counts how often space has become available again
 }
 
-// fullError says that there is no room.
+// fullError reports that the disk is full or the quota is used up.
 type fullError struct {
 	path  string
 	quota bool
@@ -48,7 +48,7 @@ func (e *fullError) Error() string {
 	return fmt.Sprintf("no space left for the mirror in %s (data.dir): make room, it goes on by itself", e.path)
 }
 
-// fault says why nothing can be written at the moment, or nil.
+// fault returns why nothing can be written at the moment, or nil.
 func (d *disk) fault() error {
 	if full := d.full.Load(); full != nil {
 		return full
@@ -59,7 +59,7 @@ func (d *disk) fault() error {
 	return nil
 }
 
-// timed notes if an operation takes too long.
+// timed runs op, retrying on EINTR, and counts it as late while it exceeds patience.
 func (d *disk) timed(op func() error) error {
 	timer := time.AfterFunc(d.patience, func() {
 		if d.late.Add(1) == 1 {
@@ -76,7 +76,7 @@ func (d *disk) timed(op func() error) error {
 	return err
 }
 
-// write does an operation, as often as it finds no room.
+// write runs op. If the disk is full, it waits for space and retries.
 func (d *disk) write(op func() error) error {
 	for {
 		found := d.found.Load()
@@ -88,17 +88,17 @@ func (d *disk) write(op func() error) error {
 	}
 }
 
-// sync does one that must not be done again: after a failure what was written before may be lost, and the next one would not say so.
+// sync runs an fsync and never retries a failed one: the written data may be lost, and a second fsync would not report that.
 func (d *disk) sync(op func() error) error {
 	found := d.found.Load()
 	err := d.timed(op)
 	if noRoom(err) {
-		d.awaitRoom(err, found) // so that the next process finds some
+		d.awaitRoom(err, found) // so that the restarted process finds space
 	}
 	return d.check(err)
 }
 
-// check returns a failure only while the store is opened.
+// check returns err while Open is still in progress. After that, any error exits the process.
 func (d *disk) check(err error) error {
 	if err == nil || !d.opened.Load() {
 		return err
@@ -107,7 +107,7 @@ func (d *disk) check(err error) error {
 	return err
 }
 
-// fail ends the process.
+// fail exits the process.
 func (d *disk) fail(err error) {
 	d.failed(fmt.Errorf("write the mirror's store %s: %w", d.path, err))
 	select {}
@@ -115,10 +115,11 @@ func (d *disk) fail(err error) {
 
 func noRoom(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// probeBytes must fit before a disk counts as having room again: a log file and a flushed memtable need it.
+// probeBytes is the free space at which a full disk counts as usable again: enough for a log file and a flushed memtable.
 const probeBytes = 4 << 20
 
-// awaitRoom returns when there is room. found is how often there was before the operation that has found none.
+// awaitRoom blocks until the disk has space. found is the value of d.found before the failed operation; if it has changed, another
+// goroutine has already found space.
 func (d *disk) awaitRoom(why error, found uint64) {
 	d.looking.Lock()
 	defer d.looking.Unlock()
@@ -135,7 +136,7 @@ func (d *disk) awaitRoom(why error, found uint64) {
 	d.log.Info("mirror: there is space on the disk again", "path", d.path)
 }
 
-// probe writes a file as a log would be, and removes it.
+// probe writes and syncs a file of probeBytes, and removes it.
 func (d *disk) probe() error {
 	name := d.PathJoin(d.path, "room")
 	file, err := d.FS.Create(name, vfs.WriteCategoryUnspecified)
@@ -146,7 +147,8 @@ func (d *disk) probe() error {
 	return errors.Join(err, d.Remove(name))
 }
 
-// unreadable keeps Pebble from trying again at once, and for ever. What it reads after the table was loaded it reads to save room.
+// unreadable sleeps after a read error, so that Pebble does not retry in a busy loop. Once the table is loaded, Pebble reads only to
+// compact.
 func (d *disk) unreadable() {
 	if d.loaded.Load() {
 		time.Sleep(20 * d.retry)

@@ -16,8 +16,8 @@ import (
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
-// Load implements cachesync.Store. It fails if what is there does not make a table: that is no torn write, and
-// starting with less would hide a loss.
+// Load implements cachesync.Store. It fails if the stored records do not form a valid table. A torn write cannot cause that, and starting
+// with a partial table would hide the data loss.
 func (s *Store) Load(chunk func(*ledger.Chunk) error) (cachesync.Promise, error) {
 	promise, err := s.load(chunk)
 	if err != nil {
@@ -95,7 +95,7 @@ func (s *Store) loadEntries(pass func(*ledger.Chunk) error) error {
 			return fmt.Errorf("a message in flight: %w", err)
 		}
 		e := clusterproto.ToEntry(stored)
-		// One string for all of a term.
+		// Share one node id string among all entries of a term.
 		last = shared(&e.Position.Term, last)
 		last = shared(&e.Arrival.Term, last)
 		if !payloads.Valid() || string(payloads.Key()[9:]) != e.MessageID {
@@ -167,12 +167,12 @@ func (s *Store) loadFinished(pass func(*ledger.Chunk) error) error {
 	return pass(chunk)
 }
 
-// walk iterates over one kind of keys of the valid table.
+// walk returns an iterator over the keys of one kind in the current generation.
 func (s *Store) walk(kind byte) (*pebble.Iterator, error) {
 	return s.db.NewIter(&pebble.IterOptions{LowerBound: prefix(kind, s.generation), UpperBound: prefix(kind, s.generation+1)})
 }
 
-// shared makes a term use the same memory as the last one, if it is the same.
+// shared makes *term share its string with last if the two are equal, and returns *term.
 func shared(term *cluster.Term, last cluster.Term) cluster.Term {
 	if *term == last {
 		*term = last

@@ -1,6 +1,5 @@
-// Package store keeps a mirror's table on disk, in a Pebble database (BSD licence; LIMITS measured it ahead of
-// bbolt wherever several writers share an fsync). Pebble has the checksums, the write-ahead log that a torn write cannot
-// mislead, and the compaction; the layout is ours:
+// Package store persists a mirror's table in a Pebble database (BSD licence; in the measurements of LIMITS it beat bbolt whenever several
+// writers share an fsync). Pebble provides checksums, a write-ahead log that tolerates torn writes, and compaction. The key layout is:
 //
 //	m                     StoredTable: position and generation of the valid table
 //	q                     Seals of that table
@@ -9,9 +8,8 @@
 //	p GENERATION ID       its payload
 //	f GENERATION NUMBER   an id of the dedupe window, in the order of finishing
 //
-// Every write is one batch with the new position in it, so that what is found after a crash is the table as it
-// was at one position. A table that is replaced is written beside the old one under the next generation, and
-// becomes valid with the batch that names it.
+// Each write of changes is one atomic batch that includes the new position, so recovery after a crash finds the table as it was at one
+// position. A replacement table is written beside the old one under the next generation, and becomes valid with the batch that updates m.
 package store
 
 import (
@@ -37,28 +35,27 @@ import (
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
-// format is the version of the layout above; it is part of the folder's name, so that an older build does not
-// misread a newer layout.
+// format is the version of the key layout above. It is part of the directory name, so that an older build does not misread a newer layout.
 const format = "v1"
 
-// pebbleFormat is that of the files in it. It stays as it is when Pebble is updated, so that an older build can still open what a newer
-// one has written: no store goes back.
+// pebbleFormat is Pebble's file format version. It stays fixed when Pebble is updated, so that an older build can open what a newer one has
+// written: a store's format cannot be downgraded.
 const pebbleFormat = pebble.FormatValueSeparation
 
-// Options are how a Store behaves.
+// Options configures a Store.
 type Options struct {
-	// Dir is the folder of the store; it is made if it is not there.
+	// Dir is the directory of the store. It is created if it does not exist.
 	Dir string
-	// DedupeCount is the number of finished ids that are kept, or a few more.
+	// DedupeCount is the number of finished ids to keep. Up to trimStep more may be stored.
 	DedupeCount int
 	// FS is the file system; nil is the real one.
 	FS vfs.FS
-	// Retry is how often a full disk is looked at. 0 is half a second.
+	// Retry is how often a full disk is probed for space. 0 means half a second.
 	Retry time.Duration
-	// Patience is how long the disk may take for one operation before it counts as not answering. 0 is 10 seconds.
+	// Patience is how long one disk operation may take before the disk counts as hung. 0 means 10 seconds.
 	Patience time.Duration
-	// Failed is told why nothing can be written any more. It must end the process, from whatever goroutine: Pebble cannot go on, and
-	// holds locks. The next process finds all that was written. nil panics.
+	// Failed is called, from any goroutine, after an unrecoverable write error. It must exit the process, because Pebble cannot continue
+	// and holds locks. The restarted process recovers everything that was written. If Failed is nil, the store panics.
 	Failed func(error)
 	Log    *slog.Logger
 }
@@ -71,7 +68,7 @@ type Store struct {
 	db      *pebble.DB
 	closed  sync.Once
 
-	// What follows belongs to the goroutine that writes.
+	// The fields below are used only by the writing goroutine.
 
 	position   cluster.Position
 	generation uint64
@@ -105,10 +102,10 @@ func Open(options Options) (*Store, error) {
 		FormatMajorVersion: pebbleFormat,
 		Logger:             logger{s.disk},
 		EventListener:      &pebble.EventListener{DataCorruption: s.damaged},
-		MemTableSize:       4 << 20, // small, so that logs are soon written over earlier ones, which is cheaper to sync
-		CacheSize:          1 << 20, // it is read once, at the start
+		MemTableSize:       4 << 20, // small, so that log files are soon recycled, which makes fsync cheaper
+		CacheSize:          1 << 20, // the store is read only once, at startup
 		MaxOpenFiles:       100,
-		// Since it is read once, it is compacted to save room only: later, most of it is gone by itself.
+		// Compact late. Compaction only saves space here, and most records are deleted before it is due.
 		L0CompactionThreshold: 12,
 		L0StopWritesThreshold: 48,
 	})
@@ -123,19 +120,19 @@ func Open(options Options) (*Store, error) {
 	return s, nil
 }
 
-// damage says what to do about a store that cannot be read. Pebble's errors repeat themselves in further lines.
+// damage adds advice to the error of an unreadable store. It keeps only the first line, because Pebble's further lines repeat it.
 func damage(err error) error {
 	text, _, _ := strings.Cut(err.Error(), "\n")
 	return errors.New(text + ": if another node has the messages, move the folder away and start again")
 }
 
-// damaged hears of a file that is not what was written. Load refuses it; after that the table is in memory, and whole.
+// damaged is Pebble's callback for a corrupt file. During Load, corruption fails the load; afterwards the complete table is in memory.
 func (s *Store) damaged(info pebble.DataCorruptionInfo) {
 	s.options.Log.Error("mirror: a file of the store is damaged", "path", info.Path, "error", info.Details)
 	s.disk.unreadable()
 }
 
-// makeDir makes a folder and those above it, and has their names on disk.
+// makeDir creates a directory and its parents, and syncs their directory entries.
 func (s *Store) makeDir(dir string) error {
 	if _, err := s.disk.Stat(dir); err == nil {
 		return nil
@@ -179,8 +176,8 @@ func (s *Store) Path() string { return s.path }
 // Fault implements cachesync.Store.
 func (s *Store) Fault() error { return s.disk.fault() }
 
-// Close ends the store. While nothing can be written it cannot be ended in an orderly way, which loses nothing; only the end of the
-// process lets it go then.
+// Close closes the store. While the disk is full or hung, a clean close is impossible and Close does nothing. No data is lost, but the
+// store stays open until the process exits.
 func (s *Store) Close() error {
 	var err error
 	s.closed.Do(func() {
@@ -194,7 +191,7 @@ func (s *Store) Close() error {
 	return err
 }
 
-// commit writes a batch durably, or as part of a later one.
+// commit applies a batch. Unless durably is set, the batch becomes durable only with a later synced one.
 func (s *Store) commit(batch *pebble.Batch, durably bool) error {
 	options := pebble.NoSync
 	if durably {
@@ -251,18 +248,18 @@ func (s *Store) change(batch *pebble.Batch, c *ledger.Change) error {
 	})
 }
 
-// trimStep is how many finished ids may gather beyond those that are remembered before they are removed.
+// trimStep is how many finished ids beyond DedupeCount may accumulate before trim deletes them.
 const trimStep = 1024
 
-// trim removes ids that have left the dedupe window by number. Those that have left it by age stay until then; the
-// table forgets them when it is loaded.
+// trim deletes the finished ids that exceed DedupeCount. Ids that have expired by age stay on disk until then; the table ignores them after
+// loading.
 func (s *Store) trim(batch *pebble.Batch) {
 	keep := uint64(max(s.options.DedupeCount, 0))
 	if s.next-s.first < keep+trimStep {
 		return
 	}
 	first := s.next - keep
-	// A batch in memory takes everything.
+	// Adding to an in-memory batch cannot fail.
 	_ = batch.DeleteRange(number(keyFinished, s.generation, s.first), number(keyFinished, s.generation, first), nil)
 	s.first = first
 }
@@ -272,7 +269,7 @@ func (s *Store) Replace(part *ledger.Chunk) error {
 	next := s.generation + 1
 	if part.First {
 		s.staged = staged{}
-		if err := s.remove(next); err != nil { // of an earlier attempt
+		if err := s.remove(next); err != nil { // left over from an earlier attempt
 			return err
 		}
 	}
@@ -296,13 +293,13 @@ func (s *Store) Replace(part *ledger.Chunk) error {
 	return s.exchange(batch, part, next)
 }
 
-// staged counts what has been written of a table that is not valid yet.
+// staged counts the records written so far for an incomplete replacement table.
 type staged struct {
 	entries  int
 	finished uint64
 }
 
-// exchange makes the next generation the valid one.
+// exchange atomically makes the next generation the current one, and deletes the old one.
 func (s *Store) exchange(batch *pebble.Batch, last *ledger.Chunk, next uint64) error {
 	old := s.generation
 	s.position, s.generation, s.entries, s.first, s.next = last.Position, next, s.staged.entries, 0, s.staged.finished
@@ -406,7 +403,7 @@ func number(kind byte, generation, n uint64) []byte {
 	return binary.BigEndian.AppendUint64(prefix(kind, generation), n)
 }
 
-// logger passes on what Pebble has to say.
+// logger forwards Pebble's errors to the store's log.
 type logger struct{ disk *disk }
 
 func (l logger) Infof(string, ...any) {}
@@ -415,7 +412,8 @@ func (l logger) Errorf(format string, args ...any) {
 	l.disk.log.Warn("mirror: store: " + fmt.Sprintf(format, args...))
 }
 
-// Fatalf must not return: a database that goes on after that would lie. Open says what it is, and later the process ends.
+// Fatalf must not return, because Pebble's state can no longer be trusted. During Open the panic becomes Open's error; later the process
+// exits.
 func (l logger) Fatalf(format string, args ...any) {
 	panic(l.disk.check(fmt.Errorf(format, args...)))
 }
