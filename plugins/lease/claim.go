@@ -8,14 +8,15 @@ import (
 // Takeover describes how a term began.
 type Takeover struct {
 	Cause string
-	// After and AfterNode are the term before; 0 if there was none.
+	// After and AfterNode identify the previous term; After is 0 if there was none.
 	After     uint64
 	AfterNode string
-	// Detection is from the last sign of the previous holder to the claim; Claim is how long the write took.
+	// Detection is the time from the previous holder's last write, or from the evidence of its death, to the claim. Claim is how long the
+	// claim's write took.
 	Detection, Claim time.Duration
 }
 
-// claimTime is when this node may claim the role, if the key stays as it is.
+// claimTime returns when this node may claim the role if the key does not change.
 func (m *Machine) claimTime() time.Duration {
 	k, delay := &m.key, time.Duration(min(m.host.Rank, 4))*m.timing.headStart()
 	switch {
@@ -38,7 +39,7 @@ func (m *Machine) holderTTL() time.Duration {
 	return max(m.timing.TTL, time.Duration(m.key.record.TTL)*time.Millisecond)
 }
 
-// claim takes the role, in a later term than all that this node knows.
+// claim returns the write that takes the role, in a term higher than any known to this node.
 func (m *Machine) claim(now time.Duration) Step {
 	last := &m.key.record
 	r := Record{Node: m.node, Session: m.session, Offset: last.Offset, Liveness: m.host.Liveness, Set: last.Set, Pause: last.Pause}

@@ -6,8 +6,8 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// evidence records that the process of a holder's host was found dead. It holds for one write of the holder. A later write voids it: either the
-// last renewal arrived after the evidence, or the holder lives.
+// evidence records that the holder's host process was found dead. It applies to one write of the holder. A later write invalidates it:
+// either the last renewal arrived after the evidence, or the holder is alive.
 type evidence struct {
 	term  cluster.Term
 	write writeID
@@ -24,8 +24,8 @@ func (m *Machine) HolderProcess() (cluster.Term, cluster.Liveness) {
 	return cluster.Term{Number: m.key.term(), Node: r.Node}, r.Liveness
 }
 
-// NoteDeath takes evidence that a process from HolderProcess was found dead at a time. It reports whether the evidence is new and counts: the role
-// may have moved meanwhile, or the node may have been started again.
+// NoteDeath records that a process returned by HolderProcess was found dead at the time at. It reports whether the evidence is new and
+// still applies: the role may have moved in the meantime, or the holder may have restarted.
 func (m *Machine) NoteDeath(at time.Duration, term cluster.Term, process cluster.Liveness) bool {
 	holderTerm, holderProcess := m.HolderProcess()
 	if term.IsZero() || term != holderTerm || process != holderProcess || at < m.key.renewedAt || m.holderDied() {
@@ -35,15 +35,15 @@ func (m *Machine) NoteDeath(at time.Duration, term cluster.Term, process cluster
 	return m.holderDied()
 }
 
-// holderDied reports whether there is evidence of the holder's death, and no write of the holder since. It is false for a node that has not
-// followed the key: a bucket with old data may show a holder of long ago.
+// holderDied reports whether there is evidence of the holder's death and no later write by the holder. It is false unless this node has
+// followed the key without a gap, because a bucket restored from old data may show a long-replaced holder.
 func (m *Machine) holderDied() bool {
 	term, _ := m.HolderProcess()
 	return m.key.followed && !term.IsZero() && term == m.death.term && m.key.record.writeID() == m.death.write
 }
 
-// challenge tests the evidence, which a proxy between the nodes could feign. A living holder sees the key change and renews its lease at once,
-// so that the claim after the challenge is refused.
+// challenge verifies the evidence, which a proxy between the nodes could have caused. A live holder sees the key change and renews its
+// lease at once, so the claim that follows the challenge is refused.
 func (m *Machine) challenge(now time.Duration) Step {
 	return m.amend(now, func(r *Record) { r.Challenger = m.node })
 }

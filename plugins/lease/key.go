@@ -7,7 +7,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// keyView is what this node has seen of the role's key. All times are when this node saw something, not when it was written.
+// keyView is this node's view of the role's key. All times are those of the observation on this node, not of the write.
 type keyView struct {
 	// known: the key has been read. revision is 0 if the read found no key.
 	known    bool
@@ -15,18 +15,18 @@ type keyView struct {
 	record   Record
 	// changedAt is the time of the last change of any kind, renewedAt that of the holder's last write.
 	changedAt, renewedAt time.Duration
-	// followed: this node has also seen the key before the holder's last write, and there was no gap since.
+	// followed is true if this node also saw the key before the holder's last write, and there has been no gap since.
 	followed bool
-	// gap: the servers were lost, and the key has not been read since. gapEnd is when the last gap ended.
+	// gap is true if the connection to the servers was lost and the key has not been read since. gapEnd is when the last gap ended.
 	gap    bool
 	gapEnd time.Duration
-	// staleSince is since when reads have shown a lower revision than this one; 0 if they do not.
+	// staleSince is when reads began to return a revision lower than revision; 0 if they do not.
 	staleSince time.Duration
-	// latestTerm is the greatest term that the key has ever shown. A bucket that comes back with old data must not give it out again.
+	// latestTerm is the highest term ever seen in the key. It prevents the reuse of a term after the bucket is restored from old data.
 	latestTerm uint64
 }
 
-// update takes a state of the key.
+// update records an observed revision and value of the key.
 func (k *keyView) update(now time.Duration, revision uint64, r Record) {
 	later, sameWrite := k.known && revision > k.revision, r.writeID() == k.record.writeID()
 	if !k.known || revision != k.revision || !sameWrite {
@@ -35,7 +35,8 @@ func (k *keyView) update(now time.Duration, revision uint64, r Record) {
 			k.renewedAt, k.followed = now, later
 		}
 	}
-	// The in-sync set and the pause outlast a deleted key, old data, and a master of the first version, which knows neither.
+	// The in-sync set and the pause survive a deleted key, a restore from old data, and a master of the first version, which writes
+	// neither.
 	if k.record.Set.Supersedes(r.Set) {
 		r.Set = k.record.Set
 	}
@@ -58,19 +59,19 @@ func (k *keyView) copy() Record {
 	return r
 }
 
-// Watched takes a change of the key from the bucket's watch. It may come late.
+// Watched applies a change of the key from the bucket's watch. Changes may arrive late; stale ones are ignored.
 func (m *Machine) Watched(now time.Duration, revision uint64, r Record) {
 	if m.key.known && revision > m.key.revision {
 		m.observe(now, revision, r)
 	}
 }
 
-// Found takes the result of a read: revision 0 if there is no key.
+// Found applies the result of a read; revision is 0 if the key does not exist.
 func (m *Machine) Found(now time.Duration, revision uint64, r Record) {
 	m.requests.answered(now)
 	ownTerm := m.leads() && r.Session == m.session && r.term(revision) == m.tenure.term
 	if m.key.known && revision < m.key.revision && !ownTerm {
-		// A lagging replica catches up; servers that have come back with old data do not.
+		// The revision went backwards. A lagging replica catches up soon; servers restored from old data do not.
 		if m.key.staleSince == 0 {
 			m.key.staleSince = now
 		}
@@ -82,19 +83,19 @@ func (m *Machine) Found(now time.Duration, revision uint64, r Record) {
 	}
 	m.requests.mustRead = false
 	m.observe(now, revision, r)
-	if m.key.gap { // The key may look as before only because the servers have forgotten a claim.
+	if m.key.gap { // The key may look unchanged only because the servers have lost a claim.
 		m.key.gap, m.key.gapEnd, m.key.followed = false, now, false
 	}
 }
 
-// observe takes a state of the key, and begins, extends or ends this node's term by it.
+// observe records a state of the key, and begins, extends or ends this node's term accordingly.
 func (m *Machine) observe(now time.Duration, revision uint64, r Record) {
 	m.key.update(now, revision, r)
 	if m.pendingPause != nil && m.pendingPause.On == m.key.record.Pause.On {
 		m.pendingPause = nil
 	}
 	if m.heldBySelf() {
-		// A term that this node has ended without a resignation runs out, for this node as for the others.
+		// A term that this node has ended without resigning is never resumed. This node waits for it to expire, like any other node.
 		if m.key.term() > m.tenure.ended {
 			m.hold(now)
 		}

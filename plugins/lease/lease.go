@@ -1,18 +1,17 @@
-// Package lease decides which node holds the role of the master, and for how long. The role is a key in a replicated bucket. The package does no
-// I/O and has no clock: the caller passes in what the key shows and what became of each request, and Machine.Next returns the next request.
+// Package lease decides which node holds the master role, and for how long. The role is a key in a replicated bucket. The package has no
+// I/O or clock: the caller passes in the observed states of the key and the result of each request, and Machine.Next returns the next
+// request.
 //
-// The holder is the node whose record is in the key. A claim is the write that takes the role, a renewal each later write of the holder. These
-// rules keep two nodes from working at one time:
-//
-//   - Each write names the revision that it replaces, so that the bucket takes one of two competing writes.
-//   - The holder counts its lease from the moment at which it began the claim or the renewal.
-//   - Another node claims the role when it has seen no renewal for the whole time to live, by its own clock. It saw the last renewal after the
-//     holder had begun it, so that the holder's lease, which is shorter, has ended by then. No server's clock counts.
+// The holder is the node whose record is in the key. A claim is the write that takes the role; a renewal is a later write by the holder
+// that extends its lease. These rules keep two nodes from working at the same time:
+//   - Each write is a compare-and-swap on the key's revision, so only one of two competing writes succeeds.
+//   - The holder's lease starts when it sends the claim or the renewal.
+//   - Another node claims the role after it has seen no renewal for the whole TTL, by its own clock. It saw the last renewal after the
+//     holder sent it, and the lease is shorter than the TTL, so the lease has expired by then. The servers' clocks are not used.
 //   - After a resignation the role is free at once.
-//   - With evidence that the holder's process has died, a node writes a challenge into the record. The role is free if no renewal follows.
-//   - These two shortcuts are only for a node that has followed the key without a gap. A bucket that comes back with old data may show a
-//     resignation or a dead holder after which another term began. So a node that has just started, or has lost the servers, waits for the time
-//     to live.
+//   - A node with evidence that the holder's process has died writes a challenge into the record. The role is free if no renewal follows.
+//   - These two shortcuts apply only to a node that has followed the key without a gap. A bucket restored from old data may show a
+//     resignation or a dead holder although another term has begun since. So a node that has just started or reconnected waits for the TTL.
 package lease
 
 import (
@@ -35,7 +34,7 @@ type Machine struct {
 	death evidence
 	// pendingPause is a change of the pause that the key does not have yet; nil if there is none.
 	pendingPause *Pause
-	// reason explains the role to people.
+	// reason explains the role to the operator.
 	reason string
 }
 
@@ -44,17 +43,17 @@ func New(timing Timing, node, session string) *Machine {
 	return &Machine{timing: timing, node: node, session: session, reason: "the key has not been read yet"}
 }
 
-// Host is the last report of the node's host, with the node's place among the others.
+// Host is the last report of the node's host, with the node's rank among its peers.
 type Host struct {
-	// At is when the report came. A host that is silent for longer than two beats neither gets the role nor has it renewed.
+	// At is when the report arrived. If it is older than two beats, the node neither claims the role nor renews its lease.
 	At time.Duration
-	// CanLead: the work could start here.
+	// CanLead is true if the host could start its workload.
 	CanLead bool
-	// Rank is how many other nodes should lead rather than this one.
+	// Rank is the number of peers that rank ahead of this node.
 	Rank int
-	// LatestTerm is the greatest number of a term that is known from other sources than the key.
+	// LatestTerm is the highest term number known from sources other than the key.
 	LatestTerm uint64
-	// Liveness is what the others can watch to notice that the host's process has ended; zero if there is nothing.
+	// Liveness is the endpoint that peers watch to detect the exit of the host process; zero if there is none.
 	Liveness cluster.Liveness
 	// Set is the in-sync set that the host's mirror wants recorded while this node leads.
 	Set cluster.InSyncSet
@@ -65,8 +64,8 @@ func (m *Machine) SetHost(host Host) { m.host = host }
 
 // Next returns what to do now. After a Read the caller calls Found or Failed; after a Write it calls Wrote, Refused or Failed.
 func (m *Machine) Next(now time.Duration) Step {
-	// A holder that has been cut off for long gives up, because its host keeps the work ready for another lease all the time. During a pause
-	// it stays: no other node would take over.
+	// A holder that has been cut off for the grace period steps down, because until then its host keeps the workload ready to resume.
+	// During a pause it keeps the role, since no other node would take over.
 	if cutOff := now - m.tenure.confirmedAt; m.leads() && cutOff >= m.timing.grace() && !m.key.record.Pause.On {
 		m.endTerm(fmt.Sprintf("the lease could not be renewed for %s", cutOff.Round(time.Millisecond)))
 	}
@@ -94,10 +93,10 @@ func (m *Machine) Next(now time.Duration) Step {
 	return m.claim(now)
 }
 
-// State is what the election says of the role.
+// State is this node's view of the role.
 type State struct {
-	// Term is the number of the term that this node leads in; 0 if it does not. Its lease ends at Until, which may have passed: then the node
-	// keeps the role, without work, until another node has it.
+	// Term is the number of the term in which this node leads; 0 if it does not. Until is the end of its lease. It may have passed: the
+	// node then keeps the role without working, until it renews the lease, sees another holder or the grace period ends.
 	Term  uint64
 	Until time.Duration
 	// Holder leads in HolderTerm; empty if no node is known to lead.
@@ -105,9 +104,9 @@ type State struct {
 	HolderTerm uint64
 	// KeyRead: the key has been read at least once. Unreachable: the servers do not answer.
 	KeyRead, Unreachable bool
-	// Recorded is the version of the last in-sync set of Term that the key has.
+	// Recorded is the version of the last in-sync set of Term that is stored in the key.
 	Recorded uint64
-	// Reason is for people.
+	// Reason explains the role to the operator.
 	Reason string
 	// Takeover describes how this node's last term began.
 	Takeover Takeover

@@ -3,12 +3,12 @@ package lease
 // Pause says whether promotions are paused in the whole cluster.
 type Pause struct {
 	On bool `json:"on"`
-	// Node is where the pause was begun or ended.
+	// Node is the node on which promotions were paused or resumed.
 	Node string `json:"node"`
 }
 
-// SetPause begins or ends a pause. The key has the change when Pausing returns false. No claim succeeds against a pause after that, because a
-// claim names the revision that its node has seen.
+// SetPause pauses or resumes promotions. The change is in the key once Pausing returns false. No claim can succeed against a stored pause,
+// because a claim is a compare-and-swap on the revision that the claimant has seen.
 func (m *Machine) SetPause(on bool) { m.pendingPause = &Pause{On: on, Node: m.node} }
 
 // CancelPause withdraws the change of SetPause, if it has not been written yet.

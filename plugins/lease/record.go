@@ -8,19 +8,19 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// Record is the value of the key that stands for the role.
+// Record is the value of the role's key.
 type Record struct {
-	// Node holds the role, or held it last. Session is drawn at random by each process that takes part.
+	// Node is the current or last holder. Session is a random id of the holder's election process.
 	Node    string `json:"node"`
 	Session string `json:"session"`
-	// Claim is the revision at which the node took the role; 0 in the claim itself, which cannot know its own revision.
+	// Claim is the revision at which the node took the role. It is 0 in the claim itself, whose revision is not known before the write.
 	Claim uint64 `json:"claim,omitempty"`
-	// Offset is added to that revision to make the number of the term. It is 0 unless a later term was known than the bucket's
-	// revisions give, as after the bucket was lost.
+	// Offset is added to the claim's revision to give the term number. It is 0 unless a known term exceeded the bucket's revision, as after
+	// the loss of the bucket.
 	Offset uint64 `json:"offset,omitempty"`
-	// Write counts the writes of the session, so that it recognises one whose answer was lost.
+	// Write counts the writes of the session, so that the session can recognise a write whose response was lost.
 	Write uint64 `json:"write"`
-	// TTL is how many milliseconds the holder expects others to wait for its next write, should their settings differ from its own.
+	// TTL is the holder's TTL in milliseconds. Other nodes wait at least this long for a renewal, even if their own setting is shorter.
 	TTL uint64 `json:"ttl,omitempty"`
 	// Released: the node has given the role up. Successor is the node to lead next; empty for the best node.
 	Released  bool   `json:"released,omitempty"`
@@ -31,9 +31,9 @@ type Record struct {
 	Liveness cluster.Liveness `json:"liveness,omitzero"`
 	// Challenger is a node that has found this process dead. A living holder answers with a renewal.
 	Challenger string `json:"doubter,omitempty"`
-	// Set is the last in-sync set that a master's mirror wanted recorded. It stays when the role changes hands, and says which nodes may claim it.
+	// Set is the last in-sync set recorded for a master's mirror. It carries over to the next holder, and determines which nodes may claim.
 	Set cluster.InSyncSet `json:"set,omitzero"`
-	// Pause stays when the role changes hands.
+	// Pause carries over to the next holder.
 	Pause Pause `json:"pause,omitzero"`
 }
 
@@ -46,22 +46,22 @@ type writeID struct {
 
 func (r Record) writeID() writeID { return writeID{r.Session, r.Write, r.Released} }
 
-// maxTerm leaves room for all terms to come, whatever another program has written to the key.
+// maxTerm limits the term numbers accepted from the key, so that a value written by another program cannot cause an overflow.
 const maxTerm = 1 << 62
 
-// maxTTL is the greatest number of milliseconds that a time.Duration has room for, with a margin.
+// maxTTL is the greatest number of milliseconds that fits in a time.Duration, with a margin.
 const maxTTL = 1 << 42
 
 // Encode gives the value of the key.
 func (r Record) Encode() []byte {
 	text, err := json.Marshal(r)
 	if err != nil {
-		panic(err) // It has only texts, numbers and booleans.
+		panic(err) // A Record has only strings, numbers and booleans.
 	}
 	return text
 }
 
-// Decode reads the value of the key. An unreadable value gives the zero Record: it has no holder, and is waited out like a lease.
+// Decode parses the value of the key. An invalid value gives the zero Record, which has no holder but must expire like a lease.
 func Decode(value []byte) (Record, error) {
 	var r Record
 	if len(value) == 0 {

@@ -7,7 +7,7 @@ type Action uint8
 
 // The actions.
 const (
-	// Wait: nothing, until something happens or the time is over.
+	// Wait means that nothing is to be done until the next event, or until Step.For has elapsed.
 	Wait Action = iota
 	// Read asks the bucket for the key.
 	Read
@@ -20,7 +20,7 @@ type Step struct {
 	Action Action
 	// For is how long to wait at most.
 	For time.Duration
-	// Record is to be written over the revision Expect; 0: there is no key.
+	// Record is the value to write if the key still has the revision Expect. Expect is 0 if the key must not exist.
 	Record Record
 	Expect uint64
 }
@@ -60,10 +60,10 @@ func (m *Machine) amend(now time.Duration, change func(*Record)) Step {
 	return m.requests.write(now, r, m.key.revision)
 }
 
-// Wrote takes the revision that the last write has got.
+// Wrote records that the last write succeeded and created revision.
 func (m *Machine) Wrote(now time.Duration, revision uint64) {
 	m.requests.answered(now)
-	if revision >= m.key.revision { // Else the watch has shown a later revision already.
+	if revision >= m.key.revision { // Otherwise the watch has already delivered a later revision.
 		m.observe(now, revision, m.requests.record)
 	}
 }
@@ -74,7 +74,7 @@ func (m *Machine) Refused(now time.Duration) {
 	m.requests.mustRead = true
 }
 
-// Failed notes that the last request had no answer in time, or an error. A write may have been done all the same.
+// Failed records that the last request timed out or returned an error. A write may have been applied nevertheless.
 func (m *Machine) Failed(now time.Duration) {
 	m.Disconnected()
 	m.requests.retryAt = now + m.timing.retryDelay()

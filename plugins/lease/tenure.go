@@ -6,7 +6,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// tenure is this node's own hold on the role.
+// tenure is the state of this node's own term.
 type tenure struct {
 	// term is the number of the term that this node leads in; 0 if it does not. ended is the last term that it has given up or lost.
 	term, ended uint64
@@ -17,7 +17,7 @@ type tenure struct {
 	lastWriteAt time.Duration
 	// claimed describes the last claim, takeover the last successful one.
 	claimed, takeover Takeover
-	// resigning: the node has given the role up, and the key does not say so yet. successor is the node to lead next, or empty.
+	// resigning is true from a resignation until it is stored in the key. successor is the node to lead next, or empty.
 	resigning bool
 	successor string
 	// crashed: the host process has exited, and this process resigns for it.
@@ -28,7 +28,7 @@ func (m *Machine) leads() bool { return m.tenure.term != 0 }
 
 func (m *Machine) ownTerm() cluster.Term { return cluster.Term{Number: m.tenure.term, Node: m.node} }
 
-// writeOwn writes a claim, a renewal or a resignation. Each answers a challenge.
+// writeOwn returns the write for a claim, a renewal or a resignation. Each of them clears a challenge.
 func (m *Machine) writeOwn(now time.Duration, r Record) Step {
 	r.Write, r.Challenger, r.TTL = m.tenure.lastWrite.count+1, "", uint64(m.timing.TTL.Milliseconds())
 	m.tenure.lastWrite, m.tenure.lastWriteAt = r.writeID(), now
@@ -46,7 +46,8 @@ func (m *Machine) renew(now time.Duration) Step {
 	return m.writeOwn(now, r)
 }
 
-// hold notes that the key shows this node as the holder. Only the last write extends the lease: the start of earlier ones is not remembered.
+// hold records that the key shows this node as the holder. Only the latest write extends the lease, because the send times of earlier
+// writes are not kept.
 func (m *Machine) hold(now time.Duration) {
 	t := &m.tenure
 	if !m.leads() {
@@ -66,9 +67,9 @@ func (m *Machine) endTerm(reason string) {
 	t.ended, t.term, t.until, m.reason = max(t.ended, t.term), 0, 0, reason
 }
 
-// Resign gives the role up. No work of the term may be under way any more. The key says so when Resigning returns false.
+// Resign gives up the role. All work of the term must have stopped. The resignation is pending until Resigning returns false.
 func (m *Machine) Resign(term uint64, successor string) {
-	// A term that this node has ended may still stand in the key, where the others wait for it to run out.
+	// A term that this node has ended may still be in the key, with the peers waiting for it to expire.
 	stands := !m.leads() && term == m.tenure.ended && m.heldBySelf()
 	if term == 0 || term != m.tenure.term && !stands {
 		return

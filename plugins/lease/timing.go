@@ -2,22 +2,22 @@ package lease
 
 import "time"
 
-// Timing is how long things take in an election.
+// Timing holds the intervals and timeouts of the election.
 type Timing struct {
 	// Beat is the time between two renewals.
 	Beat time.Duration
-	// TTL, the time to live, is how long a node must have seen no renewal before it claims the role. Valid, which is shorter, is how long the
-	// holder counts on a renewal.
+	// TTL is how long a node must have seen no renewal before it claims the role. Valid is how long a renewal extends the holder's lease:
+	// the TTL less the drift of both clocks.
 	TTL, Valid time.Duration
 }
 
-// NewTiming lets a lease survive the given number of failed renewals. drift is the fraction by which any node's clock may run fast or slow.
+// NewTiming returns a Timing whose TTL is retries beats. drift is the fraction by which any node's clock may run fast or slow.
 func NewTiming(beat time.Duration, retries int, drift float64) Timing {
 	ttl := beat * time.Duration(retries)
 	return Timing{Beat: beat, TTL: ttl, Valid: time.Duration(float64(ttl) * (1 - drift) / (1 + drift))}
 }
 
-// headStart is how long a node leaves the claim to each node of a better rank.
+// headStart is how long a node delays its claim for each node that ranks ahead of it.
 func (t Timing) headStart() time.Duration { return t.Beat / 4 }
 
 // retryDelay is the time between a failed request and the next one.

@@ -6,25 +6,26 @@ import (
 	"time"
 )
 
-// Bucket is a store of keys whose writes are agreed on by a majority of its servers, so that no write that was confirmed is lost with one
-// of them. An engine brings it. Any call may fail at any time, and ends with its context.
+// Bucket is a key-value store provided by an Engine. Its writes are committed by a majority of its servers, so the loss of one server loses
+// no acknowledged write. Any call may fail at any time, and must return when its context is cancelled.
 type Bucket interface {
-	// Read returns the value of a key as a majority of the servers knows it, and its revision, which is 0 if there is none.
+	// Read returns the value of a key as committed by a majority of the servers, and its revision, which is 0 if the key does not exist.
 	Read(ctx context.Context, key string) (value []byte, revision uint64, err error)
-	// Replace writes a value over a revision, 0 for a key that is not there, and returns the new one. Revisions of a key only grow, also
-	// when it is removed and made anew. The error is ErrConflict if the key has another revision; after any other error the value may have
-	// been written.
+	// Replace is a compare-and-swap: it writes value if the key has the given revision (0: the key does not exist), and returns the new
+	// revision. The revisions of a key only increase, even if it is removed and recreated. The error is ErrConflict if the key has another
+	// revision; after any other error the value may have been written.
 	Replace(ctx context.Context, key string, value []byte, revision uint64) (uint64, error)
-	// Put writes a value over whatever is there.
+	// Put writes a value unconditionally.
 	Put(ctx context.Context, key string, value []byte) error
 	// Remove removes a key. It is no error if there is none.
 	Remove(ctx context.Context, key string) error
-	// Watch reports all keys with a prefix, first as they are, then each change, from one goroutine. It returns when ctx ends, when the
-	// watch is lost, or with ErrQuiet when it has reported nothing for the time quiet, also if no server has answered it yet.
+	// Watch calls seen, from one goroutine, with the current state of every key under prefix and then with each change. It returns when ctx
+	// ends or the watch is lost. It returns ErrQuiet if it has delivered nothing for the duration quiet, even if no server has responded
+	// yet.
 	Watch(ctx context.Context, prefix string, quiet time.Duration, seen func(Entry)) error
 	// About describes the connection for the status.
 	About() About
-	// Close ends the connection, and returns when nothing of it is left.
+	// Close closes the connection and waits until its resources are released.
 	Close()
 }
 
@@ -35,7 +36,7 @@ type Entry struct {
 	Revision uint64
 	// Deleted: the key was removed, with this revision.
 	Deleted bool
-	// Initial: the key was like that before the watch began.
+	// Initial: the entry is the key's state at the start of the watch, not a change.
 	Initial bool
 }
 

@@ -12,11 +12,10 @@ import (
 	"github.com/understudy-ha/understudy/plugins/lease"
 )
 
-// campaign is a node's part in the election while the plugin runs. It feeds a lease.Machine and carries out its steps:
-//
+// campaign is a node's part in the election while the plugin runs. It feeds a lease.Machine and executes its steps:
 //   - requests.go reads and writes the role's key.
 //   - keys.go watches all keys of the cluster, and writes the node's own key.
-//   - host.go takes the host's reports; role.go and status.go answer the host.
+//   - host.go receives the host's reports; role.go and status.go answer the host.
 //   - evidence.go watches the master's process.
 type campaign struct {
 	names
@@ -78,7 +77,7 @@ func (c *campaign) run(ctx context.Context) {
 	parts.Wait()
 }
 
-// termOf is this node's term with a number; zero for 0.
+// termOf returns this node's term with the given number; the zero Term for 0.
 func (n names) termOf(number uint64) contract.Term {
 	if number == 0 {
 		return contract.Term{}
@@ -89,6 +88,6 @@ func (n names) termOf(number uint64) contract.Term {
 func wake(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
-	default: // it is awake
+	default: // a wake-up is already pending
 	}
 }

@@ -11,22 +11,22 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// Checker is a Bucket that can say what is wrong with its servers before the election has tried to use them: which do not answer, which are
-// too old, what the login may not do.
+// Checker is a Bucket that can diagnose its servers before the election uses them: unreachable servers, unsupported versions and missing
+// permissions.
 type Checker interface {
-	// Check returns what an operator should know although the election can work, and an error that joins all that keeps it from that. Each
-	// text says what to do, and begins with the key of a property. It may make the bucket, as the first node would.
+	// Check returns warnings about problems that the election tolerates, and an error that joins all problems that it does not. Each text
+	// begins with the key of a property and states the remedy. Check may create the bucket, as the first node would.
 	Check(ctx context.Context) (warnings []string, err error)
 }
 
-// MirrorChecker is an Engine.Mirror that can say what is wrong with its servers before it is configured.
+// MirrorChecker is an Engine.Mirror that can diagnose its servers before it is configured.
 type MirrorChecker interface {
 	Check(ctx context.Context, config contract.MirrorConfig) error
 }
 
-// Check asks the servers whether they can hold the role: first in the engine's own way, then by all that the election does with a bucket.
+// Check verifies that the servers can hold the role: first with the engine's Checker, then by trying each operation that the election uses.
 func (p *plugin) Check(ctx context.Context, premain contract.Premain) (warnings []string, err error) {
-	set, connect, err := p.engine.read(premain.Properties) // The host has refused the others.
+	set, connect, err := p.engine.read(premain.Properties) // The host has already rejected unsupported properties.
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +43,7 @@ func (p *plugin) Check(ctx context.Context, premain contract.Premain) (warnings 
 		}
 	}
 	prefix := keyOf(premain.Cluster) + "."
-	// No node has a key of this name, so that a check disturbs none that runs. Before its first start a node may have no id yet.
+	// The check uses a dedicated key, so it does not disturb running nodes. Before its first start a node may have no id.
 	if err := try(ctx, bucket, set.requestTimeout(), prefix, prefix+"check."+keyOf(cmp.Or(premain.NodeID, "new"))); err != nil {
 		return warnings, fmt.Errorf("profiler.plugin.factory: %s: with %s the election cannot %w", p.engine.Name, p.engine.Servers, err)
 	}
@@ -53,7 +53,7 @@ func (p *plugin) Check(ctx context.Context, premain contract.Premain) (warnings 
 	return warnings, err
 }
 
-// try does with a key what the election does with its own, each within the time that it would have for it.
+// try runs each bucket operation of the election on key, each within the election's request timeout.
 func try(ctx context.Context, bucket Bucket, timeout time.Duration, prefix, key string) error {
 	var revision uint64
 	for _, step := range []struct {
@@ -66,7 +66,7 @@ func try(ctx context.Context, bucket Bucket, timeout time.Duration, prefix, key 
 			return err
 		}},
 		{"replace a key", func(ctx context.Context) error {
-			if _, err := bucket.Replace(ctx, key, []byte("{}"), revision); !errors.Is(err, ErrConflict) { // Else the same check runs elsewhere.
+			if _, err := bucket.Replace(ctx, key, []byte("{}"), revision); !errors.Is(err, ErrConflict) { // A conflict means that the same check is running elsewhere.
 				return err
 			}
 			return nil
@@ -84,8 +84,8 @@ func try(ctx context.Context, bucket Bucket, timeout time.Duration, prefix, key 
 	return nil
 }
 
-// tryWatch changes a key after a watch has begun, and waits until the watch reports it. The first entries prove nothing: Kubernetes has one right
-// for listing keys and another for following them.
+// tryWatch changes a key after a watch has begun, and waits until the watch reports the change. The initial entries prove nothing, because
+// Kubernetes has separate permissions for list and watch.
 func tryWatch(ctx context.Context, bucket Bucket, timeout time.Duration, prefix, key string) error {
 	const value = `{"changed":true}`
 	watching, cancel := context.WithCancel(ctx)

@@ -1,6 +1,6 @@
-// Package elector is an election plugin whose role is a key on external servers: the node that renews its lease in time leads. Package lease
-// decides; this package sends the requests, keeps a directory of the other nodes by their keys, and reports the role to the host. An Engine, such
-// as the nats plugin, brings the servers: a Bucket, and its properties.
+// Package elector is an election plugin that keeps the master role in a key on external servers: the node that renews its lease in time
+// leads. Package lease makes the decisions. This package sends the requests, tracks the other nodes through their keys, and reports the
+// role to the host. An Engine, such as that of the nats plugin, provides the Bucket and its properties.
 package elector
 
 import (
@@ -19,27 +19,27 @@ import (
 	"github.com/understudy-ha/understudy/plugins/lease"
 )
 
-// Engine is a kind of servers that can hold the role, with what a plugin needs to use them.
+// Engine adapts one kind of server, such as NATS or etcd, to the election.
 type Engine struct {
-	// Name is the plugin's name, as it stands in profiler.plugin.factory.
+	// Name is the plugin's name in profiler.plugin.factory.
 	Name string
-	// Servers names them in messages, as in "the NATS servers".
+	// Servers names the servers in messages, as in "the NATS servers".
 	Servers string
-	// Properties are the rows of the engine's own properties. Those of the election, as failover.delay, come on top. The nodes
-	// announce the values of the Shared rows to each other, so a secret must not be Shared.
+	// Properties defines the engine's properties; those of the election, such as failover.delay, are added to them. Nodes publish the
+	// values of Shared properties to each other, so a secret must not be Shared.
 	Properties []contract.Property
-	// Configure checks the values of the properties, without asking the servers. Connect is called after it.
+	// Configure validates the property values without contacting the servers, and returns the function that connects.
 	Configure func(values contract.PropertyValues) (Connect, error)
-	// Dial reaches the processes of other nodes' hosts, which are watched. Nil, as outside of tests, is the network.
+	// Dial connects to the master's host process in order to watch it. Nil selects the real network; only tests set it.
 	Dial liveness.Dialer
-	// Mirror is the one that the servers can keep; nil if they keep none.
+	// Mirror is the mirror stored on these servers; nil if the engine has none.
 	Mirror contract.CacheSync
 }
 
-// Connect begins to connect to the servers. That none answers is no error: the election goes on trying.
+// Connect starts connecting to the servers. Unreachable servers are not an error: the election keeps retrying.
 type Connect func(node Node) (Bucket, error)
 
-// Node is what a connection has to know of the node that it serves.
+// Node describes the local node to a connection.
 type Node struct {
 	// ID is the node's id, Cluster the name of its cluster.
 	ID, Cluster string
@@ -48,8 +48,8 @@ type Node struct {
 	// Beat is the time between two renewals of the lease.
 	Beat time.Duration
 	Log  *slog.Logger
-	// Lost is to be called each time when the connection is lost, and only then: the node reads the role again, and a standby
-	// begins its wait for the lease anew.
+	// Lost must be called whenever the connection is lost, and only then: the node reads the role's key again, and a standby restarts its
+	// wait for the lease to expire.
 	Lost func()
 }
 
@@ -62,13 +62,13 @@ func Serve(e Engine, version string) {
 	contract.Serve(Plugin(e, version, contract.NewLogger(e.Name, nil), failover.SystemClock()))
 }
 
-// Plugin returns an engine's plugin, with a clock that tests can turn.
+// Plugin returns an engine's plugin. Tests can pass a fake clock.
 func Plugin(e Engine, version string, log *slog.Logger, clock failover.Clock) contract.Plugin {
 	p := &plugin{engine: e, version: version, log: log, clock: clock}
 	return contract.Plugin{Name: e.Name, Version: version, Agent: contract.AgentOf(p), Failover: p, CacheSync: e.Mirror}
 }
 
-// settings is what the node's properties say about the election.
+// settings holds the election's settings, parsed from the node's properties.
 type settings struct {
 	timing   lease.Timing
 	priority int
@@ -86,7 +86,7 @@ func (s settings) requestTimeout() time.Duration { return s.timing.TTL / 3 }
 // peerTimeout is how long after its last write another node counts as running. It may miss one beat.
 func (s settings) peerTimeout() time.Duration { return s.timing.Beat * 5 / 2 }
 
-// configure reads the properties. It reports all faults at once, each with its key.
+// configure parses the properties. It reports all errors at once, each with its key.
 func (e Engine) configure(properties map[string]string) (settings, Connect, error) {
 	set, connect, err := e.read(properties)
 	return set, connect, errors.Join(err, property.CheckLeased(e.Name, properties))
@@ -109,7 +109,7 @@ func (e Engine) read(properties map[string]string) (settings, Connect, error) {
 	}, connect, errors.Join(err, fault)
 }
 
-// shared returns the values to compare with other nodes, each in one spelling: 1s and 1000 become the same.
+// shared returns the values to compare with other nodes, normalised so that 1s and 1000 are equal.
 func shared(rows []contract.Property, v contract.PropertyValues) map[string]string {
 	values := map[string]string{}
 	for _, row := range rows {
@@ -118,7 +118,7 @@ func shared(rows []contract.Property, v contract.PropertyValues) map[string]stri
 		case row.Type == property.Duration:
 			values[row.Key] = v.Duration(row.Key).String()
 		case row.Type == property.Bool:
-			values[row.Key] = strconv.FormatBool(v.Bool(row.Key)) // also where the default is left to the election
+			values[row.Key] = strconv.FormatBool(v.Bool(row.Key)) // even if the election chooses the default
 		default:
 			values[row.Key] = v.String(row.Key)
 		}

@@ -30,7 +30,7 @@ func (c *campaign) newWatcher(cluster string, dial liveness.Dialer) *liveness.Wa
 	return liveness.New(liveness.Settings{Cluster: cluster, Delay: c.timing.Beat, Dial: dial, Clock: c.clock, Log: c.log, OrderlyEnd: true})
 }
 
-// watchHolderLocked turns the watcher to the host of the node that holds the role.
+// watchHolderLocked points the watcher at the host of the current holder.
 func (c *campaign) watchHolderLocked() {
 	term, process := c.machine.HolderProcess()
 	if target := (election.Watch{Term: term, Liveness: process}); c.holder.watcher != nil && target != c.holder.target {

@@ -2,10 +2,10 @@ package elector
 
 import "time"
 
-// formsMemory is how long a silent node counts when the others choose the forms of their data: it may come back with the version that it had.
+// formsMemory is how long a silent peer still limits the format version: it may return with its old software.
 const formsMemory = time.Hour
 
-// peerForms has contract.HostReport.Forms of each other node, by its id. Unlike the directory it keeps a node that has left.
+// peerForms maps each peer's id to the newest format version that it supports. Unlike the directory, it keeps nodes that have left.
 type peerForms map[string]announcedForms
 
 type announcedForms struct {
@@ -13,14 +13,14 @@ type announcedForms struct {
 	at    time.Duration
 }
 
-// update takes a node's key. A node whose host has not reported yet announces no forms.
+// update records a peer's format version. A node whose host has not reported yet announces none.
 func (f peerForms) update(m member, at time.Duration) {
 	if m.Forms > 0 {
 		f[m.Node] = announcedForms{forms: m.Forms, at: at}
 	}
 }
 
-// common is the greatest number of forms that all nodes understand, if this node understands own.
+// common returns the newest format version that all nodes support. own is that of this node.
 func (f peerForms) common(own uint32, now time.Duration) uint32 {
 	for _, peer := range f {
 		if now-peer.at < formsMemory {

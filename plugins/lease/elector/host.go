@@ -7,7 +7,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/lease"
 )
 
-// hostState is what the election knows of this node's host.
+// hostState is the last known state of this node's host.
 type hostState struct {
 	// report is the last one, and reportedAt when it came; 0 if none has.
 	report     contract.HostReport
@@ -28,7 +28,7 @@ func (h *hostState) obstacle() string {
 	return h.report.Reason
 }
 
-// takeReport takes a report of the host.
+// takeReport applies a report of the host.
 func (c *campaign) takeReport(r contract.HostReport) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -37,7 +37,7 @@ func (c *campaign) takeReport(r contract.HostReport) {
 	if r.AdapterDigest != "" {
 		c.host.digest = r.AdapterDigest
 	}
-	// A host that knows of its term, has nothing under way and cannot begin resigns. A host that does not know of it yet may still begin.
+	// Resign if the host has learned of its term, is idle and cannot lead. A host that has not learned of the term yet may still start.
 	if term := c.machine.State(c.host.reportedAt).Term; term != 0 && r.AtRest && !r.GateOpen && !r.CanLead && r.Heard != nil && *r.Heard == c.termOf(term) {
 		c.machine.Resign(term, "")
 	}
@@ -57,7 +57,7 @@ func (c *campaign) hostLost() {
 	c.updateHostLocked()
 }
 
-// updateHostLocked gives the machine the host's last report, and this node's place among the others.
+// updateHostLocked passes the host's last report and this node's rank to the machine.
 func (c *campaign) updateHostLocked() {
 	r := &c.host.report
 	c.host.veto = c.vetoLocked()

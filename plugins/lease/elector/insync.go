@@ -15,8 +15,8 @@ type seenSet struct {
 	at    time.Duration
 }
 
-// wantedSetLocked is the in-sync set to record while this node leads. A master without a mirror replaces the last set by an empty one: the
-// messages of the old mirrors keep no node from leading after this term.
+// wantedSetLocked returns the in-sync set to record while this node leads. A master without a mirror replaces the last set with an empty
+// one, so that the old set keeps no node from leading after this term.
 func (c *campaign) wantedSetLocked() cluster.InSyncSet {
 	r := &c.host.report
 	switch {
@@ -28,8 +28,8 @@ func (c *campaign) wantedSetLocked() cluster.InSyncSet {
 	return r.Set
 }
 
-// mirrorLocked describes this node's mirror for the rules of package insync. A mirror knows a set before the key does, but the host's report of
-// it may be late. So the mirror counts as lacking a set only by a fresh report that came two beats after the set.
+// mirrorLocked returns this node's mirror status for package insync. A mirror receives a set before it is stored in the key, but the host's
+// report may lag. So the mirror counts as lacking a set only if a current report shows that, at least two beats after the set was seen.
 func (c *campaign) mirrorLocked() insync.Mirror {
 	m, h := insync.Mirror{Node: c.node}, &c.host
 	if h.report.Set.Has(c.node) {
@@ -55,7 +55,7 @@ func (c *campaign) vetoLocked() string {
 			ahead, c.servers)
 	}
 	last := c.machine.InSyncSet()
-	// A mirror that is in sync and knows no set is kept by the servers, so that every node has all of it.
+	// A mirror that is in sync without an in-sync set is stored on the servers, so every node has all of it.
 	if r := &c.host.report; c.unclean || last.IsZero() || r.MirrorInSync && r.Set.IsZero() {
 		return ""
 	}
@@ -64,12 +64,12 @@ func (c *campaign) vetoLocked() string {
 	return sets.Explain(sets.Lacks(own), own)
 }
 
-// aheadLocked returns a running node whose mirror is kept by the servers and has more than this node's; empty if there is none. That happens when
-// the servers have lost data: the nodes that had read it still have it, and a new node finds nothing.
+// aheadLocked returns a running node whose server-backed mirror is ahead of this node's; empty if there is none. That happens when the
+// servers have lost data: the nodes that had read the data still have it, and a new node finds nothing.
 //
-// A mirror that merely lags must not count. So unless this node's mirror is empty, the other position counts only if this node has still not
-// reached it a beat later, and only that of a standby: a master's includes changes that are not stored yet. The node with the greatest position
-// is never held back.
+// Ordinary replication lag must not count. So unless this node's mirror is empty, a peer counts only if this node has still not reached its
+// position a beat later, and only if it is a standby: a master's position includes changes that are not stored yet. The node with the
+// greatest position is never held back.
 func (c *campaign) aheadLocked() string {
 	h, now := &c.host, c.clock()
 	if r := &h.report; r.NoMirror || !r.Set.IsZero() || c.machine.State(now).Term != 0 {
@@ -77,7 +77,7 @@ func (c *campaign) aheadLocked() string {
 	}
 	own := h.report.Mirror
 	for _, p := range c.peers.ranked() {
-		// A mirror that is in sync and knows no set is kept by the servers.
+		// A mirror that is in sync without an in-sync set is stored on the servers.
 		if !p.recent(now, c.peerTimeout()) || !p.InSync || p.Holds != (cluster.SetStamp{}) || !own.Less(p.Mirror) {
 			continue
 		}

@@ -12,10 +12,10 @@ import (
 	"github.com/understudy-ha/understudy/plugins/lease"
 )
 
-// The keys of a cluster, after its prefix: one has a lease.Record, and one for each node has a member.
+// The keys of a cluster, relative to its prefix. roleKey holds a lease.Record; each node has a key under nodeKeys that holds a member.
 const roleKey, nodeKeys = "role", "node."
 
-// keyOf writes a name as a part of a key: a byte that keys cannot have becomes = and two hex digits.
+// keyOf escapes a name for use in a key: each byte that keys cannot contain becomes = and two hex digits.
 func keyOf(name string) string {
 	var key strings.Builder
 	for _, b := range []byte(name) {
@@ -47,8 +47,8 @@ func (c *campaign) watchKeys(ctx context.Context) {
 	}
 }
 
-// warnIfRepeated counts the failures in a row of a request that the election can do without, and logs the third: a lost server causes one or two.
-// Failures do not count while the role's key cannot be used either, which has its own warning.
+// warnIfRepeated counts the consecutive failures of a request that the election does not depend on, and logs the third, because the loss of
+// one server causes one or two. Failures do not count while requests for the role's key fail too, which has its own warning.
 func (c *campaign) warnIfRepeated(failures *int, failed bool, warning string, err error) {
 	c.mu.Lock()
 	usable := c.fault.text == ""
@@ -62,7 +62,7 @@ func (c *campaign) warnIfRepeated(failures *int, failed bool, warning string, er
 	}
 }
 
-// keyChanged takes an entry from the watch.
+// keyChanged applies an entry from the watch.
 func (c *campaign) keyChanged(e Entry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -98,7 +98,7 @@ func (c *campaign) roleChangedLocked(now time.Duration, e Entry) {
 	}
 }
 
-// peerChangedLocked takes a new value of another node's key. node is the id as keyOf writes it.
+// peerChangedLocked applies a new value of a peer's key. node is the peer's id, escaped by keyOf.
 func (c *campaign) peerChangedLocked(now time.Duration, node string, e Entry) {
 	before := c.peers.find(node)
 	if err := c.peers.update(now, e); err != nil {
@@ -134,7 +134,8 @@ func (c *campaign) announce(ctx context.Context) {
 		cancel()
 		if ctx.Err() == nil {
 			c.warnIfRepeated(&failures, err != nil, "the others do not hear this node, nor its mirror: it cannot write its own key", err)
-			// Only the first failure of a series: each loss makes a standby wait anew, and the servers may refuse nothing but this key.
+			// Only the first failure of a series counts as a lost connection: each loss restarts a standby's wait, and the servers may be
+			// refusing only this key.
 			if err != nil && !failedBefore {
 				c.disconnected()
 			}

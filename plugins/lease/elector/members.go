@@ -14,7 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// member is the value of a node's own key. The node writes it once a beat, and the others know the node by it.
+// member is the value of a node's own key. The node writes it once per beat to advertise its state to its peers.
 type member struct {
 	Node string `json:"node"`
 	// Session is that of lease.Record. A node of an earlier version has none.
@@ -28,20 +28,20 @@ type member struct {
 	Master string        `json:"master,omitempty"`
 	// LatestTerm is the greatest number of a term that the node knows of. The servers may have forgotten it.
 	LatestTerm uint64 `json:"latest,omitempty"`
-	// CanLead: the work could start there; Obstacle is why not.
+	// CanLead is true if the node could start its workload; Obstacle is why not.
 	CanLead  bool   `json:"fit"`
 	Obstacle string `json:"obstacle,omitempty"`
 	// InSync: its mirror lacks nothing, or it has none.
 	InSync bool              `json:"in_sync"`
 	Mirror contract.Position `json:"mirror"`
-	// Holds and Lacks are those of insync.Mirror, Rules the node's value of the constant rules.
+	// Holds and Lacks are as in insync.Mirror. Rules is the node's protocol version: see the constant rules.
 	Holds cluster.SetStamp `json:"holds,omitzero"`
 	Lacks cluster.SetStamp `json:"lacks,omitzero"`
 	Rules int              `json:"rules,omitempty"`
-	// MirrorAddress is where the other mirrors reach the node's mirror; empty if they find it by themselves.
+	// MirrorAddress is the address of the node's mirror; empty if the mirrors discover each other.
 	MirrorAddress string `json:"mirror_address,omitempty"`
 	AdapterDigest string `json:"adapter_digest,omitempty"`
-	// Forms is that of contract.HostReport.
+	// Forms is the newest format version that the node supports: see contract.HostReport.
 	Forms uint32 `json:"forms,omitempty"`
 	// Settings are the values of the properties that should be the same on all nodes.
 	Settings map[string]string `json:"settings,omitempty"`
@@ -71,7 +71,8 @@ func (m member) differences(own map[string]string) (all []contract.Difference) {
 type peer struct {
 	member
 	revision uint64
-	// updated is when its key changed last. active: the key has changed while this node watched, so it is not the remains of an earlier run.
+	// updated is when its key last changed. active is true if this node has seen the key change, so the key is not left over from a stopped
+	// process.
 	updated time.Duration
 	active  bool
 	// mirrorSince is when its key first showed the current position of its mirror.
@@ -81,10 +82,10 @@ type peer struct {
 // recent reports whether the peer has written its key within a time.
 func (p peer) recent(now, within time.Duration) bool { return p.active && now-p.updated <= within }
 
-// directory is the other nodes, by their ids.
+// directory holds the other nodes by id.
 type directory map[string]peer
 
-// update takes a change of a node's key.
+// update applies a change of a node's key.
 func (d directory) update(now time.Duration, e Entry) error {
 	var m member
 	if err := json.Unmarshal(e.Value, &m); err != nil || m.Node == "" {
@@ -103,7 +104,7 @@ func (d directory) update(now time.Duration, e Entry) error {
 	return nil
 }
 
-// find returns the node whose id keyOf writes as key; the zero peer if there is none.
+// find returns the node whose escaped id (see keyOf) is key; the zero peer if there is none.
 func (d directory) find(key string) peer {
 	for id, p := range d {
 		if keyOf(id) == key {

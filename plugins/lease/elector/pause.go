@@ -7,7 +7,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// rules is the version of the election's rules that this node keeps: 1 has the pause and the in-sync sets. The first version announces none.
+// rules is this node's version of the election protocol. Version 1 added the pause and the in-sync sets; earlier nodes announce none.
 const rules = 1
 
 // pause stops all promotions in the cluster, or allows them again. The change holds when pause returns nil. After an error it is withdrawn, so

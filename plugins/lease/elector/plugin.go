@@ -11,14 +11,14 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// plugin makes a campaign an agent: it starts with Premain and ends with Shutdown.
+// plugin adapts a campaign to the plugin contract: Premain starts the campaign, and Shutdown stops it.
 type plugin struct {
 	engine Engine
 	// version is reported to the host.
 	version string
 	log     *slog.Logger
 	clock   failover.Clock
-	// sessions are those with the host.
+	// sessions are the sessions with the host.
 	sessions contract.Sessions
 
 	mu       sync.Mutex // guards the fields below
@@ -34,7 +34,7 @@ var (
 	_ contract.Survivor  = (*plugin)(nil)
 )
 
-// Premain starts the campaign. It cannot lead before the host says in a session that it can.
+// Premain starts the campaign. The node does not claim the role until its host reports, in a session, that it can lead.
 func (p *plugin) Premain(ctx context.Context, premain contract.Premain) (contract.Manifest, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -86,8 +86,8 @@ func (p *plugin) running() (*campaign, error) {
 	return p.campaign, nil
 }
 
-// Before returns ahead of the adapter's start when this node is the master. A current host learns of a promotion in the session; a host
-// of the first release takes the return of this call for it.
+// Before blocks the adapter's start until this node is the master. A current host learns of a promotion through the session; a host of the
+// first release treats the return of this call as the promotion.
 func (p *plugin) Before(ctx context.Context, at profiler.Joinpoint) error {
 	if at.Kind != profiler.KindAdapter || at.Transition != profiler.TransitionStart {
 		return nil
@@ -140,7 +140,7 @@ func (p *plugin) Session(ctx context.Context, reports <-chan contract.HostReport
 		var answer contract.RoleReport
 		answer, changed = c.role()
 		if !reported {
-			answer.Valid, answer.EchoClock = 0, 0 // They count from a report of this session's host, and there was none.
+			answer.Valid, answer.EchoClock = 0, 0 // Both refer to a host report in this session, and none has arrived.
 		}
 		if err := send(answer); err != nil {
 			return err
@@ -148,7 +148,7 @@ func (p *plugin) Session(ctx context.Context, reports <-chan contract.HostReport
 	}
 }
 
-// Resign gives up a term. The others know it when it returns.
+// Resign gives up a term, and returns once the resignation is stored in the key.
 func (p *plugin) Resign(ctx context.Context, term contract.Term, successor string) error {
 	c, err := p.running()
 	if err != nil {
@@ -172,7 +172,7 @@ func (p *plugin) HostExited(ctx context.Context) error {
 	return c.await(ctx, func() bool { return !c.machine.Resigning() })
 }
 
-// Status gives what this node knows of the cluster.
+// Status returns this node's view of the cluster.
 func (p *plugin) Status(context.Context) (contract.ElectionStatus, error) {
 	c, err := p.running()
 	if err != nil {
@@ -190,7 +190,7 @@ func (p *plugin) Pause(ctx context.Context, on bool) error {
 	return c.pause(ctx, on)
 }
 
-// ChangeMembers is not possible.
+// ChangeMembers always fails, because this election has no voters among the nodes.
 func (p *plugin) ChangeMembers(context.Context, contract.MembersChange) ([]string, error) {
 	return nil, fmt.Errorf("profiler.plugin.factory=%s: the nodes do not vote, %s do, and any node may join or leave", p.engine.Name, p.engine.Servers)
 }

@@ -10,9 +10,9 @@ import (
 
 // serverFault is why requests for the role's key fail.
 type serverFault struct {
-	// text is for people; empty if they succeed.
+	// text is the error for the operator; empty while requests succeed.
 	text string
-	// onWrite: a write has failed. A successful read does not end such a fault, since the login may lack only the right to write.
+	// onWrite is true if a write has failed. A successful read alone does not clear that, since the login may lack only write permission.
 	onWrite bool
 }
 
@@ -89,7 +89,7 @@ func (c *campaign) decode(value []byte) lease.Record {
 	return r
 }
 
-// setFaultLocked notes a failed request, and logs the first of a series. A request that failed because the campaign ends is no fault.
+// setFaultLocked records a failed request, and logs the first of a series. It ignores requests cancelled by the end of the campaign.
 func (c *campaign) setFaultLocked(ctx context.Context, err error, onWrite bool) {
 	if ctx.Err() != nil {
 		return

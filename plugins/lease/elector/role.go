@@ -30,7 +30,7 @@ type summary struct {
 	mirrors                    string
 }
 
-// publishLocked wakes the waiting goroutines if the summary has changed. It has to follow each change of the machine.
+// publishLocked wakes the waiting goroutines if the summary has changed. It must be called after every change of the machine.
 func (c *campaign) publishLocked() {
 	now := c.clock()
 	s := c.machine.State(now)
@@ -51,7 +51,7 @@ func (c *campaign) publishLocked() {
 	c.published.last, c.published.changed = next, make(chan struct{})
 }
 
-// logRoleLocked logs a demotion from the term before and a promotion, with the texts that all elections use.
+// logRoleLocked logs the demotion from the term before, if any, and the promotion, if any, with the messages that all elections use.
 func (c *campaign) logRoleLocked(before uint64, s lease.State) {
 	if before != 0 {
 		c.log.Info("Demoted to standby", "role", "standby", "term", c.termOf(before).String(), "reason", s.Reason)
@@ -94,7 +94,7 @@ func (c *campaign) role() (contract.RoleReport, <-chan struct{}) {
 	}
 	if s.Term != 0 {
 		r.Takeover = takeover(s.Takeover)
-		// The host counts from when it made the report, which is earlier than its arrival: its gate shuts before the lease ends.
+		// The host counts Valid from when it created the report, which precedes reportedAt, so its gate closes before the lease ends.
 		if c.host.reportedAt != 0 && now < s.Until {
 			r.Valid = max(0, s.Until-c.host.reportedAt)
 		}
@@ -120,7 +120,7 @@ func takeover(t lease.Takeover) *contract.Takeover {
 	return out
 }
 
-// resign gives a term up, and returns when the key says so.
+// resign gives up a term, and returns once the resignation is stored in the key.
 func (c *campaign) resign(ctx context.Context, term contract.Term, successor string) error {
 	if term.Node != c.node {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// status is what this node knows of the cluster.
+// status returns this node's view of the cluster.
 func (c *campaign) status() contract.ElectionStatus {
 	r, _ := c.role()
 	about := c.bucket.About()

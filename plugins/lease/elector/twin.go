@@ -14,12 +14,13 @@ type twin struct {
 	lastWriteAt time.Duration
 }
 
-// twinWrites is after how many writes another process counts as running. This node's previous process may have written once or twice more.
+// twinWrites is the number of writes after which another process with this id counts as running. One or two late writes may come from this
+// node's previous process.
 const twinWrites = 3
 
 const twinAdvice = "another running node uses the same id; give each node its own node.id, or delete data/node-id on one"
 
-// noteTwinLocked takes a change of this node's own key.
+// noteTwinLocked checks whether a change of this node's own key was written by another process.
 func (c *campaign) noteTwinLocked(now time.Duration, e Entry) {
 	var m member
 	if e.Initial || json.Unmarshal(e.Value, &m) != nil || m.Session == "" || m.Session == c.session {
