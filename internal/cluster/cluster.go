@@ -1,5 +1,5 @@
-// Package cluster has the words that every part of a node shares: the term of a mastership, the position of a mirror, the in-sync set, and
-// the messages in flight. They are plain data; what parts of a node do with them is their own matter.
+// Package cluster defines the plain data types that all parts of a node share: terms, mirror positions, in-sync sets, and the messages in
+// flight.
 package cluster
 
 import (
@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Term is the number of one mastership. Terms are ordered by number, then by node, and never reused.
+// Term identifies one period in which a node is master. Terms are ordered by number, then by node, and never reused.
 type Term struct {
 	Number uint64
 	Node   string
@@ -35,8 +35,7 @@ func (t Term) String() string {
 	return strconv.FormatUint(t.Number, 10) + ":" + t.Node
 }
 
-// Position is how far a mirror has come: a place in the log of all changes. Since each term has one writer, two mirrors at the same position
-// hold the same.
+// Position is a position in the mirror's log. Each term has one writer, so two mirrors at the same position have the same content.
 type Position struct {
 	// Term is the one that wrote the last change.
 	Term Term
@@ -55,23 +54,23 @@ func (p Position) Less(other Position) bool { return p.Compare(other) < 0 }
 // String gives number:node/index.
 func (p Position) String() string { return p.Term.String() + "/" + strconv.FormatUint(p.Index, 10) }
 
-// HeardAge is how long ago a node was heard.
+// HeardAge is the age of the last contact with a node.
 type HeardAge struct {
 	NodeID string
 	Age    time.Duration
 }
 
-// Liveness is a TCP listener that the process of a host owns for as long as it may be working, so that others notice when it ends. The zero
-// value says that there is none.
+// Liveness identifies the TCP listener that a host process keeps open for as long as it may be working, so that other nodes detect its
+// exit. The zero value means that there is none.
 type Liveness struct {
 	// Address is an IP address and a port, as other nodes reach them.
 	Address string
-	// Process is a number that the process has drawn at random: no two have the same.
+	// Process is a random id of the host process.
 	Process uint64
 }
 
-// Hello is the line that the listener says on each connection; see proto/understudy/failover/v1. The gate is open in a term of that number
-// for so long if nothing renews it; less than a millisecond: it is shut.
+// Hello returns the greeting that the listener sends on each connection; see proto/understudy/failover/v1. term is the number of the gate's
+// term, and open is how long the gate stays open without a renewal. Less than a millisecond means that the gate is closed.
 func (l Liveness) Hello(node, cluster string, term uint64, open time.Duration) string {
 	hello := fmt.Sprintf("UNDERSTUDY-LIVENESS\t1\t%016x\t%s\t%s", l.Process, node, cluster)
 	if open >= time.Millisecond {

@@ -4,46 +4,46 @@ import "time"
 
 // HostReport is the state of a host, as it reports it to the election.
 //
-// GateOpen and AtRest are never both true. Both are false while work is about to begin, and while it comes to an end behind a shut gate.
-// MirrorKnown is true whenever NoMirror is.
+// GateOpen and AtRest are never both true. Both are false while work is about to begin, and while it is being stopped after the gate has
+// closed. MirrorKnown is true whenever NoMirror is.
 type HostReport struct {
 	// Clock is the host's own clock; it comes back in the EchoClock of the election's answer.
 	Clock time.Duration
-	// GateOpen: work of Term may be under way.
+	// GateOpen is set while work of Term may be in progress.
 	GateOpen bool
 	Term     Term
-	// AtRest: nothing is under way, nor about to begin.
+	// AtRest is set if no work is in progress or about to begin.
 	AtRest bool
-	// Heard is the last term in which the host has heard of its promotion in this session; zero if none, nil if the host is of an earlier
-	// build, which does not say.
+	// Heard is the last term for which the host has received its promotion in this session; zero if none. It is nil for an older host,
+	// which does not report it.
 	Heard *Term
-	// CanLead: the workload could start here; Reason says why not.
+	// CanLead is set if the workload could start on this node. Otherwise Reason explains why not.
 	CanLead bool
 	Reason  string
 	Mirror  Position
-	// MirrorInSync: the mirror holds what the master has committed.
+	// MirrorInSync is set if the mirror has everything that the master has committed.
 	MirrorInSync bool
-	// Liveness is where the host's life can be watched; zero if nowhere.
+	// Liveness is the host's liveness socket; zero if it has none.
 	Liveness Liveness
-	// Later is a term after this node's own, of which its mirror or a receiver of its work has heard; zero if none.
+	// Later is a term higher than this node's that its mirror or one of its receivers has seen; zero if none.
 	Later Term
 	// AdapterDigest is the digest of the adapter file after a reload; empty while the file is that of the start.
 	AdapterDigest string
-	// Set is the last in-sync set that the mirror knows; on a master, the one that it wants recorded. Zero if none. Its slices are never changed.
+	// Set is the mirror's latest in-sync set; on a master, the set that it wants recorded. Zero if none. Its slices are immutable.
 	Set InSyncSet
-	// MirrorKnown: the mirror has reported its state, or there is none. NoMirror: there is none.
+	// MirrorKnown is set if the mirror has reported its state, or there is no mirror. NoMirror is set in the latter case.
 	MirrorKnown, NoMirror bool
-	// MirrorAddress is where the mirrors of the other nodes reach this one; empty if they need not be told.
+	// MirrorAddress is where the mirrors of the other nodes reach this one; empty if they discover it themselves.
 	MirrorAddress string
-	// Forms is a number for the newest forms of data that the host understands; the other nodes are to be told. 0: those of version 0.1.0,
-	// which does not say.
+	// Forms is the newest format version that the host supports, which the election passes on to the other nodes. 0 stands for version
+	// 0.1.0, which does not report one.
 	Forms uint32
 }
 
-// Handover is the election's request that the master make room for another node.
+// Handover is the election's request that the master hand its role to another node.
 type Handover struct {
 	To string
-	// Reason is for people.
+	// Reason is a human-readable explanation.
 	Reason string
 }
 

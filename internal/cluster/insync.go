@@ -6,14 +6,14 @@ import (
 	"slices"
 )
 
-// InSyncSet is the nodes whose mirrors hold all that is committed, as a master has made it.
+// InSyncSet is the set of nodes whose mirrors have every committed change, as determined by a master.
 type InSyncSet struct {
-	// Term is that of the master that made it, Version counts within it.
+	// Term is the term of the master that created the set. Version orders the sets within that term.
 	Term    Term
 	Version uint64
 	// Members are node ids, sorted. There are none if the master has no mirror. The vote files of nodes call them IDs.
 	Members []string `json:"IDs"`
-	// Before are the members of the set that counts until this one does; empty when this one counts.
+	// Before are the members of the previous set, which applies until this one takes effect; empty once it has.
 	Before []string
 }
 
@@ -23,10 +23,10 @@ func (s InSyncSet) IsZero() bool { return s.Term.IsZero() }
 // Has reports whether a node is in it.
 func (s InSyncSet) Has(node string) bool { return slices.Contains(s.Members, node) }
 
-// Stamp is what orders it among others.
+// Stamp returns the key by which sets are ordered.
 func (s InSyncSet) Stamp() SetStamp { return SetStamp{Term: s.Term, Version: s.Version} }
 
-// Supersedes reports whether it was made after other, or is the same and counts now.
+// Supersedes reports whether s is newer than other, or is the same set and has since taken effect.
 func (s InSyncSet) Supersedes(other InSyncSet) bool {
 	later := s.Stamp().Compare(other.Stamp())
 	return later > 0 || later == 0 && len(s.Before) < len(other.Before)

@@ -16,18 +16,18 @@ const (
 	OpStepped
 	// OpProducing: the produce is about to begin.
 	OpProducing
-	// OpDone: everything is done. The entry goes, its id enters the dedupe window.
+	// OpDone: the message is finished. Its entry is removed, and its id enters the dedupe window.
 	OpDone
-	// OpReleased: the entry goes and leaves no trace, because the source still has the message.
+	// OpReleased: the entry is removed without entering the dedupe window, because the source still has the message.
 	OpReleased
 	// OpHeld: the entry waits for an operator.
 	OpHeld
 	// OpTermBegun is the first change of each term. Only the replication itself writes it.
 	OpTermBegun
-	// OpResumed: a held entry goes on, with its progress. An older plugin answers Invalid.
+	// OpResumed: a held entry is resumed, and keeps its progress. An older plugin returns Invalid.
 	OpResumed
-	// OpElsewhere: the message was finished on a log that others have given up. Its id enters the dedupe window; an entry is marked instead,
-	// so that the workflow lets it be done. Only the replication itself writes it.
+	// OpElsewhere: the message was finished in a diverged log that has been discarded. Its id enters the dedupe window. If it has an entry,
+	// the entry is marked FinishedElsewhere instead, so that the workflow completes it. Only the replication itself writes it.
 	OpElsewhere
 )
 
@@ -60,15 +60,17 @@ func (k OpKind) String() string {
 type Op struct {
 	Kind                        OpKind
 	MessageID, WorkflowID, Step string
-	// Payload nil means unchanged, empty means empty. It belongs to the mirror from now on.
+	// Payload is nil if it is unchanged, which differs from empty. The mirror takes ownership of the slice.
 	Payload []byte
-	// Time is the writer's wall clock. Milliseconds of it count.
+	// Time is the writer's wall clock, with millisecond precision.
 	Time time.Time
-	// Reason is for people; only OpHeld has one.
+	// Reason is a human-readable explanation; only OpHeld has one.
 	Reason string
-	// Receipt is that of the Entry with OpReceived and OpElsewhere; for a message in flight it replaces the old one. OpDone has KeepReceipt.
+	// Receipt is Entry.Receipt for OpReceived and OpElsewhere, and replaces the receipt of a message in flight. For OpDone it is
+	// KeepReceipt.
 	Receipt string
-	// More: another change follows at once, and the standbys may hear of both together. It is no part of the change.
+	// More is a batching hint: another change follows immediately, and both may be sent to the standbys together. It is not part of the
+	// change.
 	More bool
 }
 
@@ -100,13 +102,13 @@ type Entry struct {
 	Position Position
 	// Reason says why it is held.
 	Reason string
-	// PossibleDuplicate: OpProducing was reached at some time, so that a replay may be a repeat.
+	// PossibleDuplicate is set once OpProducing has been applied, so that a replay may be a duplicate.
 	PossibleDuplicate bool
-	// Released: an operator has let it go on since it was held last, so it goes on by itself.
+	// Released is set if an operator has resumed the message since it was last held, so that it does not wait for its source.
 	Released bool
-	// FinishedElsewhere: another node has finished it; all that is left is OpDone.
+	// FinishedElsewhere is set if another node has finished the message; only OpDone remains to be written.
 	FinishedElsewhere bool
-	// Arrival is the position of OpReceived. Plugins of the first release do not tell it.
+	// Arrival is the position of OpReceived. Plugins of the first release do not report it.
 	Arrival Position
 	// Receipt is a short text of the host that stays with the id when the message is finished. A mirror may drop it.
 	Receipt string
@@ -124,7 +126,7 @@ const KeepReceipt = "="
 // overhead stands for the fixed fields of an entry or a change.
 const overhead = 64
 
-// CommitResult is the fate of one change.
+// CommitResult is the outcome of one change.
 type CommitResult uint8
 
 // The results, with the numbers that they have on the wire.
@@ -132,9 +134,9 @@ const (
 	Committed CommitResult = iota + 1
 	// DoneBefore: OpReceived of an id in the dedupe window; nothing was written.
 	DoneBefore
-	// NotLeading: this node does not write that term, or no longer. Standbys may have the change all the same.
+	// NotLeading: this node is not, or no longer, the writer of that term. Standbys may nevertheless have the change.
 	NotLeading
-	// Invalid: the change makes no sense in the table's state.
+	// Invalid: the change is not valid in the current state of the table.
 	Invalid
 	// NoRoom: the store is full; OpReceived was not written, and may be tried again later.
 	NoRoom
@@ -163,9 +165,9 @@ type Lead struct {
 	Entries []Entry
 	// Sealed is the last position of the earlier terms.
 	Sealed Position
-	// TakenFrom is the node that had more, if the table was taken from one.
+	// TakenFrom is the node whose more complete table was copied; empty if none was.
 	TakenFrom string
-	// Ended are the terms in which the mirror was written before, oldest first, as far as it knows; an older plugin does not say.
+	// Ended are the earlier terms that the mirror has a record of, oldest first. An older plugin does not report them.
 	Ended []Term
 }
 
@@ -184,11 +186,11 @@ type Lead struct {
 // build that sends no in-sync sets. The mirror on NATS servers has no in-sync sets, and sets no flag but Leading and InSync.
 type MirrorState struct {
 	Position Position
-	// Leading says that this node writes the mirror. On such a master InSync says that everything written is committed. On a standby it
-	// says that the node has all that is committed: it is in the last recorded in-sync set, and its master cannot have recorded a later
-	// set without it.
+	// Leading is set if this node writes the mirror. On a master, InSync means that everything written is committed. On a standby it means
+	// that the node has every committed change: it is in the last recorded in-sync set, and its master cannot have recorded a later set
+	// without it.
 	InSync, Leading bool
-	// RefusedBy is the higher term that a peer knows: a master must stand down.
+	// RefusedBy is a higher term that a peer has seen. A master must then step down.
 	RefusedBy Term
 	// InSyncStandbys is the number of standbys that a commit waits for.
 	InSyncStandbys int
@@ -198,16 +200,15 @@ type MirrorState struct {
 	Recorded   bool
 	// SetMembers and SetBefore are InSyncSet.Members and InSyncSet.Before of that set. The slices are never changed.
 	SetMembers, SetBefore []string
-	// Address is where the other mirrors reach this one, if they have to be told; the mirror is a PeerLearner then. Empty if they find each
-	// other by themselves.
+	// Address is where the other mirrors reach this one; empty if they discover each other. If it is set, the mirror is a PeerLearner.
 	Address string
 	// Alone says that no standby is in sync with this master. Waiting says that too few are, and that nothing is committed.
 	Alone, Waiting bool
 	// Async says that commits wait for no standby, so this node may be the only one that has what is committed.
 	Async bool
-	// MinInSyncStandbys is how many standbys should be in sync; 0 if the mirror does not say.
+	// MinInSyncStandbys is how many standbys should be in sync; 0 if the mirror does not report it.
 	MinInSyncStandbys int
-	// Stalled says that the mirror's disk does not answer, so this node can commit nothing: a master must stand down.
+	// Stalled is set if the mirror's disk does not respond, so that this node cannot commit. A master must then step down.
 	Stalled bool
 }
 

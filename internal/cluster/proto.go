@@ -2,7 +2,7 @@ package cluster
 
 import clusterv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cluster/v1"
 
-// The contract with the plugins has promised its authors these two methods. All other translations are in package clusterproto.
+// These two methods are part of the public plugin API. All other conversions are in package clusterproto.
 
 // Proto returns the term as messages carry it, nil for the zero term.
 func (t Term) Proto() *clusterv1.Term {

@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// Attempt is what a service with an effect may tell its receiver about a message, so that the receiver recognizes a repeat.
+// Attempt is what a service with side effects can send along with a message, so that its receiver can detect a duplicate.
 type Attempt struct {
-	// MessageID is the message's, Step the id of the service.
+	// MessageID is the id of the message, and Step the id of the service.
 	MessageID, Step string
-	// Before is how many parts of the message come before those of this batch, as the service gets them: the same in each attempt.
+	// Before is the number of parts of the message that precede this batch in the service's input. It is the same in every attempt.
 	Before int
-	// Repeated: the service may have worked on this message before.
+	// Repeated is set if the service may have processed this message before.
 	Repeated bool
-	// Term is the mastership that works, as in MetaTerm.
+	// Term is the current term, as in MetaTerm.
 	Term string
 }
 
@@ -32,8 +32,8 @@ func (a Attempt) In(ctx context.Context) context.Context {
 
 type retriesServicesKey struct{}
 
-// RetriesServices reports whether the service that got ctx is in a workflow with retry: {steps: all}. A service that cannot tell what a
-// failure is about should then treat it as temporary: the file asks for retries, and bounds them.
+// RetriesServices reports whether the service that got ctx is in a workflow with retry: {steps: all}. A service that cannot classify a
+// failure should then treat it as temporary: the workflow asks for retries, and limits them.
 func RetriesServices(ctx context.Context) bool { return ctx.Value(retriesServicesKey{}) != nil }
 
 // WithRetriesServices returns a context for which RetriesServices is true.
@@ -48,8 +48,8 @@ func WithTriesAgain(ctx context.Context, report func(failure error, pause time.D
 	return context.WithValue(ctx, triesAgainKey{}, report)
 }
 
-// TriesAgain is for a producer or a service that repeats a failed attempt by itself. Operators then see the failure and the pause in
-// the status of the message. ctx is the context of the produce or of the service.
+// TriesAgain reports that a producer or a service retries a failed attempt internally. Operators then see the failure and the pause in the
+// status of the message. ctx is the context of the Produce or Process call.
 func TriesAgain(ctx context.Context, failure error, pause time.Duration) {
 	if report, is := ctx.Value(triesAgainKey{}).(func(error, time.Duration)); is {
 		report(failure, pause)

@@ -6,8 +6,8 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// Batch is what travels from step to step: one or more parts that belong together. Only the components
-// know what is inside. A batch is used by one goroutine at a time.
+// Batch is the unit that is passed from step to step: one or more parts that belong together. Its content is opaque to the engine. A batch
+// is used by one goroutine at a time.
 type Batch interface {
 	// Parts is the number of parts.
 	Parts() int
@@ -29,8 +29,8 @@ type Batch interface {
 	Place(i int) (index, total int)
 	// SetPlace sets the place of a batch that has one part.
 	SetPlace(index, total int)
-	// Replace changes the parts whose indexes are the keys of with: all parts of the batches there take the place of each, and without
-	// batches it is removed. It costs as much as the batch has parts, so one call is for all changes.
+	// Replace replaces each part whose index is a key of with by all parts of the batches under that key; without batches the part is
+	// removed. Its cost is linear in the size of the batch, so pass all changes in one call.
 	Replace(with map[int][]Batch)
 	// Copy returns a batch that can be changed without changing this one.
 	Copy() Batch
@@ -39,10 +39,10 @@ type Batch interface {
 // Codec turns batches into the bytes that the mirror holds, and back. A message is a list of batches: a
 // service may split one into several.
 type Codec interface {
-	// Marshal uses no format that is newer than forms.
+	// Marshal uses no format version newer than forms.
 	Marshal(batches []Batch, forms Forms) ([]byte, error)
 	Unmarshal(payload []byte) ([]Batch, error)
-	// Forms returns the forms that the payload was written with.
+	// Forms returns the format version of the payload.
 	Forms(payload []byte) Forms
 	// Parts counts the parts in a payload; 0 if the payload is not valid.
 	Parts(payload []byte) int
@@ -50,14 +50,14 @@ type Codec interface {
 
 // The metadata that the engine sets on batches.
 const (
-	// MetaMessageID is the message's id. If a service has split the message, batchID names the second batch and those after it, so that
-	// no receiver takes one batch for a repeat of another.
+	// MetaMessageID is the message's id. If a service has split the message, the second and later batches get derived ids, so that no
+	// receiver mistakes one batch for a duplicate of another.
 	MetaMessageID = "message-id"
-	// MetaTerm is the mastership that produces, see Gate.Term.
+	// MetaTerm is the term of the master that produces the batch; see Gate.Term.
 	MetaTerm = "term"
 	// MetaPossibleDuplicate is "true" if the same batch may have been produced before.
 	MetaPossibleDuplicate = "possible-duplicate"
-	// MetaError and MetaErrorStep tell on-error what failed, and the id of the step.
+	// MetaError and MetaErrorStep pass the error and the id of the failed step to on-error.
 	MetaError     = "error"
 	MetaErrorStep = "error-step"
 )
@@ -68,9 +68,9 @@ const MetaParentID = profiler.LogParentID
 // HeaderMessageID is the metadata with the id of a message that another workflow has sent over JetStream.
 const HeaderMessageID = "Understudy-Message-Id"
 
-// Readable is a Batch that such an agent can be shown.
+// Readable is a Batch whose metadata and content can be passed to an agent that inspects messages.
 type Readable interface {
-	// Metadata returns a copy of the first part's.
+	// Metadata returns a copy of the first part's metadata.
 	Metadata() map[string]string
 	// Contents returns the content of each part, which must not be changed.
 	Contents() ([][]byte, error)
@@ -95,11 +95,11 @@ type BoundedCodec interface {
 
 // CredentialCarrier is a Batch whose metadata may contain credentials of its sender. It is found by assertion.
 type CredentialCarrier interface {
-	// DropCredentials removes all but those with these lower-case names, and reports whether it has removed any.
+	// DropCredentials removes all credentials except those with these lower-case names, and reports whether it removed any.
 	DropCredentials(except map[string]bool) bool
 }
 
-// CredentialCodec is a Codec of such batches. It is found by assertion.
+// CredentialCodec is a Codec for batches that implement CredentialCarrier. It is found by assertion.
 type CredentialCodec interface {
 	// WithoutCredentials returns a payload without the credentials of its sender.
 	WithoutCredentials(payload []byte) ([]byte, error)

@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// Connector is a Consumer or a Producer that connects by itself, and makes its callers wait until it is connected. It is found by
+// Connector is a Consumer or a Producer that connects automatically, and blocks its callers until it is connected. It is found by
 // assertion: other components fail while they have no connection.
 type Connector interface {
 	// Unconnected returns why there is no connection; nil if there is one, or before the first attempt. It may be called at any time.
@@ -20,16 +20,16 @@ func MissingConnection(component any) error {
 	return nil
 }
 
-// ErrNotSent is what Producer.Produce returns if it has waited for its receiver until Stopping ended, and another produce of the
-// same message does no harm: nothing of it was sent, or the receiver recognises a repeat.
+// ErrNotSent is returned by Producer.Produce if Stopping ended while it waited for its receiver, and it is safe to produce the message
+// again: nothing was sent, or the receiver removes duplicates.
 var ErrNotSent = errors.New("nothing was sent before the workflow stopped")
 
 // stoppingKey is the key of Stopping in the context of a produce.
 type stoppingKey struct{}
 
-// Stopping returns a context for a Producer that waits for a connection. It ends when the workflow begins to stop, so that the next
-// master can have the message at once. ctx ends later, since a stop waits for what has been sent. Stopping never ends if no other node
-// would get the message.
+// Stopping returns a context for a Producer that waits for a connection. It ends when the workflow begins to stop, so that the next master
+// can take the message over immediately. ctx ends later, because a stop waits for writes that were already sent. The returned context never
+// ends if no other node would get the message.
 func Stopping(ctx context.Context) context.Context {
 	if stopping, ok := ctx.Value(stoppingKey{}).(context.Context); ok {
 		return stopping

@@ -8,33 +8,32 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// Spec is a component as it stands in the adapter file: a mapping with the component's type as key, say
-// {fs: {directory: in}} or {mapping: "root = this"}.
+// Spec is the configuration of a component in the adapter file: a mapping with the component's type as key, such as {fs: {directory: in}}
+// or {mapping: "root = this"}.
 type Spec struct {
 	Kind profiler.Kind
 	// ID is the step's id, unique in its workflow; Path is adapter/channel/workflow/id.
 	ID, Path string
 	// Type is the component's type, the key of the mapping.
 	Type string
-	// File is the adapter file, Node the part of it with line and column; the engine's own keys (id,
-	// checkpoint) have been taken out.
+	// File is the adapter file, and Node the component's YAML node, with line and column. The engine's keys (id, checkpoint) have been
+	// removed.
 	File string
 	Node *yaml.Node
-	// MessageID is the message-id expression of a consumer, as it stands in the file. It is nil if the consumer names its messages by
-	// itself, or not at all.
+	// MessageID is the message-id expression of a consumer, as written in the file. It is nil if the consumer assigns its own ids, or none.
 	MessageID *yaml.Node
-	// Marked is set for a service or a producer that can get parts with errors on them, because no on-error takes the parts that an
-	// earlier service has failed.
+	// Marked is set for a service or a producer that can receive parts with errors, because no on-error removes the parts that failed in an
+	// earlier service.
 	Marked bool
 }
 
-// Traits are what the engine has to know of a component before it is built.
+// Traits are the properties of a component that the engine needs before it is built.
 type Traits struct {
-	// Forgets is set for a consumer whose source does not deliver a message again when this node is gone.
+	// Forgets is set for a consumer whose source does not redeliver a message after this node has crashed.
 	Forgets bool
-	// Transient is set for a consumer that may lose a message that is given back to it, as the ticks of a clock and the lines of a
-	// socket are lost. While this node works the engine gives such a consumer nothing back: it finishes each message itself, also
-	// across restarts of the workflow.
+	// Transient is set for a consumer that may lose a message that is returned to it, such as a clock tick or a line from a socket. While
+	// this node works, the engine returns nothing to such a consumer: it finishes each message itself, even across restarts of the
+	// workflow.
 	Transient bool
 	// Answers is set for a component that sends an answer to the sender of the message, who waits for it.
 	Answers bool
@@ -42,8 +41,8 @@ type Traits struct {
 	Catches bool
 	// Gathers is how many messages may have to wait in a producer until their batch is full, see Gathering; 0 if it makes no batches.
 	Gathers int
-	// Uses describes, as any text, what the component depends on beside its own configuration, say a shared cache. A reload builds the
-	// component anew if this text changes.
+	// Uses is free text that describes what the component depends on besides its own configuration, such as a shared cache. A reload
+	// rebuilds the component if this text changes.
 	Uses string
 }
 
@@ -53,7 +52,7 @@ type Factory interface {
 	// Check reports what is wrong with a component without building it; each error names file and line, and
 	// what is allowed there.
 	Check(spec Spec) []error
-	// Traits is asked about components without faults.
+	// Traits is called only for components that have passed Check.
 	Traits(spec Spec) Traits
 	Consumer(spec Spec) (Consumer, error)
 	Service(spec Spec) (Service, error)
@@ -65,7 +64,7 @@ type Factory interface {
 	Close(ctx context.Context) error
 }
 
-// Inspector is a Factory that can tell what a component works with. It is found by assertion.
+// Inspector is a Factory that can report what a component depends on. It is found by assertion.
 type Inspector interface {
 	Inspect(spec Spec) Inspection
 }

@@ -15,27 +15,27 @@ type Failed struct {
 	// ErrorStep is the step that failed, Error why.
 	ErrorStep, Error string
 	Received, Failed time.Time
-	// Attempts is how often it has come to the store.
+	// Attempts is how often the message has been put in the store.
 	Attempts int
-	// Term is the mastership that it failed in.
+	// Term is the term in which the message failed.
 	Term string
-	// PossibleDuplicate: a receiver may have the message, or a part of it.
+	// PossibleDuplicate is set if a receiver may have the message, or a part of it.
 	PossibleDuplicate bool
 	// Receipt lets the engine recognize a repeat of the message; the store keeps it as it is.
 	Receipt string
 	// Payload is the message as the Codec has encoded it; nil in a list.
 	Payload []byte
-	// Replace says that Put replaces Step and Payload of a message that the store has.
+	// Replace makes Put overwrite Step and Payload of a message that is already stored.
 	Replace bool
 	// Edited is when an operator last changed the payload in this store; zero if none has, and in a list.
 	Edited time.Time
-	// Bytes is the size of what is kept.
+	// Bytes is the stored size.
 	Bytes int64
 	// Source is the file that the message came from; "" if it was none, or is not known. The store finds it in the metadata.
 	Source string
 }
 
-// What a FailedStore answers when it cannot.
+// The errors of a FailedStore.
 var (
 	// ErrNoSuchFailed: there is no message with this id.
 	ErrNoSuchFailed = errors.New("no failed message has this id")
@@ -50,10 +50,10 @@ type FailedStore interface {
 	Put(ctx context.Context, failed Failed) error
 	// Get returns a message with its payload, or ErrNoSuchFailed.
 	Get(ctx context.Context, messageID string) (Failed, error)
-	// List returns all messages, without payload, in the order of their failing. An error beside the list is about messages that cannot
-	// be read.
+	// List returns all messages, without payloads, in the order in which they failed. It may return both a list and an error about
+	// unreadable messages.
 	List(ctx context.Context) ([]Failed, error)
-	// Remove forgets a message; an unknown id is no error.
+	// Remove deletes a message. An unknown id is not an error.
 	Remove(ctx context.Context, messageID string) error
 }
 

@@ -15,7 +15,7 @@ import (
 type PartFailure struct {
 	// Part is the part's index in the batch that the service returned.
 	Part int
-	// From is the index, in the batch that the service was given, of the part that became this part and no other; -1 if there is none.
+	// From is the index of the input part that became this part and no other; -1 if there is none.
 	From int
 	Err  error
 }
@@ -45,8 +45,8 @@ func (e *PartErrors) Unwrap() []error {
 	return failures
 }
 
-// InTurn produces the parts of a batch one after the other. It skips parts whose content is at fault. After any other failure it stops,
-// because later parts would overtake the failed part.
+// InTurn produces the parts of a batch one after the other. It continues after a part that fails with a content error. After any other
+// failure it stops, because later parts would overtake the failed part.
 func InTurn(parts int, produce func(i int) error) error {
 	failed := map[int]error{}
 	var stuck error
@@ -62,7 +62,7 @@ func InTurn(parts int, produce func(i int) error) error {
 			continue
 		}
 		if i == 0 || errors.Is(err, ErrFenced) {
-			return err // of the whole batch
+			return err // the whole batch fails
 		}
 		stuck = err
 	}
@@ -75,9 +75,9 @@ func InTurn(parts int, produce func(i int) error) error {
 	return &PartErrors{Failed: failed}
 }
 
-// ContentError marks a failure that lies in the content of a message: the same step would refuse the same content again, so the
-// engine does not repeat it. Components wrap such failures in it: a mapping that fails, HTTP status 400, 413, 415 and 422, a
-// violated constraint of a database.
+// ContentError marks a failure that is caused by the content of a message. The same step would reject the same content again, so the engine
+// does not retry it. Components wrap such failures in it: a failed mapping, HTTP status 400, 413, 415 and 422, a violated database
+// constraint.
 type ContentError struct{ Err error }
 
 // Error is that of Err.
@@ -86,21 +86,21 @@ func (e *ContentError) Error() string { return e.Err.Error() }
 // Unwrap gives Err.
 func (e *ContentError) Unwrap() error { return e.Err }
 
-// IsContent reports whether a failure lies in the content of the message.
+// IsContent reports whether a failure is caused by the content of the message, which includes exceeding a size limit.
 func IsContent(err error) bool {
 	_, is := errors.AsType[*ContentError](err)
 	_, tooLarge := errors.AsType[*budget.LimitError](err)
 	return is || tooLarge
 }
 
-// Postponing is the failure of a step whose receiver has said when to try again. It is found by assertion.
+// Postponing is the failure of a step whose receiver has specified when to retry. It is found by assertion.
 type Postponing interface {
 	error
-	// RetryAfter returns how long to wait from now on. The component has bounded it.
+	// RetryAfter returns how long to wait from now. The component has already capped the value.
 	RetryAfter() time.Duration
 }
 
-// RetryAfter returns the least pause before a step that has failed with this error is tried again.
+// RetryAfter returns the minimum pause before a step that failed with err is retried.
 func RetryAfter(err error) time.Duration {
 	if postponing, is := errors.AsType[Postponing](err); is {
 		return postponing.RetryAfter()
@@ -115,7 +115,7 @@ func Recover(what string, err *error) {
 	}
 }
 
-// IsPartlyDelivered reports whether a failure of the content says that some receivers of a producer have the part all the same.
+// IsPartlyDelivered reports whether, despite a content error, some receivers of a producer have accepted the part.
 func IsPartlyDelivered(err error) bool {
 	partly, is := errors.AsType[interface {
 		error

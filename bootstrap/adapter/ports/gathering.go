@@ -25,7 +25,8 @@ func WithGathering(ctx context.Context, workflow Gatherer, last <-chan struct{})
 	return context.WithValue(ctx, gatheringKey{}, &Gathering{workflow: workflow, last: last})
 }
 
-// WithoutGathering returns the context for the produce of an on-error. No workers wait for its batches, so it has to send at once.
+// WithoutGathering returns the context for the produce of an on-error. No workers wait to fill its batches, so the producer must send
+// immediately.
 func WithoutGathering(ctx context.Context) context.Context {
 	last := make(chan struct{})
 	close(last)
@@ -40,20 +41,21 @@ func GatheringOf(ctx context.Context) *Gathering {
 
 func (g *Gathering) inWorkflow() bool { return g != nil && g.workflow != nil }
 
-// Persistent reports whether the message is tried until it is delivered, as one is whose sender has been acknowledged. If a batch has
-// such a message, the Gathering of that message has to decide about repeats.
+// Persistent reports whether the message is retried until it is delivered, for example because its sender has been acknowledged. If a batch
+// contains such a message, the producer must call Repeat on that message's Gathering.
 func (g *Gathering) Persistent() bool { return g.inWorkflow() && g.workflow.Persistent() }
 
-// Taken lets the next message come. It is called by the goroutine that called Produce.
+// Taken signals that the producer has accepted the message, so that the next one may follow. It is called by the goroutine that called
+// Produce.
 func (g *Gathering) Taken() {
 	if g.inWorkflow() {
 		g.workflow.Taken()
 	}
 }
 
-// Repeat decides whether a failed batch is sent again; tries is how many repeats there have been. It returns nil after the pause, and
-// the producer then repeats the batch as it is, so that its messages keep their order. An error means no repeat, and is what the
-// Produce of each message has to return.
+// Repeat decides whether a failed batch is retried; tries is the number of retries so far. It returns nil after the pause, and the producer
+// then resends the batch unchanged, so that its messages keep their order. An error means no retry, and the Produce of each message must
+// return it.
 func (g *Gathering) Repeat(ctx context.Context, failure error, tries int) error {
 	if !g.inWorkflow() {
 		return failure

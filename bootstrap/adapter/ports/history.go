@@ -2,10 +2,10 @@ package ports
 
 import "context"
 
-// History says which message ids the cluster knows from earlier masters. A consumer that draws new ids needs it: a message that an
-// earlier master has begun must keep its id, or it would be done twice. The methods may be called from the first Receive on.
+// History reports which message ids earlier masters have used. A consumer that generates ids needs it: a message that an earlier master
+// began must keep its id, or it would be processed twice. The methods may be called from the first Receive on.
 type History interface {
-	// Undelivered reports whether a message was in flight when this mastership began, and has not been delivered since.
+	// Undelivered reports whether a message was in flight when this term began, and has not been delivered since.
 	Undelivered(messageID string) bool
 	// Finished reports whether the mirror remembers a message as done. It costs a call to the mirror.
 	Finished(ctx context.Context, messageID string) (bool, error)
@@ -13,8 +13,8 @@ type History interface {
 
 type historyKey struct{}
 
-// WithHistory returns a context for Consumer.Open that has a history. A context passes every wrapper of a consumer, which a method that
-// is found by assertion does not.
+// WithHistory returns a context with a History, for Consumer.Open. Unlike an optional interface, a context value passes through every
+// wrapper of a consumer.
 func WithHistory(ctx context.Context, history History) context.Context {
 	return context.WithValue(ctx, historyKey{}, history)
 }

@@ -35,16 +35,16 @@ func IsMark(messageID string) bool {
 	return strings.HasPrefix(messageID, StopPrefix) || strings.HasPrefix(messageID, markPrefix)
 }
 
-// WriteMark puts a text into the mirror under the id of a mark, in place of the text before.
+// WriteMark creates a mark in the mirror, or replaces its text.
 func WriteMark(ctx context.Context, mirror Mirror, id, text string) error {
 	err := mirror.Step(ctx, id, "written", []byte(text), true)
-	if errors.Is(err, ErrRefused) { // it is the first time
+	if errors.Is(err, ErrRefused) { // the mark does not exist yet
 		_, err = mirror.Receive(ctx, Entry{Entry: cluster.Entry{MessageID: id, State: cluster.EntryReceived, Payload: []byte(text), Received: time.Now()}})
 	}
 	return err
 }
 
-// StopMark says whether an entry of the mirror is the mark of a workflow that an operator has stopped, and of which.
+// StopMark reports whether an entry of the mirror marks a workflow as stopped by an operator, and returns the id of that workflow.
 func StopMark(messageID string) (workflow string, ok bool) {
 	return strings.CutPrefix(messageID, StopPrefix)
 }

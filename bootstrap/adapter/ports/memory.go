@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Memory is a short text for each component, under its path, that the next master gets through the mirror. It is safe for concurrent
-// use.
+// Memory stores a short text for each component, keyed by its path, and passes it to the next master through the mirror. It is safe for
+// concurrent use.
 type Memory struct {
 	forms func() Forms
 	write func(ctx context.Context, id, text string) error
@@ -28,18 +28,18 @@ func NewMemory(entries []Entry, forms func() Forms, write func(ctx context.Conte
 	return m
 }
 
-// Forms returns the newest forms that every node understands. Version 0.1.0 takes a remembered text for a message of an unknown
+// Forms returns the newest format version that every node supports. Version 0.1.0 mistakes a stored text for a message of an unknown
 // workflow.
 func (m *Memory) Forms() Forms { return m.forms() }
 
-// Recall returns what was remembered last; "" if nothing was.
+// Recall returns the latest text stored for path, or "" if there is none.
 func (m *Memory) Recall(path string) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.texts[MemoryPrefix+path]
 }
 
-// Remember returns when every standby in sync has the text. It fails if this node leads no longer.
+// Remember stores a text, and returns when every in-sync standby has it. It fails if this node is no longer master.
 func (m *Memory) Remember(ctx context.Context, path, text string) error {
 	if err := m.write(ctx, MemoryPrefix+path, text); err != nil {
 		return err
@@ -73,7 +73,7 @@ type MemoryUser interface {
 type Vacancy struct {
 	// Since is Run.VacantSince.
 	Since time.Time
-	// Mirrored says that the messages which the last master began are known by their ids.
+	// Mirrored is set if the mirror has the ids of the messages that the previous master began.
 	Mirrored bool
 }
 

@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// Run is what an adapter is started with: one mastership.
+// Run holds everything that an adapter needs for one term.
 type Run struct {
 	Gate   Gate
 	Mirror Mirror
-	// Unmirrored says that Mirror keeps nothing. Messages are not encoded for it then, and its entries have no Payload.
+	// Unmirrored is set if Mirror stores nothing. Messages are then not encoded for it, and its entries have no Payload.
 	Unmirrored bool
 	// Shared reports whether another node now gets what Mirror commits, so that a message is not lost with this node. nil means that
 	// none does. It may be called at any time, from any goroutine.
 	Shared func() bool
-	// Forms returns the newest forms that every node of the cluster understands now. nil means that there are no other nodes. It may be
-	// called at any time, from any goroutine.
+	// Forms returns the newest format version that every node of the cluster currently supports. nil means that there are no other nodes.
+	// It may be called at any time, from any goroutine.
 	Forms func() Forms
 	// InFlight is what the mirror held when the term was sealed.
 	InFlight []Entry
@@ -25,8 +25,8 @@ type Run struct {
 	Receipt func(ctx context.Context, messageID string) (string, error)
 	// VacantSince is the last sign of life of the previous master; zero if there was none. No node is known to have worked since.
 	VacantSince time.Time
-	// Succeeds says that another node led last. That node may have finished messages of this node's store so long ago that the mirror
-	// has forgotten their ids.
+	// Succeeds is set if the previous master was another node. That node may have finished messages of this node's store so long ago that
+	// their ids have left the dedupe window.
 	Succeeds bool
 	// AtRest is called by Stop when no message is under way any more and Mirror will not be written again, before the components are
 	// stopped. It must not block. It may be nil.

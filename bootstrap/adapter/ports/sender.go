@@ -5,17 +5,17 @@ import (
 	"errors"
 )
 
-// ErrNotTaken is what a source is told of a message that it has handed over and no workflow has received.
+// ErrNotTaken is the failure that a source receives for a message that it delivered but no workflow received.
 var ErrNotTaken = errors.New("this workflow is closing here: nothing was done with the message; send it again")
 
-// ErrMirrored is wrapped in the failure that a consumer gets for a message that the next master, or this node later, continues with
-// from the mirror. A transient consumer need not deliver it again. A sender that waits is told that the outcome is not known yet.
+// ErrMirrored is wrapped in the failure that a consumer gets for a message that the next master, or this node later, resumes from the
+// mirror. A transient consumer need not redeliver it. A waiting sender gets the answer that the outcome is not known yet.
 var ErrMirrored = errors.New("the mirror has the message")
 
 type lastKey struct{}
 
-// IsLast reports whether the context of Consumer.Receive belongs to a workflow that stops. The consumer then returns what it has read
-// already, or what its source has sent, and after that an error.
+// IsLast reports whether the context of Consumer.Receive belongs to a workflow that is stopping. The consumer then returns the messages
+// that it has already read or that its source has already sent, and after those an error.
 func IsLast(ctx context.Context) bool { return ctx.Value(lastKey{}) != nil }
 
 // WithLast returns a context for which IsLast is true.
@@ -33,7 +33,7 @@ func Explain(failure error, reason string) error {
 	return &explainedError{reason: reason, err: failure}
 }
 
-// explainedError is a content fault with a reason that its sender may see.
+// explainedError is a content error with a reason that its sender may see.
 type explainedError struct {
 	reason string
 	err    error
@@ -42,7 +42,8 @@ type explainedError struct {
 func (e *explainedError) Error() string { return e.err.Error() }
 func (e *explainedError) Unwrap() error { return e.err }
 
-// ReasonForSender returns what an outside sender may be told about the failure that Delivery.Settle was given; "" if nothing.
+// ReasonForSender returns the reason that may be disclosed to an external sender for a failure passed to Delivery.Settle; "" if there is
+// none.
 func ReasonForSender(failure error) string {
 	if explained, is := errors.AsType[*explainedError](failure); is {
 		return explained.reason

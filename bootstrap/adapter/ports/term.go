@@ -8,7 +8,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// ParseTerm reads what MetaTerm carries: number:node.
+// ParseTerm parses the value of MetaTerm, "number:node".
 func ParseTerm(text string) (cluster.Term, error) {
 	number, node, found := strings.Cut(text, ":")
 	n, err := strconv.ParseUint(number, 10, 64)

@@ -2,8 +2,8 @@ package ports
 
 import "github.com/understudy-ha/understudy/profiler"
 
-// Weaver says which hooks a component gets. Both methods are called at construction; a nil result means that no agent wants the hook.
-// path is adapter/channel/workflow/id, typ the component's type (fs, mapping, ...).
+// Weaver selects the agents' hooks for a component. Both methods are called at construction; a nil result means that no agent wants the
+// hook. path is adapter/channel/workflow/id, and typ the component's type (fs, mapping, ...).
 type Weaver interface {
 	Lifecycle(kind profiler.Kind, path, typ string) profiler.Hook
 	Steps(kind profiler.Kind, path, typ string) profiler.Sink
@@ -17,6 +17,6 @@ type MessageWeaver interface {
 
 // LogWeaver is a Weaver that may want each log line of a message to carry its id. It is found by assertion.
 type LogWeaver interface {
-	// LogContext returns nil if it does not.
+	// LogContext returns nil if log lines need no message id.
 	LogContext() *profiler.LogContext
 }
