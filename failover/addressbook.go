@@ -31,7 +31,7 @@ type AddressStore interface {
 	SaveAddresses(addresses []NodeAddress) error
 }
 
-// Rememberer is a Transport that can keep trying to reach nodes, however long they are down.
+// Rememberer is a Transport that keeps retrying a set of addresses, however long their nodes are down.
 type Rememberer interface {
 	// Remember replaces the set of such addresses. It does not block.
 	Remember(addresses []string)
@@ -95,7 +95,7 @@ func (b *addressBook) add(e NodeAddress) bool {
 	return len(b.entries) < wire.MaxNodes && !slices.ContainsFunc(b.entries, e.conflicts) && b.set(e)
 }
 
-// absent returns the newest entries of the nodes that are not heard.
+// absent returns the newest entries of the nodes that are not in heard, the list of live peers.
 func (b *addressBook) absent(heard []election.Hearing) (nodes []*failoverv1.NodeAddress) {
 	for _, e := range slices.Backward(b.entries) {
 		if len(nodes) < maxIntroduced && !slices.ContainsFunc(heard, func(h election.Hearing) bool { return h.NodeID == e.NodeID }) {
@@ -105,7 +105,7 @@ func (b *addressBook) absent(heard []election.Hearing) (nodes []*failoverv1.Node
 	return nodes
 }
 
-// loadAddresses has the transport connect to the nodes that this one knew before its restart.
+// loadAddresses passes the addresses saved on disk to the transport, which connects to them.
 func (n *Node) loadAddresses() {
 	store, keeps := n.store.(AddressStore)
 	if _, remembers := n.transport.(Rememberer); !keeps || !remembers {
@@ -156,8 +156,8 @@ func (n *Node) applyAddresses() {
 	}
 }
 
-// saveAddresses writes the book at most twice in a delay, so that neither a failing disk nor two nodes with one id cost a write for
-// each datagram.
+// saveAddresses writes the book at most twice per delay, so that neither a failing disk nor two nodes with one id cause a write per
+// datagram.
 func (n *Node) saveAddresses() {
 	book := &n.addresses
 	store, keeps := n.store.(AddressStore)

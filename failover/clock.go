@@ -6,9 +6,9 @@ import (
 	"github.com/understudy-ha/understudy/internal/boottime"
 )
 
-// Clock tells the time since an origin of its choice. It never goes back, and is not set by people or by NTP.
-// It may be called from several goroutines.
+// Clock returns the time since an arbitrary origin. It is monotonic, and unaffected by changes of the wall clock. It must be safe for
+// concurrent use.
 type Clock func() time.Duration
 
-// SystemClock returns the clock of the machine, which goes on while that is suspended, so that a lease cannot outlast a closed lid.
+// SystemClock returns a clock that keeps running while the machine is suspended, so that a suspension cannot extend a lease.
 func SystemClock() Clock { return boottime.Now }

@@ -10,8 +10,8 @@ import (
 	"github.com/understudy-ha/understudy/failover/election/quorum"
 )
 
-// Pause says to the whole cluster that nobody may be promoted, or ends that. Nodes that are not heard at the moment
-// learn of it when they are. It survives restarts; the error may be that this node could not save it, though it counts.
+// Pause pauses or resumes promotions in the whole cluster. Unreachable nodes receive the command when they reconnect, and it survives
+// restarts. If this node cannot save the command, Pause returns an error although the command has taken effect.
 func (n *Node) Pause(ctx context.Context, on bool) error {
 	var unsaved error
 	err := n.front.Do(ctx, func() {
@@ -24,9 +24,9 @@ func (n *Node) Pause(ctx context.Context, on bool) error {
 	return err
 }
 
-// ChangeMembers removes a voter, adds one, or does both in this order, and returns the list of voters when a majority
-// of it has that on disk. Only the master can. With both nothing is removed if the new voter could not
-// take its place. If ctx ends before, the change may come about all the same, or remain half done; asking again finishes it.
+// ChangeMembers removes a voter, adds one, or does both in that order. It returns the new voter list once a majority of that list has it on
+// disk. It fails unless this node is the master. A replacement removes nothing if the new voter could not be added. If ctx ends first, the
+// change may still complete or remain half done; repeating the call finishes it.
 func (n *Node) ChangeMembers(ctx context.Context, remove, add string) ([]string, error) {
 	if remove == "" && add == "" {
 		return nil, errors.New("change members: no node was named")
@@ -48,7 +48,7 @@ func (n *Node) ChangeMembers(ctx context.Context, remove, add string) ([]string,
 	if err != nil || add == "" || remove != "" && voters.Has(add) {
 		return voters.IDs, err
 	}
-	// It must have heard of the list without it before it can be on one.
+	// The new voter must first receive the current list, which does not include it; changeMember retries until then.
 	if err := n.changeMember(ctx, election.ChangeMembers{Add: add}); err != nil {
 		err = fmt.Errorf("add voter %s: %w", add, err)
 		if now, unknown := n.voters(context.WithoutCancel(ctx)); remove != "" && unknown == nil && !now.Has(add) {
@@ -65,8 +65,8 @@ func (n *Node) voters(ctx context.Context) (voters quorum.Voters, err error) {
 	return voters, err
 }
 
-// changeMember begins one change and waits for its end. What can pass, such as that a node is not heard yet, is tried
-// again for a few delays.
+// changeMember begins one change and waits for it to finish. A request that adds a voter is retried for a few delays if it is refused,
+// because the cause may be transient, such as a node that has not been seen yet.
 func (n *Node) changeMember(ctx context.Context, change election.ChangeMembers) error {
 	retry := time.NewTicker(max(n.cfg.Delay/4, time.Millisecond))
 	defer retry.Stop()

@@ -10,31 +10,29 @@ import (
 	"github.com/understudy-ha/understudy/internal/property"
 )
 
-// positions is above every position that a node can be given.
+// positions is greater than any valid failover.secondary.position.
 const positions = 10_000
 
-// Config is a node's part of the properties.
+// Config holds the election's settings for one node.
 type Config struct {
-	// NodeID and Cluster must be given.
+	// NodeID and Cluster are required.
 	NodeID, Cluster string
-	// Delay is the time between heartbeats, Retries how many of them may be missing before another node
-	// leads. Both should be the same on all nodes.
+	// Delay is the heartbeat interval. Retries is the number of intervals without a heartbeat after which the master is suspected. Both
+	// should be the same on all nodes.
 	Delay   time.Duration
 	Retries int
 	// Priority decides between candidates whose mirrors are equally good; the higher leads first.
 	Priority int
 	// Evidence: the process of the master's host is watched, so that its crash is noticed at once.
 	Evidence bool
-	// Members is how many voters are enrolled when the cluster is born; 0 means that there is no quorum.
+	// Members is the number of voters enrolled when the cluster first forms; 0 disables the quorum.
 	Members int
-	// Drift is by which part the rate of any clock may differ from the true one. The lease is shorter than S by twice
-	// that.
+	// Drift is the maximum error in the rate of any clock, as a fraction. It shortens the lease by about twice that fraction.
 	Drift float64
-	// Preempt: a node of higher priority that has been there for PreemptDelay takes over from a healthy master, in an
-	// orderly way.
+	// Preempt lets a node of higher priority take over from a healthy master, by a handover, once it has been available for PreemptDelay.
 	Preempt      bool
 	PreemptDelay time.Duration
-	// Unclean: a node whose mirror is not in sync may lead when no other node can. Off with a quorum, unless it is asked for.
+	// Unclean lets a node whose mirror is not in sync lead when no other node can. With a quorum it is off by default.
 	Unclean bool
 	// Observer watches and never acts. Witness votes and never leads.
 	Observer, Witness bool
@@ -43,7 +41,8 @@ type Config struct {
 	// Site distinguishes a restart of this node from a clone of it, see SiteOf; 0 means not known.
 	Site uint64
 
-	// Keys are for the datagrams: the first seals, all open. Without one they are plain, and can be forged.
+	// Keys protect the datagrams: the first key seals outgoing ones, and any key may open incoming ones. Without keys, datagrams are sent
+	// in plain text and can be forged.
 	Keys [][wire.KeySize]byte
 	// SocketMode is Multicast or TCP.
 	SocketMode string
@@ -67,8 +66,8 @@ const (
 	TCP       = "tcp"
 )
 
-// PositionPriority is the priority that a position stands for: 1 leads first. A node without a position (0) has the default, which is lower than
-// any: it is enough to give the preferred node a position.
+// PositionPriority converts failover.secondary.position to a priority; position 1 leads first. A node without a position (0) gets the
+// default priority, which is lower than that of any position, so only the preferred node needs one.
 func PositionPriority(position int) int {
 	if position == 0 {
 		return 0
@@ -79,7 +78,7 @@ func PositionPriority(position int) int {
 // Suspicion is how long a master may be silent before the others suspect it: delay × retries.
 func (c Config) Suspicion() time.Duration { return c.Delay * time.Duration(c.Retries) }
 
-// Validate reports all faults, each with its property key.
+// Validate reports all errors, each with its property key.
 func (c Config) Validate() error {
 	return errors.Join(
 		fault("node.id", wire.ValidID(c.NodeID)),
@@ -98,7 +97,7 @@ func (c Config) Validate() error {
 	)
 }
 
-// checkPeers is no part of Validate: another election than this one may introduce the nodes to each other.
+// checkPeers is not part of Validate, because another election plugin may introduce the nodes to each other.
 func (c Config) checkPeers() error {
 	if c.SocketMode == TCP && len(property.SplitPeers(c.TCPPeers)) == 0 {
 		return errors.New("failover.tcp.peers: it is empty: name at least one other node, as host:port; the others learn of this one")
@@ -124,8 +123,8 @@ func fault(key string, err error) error {
 	return nil
 }
 
-// ConfigFromProperties reads a node's properties; what is missing has its default. The error joins all faults,
-// those of Validate included, each with its key.
+// ConfigFromProperties parses a node's properties, using defaults for missing ones. The error joins all errors, including those of
+// Validate, each with its key.
 func ConfigFromProperties(properties map[string]string) (Config, error) {
 	rows := property.For(property.Failover)
 	values, err := property.Read(rows, properties)
@@ -133,7 +132,7 @@ func ConfigFromProperties(properties map[string]string) (Config, error) {
 		values, err = property.Read(property.WithQuorum(rows), properties)
 	}
 	c := fromValues(values)
-	// The host has made sure of both; they may come from a file or the adapter.
+	// The host always sets both properties, if necessary from a file or from the adapter.
 	c.NodeID, c.Cluster = properties["node.id"], properties["cluster.name"]
 	c.Witness = values.IsSet("failover.witness") && values.String("failover.witness") == c.NodeID
 	return c, errors.Join(err, c.Validate())
@@ -154,7 +153,7 @@ func fromValues(v property.Values) Config {
 	if !v.IsSet("failover.priority") {
 		c.Priority = PositionPriority(v.Int("failover.secondary.position"))
 	}
-	c.Unclean = c.Members == 0 // With a quorum, a master whose mirror is not in sync would break what the quorum promises.
+	c.Unclean = c.Members == 0 // With a quorum, a master whose mirror is not in sync would break the guarantees.
 	if v.IsSet("failover.unclean") {
 		c.Unclean = v.Bool("failover.unclean")
 	}

@@ -1,4 +1,4 @@
-// Package failover is one node's membership in the election: a Node drives the pure machine of package
-// election over a Transport, keeps its term on disk, and tells the host which role it has. Packages multicast
-// and memnet are transports. README.md has the rules and the times.
+// Package failover runs one node's part of the election. A Node drives the pure state machine of package election over a Transport, keeps
+// its term and vote on disk, and reports its role to the host. Packages multicast, tcp and memnet provide transports. README.md lists the
+// rules and the timeouts.
 package failover

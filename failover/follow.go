@@ -16,7 +16,7 @@ const followInterval = time.Second
 type AddressFollower struct {
 	// Address is the address that the listener advertises at first.
 	Address netip.Addr
-	// Locate chooses the address as a start of the node would now.
+	// Locate returns the address that the node would choose if it started now.
 	Locate func() (netip.Addr, error)
 	// Move moves the listener. After an error the listener must be unchanged; Move is called again later.
 	Move func(to netip.Addr) error
@@ -26,10 +26,10 @@ type AddressFollower struct {
 	Log *slog.Logger
 }
 
-// Run follows the address until ctx ends. The listener moves when the machine has lost its address and has another suitable one, and
-// moves back when the first address returns. An additional address never moves it.
+// Run follows the address until ctx ends. The listener moves when the machine has lost its address and has another suitable one, and moves
+// back when the first address returns. An additional address never moves it.
 //
-// Run returns at once for a loopback address, and for one that the machine does not have, which is translated to it.
+// Run returns at once for a loopback address, and for an address that is not the machine's own, as behind NAT.
 func (f AddressFollower) Run(ctx context.Context) {
 	has := f.Has
 	if has == nil {

@@ -13,8 +13,8 @@ import (
 // ErrStopped is returned by calls to a node whose Run has ended.
 var ErrStopped = errors.New("the failover node has stopped")
 
-// Front connects the goroutine of a node's Run with all other goroutines. It holds the state that the node has published, and the calls
-// that wait for its loop. It knows no rules, so nodes of every wire use it. Begin, End, Publish and PublishStopped are for the goroutine of
+// Front connects the goroutine of a node's Run with all other goroutines. It holds the node's published state and the calls waiting for its
+// loop. It is independent of the protocol, so package interlok uses it too. Begin, End, Publish and PublishStopped are for the goroutine of
 // Run; the other methods may be called from any goroutine.
 type Front struct {
 	name    string
@@ -27,7 +27,7 @@ type Front struct {
 	changed chan struct{}
 }
 
-// NewFront makes the front of a node that does not run yet. The name stands before its errors.
+// NewFront returns the Front of a node that is not running yet. name prefixes its errors.
 func NewFront(name string) *Front {
 	return &Front{
 		name: name, calls: make(chan func()), done: make(chan struct{}),
@@ -35,7 +35,7 @@ func NewFront(name string) *Front {
 	}
 }
 
-// Begin refuses a second Run.
+// Begin marks the start of Run. It returns an error if Run was called before.
 func (f *Front) Begin() error {
 	if f.running.Swap(true) {
 		return errors.New(f.name + ": Run was called twice")
@@ -43,22 +43,22 @@ func (f *Front) Begin() error {
 	return nil
 }
 
-// End says that Run has ended: callers that wait, and later ones, get ErrStopped. It is called once, after Begin.
+// End marks the end of Run: waiting and future callers get ErrStopped. It must be called once, after Begin.
 func (f *Front) End() { close(f.done) }
 
 // Done is closed by End.
 func (f *Front) Done() <-chan struct{} { return f.done }
 
-// Calls are those of Do, one after the other. The loop of Run takes each and calls it.
+// Calls delivers the functions passed to Do. The loop of Run must call each one that it receives.
 func (f *Front) Calls() <-chan func() { return f.calls }
 
-// Do has a call made by the goroutine of Run, and waits for its end. The error is that of ctx, if the loop did not take
-// the call before that ended, or ErrStopped.
+// Do runs call on the goroutine of Run and waits for it to return. It fails with the error of ctx if ctx ends before the loop accepts the
+// call, or with ErrStopped.
 func (f *Front) Do(ctx context.Context, call func()) error {
 	finished := make(chan struct{})
 	select {
 	case f.calls <- func() { defer close(finished); call() }:
-		<-finished // The loop has taken it, and never blocks.
+		<-finished // The loop has accepted the call, and never blocks.
 		return nil
 	case <-f.done:
 		return ErrStopped
@@ -67,26 +67,26 @@ func (f *Front) Do(ctx context.Context, call func()) error {
 	}
 }
 
-// Publish makes a state known.
+// Publish stores state, and wakes the waiting goroutines if it has changed.
 func (f *Front) Publish(state State) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	before := f.state
 	f.state = state
-	before.Valid, state.Valid = 0, 0 // Renewed all the time: that is no change of role.
+	before.Valid, state.Valid = 0, 0 // A lease renewal does not count as a change.
 	if before != state {
 		close(f.changed)
 		f.changed = make(chan struct{})
 	}
 }
 
-// PublishStopped publishes the last state of a node: it does not lead, for a reason.
+// PublishStopped publishes the final state of a node: standby, with the given reason.
 func (f *Front) PublishStopped(reason string) {
 	f.Publish(State{Decision: election.Decision{Role: election.Standby, Reason: reason}})
 }
 
-// State returns the state and a channel that is closed at its next change, renewals of Valid excepted. The state is a
-// level: a slow caller may miss steps, but never the last.
+// State returns the current state and a channel that is closed at its next change, other than a renewal of Valid. A slow caller may miss
+// intermediate states, but never the latest one.
 func (f *Front) State() (State, <-chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	failoverv1 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
 )
 
-// This file translates between the machine's messages and the datagrams. The limits are package wire's.
+// This file converts between the machine's messages and the datagrams. Package wire enforces the limits.
 
 func toDatagram(cluster string, msg election.Message) *failoverv1.Datagram {
 	a := msg.About
@@ -153,7 +153,7 @@ func fromDatagram(d *failoverv1.Datagram) election.Message {
 	return msg
 }
 
-// fromHears takes a node without its age for one heard just now.
+// fromHears converts the sender's list of live peers. A missing age counts as 0.
 func fromHears(a *failoverv1.About) []election.Hearing {
 	var hears []election.Hearing
 	ages, addresses := a.GetHearsAgeMillis(), a.GetHearsAddress()
@@ -243,7 +243,7 @@ func toRole(r election.Role) failoverv1.Role {
 	}
 }
 
-// fromRole takes a role that is not known here for a standby's: it is not one that leads.
+// fromRole maps an unknown role to Standby.
 func fromRole(r failoverv1.Role) election.Role {
 	switch r {
 	case failoverv1.Role_ROLE_STARTING:

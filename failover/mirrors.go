@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// Mirrors that have to be told of each other tell their addresses through the election, which knows every node anyway and
-// authenticates it: the host gives this node the one, and takes the others from State.
+// Mirrors that cannot discover each other exchange their addresses through the election, which already tracks and authenticates every node.
+// The host reports its own mirror's address, and reads the others from State.Mirrors.
 
-// noteMirror looks for the addresses of all mirrors when a node tells one that is not known. A node that has been silent for long is
-// left out then.
+// noteMirror rebuilds the list of mirror addresses when a peer advertises a new one. Peers that have been silent for the detection time are
+// left out.
 func (n *Node) noteMirror(address string) {
 	if address == "" || slices.Contains(strings.Fields(n.mirrors), address) {
 		return
@@ -24,7 +24,7 @@ func (n *Node) noteMirror(address string) {
 	n.publishMachine()
 }
 
-// speakableAddress reports whether others can make sense of an address.
+// speakableAddress reports whether peers would accept an address: see ParseAddress.
 func speakableAddress(address string) bool {
 	_, err := ParseAddress(address)
 	return err == nil

@@ -18,13 +18,13 @@ type NIC struct {
 	Name  string
 	// Address has no zone.
 	Address netip.Addr
-	// Reason says for people why it was chosen.
+	// Reason explains to the operator why this interface was chosen.
 	Reason string
 }
 
-// ChooseNIC finds the interface that is up and that a property such as failover.interface means: by its name (eth0),
-// by one of its addresses (192.168.1.7), or by a network that it is in (192.168.1.0/24). Of several addresses the first
-// that is not link-local is taken, IPv4 before IPv6; with only4 nothing but IPv4 counts. The error lists what there is.
+// ChooseNIC finds the interface that is up and matches spec, the value of a property such as failover.interface: a name (eth0), an address
+// (192.168.1.7) or a network (192.168.1.0/24). Among several addresses it prefers one that is not link-local, then IPv4 over IPv6. With
+// only4 it considers only IPv4. The error lists the available interfaces.
 func ChooseNIC(spec string, only4 bool) (NIC, error) {
 	all, err := ListNICs()
 	if err != nil {
@@ -39,7 +39,7 @@ func ChooseNIC(spec string, only4 bool) (NIC, error) {
 
 // NICTowards finds the interface, and its address, from which the system would send to another address or to a group.
 func NICTowards(to netip.Addr) (NIC, error) {
-	// Connecting a UDP socket sends nothing: it asks for the route, and tells the address that it starts from.
+	// Connecting a UDP socket sends nothing: it only looks up the route and the source address.
 	probe, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, 9)))
 	if err != nil {
 		if to.Is4() && to.IsMulticast() && OnlyIPv6() {
@@ -76,7 +76,7 @@ func ListNICs() ([]NIC, error) {
 		}
 		addresses, err := device.Addrs()
 		if err != nil {
-			continue // It has gone meanwhile.
+			continue // The interface has been removed.
 		}
 		for _, a := range addresses {
 			if prefix, err := netip.ParsePrefix(a.String()); err == nil {
@@ -88,7 +88,7 @@ func ListNICs() ([]NIC, error) {
 	return slices.DeleteFunc(all, func(nic NIC) bool { return slices.Contains(floating, nic.Address) }), nil
 }
 
-// FindNICs returns all that ChooseNIC chooses from, at least one, the best first. all is what the machine has.
+// FindNICs returns the entries of all that match spec, best first, or an error if there are none. See ChooseNIC.
 func FindNICs(all []NIC, spec string, only4 bool) ([]NIC, error) {
 	spec = strings.TrimSpace(spec)
 	matches, reason, err := matcher(spec)
@@ -120,7 +120,7 @@ func FindNICs(all []NIC, spec string, only4 bool) ([]NIC, error) {
 	return nil, fmt.Errorf("there is no such interface: %q is no name, address or network of one that is up; this machine has: %s", spec, words(all))
 }
 
-// matcher returns what belongs to a specification, and how to say so.
+// matcher returns a predicate for the interfaces that match spec, and the text for NIC.Reason.
 func matcher(spec string) (matches func(NIC) bool, reason string, err error) {
 	if spec == "" {
 		return nil, "", errors.New("no interface is named")
@@ -139,7 +139,7 @@ func matcher(spec string) (matches func(NIC) bool, reason string, err error) {
 	return func(n NIC) bool { return n.Name == spec }, "the configuration names it", nil
 }
 
-// rank orders the addresses of an interface: the lower is the better one to be reached at.
+// rank orders the addresses of an interface; the lowest rank is preferred.
 func rank(ip netip.Addr) int {
 	r := 0
 	if ip.IsLinkLocalUnicast() {
@@ -151,7 +151,7 @@ func rank(ip netip.Addr) int {
 	return r
 }
 
-// isDown reports whether an interface has that name although it was not among those that are up.
+// isDown reports whether an interface of that name exists. The caller has not found it among those that are up.
 func isDown(name string) bool {
 	_, err := net.InterfaceByName(name)
 	return err == nil

@@ -14,20 +14,20 @@ import (
 	failoverv1 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
 )
 
-// State is what the election says of this node.
+// State is this node's role and lease, as decided by the election.
 type State struct {
 	election.Decision
 	// Valid is how long after the last Report the host may work. 0 if it may not.
 	Valid time.Duration
-	// Mirrors are the addresses of the other nodes' mirrors, separated by blanks. It is no slice, so that states can be compared.
+	// Mirrors are the addresses of the other nodes' mirrors, separated by spaces. It is a string so that State is comparable.
 	Mirrors string
 }
 
-// Status is for people and metrics.
+// Status is a snapshot of the election for operators and metrics.
 type Status struct {
 	NodeID string
 	State  State
-	// Since is how long the role has been what it is.
+	// Since is the time since the last change of role.
 	Since time.Duration
 	// Obstacle is why this node could not lead now; empty if it could, or leads.
 	Obstacle string
@@ -35,26 +35,26 @@ type Status struct {
 	// Dropped counts datagrams by cause.
 	Dropped        map[string]uint64
 	Sent, Received uint64
-	// Watched is the master's host whose process is watched; its Term is zero if there is none, or this node leads and watches
-	// its own. WatchConnected: it has been met, so that its crash would be noticed at once.
+	// Watched is the master's host process that this node watches; its Term is zero if there is none, or if this node leads. WatchConnected
+	// is true if the watch connection is established, so that a crash would be detected at once.
 	Watched        election.Watch
 	WatchConnected bool
 	Pause          election.Pause
-	// Unconfirmed are the nodes that have not said that they know of Pause.
+	// Unconfirmed are the peers that have not confirmed the latest pause or resume.
 	Unconfirmed []election.Hearing
-	// Quorum is nil if there is none; Acknowledged is then how long ago each voter last acknowledged this master.
+	// Quorum is nil without a quorum. With one, Acknowledged holds the age of the last heartbeat that each voter has acknowledged.
 	Quorum       *election.Quorum
 	Acknowledged map[string]time.Duration
-	// Lease is how long what the majority has given still lasts; 0 if this node does not lead, or it has lapsed.
+	// Lease is the remaining time of the lease; 0 without a quorum, if this node does not lead, or if the lease has expired.
 	Lease time.Duration
 	// Order are the nodes that could lead next, best first.
 	Order []string
 }
 
-// Peer is another node, as this one heard it.
+// Peer is the last known state of another node.
 type Peer struct {
 	election.Peer
-	// Age is the time since it was last heard.
+	// Age is the time since its last message.
 	Age time.Duration
 }
 
@@ -71,7 +71,7 @@ type Node struct {
 	watcher   *liveness.Watcher // nil without evidence
 
 	front *Front
-	// changing has a token while the voters are being changed: the machine keeps the outcome of one change.
+	// changing is a semaphore that serialises voter changes, because the machine keeps the outcome of only one.
 	changing chan struct{}
 
 	// The rest belongs to the goroutine of Run.
@@ -85,16 +85,16 @@ type Node struct {
 	pauseUnsaved error // of the last SavePause
 }
 
-// traffic counts the datagrams of a node, and has what was logged of those that were refused.
+// traffic counts a node's datagrams, and records which rejections have been logged.
 type traffic struct {
 	sent, received uint64
 	dropped        map[string]uint64   // by cause
-	deaf           map[wire.Cause]bool // the causes that were named in a warning that a sender is not heard
-	foreign        map[string]bool     // other clusters that were named
+	deaf           map[wire.Cause]bool // causes of rejection that have been logged as a warning
+	foreign        map[string]bool     // other clusters that have been logged
 }
 
-// NewNode reads what was saved and prepares a node; nothing runs before Run. The caller closes the transport
-// when Run has returned. clock and dial may be nil and are SystemClock and liveness.NetDialer then.
+// NewNode loads the saved state and prepares a node; nothing runs until Run is called. The caller closes the transport after Run returns. A
+// nil clock or dial selects SystemClock or liveness.NetDialer.
 func NewNode(cfg Config, transport Transport, store Store, log *slog.Logger, clock Clock, dial liveness.Dialer) (*Node, error) {
 	if err := errors.Join(cfg.Validate(), cfg.checkPeers()); err != nil {
 		return nil, err
@@ -136,14 +136,14 @@ func NewNode(cfg Config, transport Transport, store Store, log *slog.Logger, clo
 	return n, nil
 }
 
-// Run takes part in the election until ctx ends, and returns nil then. A master that just ends is missed after
-// delay × retries: resign first. The error says why the node could not go on. Run is called once.
+// Run takes part in the election until ctx ends, and then returns nil. It returns an error if the node cannot continue. A master should
+// resign first; otherwise its peers wait for the detection time. Run may be called only once.
 func (n *Node) Run(ctx context.Context) error {
 	if err := n.front.Begin(); err != nil {
 		return err
 	}
 	defer n.front.End()
-	// Later than any earlier start, even if the clock was set back meanwhile.
+	// The boot number exceeds that of every earlier start, even if the wall clock was set back.
 	boot := max(n.saved.Boot+1, uint64(max(time.Now().UnixNano(), 1)))
 	if err := n.store.SaveTerm(n.saved.Term, boot); err != nil {
 		n.front.PublishStopped("stopped: " + err.Error())
@@ -185,7 +185,7 @@ func (n *Node) loop(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for refused := false; ; {
-		if !refused { // Else the machine has heard nothing, and wants its next tick when it wanted it before.
+		if !refused { // A rejected packet never reached the machine, so the timer is still correct.
 			timer.Reset(n.machine.Next() - n.clock())
 		}
 		refused = false
@@ -211,7 +211,7 @@ func (n *Node) loop(ctx context.Context) error {
 	}
 }
 
-// receive reports whether the machine was told of a packet. What a stranger can send at will is refused at little cost.
+// receive handles a packet, and reports whether it was passed to the machine. Invalid packets, which anyone can send, are rejected cheaply.
 func (n *Node) receive(ctx context.Context, packet Packet) bool {
 	datagram, err := n.codec.Decode(packet.Data)
 	if err == nil {
@@ -243,9 +243,9 @@ func (n *Node) receive(ctx context.Context, packet Packet) bool {
 	return true
 }
 
-// checkOwnHost tests whether the host of this master still lives, before the master objects to another node's claim. The plugin outlives
-// its host by a few milliseconds, and the other node may have noticed the death first, at the host's liveness port. So this node looks at the
-// same port. A firewall that refuses new connections does not feign a death here: the connection that is open stays.
+// checkOwnHost checks that this master's host is still alive before the master objects to a claim. The plugin outlives its host by a few
+// milliseconds, and the claimant may have detected the exit first, at the host's liveness port. So this node probes the same port. A
+// firewall that refuses new connections causes no false alarm here, because the existing connection stays open.
 func (n *Node) checkOwnHost(ctx context.Context) {
 	own := n.machine.Watch()
 	if n.watcher != nil && own.Term.Node == n.cfg.NodeID && !own.Term.IsZero() && n.watcher.GoneNow(ctx, own) {
@@ -267,14 +267,14 @@ func (n *Node) admit(datagram *failoverv1.Datagram) error {
 	return err
 }
 
-// step gives the machine an event and does what it says.
+// step passes an event to the machine and executes the resulting actions.
 func (n *Node) step(event election.Event) {
 	actions := n.machine.Step(event)
 	for i, action := range actions {
 		if err := n.execute(action); err != nil {
 			for _, later := range actions[i+1:] {
 				if demote, ok := later.(election.Demote); ok {
-					_ = n.execute(demote) // It has no error.
+					_ = n.execute(demote) // A Demote cannot fail.
 				}
 			}
 			if n.quiet.First("save", n.clock()) {
@@ -288,7 +288,7 @@ func (n *Node) step(event election.Event) {
 	n.watchMaster()
 }
 
-// watchMaster turns the watcher to the master that the machine follows, and remembers it for the next start.
+// watchMaster points the watcher at the master that the machine follows, and saves that master for the next start.
 func (n *Node) watchMaster() {
 	watch := n.machine.Watch()
 	if n.watcher == nil || watch == n.watched {
@@ -305,7 +305,7 @@ func (n *Node) watchMaster() {
 	}
 }
 
-// execute does one action. The error is that of SaveTerm or SaveVote: what follows it must not be done then.
+// execute executes one action. Only SaveTerm and SaveVote return errors; see election.SaveFailed for what the caller must do then.
 func (n *Node) execute(action election.Action) error {
 	switch a := action.(type) {
 	case election.SaveTerm:
@@ -328,7 +328,7 @@ func (n *Node) execute(action election.Action) error {
 		n.publishMachine()
 		n.log.Info("Failover Manager has been promoted", "role", "master", "term", a.Term.String())
 	case election.Demote:
-		// The host hears of it before the other nodes do.
+		// Publish the demotion to the host before any peer can learn of it.
 		n.publishMachine()
 		say := n.log.Warn
 		if a.Planned {
@@ -349,18 +349,18 @@ func (n *Node) execute(action election.Action) error {
 	return nil
 }
 
-// publishMachine makes the machine's state known if it has changed.
+// publishMachine publishes the machine's current state.
 func (n *Node) publishMachine() {
 	s := n.machine.State()
 	n.front.Publish(State{Decision: s.Decision, Valid: max(s.Lease-n.reportedAt, 0), Mirrors: n.mirrors})
 }
 
-// State returns the state and a channel that is closed at its next change, renewals of Valid excepted. The
-// state is a level: a slow caller may miss steps, but never the last.
+// State returns the current state and a channel that is closed at its next change, other than a renewal of Valid. A slow caller may miss
+// intermediate states, but never the latest one.
 func (n *Node) State() (State, <-chan struct{}) { return n.front.State() }
 
-// Report tells how the host is, at least once per delay, and returns the state after it. That the answer comes
-// shows that this node's loop is alive.
+// Report passes the host's report to the election and returns the resulting state. The host must call it at least once per delay. A
+// successful return also shows that this node's loop is alive.
 func (n *Node) Report(ctx context.Context, host cluster.HostReport) (State, error) {
 	var state State
 	host = fitForWire(host)
@@ -372,8 +372,8 @@ func (n *Node) Report(ctx context.Context, host cluster.HostReport) (State, erro
 	return state, err
 }
 
-// fitForWire returns a host's report without what the other nodes would refuse to read: the reason may be as long as a path, and
-// the later term may come from a receiver whose state is corrupt.
+// fitForWire removes or truncates the parts of a host's report that peers would reject: the reason may be as long as a path, and the later
+// term may come from a receiver whose state is corrupt.
 func fitForWire(host cluster.HostReport) cluster.HostReport {
 	if !wire.SpeakableTerm(host.Later.Number, host.Later.Node) {
 		host.Later = cluster.Term{}
@@ -385,8 +385,8 @@ func fitForWire(host cluster.HostReport) cluster.HostReport {
 	return host
 }
 
-// HostLost tells that the host has gone, or has broken with this process. Nothing is vouched for until it reports
-// again: what it does is not known any more.
+// HostLost reports that the session with the host has ended. The host's state is then unknown, so the node neither claims nor sends
+// heartbeats until the next Report.
 func (n *Node) HostLost(ctx context.Context) error {
 	return n.front.Do(ctx, func() { n.step(election.HostLost{At: n.clock()}) })
 }
@@ -397,13 +397,13 @@ func (n *Node) HostExited(ctx context.Context) error {
 	return n.front.Do(ctx, func() { n.step(election.HostExited{At: n.clock()}) })
 }
 
-// Resign gives up a term, and tells the others before it returns. The host's gate must be shut and its work at
-// rest. To resign a term that is not held is no error. successor is the node that shall lead next, if not empty.
+// Resign gives up a term, and sends the resignation before it returns. The host's gate must be closed and its work stopped. Resigning a
+// term that is not held is not an error. successor, if not empty, is the node that should lead next.
 func (n *Node) Resign(ctx context.Context, term cluster.Term, successor string) error {
 	return n.front.Do(ctx, func() { n.step(election.Resign{At: n.clock(), Term: term, Successor: successor}) })
 }
 
-// Status returns what is known at this moment.
+// Status returns this node's current view of the cluster.
 func (n *Node) Status(ctx context.Context) (Status, error) {
 	var status Status
 	err := n.front.Do(ctx, func() {

@@ -2,14 +2,14 @@ package failover
 
 import "time"
 
-// quietTime is how long a warning is not repeated.
+// quietTime is the minimum interval between repetitions of a warning.
 const quietTime = time.Minute
 
-// quietMost bounds the warnings remembered: strangers can invent node ids.
+// quietMost limits the number of remembered warnings, because a sender can forge any number of node ids.
 const quietMost = 1024
 
-// Quiet remembers which warnings were given lately, so that a node's log does not say the same with each datagram. The
-// zero value has given none. It belongs to one goroutine.
+// Quiet rate-limits warnings, so that a node does not log the same one for every datagram. The zero value is ready to use. It is not safe
+// for concurrent use.
 type Quiet struct{ given map[string]time.Duration }
 
 // First reports whether a warning was not given in the last minute, and remembers it. now is by the node's clock.
@@ -24,5 +24,5 @@ func (q *Quiet) First(key string, now time.Duration) bool {
 	return true
 }
 
-// End forgets a warning whose cause has gone, so that its return is told at once.
+// End forgets a warning whose cause is resolved, so that a recurrence is logged at once.
 func (q *Quiet) End(key string) { delete(q.given, key) }

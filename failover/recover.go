@@ -10,9 +10,9 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// Recovery is a list of voters that no majority has agreed to: the way out for a cluster that has lost the majority of them for good.
+// Recovery is a voter list that is forced without a majority, for a cluster that has permanently lost a majority of its voters.
 type Recovery struct {
-	// Before and After are the voters.
+	// Before and After are the voters before and after the recovery.
 	Before, After []string
 	// InSync are the nodes whose mirrors were the last known to hold all that was committed; empty if that is not known.
 	InSync []string
@@ -21,7 +21,8 @@ type Recovery struct {
 	saved Saved
 }
 
-// missedTerms is more terms than there can have been while this node was away: a list of voters that was made meanwhile must count as older.
+// missedTerms exceeds the number of terms that can have passed while this node was down, so the recovered list supersedes any list created
+// in that time.
 const missedTerms = 1 << 20
 
 // Recover prepares the recovery on a node that is stopped; lost are the voters that will never run again. Nothing is written
@@ -60,7 +61,7 @@ func (s *FileStore) Recover(lost []string) (Recovery, error) {
 		return r, fmt.Errorf("%v are a majority of the voters %v: start them, and take the lost ones from the list with 'bootstrap members remove' on the master",
 			r.After, voters.IDs)
 	}
-	// The list is later than any that was made until now, and any term is later than the list.
+	// The new list is newer than every existing list, and every future term is higher than its stamp.
 	known := max(saved.Term, vote.Granted.Number, voters.Stamp.Number, vote.Set.Term.Number)
 	number := known + missedTerms
 	if number >= wire.MaxNumber {
@@ -70,7 +71,8 @@ func (s *FileStore) Recover(lost []string) (Recovery, error) {
 	left.Stamp, left.Settled = quorum.Stamp{Number: number, Count: 1}, true
 	vote.Voters = left
 	if set := vote.Set; !set.IsZero() {
-		// Nobody waits for the mirrors of the lost. The others that are left know the set as it was, so this is a later one.
+		// Remove the lost nodes from the in-sync set, so that no election waits for their mirrors. The surviving voters still have the old
+		// set, so the new one gets a later stamp.
 		vote.Set = cluster.InSyncSet{
 			Term: cluster.Term{Number: number, Node: r.After[0]}, Version: 1,
 			Members: slices.DeleteFunc(slices.Clone(set.Members), isLost), Before: slices.DeleteFunc(slices.Clone(set.Before), isLost),
@@ -80,7 +82,7 @@ func (s *FileStore) Recover(lost []string) (Recovery, error) {
 	return r, nil
 }
 
-// Save makes the new list count, from the next start of the node.
+// Save writes the new list to disk. It takes effect at the next start of the node.
 func (r Recovery) Save() error {
 	if err := r.store.SaveTerm(r.saved.Term, r.saved.Boot); err != nil {
 		return err

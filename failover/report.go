@@ -8,8 +8,8 @@ import (
 	"github.com/understudy-ha/understudy/failover/wire"
 )
 
-// report logs what the machine has to say: its normal course at level info or debug, everything that people should do something
-// about as a warning or an error, but not once per datagram.
+// report logs a report of the machine: normal operation at level info or debug, and anything that needs the operator's attention as a
+// warning. Repetitions within quietTime are logged at level debug.
 func (n *Node) report(r election.Report) {
 	say := n.log.Warn
 	switch r.Kind {
@@ -22,14 +22,14 @@ func (n *Node) report(r election.Report) {
 		n.traffic.dropped[r.Kind.String()]++
 	case election.Unmuted:
 		say = n.log.Info
-		n.quiet.End(about(election.Muted, "", "")) // The next silence is news again.
+		n.quiet.End(about(election.Muted, "", "")) // Log the next silence at once.
 	case election.Resumed:
 		say = n.log.Info
 	case election.Revived:
 		say = n.log.Info
-		n.quiet.End(about(election.DuplicateID, r.Peer, "")) // The next twin is news again.
+		n.quiet.End(about(election.DuplicateID, r.Peer, "")) // Log the next duplicate at once.
 	}
-	// Each is news, however often: people have said it, or a master was missed.
+	// These kinds are never rate-limited: each follows an operator's command or the loss of a master.
 	news := r.Kind == election.Paused || r.Kind == election.Resumed || r.Kind == election.Observed || r.Kind == election.Unclean
 	if !news && !n.quiet.First(about(r.Kind, r.Peer, r.Subject), n.clock()) {
 		say = n.log.Debug
@@ -41,16 +41,16 @@ func (n *Node) report(r election.Report) {
 	say("Election: "+r.Text, attrs...)
 }
 
-// about is what a report has in common with those that say the same again.
+// about returns the key under which repetitions of a report are rate-limited.
 func about(kind election.ReportKind, peer, subject string) string {
 	return kind.String() + " " + peer + " " + subject
 }
 
-// foreignMost bounds the other clusters that are named in a node's life: strangers can invent names.
+// foreignMost limits the number of other clusters that one process logs, because a sender can forge any number of names.
 const foreignMost = 16
 
-// drop counts a datagram that is not taken. What may mean that nodes of one cluster do not hear each other, and that each
-// side will have a master of its own, is told: once, because another cluster on the same group looks the same.
+// drop counts a rejected datagram. A cause that may mean that nodes of one cluster cannot communicate, so that each side elects its own
+// master, is logged as a warning. It is logged only once, because another cluster on the same multicast group has the same symptoms.
 func (n *Node) drop(ctx context.Context, cause wire.Cause, packet Packet, err error) {
 	n.traffic.dropped[string(cause)]++
 	level, text := slog.LevelDebug, "datagram dropped"
@@ -68,12 +68,13 @@ func (n *Node) drop(ctx context.Context, cause wire.Cause, packet Packet, err er
 			level, text = slog.LevelWarn, "another cluster is heard, and this node takes no part there; if it should, make cluster.name the same on both: each has a master of its own"
 		}
 	}
-	if n.log.Enabled(ctx, level) { // The arguments alone would cost memory.
+	if n.log.Enabled(ctx, level) { // Avoids allocating the arguments.
 		n.log.Log(ctx, level, text, "cause", string(cause), "source", packet.Source, "error", err)
 	}
 }
 
-// firstOf reports whether a cluster has not been named yet. The refusal names it and this one, and nothing else.
+// firstOf reports whether another cluster is seen for the first time. The text of refusal serves as the key, because it varies only by the
+// names of the two clusters.
 func (n *Node) firstOf(refusal error) bool {
 	if len(n.traffic.foreign) >= foreignMost || n.traffic.foreign[refusal.Error()] {
 		return false

@@ -4,7 +4,7 @@ import (
 	"github.com/understudy-ha/understudy/failover/election"
 )
 
-// unicastAddress is where this node alone can be reached; empty if the transport cannot do that.
+// unicastAddress returns this node's unicast address; empty if the transport has no unicast.
 func (n *Node) unicastAddress() string {
 	if unicaster, ok := n.transport.(Unicaster); ok {
 		return unicaster.Address()
@@ -12,13 +12,13 @@ func (n *Node) unicastAddress() string {
 	return ""
 }
 
-// learns reports whether the transport has to be told of other nodes.
+// learns reports whether the transport needs the addresses of the other nodes.
 func (n *Node) learns() bool {
 	_, ok := n.transport.(Learner)
 	return ok
 }
 
-// learn tells the transport of the sender of a message, and of the nodes that the sender hears. So it is enough to know one node.
+// learn passes the addresses of a message's sender and of its live peers to the transport. One configured peer is thus enough to join.
 func (n *Node) learn(about election.About) {
 	learner, ok := n.transport.(Learner)
 	if !ok {
@@ -57,7 +57,7 @@ func (n *Node) send(s election.Send) {
 	}
 }
 
-// deliver multicasts what cannot be sent to one node alone: the others ignore it.
+// deliver sends data by unicast if possible. Otherwise it sends it to all nodes, and those that it is not meant for ignore it.
 func (n *Node) deliver(to string, data []byte) error {
 	if unicaster, ok := n.transport.(Unicaster); ok && to != "" {
 		if address := n.machine.Address(to); address != "" {

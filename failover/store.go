@@ -13,32 +13,32 @@ import (
 	"github.com/understudy-ha/understudy/internal/durable"
 )
 
-// Store keeps what a node must not forget over a restart. It is used by one goroutine at a time.
+// Store persists the state that must survive a restart. It is used by one goroutine at a time.
 type Store interface {
 	// Load returns what was saved last; a node that never saved anything gets zeros.
 	Load() (Saved, error)
-	// SaveTerm returns when the highest claimed number and the boot are on disk.
+	// SaveTerm returns when the term number and the boot number are on disk.
 	SaveTerm(term, boot uint64) error
 	// SaveVote returns when the vote is on disk.
 	SaveVote(vote election.Vote) error
-	// SavePause keeps the last word on promotions.
+	// SavePause saves the latest pause or resume of promotions.
 	SavePause(pause election.Pause) error
 	// SaveNodes keeps the ids of the other nodes.
 	SaveNodes(nodes []string) error
-	// SaveMaster keeps where the host of the last master can be asked.
+	// SaveMaster saves the term and the liveness endpoint of the last master's host.
 	SaveMaster(master election.Watch) error
-	// SaveBoots keeps the last known boot of each node, so that no recording of an earlier life is believed after a restart.
+	// SaveBoots saves each node's last known boot number, so that replays from an earlier incarnation are rejected after a restart too.
 	SaveBoots(boots map[string]uint64) error
 }
 
 // Saved is what a Store holds.
 type Saved struct {
-	// Term is the highest number that this node has ever claimed, Boot that of its last start, or the greater one that it has
-	// taken since, after a twin.
+	// Term is at least the highest term number that this node has claimed. Boot is the boot number of its last start, or the greater one
+	// that it has taken since because of a duplicate id.
 	Term, Boot uint64
 	Nodes      []string
 	Master     election.Watch
-	// Boots are the last known lives of the nodes; kept only if datagrams are sealed.
+	// Boots are the last known boot numbers of the nodes; saved only if datagrams are sealed.
 	Boots map[string]uint64
 	Vote  election.Vote
 	Pause election.Pause
@@ -57,10 +57,13 @@ func OpenFileStore(folder string) (*FileStore, error) {
 
 const termFormat = "understudy term %d boot %d\n"
 
-// Load reads the files. A term file that cannot be understood is an error, because a node that goes on
-// without its term could use one twice; so is a vote file, because a voter that has forgotten its promises could
-// break one; a pause file, because somebody has relied on it; and a boots file, because without it recordings of old lives
-// would be believed. A nodes file that cannot is only a loss of speed, a master file only matters to a deaf node: they are ignored.
+// Load reads the files. It fails if one of these is corrupt:
+//   - term, because the node could use a term twice;
+//   - vote, because the voter could break a promise;
+//   - pause, because an operator relies on the pause;
+//   - boots, because replays from earlier incarnations would be accepted.
+//
+// A corrupt nodes or master file is ignored. The first only speeds up a start, and the second matters only if no heartbeats arrive.
 func (s *FileStore) Load() (Saved, error) {
 	var saved Saved
 	path := s.path("term")

@@ -7,49 +7,47 @@ import (
 	"time"
 )
 
-// MaxDatagram is the size in bytes of the greatest datagram that a transport carries: what fits into UDP over IPv4.
-// Over a real network anything above some 1400 travels in pieces, and is lost if one of them is.
+// MaxDatagram is the maximum size of a datagram in bytes, the limit of UDP over IPv4. On a real network a datagram above about 1400 bytes
+// is fragmented, and is lost if any fragment is.
 const MaxDatagram = 65507
 
-// Transport carries datagrams to all nodes that listen, the sender perhaps included. It promises nothing:
-// datagrams may be lost, doubled or overtaken.
+// Transport carries datagrams to all listening nodes, possibly including the sender. Datagrams may be lost, duplicated or reordered.
 type Transport interface {
-	// Send sends one datagram of at most MaxDatagram bytes and keeps nothing of it. It does not block for long, and may
-	// be called from several goroutines. An error means that this datagram was not sent; the next one may be.
+	// Send sends one datagram of at most MaxDatagram bytes, and does not retain the slice. It does not block for long, and is safe for
+	// concurrent use. An error means that this datagram was not sent; a later one may succeed.
 	Send(datagram []byte) error
 	// Packets are the datagrams received. The channel is closed when the transport ends: after Close, or
 	// because of a failure.
 	Packets() <-chan Packet
-	// Close ends the transport and waits until nothing of it runs. What was sent before is still on its way then: a
-	// node's last words are not lost by closing. It is safe to call twice.
+	// Close stops the transport and waits for its goroutines. It does not discard datagrams already passed to Send, so a node's final
+	// messages still go out. It is safe to call twice.
 	Close() error
 }
 
-// Unicaster is a Transport that can reach one node alone.
+// Unicaster is a Transport that can send to a single node.
 type Unicaster interface {
-	// Address is where other nodes reach this one by SendTo: an IP address and a port. It is told to them in
-	// datagrams. It changes when the address of the network interface does.
+	// Address returns the IP address and port at which other nodes reach this one with SendTo. It is advertised in datagrams, and changes
+	// with the address of the network interface.
 	Address() string
-	// SendTo sends one datagram to one node's Address. It promises as little as Send: that nobody is there is no
-	// error. Bad addresses are errors; names are never looked up.
+	// SendTo sends one datagram to one node's Address. Like Send it does not guarantee delivery: an absent receiver is not an error. An
+	// invalid address is an error; host names are never resolved.
 	SendTo(address string, datagram []byte) error
 }
 
-// Learner is a Transport that is told of nodes which it may not know yet.
+// Learner is a Transport that accepts the addresses of nodes discovered by the election.
 type Learner interface {
-	// Learn is called with the Address of a node that was heard, as often as it was. Only authenticated datagrams
-	// should be trusted with that. It does not block, keeps a bounded number, and ignores what is no address.
+	// Learn is called with a node's Address each time a datagram names it. Only authenticated datagrams should be trusted as a source.
+	// Learn does not block, keeps a bounded number of addresses, and ignores invalid ones.
 	Learn(address string)
 }
 
-// Overflower is a Transport whose datagrams wait in the system until they are read, where there is not always room.
+// Overflower is a Transport whose receive buffer in the kernel can overflow.
 type Overflower interface {
-	// Overflowed counts the datagrams that were lost for lack of room. Those of nodes may be among them.
+	// Overflowed counts the datagrams lost because the buffer was full. They may include datagrams from peers.
 	Overflowed() uint64
 }
 
-// Dropped returns a copy of a node's counters of datagrams that were not taken, by cause, with those that its transport has
-// lost as "overflow".
+// Dropped returns a copy of a node's counters of dropped datagrams, by cause, and adds the transport's losses as "overflow".
 func Dropped(counted map[string]uint64, transport Transport) map[string]uint64 {
 	dropped := maps.Clone(counted)
 	if o, ok := transport.(Overflower); ok {
@@ -66,14 +64,14 @@ type Packet struct {
 	Data []byte
 	// Received is when it was read.
 	Received time.Time
-	// Source is where it seems to come from, for log lines only: on a loopback interface it is the host's
-	// outside address, and anybody can forge it.
+	// Source is the apparent sender, for logging only: anyone can forge it, and on a loopback interface it is the machine's external
+	// address.
 	Source string
 	// Interface is where it came in, if the transport knows.
 	Interface string
 }
 
-// CheckDatagram is an error if no transport carries a datagram of that size.
+// CheckDatagram returns an error if a datagram is larger than MaxDatagram.
 func CheckDatagram(datagram []byte) error {
 	if len(datagram) > MaxDatagram {
 		return fmt.Errorf("a datagram of %d bytes is too large, at most %d are allowed", len(datagram), MaxDatagram)
@@ -81,8 +79,8 @@ func CheckDatagram(datagram []byte) error {
 	return nil
 }
 
-// ParseAddress reads the Address of another node. It refuses names, so that no datagram can make this node ask a name
-// server, and addresses that mean several nodes, none, or something else on each machine.
+// ParseAddress parses the Address of another node. It rejects host names, so that no datagram can trigger a DNS lookup. It also rejects
+// addresses that do not identify one node: port 0, and unspecified, multicast, broadcast and zoned addresses.
 func ParseAddress(address string) (netip.AddrPort, error) {
 	parsed, err := netip.ParseAddrPort(address)
 	if err != nil {

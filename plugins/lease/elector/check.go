@@ -66,7 +66,7 @@ func try(ctx context.Context, bucket Bucket, timeout time.Duration, prefix, key 
 			return err
 		}},
 		{"replace a key", func(ctx context.Context) error {
-			if _, err := bucket.Replace(ctx, key, []byte("{}"), revision); !errors.Is(err, ErrConflict) { // A conflict means that the same check is running elsewhere.
+			if _, err := bucket.Replace(ctx, key, []byte("{}"), revision); !errors.Is(err, ErrConflict) { // Conflict: a concurrent check.
 				return err
 			}
 			return nil
