@@ -29,7 +29,13 @@ type turn struct {
 	successor succession
 	// failed counts claims in a row that found no majority.
 	failed int
+	// expired is the last of them. window is how long the next claim waits for voters that answered it too late; 0 if none did.
+	expired *claim
+	window  time.Duration
 }
+
+// forgetFailures is called when a master has been elected.
+func (t *turn) forgetFailures() { t.failed, t.expired, t.window = 0, nil, 0 }
 
 // claim is a claim under way.
 type claim struct {
@@ -78,7 +84,7 @@ func (m *Machine) newClaim(term cluster.Term) *claim {
 		cause:     cause,
 		waiting:   m.asked(),
 		notBefore: m.now,
-		until:     m.now + m.cfg.Window(),
+		until:     m.now + max(m.cfg.Window(), m.turn.window),
 	}
 	c.body.Resigned = cause.announced()
 	if cause == Gone {
@@ -206,6 +212,11 @@ func stays(id string, canLead bool, heard cluster.Term) bool {
 
 // pursue runs after each event on a candidate: it wins, withdraws or resends the claim.
 func (m *Machine) pursue(own *claim) {
+	// Time in which this node stood still, as while a slow disk saved the term, does not count: it could neither ask nor hear the others.
+	if late := m.now - own.repeatAt; late > m.cfg.Stagger() && len(own.waiting) > 0 {
+		own.until += late
+		own.repeatAt = m.now
+	}
 	switch {
 	case !m.canLead():
 		m.becomeStandby("claim withdrawn: " + m.obstacle())
@@ -237,6 +248,19 @@ func (m *Machine) backOff() time.Duration {
 	return wait
 }
 
+// noteLateVote makes the next claim wait longer if a vote arrives after its claim has expired. Otherwise voters with a slow disk or a
+// distant network would never elect a master.
+func (m *Machine) noteLateVote(voter string, a Answer) {
+	last := m.turn.expired
+	if last == nil || !a.Vote || a.Claim != last.body.Term {
+		return
+	}
+	if _, counted := last.grants[voter]; !counted {
+		last.grants[voter] = 0 // Answers to the repeats of the claim are later still.
+		m.turn.window = min(max(m.turn.window, 2*(m.now-last.began)), m.cfg.Suspicion())
+	}
+}
+
 // pursueMajority is pursue for a candidate that needs a majority.
 func (m *Machine) pursueMajority(own *claim) {
 	switch {
@@ -249,6 +273,7 @@ func (m *Machine) pursueMajority(own *claim) {
 		}
 	case m.now >= own.until:
 		m.turn.notBefore = max(m.turn.notBefore, m.now+m.backOff())
+		m.turn.expired = own
 		m.becomeStandby("no majority granted the claim")
 	case m.now >= own.repeatAt:
 		own.repeatAt = m.now + m.cfg.Window()/3

@@ -91,7 +91,8 @@ func (m *Machine) observe(at time.Duration, term cluster.Term, sequence uint64, 
 	// The next number is saved in advance, so that a claim does not wait for the disk.
 	m.save(min(m.highest+1, math.MaxInt64))
 	m.noteSecondHand()
-	m.turn.from, m.turn.failed = never, 0
+	m.turn.from = never
+	m.turn.forgetFailures()
 	if m.role.is(Candidate) && !direct {
 		m.report(Objected, term.Node, "a claim was withdrawn: others hear that it leads in term %v, this node did not", term)
 	}

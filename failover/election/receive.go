@@ -243,6 +243,7 @@ func (m *Machine) receiveAnswer(p *peer, disk uint64, a Answer) {
 		}
 		m.takeSet(a.Set) // With the set this node stops claiming, and its status says why.
 	}
+	m.noteLateVote(p.id, a)
 	own := m.role.claim()
 	if own == nil || a.Claim != own.body.Term || a.Boot != 0 && a.Boot != m.self.boot {
 		return

@@ -133,7 +133,8 @@ func (m *Machine) becomeMaster(won *claim, reason string) {
 		claimedAt: won.began, takeover: m.newTakeover(won),
 	}
 	m.role.become(master, m.now, won.cause.String()+"; "+reason)
-	m.turn.from, m.turn.failed, m.lost = never, 0, lostTerm{}
+	m.turn.from, m.lost = never, lostTerm{}
+	m.turn.forgetFailures()
 	m.claims.Won = master.term.Number
 	if !m.mirrors.isClean(won.body, m.vote.Set, &m.host) && !m.leader.term.IsZero() {
 		m.report(Unclean, "", "leads in term %v although its mirror was not in sync: messages in flight may be missing", master.term)
