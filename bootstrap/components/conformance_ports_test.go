@@ -20,7 +20,7 @@ import (
 // This file puts components that are built on Benthos behind the public API, so that the conformance suite can drive them.
 
 func init() {
-	componenttest.ServeIfPlugin(asPublic(component.KindConsumer), asPublic(component.KindService), asPublic(component.KindProducer))
+	componenttest.ServeIfPlugin(append(components.Builtin(), asPublic(component.KindConsumer), asPublic(component.KindService), asPublic(component.KindProducer))...)
 }
 
 // asPublic returns a definition whose option step is any component of an adapter file.

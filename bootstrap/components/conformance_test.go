@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/internal/freeport"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/plugins/component/componenttest"
@@ -27,6 +28,17 @@ const rightToken, wrongToken = "right-token-0123", "wrong-token-4567"
 
 func stepOptions(format string, args ...any) string {
 	return fmt.Sprintf("{step: %q}", fmt.Sprintf(format, args...))
+}
+
+// serviceUnderTest returns the registered definition of a service if it has one, and its options.
+func serviceUnderTest(step string) (component.Definition, string) {
+	name, options, _ := strings.Cut(step, ": ")
+	for _, definition := range components.Builtin() {
+		if definition.Spec.Kind == component.KindService && definition.Spec.Name == name {
+			return definition, options
+		}
+	}
+	return asPublic(component.KindService), stepOptions("%s", step)
 }
 
 func skipSuiteIfShort(t *testing.T) {
@@ -111,6 +123,7 @@ func TestServiceConformance(t *testing.T) {
 		{step: `charset: {from: utf-8, to: windows-1252}`, sample: "ü#", result: "\xfc#", bad: "注"},
 		{step: `csv: {}`, sample: "a\n#\nx#\n", result: `[{"a":"#"},{"a":"x#"}]`, bad: "a\n\"1"},
 		{step: `xml: {operator: to_json}`, sample: "<o>#</o>", result: `{"o":"#"}`, bad: "<o>"},
+		{step: `xml: {operator: split, path: /r/o}`, sample: "<r><o>#</o><o>#!</o></r>", result: "<o>#</o>|<o>#!</o>", bad: "<r/>"},
 		{step: `xsd: {schema: order.xsd}`, sample: "<o>#</o>", result: "<o>#</o>", bad: "<p/>", program: "xmllint"},
 		{step: `xslt: {stylesheet: order.xsl, parameters: {size: s}}`, sample: "<o><q>#</q></o>", result: "#/s", bad: "<o>", program: "xsltproc"},
 		{step: `command: {name: grep, args_mapping: '["order"]'}`, sample: "order #\n", result: "order #\n", bad: "other\n", program: "grep"},
@@ -129,9 +142,10 @@ func TestServiceConformance(t *testing.T) {
 				must(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
 			}
 			at := strings.Index(test.sample, "#")
-			componenttest.Run(t, asPublic(component.KindService), func(*testing.T) componenttest.Fixture {
+			definition, options := serviceUnderTest(test.step)
+			componenttest.Run(t, definition, func(*testing.T) componenttest.Fixture {
 				return componenttest.Fixture{
-					Options: stepOptions("%s", test.step), Dir: dir, Bad: []byte(test.bad),
+					Options: options, Dir: dir, Bad: []byte(test.bad),
 					Sample: func(n int) []byte { return []byte(strings.ReplaceAll(test.sample, "#", fmt.Sprint(100+n))) },
 					Result: func(content []byte) [][]byte {
 						return bytes.Split(bytes.ReplaceAll([]byte(test.result), []byte("#"), content[at:at+3]), []byte("|"))
@@ -144,9 +158,10 @@ func TestServiceConformance(t *testing.T) {
 
 func TestFormatCSVConformance(t *testing.T) {
 	skipSuiteIfShort(t)
-	componenttest.Run(t, asPublic(component.KindService), func(*testing.T) componenttest.Fixture {
+	definition, options := serviceUnderTest("format_csv: {}")
+	componenttest.Run(t, definition, func(*testing.T) componenttest.Fixture {
 		return componenttest.Fixture{
-			Options: stepOptions("format_csv: {}"), Bad: []byte("1"), Atomic: true,
+			Options: options, Bad: []byte("1"), Atomic: true,
 			Sample: func(n int) []byte { return fmt.Appendf(nil, `{"a":%d}`, n) },
 			Merged: func(rows [][]byte) [][]byte {
 				file := []byte("a\n")

@@ -14,7 +14,9 @@ import (
 func (f *Factory) Catalog() ([]catalog.Entry, error) {
 	var entries []catalog.Entry
 	for _, definition := range f.registry.Definitions() {
-		entries = append(entries, catalog.Entry{Spec: definition.Spec, Value: component.TypeObject})
+		entries = append(entries, catalog.Entry{
+			Spec: definition.Spec, Value: component.TypeObject, Registered: true, Benthos: f.isNative(definition.Spec.Kind, definition.Spec.Name),
+		})
 	}
 	entries = append(entries, catalog.Entry{Value: catalog.TypeProducers, Spec: component.Spec{
 		Kind: component.KindProducer, Name: typeAll, Summary: "Gives each message to a list of producers, in order. A retry resumes at the one that failed.",
@@ -25,7 +27,9 @@ func (f *Factory) Catalog() ([]catalog.Entry, error) {
 			return nil, err
 		}
 		for _, entry := range described {
-			entry.Kind = kinds[kind].public
+			if entry.Kind = kinds[kind].public; f.isNative(entry.Kind, entry.Name) {
+				continue
+			}
 			entries = append(entries, entry)
 			if entry.Name == aliases[kind] {
 				entries = append(entries, asHTTP(entry))

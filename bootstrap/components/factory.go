@@ -69,6 +69,8 @@ type Factory struct {
 	options  Options
 	runtime  *benthos.Runtime
 	registry component.Registry
+	// native are the services in the registry that the runtime runs.
+	native []component.Definition
 	// process is shared with the factories of earlier and later files; scope is that of this file.
 	process *component.Scope
 	scope   component.Scope
@@ -106,6 +108,7 @@ func New(options Options) (*Factory, error) {
 		options.LookupEnv = os.LookupEnv
 	}
 	factory := &Factory{options: options, process: &component.Scope{}, mux: options.Mux, secrets: &secrets.Secrets{}}
+	factory.native = nativeServices(options.Launcher)
 	factory.clients = &httpclient.Shared{TokenDir: options.TokenDir, Hide: factory.secrets.Error}
 	var before *benthos.Runtime
 	if after := options.After; after != nil {
@@ -123,7 +126,7 @@ func New(options Options) (*Factory, error) {
 	faults := factory.readHTTP(options.After)
 	config := benthos.Config{
 		Source: factory.source(options.File), Logger: options.Logger, Dir: options.Dir, Mux: factory.mux,
-		Served: options.Mux != nil || factory.server != nil, Extend: factory.register,
+		Served: options.Mux != nil || factory.server != nil, Native: factory.native, Extend: factory.register,
 	}
 	if options.Resources != nil {
 		var wrong []error

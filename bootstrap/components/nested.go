@@ -24,7 +24,7 @@ type inner struct {
 // layout separates the resolved configuration of a component of Benthos from the registered services inside it.
 func (f *Factory) layout(spec adapter.Spec, node *yaml.Node) (layout nested.Layout, inside []inner) {
 	layout = nested.Find(node, func(name string) bool {
-		_, registered := f.registry.Lookup(component.KindService, name)
+		_, registered := f.definition(adapter.Spec{Kind: profiler.KindService, Type: name})
 		return registered
 	})
 	for i, site := range layout.Sites {

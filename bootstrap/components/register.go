@@ -8,11 +8,9 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/components/csv"
 	"github.com/understudy-ha/understudy/bootstrap/components/subprocess"
-	"github.com/understudy-ha/understudy/bootstrap/components/xml"
 )
 
-// register adds the components that Benthos lacks, and those that replace its own.
+// register adds the components that replace those of Benthos.
 func (f *Factory) register(environment *service.Environment, files fs.FS) error {
-	return errors.Join(csv.Register(environment), xml.Register(environment, f.options.Dir, f.options.Launcher),
-		subprocess.Register(environment, f.options.Launcher), f.extend(environment, files))
+	return errors.Join(csv.Register(environment), subprocess.Register(environment, f.options.Launcher), f.extend(environment, files))
 }

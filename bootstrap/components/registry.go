@@ -9,18 +9,36 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/child"
 	"github.com/understudy-ha/understudy/bootstrap/components/cron"
+	"github.com/understudy-ha/understudy/bootstrap/components/csv"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/formats"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 	"github.com/understudy-ha/understudy/bootstrap/components/jetstream"
 	"github.com/understudy-ha/understudy/bootstrap/components/sql"
+	"github.com/understudy-ha/understudy/bootstrap/components/xml"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// Builtin returns the definitions of the built-in components. To add one, add its package here.
+// Builtin returns the definitions of the built-in components. To add one, add its package to bridged.
 func Builtin() []component.Definition {
+	return slices.Concat(bridged(), nativeServices(child.Direct()))
+}
+
+// bridged returns the built-in components that run through package bridge, like those of users.
+func bridged() []component.Definition {
 	return slices.Concat(cron.Components(), fs.Components(), jetstream.Components(), sql.Components())
+}
+
+// nativeServices returns the built-in services that run as processors; see package native.
+func nativeServices(launcher child.Launcher) []component.Definition {
+	return slices.Concat(csv.Components(), formats.Components(), xml.Components(launcher))
+}
+
+func (f *Factory) isNative(kind component.Kind, name string) bool {
+	return slices.ContainsFunc(f.native, func(d component.Definition) bool { return d.Spec.Kind == kind && d.Spec.Name == name })
 }
 
 // kinds has the names that the public API and Benthos use for each kind of component.
@@ -35,7 +53,7 @@ var kinds = map[profiler.Kind]struct {
 
 // fillRegistry registers the built-in components, those that are compiled into the program, and those of Options.Registry.
 func (f *Factory) fillRegistry() (faults []error) {
-	definitions := slices.Concat(Builtin(), component.Default.Definitions())
+	definitions := slices.Concat(bridged(), f.native, component.Default.Definitions())
 	if extra := f.options.Registry; extra != nil && extra != component.Default {
 		definitions = append(definitions, extra.Definitions()...)
 	}
@@ -58,7 +76,7 @@ func (f *Factory) fillRegistry() (faults []error) {
 
 // unregisteredTypes are the types that Benthos runs, and the producer that combines others.
 func (f *Factory) unregisteredTypes(kind profiler.Kind) []string {
-	names := f.runtime.Names(kinds[kind].benthos)
+	names := slices.DeleteFunc(f.runtime.Names(kinds[kind].benthos), func(name string) bool { return f.isNative(kinds[kind].public, name) })
 	if aliases[kind] != "" {
 		names = append(names, typeHTTP)
 	}
@@ -79,7 +97,11 @@ func (f *Factory) Types(kind profiler.Kind) []string {
 	return names
 }
 
+// definition returns the definition of a component that runs through package bridge.
 func (f *Factory) definition(spec adapter.Spec) (component.Definition, bool) {
+	if f.isNative(kinds[spec.Kind].public, spec.Type) {
+		return component.Definition{}, false
+	}
 	return f.registry.Lookup(kinds[spec.Kind].public, spec.Type)
 }
 

@@ -30,6 +30,8 @@ type Spec struct {
 	// IgnoresContent is set for a service or a producer that needs only metadata and evaluated options. Message.Content is then nil,
 	// which saves encoding it. A service that leaves it nil keeps the content.
 	IgnoresContent bool `json:"ignoresContent,omitempty"`
+	// Merges is set for a service that combines parts. The node then counts the parts that it leaves out as merged, not as filtered.
+	Merges bool `json:"merges,omitempty"`
 	// KeyMetadata is the name of a metadata value under which the templates and expressions of a producer find Message.Key.
 	KeyMetadata string `json:"keyMetadata,omitempty"`
 	// QualifiedIDs is set for a consumer whose ids differ from those of every other consumer of the adapter. Otherwise the node puts

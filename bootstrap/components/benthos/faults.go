@@ -15,13 +15,30 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/bootstrap/components/nested"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // The engine repeats a step only if that can help. Benthos does not say what a failure is about, so this file decides it from the type
 // of the component and from the type or the text of the error.
 
-// externalProcessors are the processors whose failures may lie outside of the message: in a server, a cache, a program.
-var externalProcessors = []string{"cache", "cached", "command", "dedupe", "http", "rate_limit", "resource", "subprocess", "xsd", "xslt", nested.Placeholder}
+// externalProcessors are the unregistered processors whose failures may lie outside of the message: in a server, a cache, a program.
+var externalProcessors = []string{"cache", "cached", "command", "dedupe", "http", "rate_limit", "subprocess", nested.Placeholder}
+
+// declared returns the description of a native service, or the zero value for any other type.
+func (r *Runtime) declared(name string) component.Spec {
+	for _, definition := range r.config.Native {
+		if definition.Spec.Name == name {
+			return definition.Spec
+		}
+	}
+	return component.Spec{}
+}
+
+// worksOutside reports whether the failures of a type of processor may lie outside of the message.
+func (r *Runtime) worksOutside(name string) bool {
+	spec := r.declared(name)
+	return slices.Contains(externalProcessors, name) || spec.Name != "" && !spec.Capabilities.Pure
+}
 
 // reach says whether a failure of a component can lie outside of the message.
 type reach uint8
@@ -40,10 +57,10 @@ func (r *Runtime) processorReach(node *yaml.Node) reach {
 	if r.Has(node, "subprocess") {
 		return reachSome // a reply on standard error rejects the content; isExternal knows the other failures
 	}
-	if slices.Contains(externalProcessors, onlyKey(node)) && onlyKey(node) != "resource" {
+	if r.worksOutside(onlyKey(node)) {
 		return reachAll
 	}
-	if r.uses(node, "", map[string]bool{}, func(key string) bool { return slices.Contains(externalProcessors, key) && key != "resource" }) {
+	if r.uses(node, "", map[string]bool{}, r.worksOutside) {
 		return reachSome
 	}
 	return reachNothing
@@ -155,5 +172,5 @@ func asksForErrors(node *yaml.Node) bool {
 
 // mergesParts reports whether a processor, or one inside of it, makes one part of several.
 func (r *Runtime) mergesParts(node *yaml.Node) bool {
-	return r.Has(node, "archive") || r.Has(node, "format_csv")
+	return r.uses(node, "", map[string]bool{}, func(key string) bool { return key == "archive" || r.declared(key).Merges })
 }

@@ -46,7 +46,8 @@ func NewService(runtime *Runtime, path string, node *yaml.Node) (*Service, error
 	}
 	return &Service{
 		path: path, processor: processor, guard: guard.ForProcessor(node, Files(runtime.config.Dir)), release: release,
-		writes: processorWrites(node), maps: isMapping(node), pure: onlyMaps(node),
+		writes: processorWrites(node), maps: isMapping(node),
+		pure:          onlyMaps(node) || runtime.declared(onlyKey(node)).Capabilities.Pure,
 		ignoresCancel: runtime.Has(node, "http"),
 		merges:        runtime.mergesParts(node), reach: runtime.processorReach(node), subprocess: onlyKey(node) == "subprocess",
 	}, nil

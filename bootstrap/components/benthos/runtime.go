@@ -26,10 +26,11 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
-	"github.com/understudy-ha/understudy/bootstrap/components/formats"
 	"github.com/understudy-ha/understudy/bootstrap/components/guard"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
+	"github.com/understudy-ha/understudy/bootstrap/components/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/nested"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // componentsField is the option of our input in which processors are built.
@@ -48,6 +49,8 @@ type Config struct {
 	// them; without one such a component is a fault.
 	Mux    *httpserver.Mux
 	Served bool
+	// Native are registered services that run as processors; see package native.
+	Native []component.Definition
 	// Extend puts components of ours in the place of Benthos's, wherever a file has them; relative paths begin in files. nil: none.
 	Extend func(environment *service.Environment, files fs.FS) error
 }
@@ -72,7 +75,9 @@ type Runtime struct {
 // over; else it is nil.
 func NewRuntime(config Config, before *Runtime) *Runtime {
 	r := &Runtime{config: config, plain: service.NewEnvironment(), users: 1}
-	formats.Register(r.plain)
+	if err := native.Register(r.plain, config.Dir, config.Native...); err != nil {
+		panic(fmt.Sprintf("add services: %v", err)) // only a description could be wrong
+	}
 	if config.Extend != nil {
 		if err := config.Extend(r.plain, files{dir: config.Dir}); err != nil {
 			panic(fmt.Sprintf("extend: %v", err)) // only a name could be wrong

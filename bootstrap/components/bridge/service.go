@@ -30,6 +30,9 @@ type Service struct {
 // Pure implements adapter.PureService.
 func (s *Service) Pure() bool { return s.capabilities().Pure }
 
+// Merges implements adapter.MergingService.
+func (s *Service) Merges() bool { return s.in.Spec.Merges }
+
 func (s *Service) ensureOpen(ctx context.Context) error {
 	if s.open.Load() {
 		return nil

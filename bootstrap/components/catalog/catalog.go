@@ -13,8 +13,10 @@ import (
 // Entry describes one type of component.
 type Entry struct {
 	component.Spec
-	// Benthos is set for a type that runs in Benthos. It can stand inside other such types, and declares no capabilities.
+	// Benthos is set for a type that runs in Benthos. It can stand inside other such types.
 	Benthos bool `json:"benthos,omitempty"`
+	// Registered is set for a type in the registry of the public API. Only these declare capabilities.
+	Registered bool `json:"registered,omitempty"`
 	// Deprecated types still work, but are not listed.
 	Deprecated bool `json:"deprecated,omitempty"`
 	// Value is the type of what stands below the name. It is an object with the Options, except for types such as mapping and switch.

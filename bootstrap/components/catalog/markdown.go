@@ -79,7 +79,7 @@ func guaranteeTable(entries []Entry) string {
 	var table strings.Builder
 	table.WriteString("| component | kind | guarantees |\n|---|---|---|\n")
 	for _, entry := range entries {
-		if !entry.Benthos && entry.Value == component.TypeObject {
+		if entry.Registered {
 			fmt.Fprintf(&table, "| `%s` | %s | %s |\n", entry.Name, entry.Kind, cmp.Or(strings.Join(Guarantees(entry.Capabilities), "; "), "none"))
 		}
 	}

@@ -15,13 +15,18 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/native"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Register adds the services csv and format_csv to an environment, and replaces its scanner and input csv.
+// Components returns the definitions of the services csv and format_csv.
+func Components() []component.Definition {
+	return []component.Definition{native.Define(serviceSpec, newReadService), native.DefineMerge(formatSpec, newFormatService)}
+}
+
+// Register replaces the scanner and the input csv of an environment.
 func Register(environment *service.Environment) error {
 	return errors.Join(
-		environment.RegisterProcessor("csv", serviceSpec(), newReadService),
-		environment.RegisterBatchProcessor("format_csv", formatSpec(), newFormatService),
 		environment.RegisterBatchScannerCreator("csv", scannerSpec(), newScannerCreator),
 		environment.RegisterBatchInput("csv", inputSpec(), newInput))
 }

@@ -2,59 +2,57 @@ package csv
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/native"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // formatService is the service format_csv. It turns all parts of a message into one file.
 type formatService struct{ writer writer }
 
-func formatSpec() *service.ConfigSpec {
-	return service.NewConfigSpec().Summary("Writes JSON objects as a CSV file.").Fields(
-		service.NewStringListField("columns").Default([]any{}).
-			Description("The columns and their order; by default the keys of all rows, sorted. Set it if the receiver expects fixed "+
-				"columns, or a header in a file without rows."),
-		service.NewStringField("separator").Default(",").Description("`tab`, or any character."),
-		service.NewBoolField("header").Default(true).Description("`false` writes only the rows."),
-		service.NewStringField("line-ending").Default("lf").Description("`lf` or `crlf`. The last row has one, too."),
-		service.NewStringField("decimal").Default(".").Description("The decimal mark for numbers, `.` or `,`."),
-		service.NewBoolField("quote-all").Default(false).
-			Description("`true` quotes every cell. Otherwise only cells with the separator, a quote, a line break or surrounding spaces are quoted."),
-		service.NewBoolField("escape-formulas").Default(false).
-			Description("`true` puts `'` before a string that begins with `=`, `+`, `-`, `@`, a tab or a line break, unless it is a number. "+
-				"Set it if people open the file in a spreadsheet."),
-		service.NewBoolField("ignore-other-keys").Default(false).
-			Description("`true` leaves out the keys that are not in `columns`."),
-	)
+var formatSpec = component.Spec{
+	Name: "format_csv", Summary: "Writes JSON objects as a CSV file.",
+	Capabilities: component.Capabilities{Pure: true},
+	Options: []component.Option{
+		{Name: "columns", Type: component.TypeStrings,
+			Doc: "The columns and their order; by default the keys of all rows, sorted. Set it if the receiver expects fixed " +
+				"columns, or a header in a file without rows."},
+		{Name: "separator", Type: component.TypeString, Default: ",", Doc: "`tab`, or any character."},
+		{Name: "header", Type: component.TypeBool, Default: "true", Doc: "`false` writes only the rows."},
+		{Name: "line-ending", Type: component.TypeString, Default: "lf", Doc: "`lf` or `crlf`. The last row has one, too."},
+		{Name: "decimal", Type: component.TypeString, Default: ".", Doc: "The decimal mark for numbers, `.` or `,`."},
+		{Name: "quote-all", Type: component.TypeBool, Default: "false",
+			Doc: "`true` quotes every cell. Otherwise only cells with the separator, a quote, a line break or surrounding spaces are quoted."},
+		{Name: "escape-formulas", Type: component.TypeBool, Default: "false",
+			Doc: "`true` puts `'` before a string that begins with `=`, `+`, `-`, `@`, a tab or a line break, unless it is a number. " +
+				"Set it if people open the file in a spreadsheet."},
+		{Name: "ignore-other-keys", Type: component.TypeBool, Default: "false", Doc: "`true` leaves out the keys that are not in `columns`."},
+	},
 }
 
-func newFormatService(parsed *service.ParsedConfig, _ *service.Resources) (service.BatchProcessor, error) {
-	var errs errorList
+func newFormatService(config *component.Config, _ component.Env) (native.Merge, error) {
 	w := writer{
-		columns:         get(&errs, parsed.FieldStringList, "columns"),
-		separator:       get(&errs, parsed.FieldString, "separator"),
-		header:          get(&errs, parsed.FieldBool, "header"),
-		lineEnding:      get(&errs, parsed.FieldString, "line-ending"),
-		decimal:         get(&errs, parsed.FieldString, "decimal"),
-		quoteAll:        get(&errs, parsed.FieldBool, "quote-all"),
-		escapeFormulas:  get(&errs, parsed.FieldBool, "escape-formulas"),
-		ignoreOtherKeys: get(&errs, parsed.FieldBool, "ignore-other-keys"),
+		columns:         config.Strings("columns"),
+		separator:       config.String("separator"),
+		header:          config.Bool("header"),
+		lineEnding:      config.String("line-ending"),
+		decimal:         config.String("decimal"),
+		quoteAll:        config.Bool("quote-all"),
+		escapeFormulas:  config.Bool("escape-formulas"),
+		ignoreOtherKeys: config.Bool("ignore-other-keys"),
 		spell:           func(option string) string { return option },
 	}
-	errs.add(w.prepare())
-	return &formatService{writer: w}, errors.Join(errs...)
+	err := w.prepare()
+	return (&formatService{writer: w}).format, err
 }
 
-// ProcessBatch implements service.BatchProcessor. One bad row fails all parts, so that no file lacks a row. The file has the metadata of
+// format makes the file. One bad row fails all parts, so that no file lacks a row. The file has the metadata of
 // the first part, and the first error that a part has from an earlier step.
-func (s *formatService) ProcessBatch(_ context.Context, parts service.MessageBatch) ([]service.MessageBatch, error) {
-	if len(parts) == 0 {
-		return nil, nil
-	}
+func (s *formatService) format(_ context.Context, parts service.MessageBatch) (*service.Message, error) {
 	file := parts[0].Copy()
 	var rows []any
 	for i, part := range parts {
@@ -71,8 +69,5 @@ func (s *formatService) ProcessBatch(_ context.Context, parts service.MessageBat
 		return nil, fmt.Errorf("format_csv: %w", err)
 	}
 	file.SetBytes(content)
-	return []service.MessageBatch{{file}}, nil
+	return file, nil
 }
-
-// Close implements service.BatchProcessor.
-func (*formatService) Close(context.Context) error { return nil }

@@ -2,9 +2,8 @@ package csv
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
-
-	"github.com/redpanda-data/benthos/v4/public/service"
 )
 
 // maxEmptyRanges bounds the log line about empty rows.
@@ -48,9 +47,9 @@ func (l *leftOut) texts(meta string) (texts []string) {
 }
 
 // log writes a line for each row with content, and one line for all empty rows.
-func (l *leftOut) log(log *service.Logger) {
+func (l *leftOut) log(log *slog.Logger) {
 	for _, r := range l.rows {
-		log.Infof("CSV: left out line %d (%s): %q", r.line, r.kind, excerpt(r.text))
+		log.Info(fmt.Sprintf("CSV: left out line %d (%s): %q", r.line, r.kind, excerpt(r.text)))
 	}
 	if l.empty == 0 {
 		return
@@ -66,5 +65,5 @@ func (l *leftOut) log(log *service.Logger) {
 			lines = append(lines, fmt.Sprintf("%d-%d", run[0], run[1]))
 		}
 	}
-	log.Infof("CSV: left out empty rows (%d in all): line %s", l.empty, strings.Join(lines, ", "))
+	log.Info(fmt.Sprintf("CSV: left out empty rows (%d in all): line %s", l.empty, strings.Join(lines, ", ")))
 }

@@ -11,6 +11,9 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/native/nativetest"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // failed begins the outcome of a step that has failed. An expected outcome with this prefix is a part of the error.
@@ -44,16 +47,11 @@ func outcome(parts service.MessageBatch, err error) string {
 
 // runService runs the service csv. options is YAML without the braces.
 func runService(ctx context.Context, options, content string, log io.Writer) (service.MessageBatch, error) {
-	parsed, err := serviceSpec().ParseYAML("{"+options+"}", nil)
+	s, err := nativetest.Build(Components(), "csv", "{"+options+"}", component.Env{Logger: slog.New(slog.NewTextHandler(log, nil))})
 	if err != nil {
 		return nil, err
 	}
-	o, err := readOptions(parsed)
-	if err != nil {
-		return nil, err
-	}
-	s := &readService{options: o, log: service.NewLoggerFromSlog(slog.New(slog.NewTextHandler(log, nil)))}
-	return s.Process(ctx, service.NewMessage([]byte(content)))
+	return s.Each(ctx, service.NewMessage([]byte(content)))
 }
 
 func read(t *testing.T, options, content string) string {
@@ -64,7 +62,7 @@ func read(t *testing.T, options, content string) string {
 // format runs the service format_csv on a batch.
 func format(t *testing.T, options string, contents ...string) string {
 	t.Helper()
-	s, err := newFormatService(must(formatSpec().ParseYAML("{"+options+"}", nil)), nil)
+	s, err := nativetest.Build(Components(), "format_csv", "{"+options+"}", component.Env{})
 	if err != nil {
 		return outcome(nil, err)
 	}
@@ -72,11 +70,8 @@ func format(t *testing.T, options string, contents ...string) string {
 	for _, content := range contents {
 		parts = append(parts, service.NewMessage([]byte(content)))
 	}
-	batches, err := s.ProcessBatch(t.Context(), parts)
-	if err != nil {
-		return outcome(nil, err)
-	}
-	return outcome(batches[0], nil)
+	file, err := s.Merge(t.Context(), parts)
+	return outcome(service.MessageBatch{file}, err)
 }
 
 // query runs an expression of Bloblang.

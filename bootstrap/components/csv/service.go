@@ -4,11 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/native"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 const (
@@ -38,49 +42,48 @@ type options struct {
 	trim, keepEmptyRows, failShortRows bool
 }
 
-func serviceSpec() *service.ConfigSpec {
-	return service.NewConfigSpec().Summary("Reads a CSV file into JSON objects.").Fields(
-		service.NewStringField("separator").Default(auto).
-			Description("`auto` detects a comma, semicolon, tab or `|`, or follows Excel's `sep=;`. Otherwise `tab`, any character, or "+
-				"`none` for a file with one column."),
-		service.NewStringEnumField("quotes", "standard", "loose", none).Default("standard").
-			Description("`loose` and `none` are for files with [stray quotes](#quotes)."),
-		service.NewAnyField("header-row").Default(auto).
-			Description("The line of the header, counted from 1 with empty lines included. The lines above it may contain any text."),
-		service.NewBoolField("units-row").Default(false).Description("`true` leaves out the first row below the header."),
-		service.NewAnyField("footer").Default(auto).
-			Description("How many rows to leave out at the end, not counting empty ones. `none` keeps all rows. `total` leaves out the last "+
-				"row if it is labelled as a total and has the sum of a column. If that may be a coincidence, as with `Total "+
-				"Fitness,0`, the file fails."),
-		service.NewStringListField("columns").Default([]any{}).
-			Description("The names for a file without a header. Together with `header-row`, they replace the header."),
-		service.NewStringListField("numbers").Default([]any{}).
-			Description("The columns that become [numbers](#numbers). All other cells are strings."),
-		service.NewStringField("decimal").Default("").Description("The decimal mark, `.` or `,`; by default `.`."),
-		service.NewBoolField("trim").Default(true).
-			Description("Removes white space around names and unquoted cells. A quoted cell is always kept exactly."),
-		service.NewStringEnumField("empty-rows", "skip", "keep").Default("skip").
-			Description("`keep` turns rows such as `,,` into objects. In a file with one column, it also keeps empty lines."),
-		service.NewStringEnumField("short-rows", "fill", "fail").Default("fill").
-			Description("`fill` makes missing cells empty strings. `fail` refuses the file, which also detects most truncated files."),
-	)
+var serviceSpec = component.Spec{
+	Name: "csv", Summary: "Reads a CSV file into JSON objects.",
+	Capabilities: component.Capabilities{Pure: true},
+	Options: []component.Option{
+		{Name: "separator", Type: component.TypeString, Default: auto,
+			Doc: "`auto` detects a comma, semicolon, tab or `|`, or follows Excel's `sep=;`. Otherwise `tab`, any character, or " +
+				"`none` for a file with one column."},
+		{Name: "quotes", Type: component.TypeString, Default: "standard", Choices: []string{"standard", "loose", none},
+			Doc: "`loose` and `none` are for files with [stray quotes](#quotes)."},
+		{Name: "header-row", Type: component.TypeString, Default: auto,
+			Doc: "The line of the header, counted from 1 with empty lines included. The lines above it may contain any text."},
+		{Name: "units-row", Type: component.TypeBool, Default: "false", Doc: "`true` leaves out the first row below the header."},
+		{Name: "footer", Type: component.TypeString, Default: auto,
+			Doc: "How many rows to leave out at the end, not counting empty ones. `none` keeps all rows. `total` leaves out the last " +
+				"row if it is labelled as a total and has the sum of a column. If that may be a coincidence, as with `Total " +
+				"Fitness,0`, the file fails."},
+		{Name: "columns", Type: component.TypeStrings, Doc: "The names for a file without a header. Together with `header-row`, they replace the header."},
+		{Name: "numbers", Type: component.TypeStrings, Doc: "The columns that become [numbers](#numbers). All other cells are strings."},
+		{Name: "decimal", Type: component.TypeString, Doc: "The decimal mark, `.` or `,`; by default `.`."},
+		{Name: "trim", Type: component.TypeBool, Default: "true", Doc: "Removes white space around names and unquoted cells. A quoted cell is always kept exactly."},
+		{Name: "empty-rows", Type: component.TypeString, Default: "skip", Choices: []string{"skip", "keep"},
+			Doc: "`keep` turns rows such as `,,` into objects. In a file with one column, it also keeps empty lines."},
+		{Name: "short-rows", Type: component.TypeString, Default: "fill", Choices: []string{"fill", "fail"},
+			Doc: "`fill` makes missing cells empty strings. `fail` refuses the file, which also detects most truncated files."},
+	},
 }
 
-func readOptions(parsed *service.ParsedConfig) (*options, error) {
+func readOptions(config *component.Config) (*options, error) {
 	var errs errorList
 	o := &options{
-		separator:     get(&errs, parsed.FieldString, "separator"),
-		quotes:        map[string]quoting{"loose": quotesLoose, none: quotesNone}[get(&errs, parsed.FieldString, "quotes")],
-		unitsRow:      get(&errs, parsed.FieldBool, "units-row"),
-		columns:       get(&errs, parsed.FieldStringList, "columns"),
-		numbers:       get(&errs, parsed.FieldStringList, "numbers"),
-		decimal:       get(&errs, parsed.FieldString, "decimal"),
-		trim:          get(&errs, parsed.FieldBool, "trim"),
-		keepEmptyRows: get(&errs, parsed.FieldString, "empty-rows") == "keep",
-		failShortRows: get(&errs, parsed.FieldString, "short-rows") == "fail",
+		separator:     config.String("separator"),
+		quotes:        map[string]quoting{"loose": quotesLoose, none: quotesNone}[config.String("quotes")],
+		unitsRow:      config.Bool("units-row"),
+		columns:       config.Strings("columns"),
+		numbers:       config.Strings("numbers"),
+		decimal:       config.String("decimal"),
+		trim:          config.Bool("trim"),
+		keepEmptyRows: config.String("empty-rows") == "keep",
+		failShortRows: config.String("short-rows") == "fail",
 	}
 	count := func(name string, least int, words map[string]int, allowed string) int {
-		value := fmt.Sprint(get(&errs, parsed.FieldAny, name))
+		value := config.String(name)
 		n, isWord := words[value]
 		if isWord {
 			return n
@@ -131,16 +134,15 @@ func (o *options) missingNumber(names []string) (name string, found bool) {
 // readService is the service csv. It turns a file into a JSON array with an object for each row.
 type readService struct {
 	options *options
-	log     *service.Logger
+	log     *slog.Logger
 }
 
-func newReadService(parsed *service.ParsedConfig, resources *service.Resources) (service.Processor, error) {
-	o, err := readOptions(parsed)
-	return &readService{options: o, log: resources.Logger()}, err
+func newReadService(config *component.Config, env component.Env) (native.Each, error) {
+	o, err := readOptions(config)
+	return (&readService{options: o, log: env.Logger}).read, err
 }
 
-// Process implements service.Processor.
-func (s *readService) Process(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
+func (s *readService) read(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
 	content, err := m.AsBytes()
 	if err != nil {
 		return nil, err
@@ -162,6 +164,3 @@ func (s *readService) Process(ctx context.Context, m *service.Message) (service.
 	left.log(log)
 	return service.MessageBatch{m}, nil
 }
-
-// Close implements service.Processor.
-func (*readService) Close(context.Context) error { return nil }

@@ -1,48 +1,45 @@
+// Package formats has the service charset, which converts texts between encodings.
 package formats
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/charset"
+	"github.com/understudy-ha/understudy/bootstrap/components/native"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // metaCharset says which encoding a text was in.
 const metaCharset = "charset"
 
-func charsetSpec() *service.ConfigSpec {
-	return service.NewConfigSpec().Summary("Converts text from one character encoding to another.").Fields(
-		service.NewStringField("from").Default(charset.Auto).
-			Description("The encoding of the content, with the same values as `charset` of the `fs` consumer."),
-		service.NewStringField("fallback").Default("").
-			Description("With `auto`, the encoding of a text that is not recognized."),
-		service.NewStringField("to").Default("utf-8").Description("The encoding of the result."),
-	)
+// Components returns the definition of the service charset.
+func Components() []component.Definition {
+	return []component.Definition{native.Define(charsetSpec, newCharset)}
 }
 
-func newCharset(parsed *service.ParsedConfig, _ *service.Resources) (service.Processor, error) {
-	from, err := parsed.FieldString("from")
+var charsetSpec = component.Spec{
+	Name: "charset", Summary: "Converts text from one character encoding to another.",
+	Capabilities: component.Capabilities{Pure: true},
+	Options: []component.Option{
+		{Name: "from", Type: component.TypeString, Default: charset.Auto, Doc: "The encoding of the content, with the same values as `charset` of the `fs` consumer."},
+		{Name: "fallback", Type: component.TypeString, Doc: "With `auto`, the encoding of a text that is not recognized."},
+		{Name: "to", Type: component.TypeString, Default: "utf-8", Doc: "The encoding of the result."},
+	},
+}
+
+func newCharset(options *component.Config, _ component.Env) (native.Each, error) {
+	decoder, err := charset.NewDecoder(options.String("from"), options.String("fallback"))
 	if err != nil {
 		return nil, err
 	}
-	fallback, err := parsed.FieldString("fallback")
+	encoder, err := charset.NewEncoder(options.String("to"))
 	if err != nil {
 		return nil, err
 	}
-	to, err := parsed.FieldString("to")
-	if err != nil {
-		return nil, err
-	}
-	decoder, err := charset.NewDecoder(from, fallback)
-	if err != nil {
-		return nil, err
-	}
-	encoder, err := charset.NewEncoder(to)
-	if err != nil {
-		return nil, err
-	}
-	return processor(func(m *service.Message) (service.MessageBatch, error) {
+	return func(_ context.Context, m *service.Message) (service.MessageBatch, error) {
 		content, err := m.AsBytes()
 		if err != nil {
 			return nil, err
@@ -57,5 +54,5 @@ func newCharset(parsed *service.ParsedConfig, _ *service.Resources) (service.Pro
 		m.SetBytes(text)
 		m.MetaSetMut(metaCharset, was)
 		return service.MessageBatch{m}, nil
-	}), nil
+	}, nil
 }

@@ -9,21 +9,19 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	_ "github.com/redpanda-data/benthos/v4/public/components/pure"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/native/nativetest"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // run gives what a processor, as it stands in a file, makes of a content: "error: " and why it fails, or the contents of the messages.
 func run(t *testing.T, processor, content string) []string {
 	t.Helper()
 	name, options, _ := strings.Cut(processor, ": ")
-	p := processors()[name]
-	parsed, err := p.spec.ParseYAML(options, nil)
-	var made service.Processor
-	if err == nil {
-		made, err = p.make(parsed, nil)
-	}
+	made, err := nativetest.Build(Components(), name, options, component.Env{})
 	var parts service.MessageBatch
 	if err == nil {
-		parts, err = made.Process(t.Context(), service.NewMessage([]byte(content)))
+		parts, err = made.Each(t.Context(), service.NewMessage([]byte(content)))
 	}
 	if err != nil {
 		return []string{"error: " + err.Error()}

@@ -3,6 +3,7 @@ package nested
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
@@ -45,6 +46,11 @@ func (s *Step) Process(ctx context.Context, batch adapter.Batch) ([]adapter.Batc
 		return nil, ctx.Err()
 	}
 	return batches, err
+}
+
+// Merges implements adapter.MergingService.
+func (s *Step) Merges() bool {
+	return s.Outer.Merges() || slices.ContainsFunc(s.services, (*bridge.Service).Merges)
 }
 
 func endsTerm(err error) bool {

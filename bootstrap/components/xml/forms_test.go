@@ -11,6 +11,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/xml/dom"
 	"github.com/understudy-ha/understudy/bootstrap/components/xml/internal/xmltest"
 )
@@ -203,7 +204,7 @@ func TestSharedByWorkers(t *testing.T) {
 					t.Errorf("%v, %v; want %s", got, err, want)
 				}
 				content := source
-				for _, p := range []processor{split, toJSON, fromJSON} {
+				for _, p := range []native.Each{split, toJSON, fromJSON} {
 					results, err := apply(t.Context(), p, content)
 					if err != nil {
 						t.Error(err)
@@ -250,7 +251,7 @@ func FuzzFromJSON(f *testing.F) {
 		if err != nil {
 			return
 		}
-		for _, p := range []processor{toJSON, fromJSON, toJSON} {
+		for _, p := range []native.Each{toJSON, fromJSON, toJSON} {
 			next, err := apply(t.Context(), p, results[len(results)-1])
 			if err != nil {
 				t.Fatalf("%q: %v", results, err)

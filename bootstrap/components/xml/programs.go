@@ -10,57 +10,59 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/child"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/xml/dom"
 	"github.com/understudy-ha/understudy/bootstrap/components/xml/program"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-func programSpec(name string) *service.ConfigSpec {
-	return service.NewConfigSpec().Fields(
-		service.NewStringField("program").Default(name).Description("The name or path of the program."),
-		service.NewDurationField("timeout").Default("1m").Description("The time for one message."),
-	)
+func programOptions(name string, more []component.Option) []component.Option {
+	return append([]component.Option{
+		{Name: "program", Type: component.TypeString, Default: name, Doc: "The name or path of the program."},
+		{Name: "timeout", Type: component.TypeDuration, Default: "1m", Doc: "The time for one message."},
+	}, more...)
 }
 
-func xsdSpec() *service.ConfigSpec {
-	return programSpec("xmllint").Summary("Validates a document against an XML Schema, with xmllint.").Fields(
-		service.NewStringField("schema").
-			Description("The schema file. What it imports or includes must be local files."),
-	)
+var xsdSpec = component.Spec{
+	Name: "xsd", Summary: "Validates a document against an XML Schema, with xmllint.",
+	Options: programOptions("xmllint", []component.Option{
+		{Name: "schema", Type: component.TypeString, Required: true, Example: "order.xsd", Doc: "The schema file. What it imports or includes must be local files."},
+	}),
 }
 
-func xsltSpec() *service.ConfigSpec {
-	return programSpec("xsltproc").Summary("Transforms a document with an XSLT 1.0 stylesheet, with xsltproc.").Fields(
-		service.NewStringField("stylesheet").
-			Description("The stylesheet file. What it imports or includes must be local files."),
-		service.NewInterpolatedStringMapField("parameters").Default(map[string]any{}).
-			Description("String values for `xsl:param`, with `${! }`; at most 16 KiB together."),
-		noResultField("if-empty").
-			Description("If the output is empty, `fail` fails the message, and `filter` drops it."),
-		service.NewBoolField("trust-paths").Default(false).
-			Description("Accept a stylesheet that computes the argument of `document()` or calls `dyn:evaluate`. A document could then "+
-				"choose a file to read."),
-	)
+var xsltSpec = component.Spec{
+	Name: "xslt", Summary: "Transforms a document with an XSLT 1.0 stylesheet, with xsltproc.",
+	Options: programOptions("xsltproc", []component.Option{
+		{Name: "stylesheet", Type: component.TypeString, Required: true, Example: "order.xsl", Doc: "The stylesheet file. What it imports or includes must be local files."},
+		{Name: "parameters", Type: component.TypeMap, Doc: "String values for `xsl:param`, with `${! }`; at most 16 KiB together."},
+		noResultOption("if-empty",
+			"If the output is empty, `fail` fails the message, and `filter` drops it."),
+		{Name: "trust-paths", Type: component.TypeBool, Default: "false",
+			Doc: "Accept a stylesheet that computes the argument of `document()` or calls `dyn:evaluate`. A document could then " +
+				"choose a file to read."},
+	}),
 }
 
-func programConfig(parsed *service.ParsedConfig, base program.Config) (program.Config, error) {
-	name, nameErr := parsed.FieldString("program")
-	timeout, timeoutErr := parsed.FieldDuration("timeout")
-	if timeoutErr == nil && timeout <= 0 {
-		timeoutErr = errors.New("timeout must be positive")
+// programs makes the services that run a program.
+type programs struct{ launcher child.Launcher }
+
+// config returns an error if any option has one, so that no program is started for it.
+func (p programs) config(options *component.Config, env component.Env) (program.Config, error) {
+	if options.Duration("timeout") <= 0 {
+		options.Errorf("timeout", "must be positive")
 	}
-	base.Program, base.Timeout = name, timeout
-	base.Launcher.Prepare()
-	return base, errors.Join(nameErr, timeoutErr)
+	p.launcher.Prepare()
+	return program.Config{Dir: env.Dir, Launcher: p.launcher, Program: options.String("program"), Timeout: options.Duration("timeout")}, options.Err()
 }
 
-func newXSD(parsed *service.ParsedConfig, base program.Config) (processor, error) {
-	config, configErr := programConfig(parsed, base)
-	file, fileErr := parsed.FieldString("schema")
-	if err := errors.Join(configErr, fileErr); err != nil {
+func (p programs) newXSD(options *component.Config, env component.Env) (native.Each, error) {
+	config, err := p.config(options, env)
+	if err != nil {
 		return nil, err
 	}
-	schema, err := program.NewSchema(context.Background(), config, file)
+	schema, err := program.NewSchema(context.Background(), config, options.String("schema"))
 	if err != nil {
 		return nil, err
 	}
@@ -84,25 +86,25 @@ type transformer struct {
 	filter bool
 }
 
-func newXSLT(parsed *service.ParsedConfig, base program.Config) (processor, error) {
-	config, configErr := programConfig(parsed, base)
-	file, fileErr := parsed.FieldString("stylesheet")
-	parameters, parametersErr := parsed.FieldInterpolatedStringMap("parameters")
-	filter, filterErr := filters(parsed, "if-empty")
-	trustPaths, trustErr := parsed.FieldBool("trust-paths")
-	if err := errors.Join(configErr, fileErr, parametersErr, filterErr, trustErr); err != nil {
-		return nil, err
-	}
-	for name := range parameters {
-		if !dom.IsQName(name) {
-			return nil, fmt.Errorf("parameters: %q cannot be the name of a parameter", name)
-		}
-	}
-	stylesheet, err := program.NewStylesheet(context.Background(), config, file, trustPaths)
+func (p programs) newXSLT(options *component.Config, env component.Env) (native.Each, error) {
+	config, err := p.config(options, env)
 	if err != nil {
 		return nil, err
 	}
-	t := transformer{stylesheet, parameters, filter}
+	parameters := map[string]*service.InterpolatedString{}
+	for name, text := range options.Map("parameters") {
+		if !dom.IsQName(name) {
+			return nil, fmt.Errorf("parameters: %q cannot be the name of a parameter", name)
+		}
+		if parameters[name], err = service.NewInterpolatedString(text); err != nil {
+			return nil, fmt.Errorf("parameters: %s: %w", name, err)
+		}
+	}
+	stylesheet, err := program.NewStylesheet(context.Background(), config, options.String("stylesheet"), options.Bool("trust-paths"))
+	if err != nil {
+		return nil, err
+	}
+	t := transformer{stylesheet, parameters, options.String("if-empty") == choiceFilter}
 	return func(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
 		results, err := t.transform(ctx, m)
 		if err != nil {

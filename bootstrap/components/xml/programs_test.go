@@ -14,6 +14,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/xml/internal/xmltest"
 )
 
@@ -47,7 +48,7 @@ func folder(t *testing.T, files map[string]string) string {
 }
 
 // outcome returns the contents that a service produces, or its error after "content: " or "external: ".
-func outcome(ctx context.Context, p processor, content string) string {
+func outcome(ctx context.Context, p native.Each, content string) string {
 	results, err := apply(ctx, p, content)
 	switch {
 	case adapter.IsContent(err):
@@ -59,7 +60,7 @@ func outcome(ctx context.Context, p processor, content string) string {
 }
 
 // expectOutcome compares a result exactly, and an error by its class and a part of its text.
-func expectOutcome(t *testing.T, p processor, content, want string) {
+func expectOutcome(t *testing.T, p native.Each, content, want string) {
 	t.Helper()
 	got := outcome(t.Context(), p, content)
 	class, text, isError := strings.Cut(want, ": ")

@@ -2,14 +2,15 @@ package xml
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/charset"
+	"github.com/understudy-ha/understudy/bootstrap/components/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/xml/dom"
 	"github.com/understudy-ha/understudy/bootstrap/components/xml/xmljson"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // The operators of the xml service. The first has the name and the options that it has in Redpanda Connect.
@@ -19,40 +20,36 @@ const (
 	operatorSplit    = "split"
 )
 
-func xmlSpec() *service.ConfigSpec {
-	return service.NewConfigSpec().Summary("Converts XML to JSON and back, or splits a document.").Fields(
-		service.NewStringEnumField("operator", operatorToJSON, operatorFromJSON, operatorSplit).Default(operatorToJSON).Description("What the service does."),
-		service.NewStringEnumField("form", string(xmljson.Simple), string(xmljson.Ordered), string(xmljson.Lossy)).Default(string(xmljson.Simple)).Description("For `to_json`. See [XML in JSON](#xml-in-json)."),
-		service.NewBoolField("cast").Default(false).
-			Description("For `to_json`. Convert numbers, `true` and `false` from text."),
-		service.NewStringListField("lists").Default([]any{}).
-			Description("For `to_json`. Elements that are a list even if there is only one."),
-		service.NewStringField("path").Default("").
-			Description("Required for `split`. An XPath expression. Each element that it selects becomes a part."),
-		service.NewStringMapField("namespaces").Default(map[string]any{}).
-			Description("For `split`. The namespaces of the prefixes in `path`: `{o: 'urn:orders'}`."),
-		noResultField("if-none").
-			Description("For `split`. If `path` selects nothing, `fail` names the namespaces that the document uses, and `filter` drops the message."),
-		service.NewStringField("indent").Default("").
-			Description("For `from_json`. White space for each level, such as two spaces. Elements that contain text are not indented inside."),
-	)
+var xmlSpec = component.Spec{
+	Name: "xml", Summary: "Converts XML to JSON and back, or splits a document.",
+	Capabilities: component.Capabilities{Pure: true},
+	Options: []component.Option{
+		{Name: "operator", Type: component.TypeString, Default: operatorToJSON, Choices: []string{operatorToJSON, operatorFromJSON, operatorSplit},
+			Doc: "What the service does."},
+		{Name: "form", Type: component.TypeString, Default: string(xmljson.Simple),
+			Choices: []string{string(xmljson.Simple), string(xmljson.Ordered), string(xmljson.Lossy)},
+			Doc:     "For `to_json`. See [XML in JSON](#xml-in-json)."},
+		{Name: "cast", Type: component.TypeBool, Default: "false", Doc: "For `to_json`. Convert numbers, `true` and `false` from text."},
+		{Name: "lists", Type: component.TypeStrings, Doc: "For `to_json`. Elements that are a list even if there is only one."},
+		{Name: "path", Type: component.TypeString, Doc: "Required for `split`. An XPath expression. Each element that it selects becomes a part."},
+		{Name: "namespaces", Type: component.TypeMap, Doc: "For `split`. The namespaces of the prefixes in `path`: `{o: 'urn:orders'}`."},
+		noResultOption("if-none",
+			"For `split`. If `path` selects nothing, `fail` names the namespaces that the document uses, and `filter` drops the message."),
+		{Name: "indent", Type: component.TypeString,
+			Doc: "For `from_json`. White space for each level, such as two spaces. Elements that contain text are not indented inside."},
+	},
 }
 
-func newXML(parsed *service.ParsedConfig) (processor, error) {
-	operator, err := parsed.FieldString("operator")
-	if err != nil {
-		return nil, err
-	}
-	var apply processor
-	switch operator {
+func newXML(config *component.Config, _ component.Env) (native.Each, error) {
+	var apply native.Each
+	var err error
+	switch config.String("operator") {
 	case operatorToJSON:
-		apply, err = newToJSON(parsed)
+		apply, err = newToJSON(config)
 	case operatorFromJSON:
-		apply, err = newFromJSON(parsed)
+		apply, err = newFromJSON(config)
 	case operatorSplit:
-		apply, err = newSplit(parsed)
-	default:
-		err = fmt.Errorf("operator: unknown value %q; use %s, %s or %s", operator, operatorToJSON, operatorFromJSON, operatorSplit)
+		apply, err = newSplit(config)
 	}
 	if err != nil {
 		return nil, err
@@ -66,12 +63,9 @@ func newXML(parsed *service.ParsedConfig) (processor, error) {
 	}, nil
 }
 
-func newToJSON(parsed *service.ParsedConfig) (processor, error) {
-	form, formErr := parsed.FieldString("form")
-	cast, castErr := parsed.FieldBool("cast")
-	lists, listsErr := parsed.FieldStringList("lists")
-	options := xmljson.Options{Form: xmljson.Form(form), Cast: cast, Lists: lists}
-	if err := errors.Join(formErr, castErr, listsErr, options.Check()); err != nil {
+func newToJSON(config *component.Config) (native.Each, error) {
+	options := xmljson.Options{Form: xmljson.Form(config.String("form")), Cast: config.Bool("cast"), Lists: config.Strings("lists")}
+	if err := options.Check(); err != nil {
 		return nil, err
 	}
 	return func(_ context.Context, m *service.Message) (service.MessageBatch, error) {
@@ -88,9 +82,9 @@ func newToJSON(parsed *service.ParsedConfig) (processor, error) {
 	}, nil
 }
 
-func newFromJSON(parsed *service.ParsedConfig) (processor, error) {
-	indent, err := parsed.FieldString("indent")
-	if err := errors.Join(err, xmljson.CheckIndent(indent)); err != nil {
+func newFromJSON(config *component.Config) (native.Each, error) {
+	indent := config.String("indent")
+	if err := xmljson.CheckIndent(indent); err != nil {
 		return nil, err
 	}
 	return func(_ context.Context, m *service.Message) (service.MessageBatch, error) {

@@ -10,8 +10,10 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/xml/dom"
 	"github.com/understudy-ha/understudy/bootstrap/components/xml/xpath"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // splitter makes a part of each element that a path selects.
@@ -23,13 +25,8 @@ type splitter struct {
 	byPrefix bool
 }
 
-func newSplit(parsed *service.ParsedConfig) (processor, error) {
-	source, pathErr := parsed.FieldString("path")
-	namespaces, namespacesErr := parsed.FieldStringMap("namespaces")
-	filter, filterErr := filters(parsed, "if-none")
-	if err := errors.Join(pathErr, namespacesErr, filterErr); err != nil {
-		return nil, err
-	}
+func newSplit(config *component.Config) (native.Each, error) {
+	source, namespaces, filter := config.String("path"), config.Map("namespaces"), config.String("if-none") == choiceFilter
 	if source == "" {
 		return nil, fmt.Errorf("operator %s requires a path, such as /orders/order", operatorSplit)
 	}

@@ -11,7 +11,9 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/child"
-	"github.com/understudy-ha/understudy/bootstrap/components/xml/program"
+	"github.com/understudy-ha/understudy/bootstrap/components/native"
+	"github.com/understudy-ha/understudy/bootstrap/components/native/nativetest"
+	"github.com/understudy-ha/understudy/plugins/component"
 
 	_ "github.com/redpanda-data/benthos/v4/public/components/pure"
 )
@@ -31,17 +33,16 @@ func run(t *testing.T, config, content string) []string {
 }
 
 // build makes a service as it is written in an adapter file.
-func build(dir, config string) (processor, error) {
+func build(dir, config string) (native.Each, error) {
 	name, options, _ := strings.Cut(config, ": ")
-	d := definitions(program.Config{Dir: dir, Launcher: child.Direct()})[name]
-	parsed, err := d.spec.ParseYAML(options, nil)
+	built, err := nativetest.Build(Components(child.Direct()), name, options, component.Env{Dir: dir})
 	if err != nil {
 		return nil, err
 	}
-	return d.build(parsed)
+	return built.Each, nil
 }
 
-func mustBuild(t testing.TB, dir, config string) processor {
+func mustBuild(t testing.TB, dir, config string) native.Each {
 	t.Helper()
 	p, err := build(dir, config)
 	if err != nil {
@@ -50,7 +51,7 @@ func mustBuild(t testing.TB, dir, config string) processor {
 	return p
 }
 
-func apply(ctx context.Context, p processor, content string) (contents []string, err error) {
+func apply(ctx context.Context, p native.Each, content string) (contents []string, err error) {
 	parts, err := p(ctx, service.NewMessage([]byte(content)))
 	for _, m := range parts {
 		text, err := m.AsBytes()
