@@ -147,7 +147,7 @@ func TestSplitXML(t *testing.T) {
 		"xml: {operator: split, path: //@id}":             "not an element",
 		"xml: {operator: split, path: '/x:a'}":            "prefix x",
 		"xml: {operator: split, path: 'count(/a)'}":       "requires elements",
-		"xml: {operator: split, path: /a, if-none: skip}": "use fail or filter",
+		"xml: {operator: split, path: /a, if-none: skip}": "allowed here: fail, filter",
 		"xml: {form: ordered, lists: [a]}":                "lists has no effect",
 		"xml: {form: sorted}":                             "form: unknown",
 		"xml: {operator: from_json, indent: '--'}":        "not white space",
