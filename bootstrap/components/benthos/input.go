@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -25,11 +26,12 @@ type Consumer struct {
 	config  *streamConfig
 	// answers says that the sender of a message waits for its result.
 	answers bool
-	// pushed says that a sender pushes the messages and gets no acknowledgement. A message that the input drops is lost.
-	pushed bool
+	traits  inputTraits
+	log     *slog.Logger
 
 	mu    sync.Mutex
 	input *stream // guarded by mu; nil when not open
+	drain *drain  // guarded by mu
 }
 
 var (
@@ -39,9 +41,17 @@ var (
 
 // NewConsumer takes a resolved configuration that has been checked.
 func NewConsumer(runtime *Runtime, path string, node *yaml.Node) (*Consumer, error) {
-	d, err := runtime.component(sectionInput, path, node)
-	answers := runtime.Forgets(node)
-	return &Consumer{runtime: runtime, path: path, config: d, answers: answers, pushed: !answers && runtime.reads(node, pushedInputs)}, err
+	c := &Consumer{runtime: runtime, path: path, answers: runtime.Forgets(node), log: runtime.config.Logger.With("component", path)}
+	if !c.answers {
+		c.traits.pushed = runtime.reads(node, pushedInputs)
+		c.traits.processes = c.traits.pushed && runtime.Has(node, "processors")
+		if c.traits.pushed || runtime.reads(node, generatingInputs) {
+			node, c.traits.flushes = flushAtStop("", node)
+		}
+	}
+	var err error
+	c.config, err = runtime.component(sectionInput, path, node)
+	return c, err
 }
 
 // Open builds the input, which goes on to connect by itself.
@@ -55,7 +65,7 @@ func (c *Consumer) Open(context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.input = input
+	c.input, c.drain = input, &drain{inputTraits: c.traits, input: input, log: c.log}
 	return nil
 }
 
@@ -63,16 +73,14 @@ func (c *Consumer) Open(context.Context) error {
 // was given back looks like a new one.
 func (c *Consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
 	c.mu.Lock()
-	input := c.input
+	input, last := c.input, c.drain
 	c.mu.Unlock()
 	if input == nil {
 		return nil, fmt.Errorf("%s: %w", c.path, errNotOpen)
 	}
 	read := input.read
 	if adapter.IsLast(ctx) {
-		if read = input.readLast; c.pushed {
-			read = input.drain
-		}
+		read = last.read
 	}
 	messages, ack, err := read(ctx)
 	if errors.Is(err, service.ErrEndOfInput) {
@@ -105,7 +113,8 @@ func (c *Consumer) Close(ctx context.Context) error {
 	if input == nil {
 		return nil
 	}
-	defer input.giveBack(ctx)()
+	connected, end := input.unconnected() == nil, input.giveBack(ctx)
+	defer func() { c.reportLoss(end(), connected && input.forced.Load()) }()
 	timeout := closeTimeout
 	if c.answers {
 		timeout = time.Hour // ctx bounds it
@@ -116,12 +125,24 @@ func (c *Consumer) Close(ctx context.Context) error {
 	return nil
 }
 
+// reportLoss logs what a closed input has dropped: the parts that it was given back, or what it held when it was cut off.
+func (c *Consumer) reportLoss(givenBack int, cutOff bool) {
+	switch {
+	case !c.traits.pushed && !c.traits.flushes:
+	case givenBack > 0:
+		c.log.Warn("the input was closed with messages that no workflow has taken; they are lost", "count", givenBack)
+	case cutOff:
+		c.log.Warn("the input did not close in time; messages that it still held are lost")
+	}
+}
+
 // stopDelay is far longer than an input takes to notice that it has to stop.
 const stopDelay = 10 * time.Millisecond
 
-// giveBack gives back what an input has read ahead, until end is called.
-func (s *stream) giveBack(ctx context.Context) (end func()) {
+// giveBack gives back what an input has read ahead, until end is called, which returns the number of parts.
+func (s *stream) giveBack(ctx context.Context) (end func() int) {
 	ctx, cancel := context.WithCancel(ctx)
+	parts := 0
 	var reading sync.WaitGroup
 	reading.Go(func() {
 		select { // see awaitQuiet
@@ -129,16 +150,18 @@ func (s *stream) giveBack(ctx context.Context) (end func()) {
 		case <-ctx.Done():
 		}
 		for {
-			_, ack, err := s.read(ctx)
+			batch, ack, err := s.read(ctx)
 			if err != nil {
 				return
 			}
+			parts += len(batch)
 			_ = ack(ctx, adapter.ErrNotTaken)
 		}
 	})
-	return func() {
+	return func() int {
 		cancel()
 		reading.Wait()
+		return parts
 	}
 }
 

@@ -32,12 +32,11 @@ type stream struct {
 	abandoned context.Context //nolint:containedctx // it is the stream's life
 	abandon   context.CancelFunc
 	// leave ends the wait for a component that does not stop.
-	leave  context.CancelFunc
-	ending sync.Once
+	leave context.CancelFunc
 	// lastActivity is when a message of the user's input was last read or settled, in Unix nanoseconds.
 	lastActivity atomic.Int64
-	// drainBegan is when drain was first called, in Unix nanoseconds.
-	drainBegan atomic.Int64
+	// forced is set if the stream did not end by itself when it was stopped.
+	forced atomic.Bool
 	// ended is closed when the stream has ended.
 	ended chan struct{}
 
@@ -192,6 +191,7 @@ func (s *stream) stop(ctx context.Context, timeout time.Duration) error {
 		return nil
 	case <-polite.Done():
 	}
+	s.forced.Store(true)
 	s.abandon()
 	const pauses = 25 // a single pause would be over at once if the whole process was held up
 	for range pauses {
@@ -205,39 +205,6 @@ func (s *stream) stop(ctx context.Context, timeout time.Duration) error {
 	}
 	s.leave() // a socket_server waits for the end of a listener, also when it never had one
 	return nil
-}
-
-// An input that is told to stop drops the message that it is reading or has in hand (AsyncReader.loop, v4.60.0). So it is told while it
-// waits for its source.
-const (
-	// sourceSilence is far longer than a message takes from the source to us.
-	sourceSilence = 20 * time.Millisecond
-	// maxDrain is when an input is stopped all the same, because its source always has more.
-	maxDrain = 250 * time.Millisecond
-)
-
-// drain is read for a workflow that stops: it returns what the source has sent, and stops the stream when the source is silent.
-func (s *stream) drain(ctx context.Context) (service.MessageBatch, service.AckFunc, error) {
-	s.drainBegan.CompareAndSwap(0, time.Now().UnixNano())
-	if time.Since(time.Unix(0, s.drainBegan.Load())) < maxDrain {
-		short, cancel := context.WithTimeout(ctx, sourceSilence)
-		defer cancel()
-		if batch, ack, err := s.read(short); !errors.Is(err, context.DeadlineExceeded) {
-			return batch, ack, err
-		}
-	}
-	return s.readLast(ctx)
-}
-
-// readLast tells the input to read no more, and returns what it has passed on already. The stream ends when all of that is settled.
-func (s *stream) readLast(ctx context.Context) (service.MessageBatch, service.AckFunc, error) {
-	s.ending.Do(func() { //nolint:contextcheck // stop waits for what it starts
-		s.awaitQuiet()
-		go func() { _ = s.running.Stop(context.Background()) }()
-	})
-	ctx, cancel := context.WithTimeout(ctx, stopDelay)
-	defer cancel()
-	return s.read(ctx)
 }
 
 // read waits for the next batch of the user's input.

@@ -28,6 +28,9 @@ func (r *Runtime) Transient(node *yaml.Node) bool { return r.reads(node, transie
 // pushedInputs are the transient inputs that get messages from a sender.
 var pushedInputs = []string{"dynamic", "http_client", "socket", "socket_server", "stdin", "websocket"}
 
+// generatingInputs are the transient inputs that make their messages, and may never make the same ones again.
+var generatingInputs = []string{"generate", "subprocess"}
+
 // rereadingInputs are the inputs that begin at the top whenever they are opened.
 var rereadingInputs = []string{"csv", "file", "subprocess"}
 

@@ -1,6 +1,7 @@
 package componenttest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -36,7 +37,7 @@ type node struct {
 // build makes a node that is not open.
 func (b *bench) build(definition component.Definition, options string) (*node, error) {
 	b.Helper()
-	parsed, err := component.ParseYAML(options)
+	parsed, err := component.ParseYAML(cmp.Or(options, "{}"))
 	if err != nil {
 		b.Fatalf("the fixture's %v", err)
 	}
