@@ -28,14 +28,15 @@ func TestStopDrainsInput(t *testing.T) {
 		count int
 		lost  bool
 	}{
-		"batched":         {input: "batched: {child: {socket: {}}, policy: {count: 100, " + join + "]}}", count: 7},
-		"broker":          {input: "broker: {inputs: [{socket: {}}], batching: {count: 5, period: 1h, " + join + "]}}", count: 7},
-		"slow flush":      {input: "batched: {child: {socket: {}}, policy: {count: 100, " + join + ", {sleep: {duration: 500ms}}]}}", count: 7},
-		"slow processors": {input: "broker: {inputs: [{socket: {}, processors: [{sleep: {duration: 30ms}}]}]}", count: 7},
-		"backlog":         {input: "socket: {}", count: 1000},
-		"endless backlog": {input: "socket: {}", count: 3000, lost: true},
-		"stuck flush":     {input: "batched: {child: {socket: {}}, policy: {count: 100, " + join + ", {sleep: {duration: 1h}}]}}", count: 7, lost: true},
-		"nested batches":  {input: "batched: {child: {batched: {child: {socket: {}}, policy: {count: 5}}}, policy: {count: 100}}", count: 7, lost: true},
+		"batched":              {input: "batched: {child: {socket: {}}, policy: {count: 100, " + join + "]}}", count: 7},
+		"broker":               {input: "broker: {inputs: [{socket: {}}], batching: {count: 5, period: 1h, " + join + "]}}", count: 7},
+		"slow flush":           {input: "batched: {child: {socket: {}}, policy: {count: 100, " + join + ", {sleep: {duration: 500ms}}]}}", count: 7},
+		"slow processors":      {input: "broker: {inputs: [{socket: {}, processors: [{sleep: {duration: 30ms}}]}]}", count: 7},
+		"very slow processors": {input: "broker: {inputs: [{socket: {}, processors: [{sleep: {duration: 300ms}}]}]}", count: 7, lost: true},
+		"backlog":              {input: "socket: {}", count: 1000},
+		"endless backlog":      {input: "socket: {}", count: 3000, lost: true},
+		"stuck flush":          {input: "batched: {child: {socket: {}}, policy: {count: 100, " + join + ", {sleep: {duration: 1h}}]}}", count: 7, lost: true},
+		"nested batches":       {input: "batched: {child: {batched: {child: {socket: {}}, policy: {count: 5}}}, policy: {count: 100}}", count: 7, lost: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

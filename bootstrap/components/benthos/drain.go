@@ -45,6 +45,7 @@ type drain struct {
 	began   time.Time
 	waited  time.Duration
 	stopped bool
+	warned  bool
 }
 
 // read returns what the source has sent, and stops the input when the source is silent.
@@ -54,7 +55,7 @@ func (d *drain) read(ctx context.Context) (service.MessageBatch, service.AckFunc
 	}
 	if d.pushed && !d.stopped {
 		if d.waited >= maxSourceWait || time.Since(d.began) >= maxDrain {
-			d.log.Warn("the input is stopped although its source has more; what was sent and not yet read is lost")
+			d.warnBusy()
 		} else if batch, ack, err := d.readSource(ctx); !errors.Is(err, context.DeadlineExceeded) {
 			return batch, ack, err
 		}
@@ -64,10 +65,23 @@ func (d *drain) read(ctx context.Context) (service.MessageBatch, service.AckFunc
 		d.input.awaitQuiet()
 		go func() { _ = d.input.running.Stop(context.WithoutCancel(ctx)) }() // it ends when all is settled; stream.stop waits for that
 	}
+	timeout := stopDelay
 	if d.flushes || d.processes {
-		return d.readWithin(ctx, flushTimeout)
+		timeout = flushTimeout
 	}
-	return d.readWithin(ctx, stopDelay)
+	batch, ack, err := d.readWithin(ctx, timeout)
+	if err == nil && d.pushed && !d.flushes { // the source only seemed silent
+		d.warnBusy()
+	}
+	return batch, ack, err
+}
+
+// warnBusy logs once that the input was stopped before its source was silent.
+func (d *drain) warnBusy() {
+	if !d.warned {
+		d.warned = true
+		d.log.Warn("the input is stopped while its source is still busy; what was sent and not yet read is lost")
+	}
 }
 
 // readSource reads from an input that is still running.
