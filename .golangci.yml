@@ -69,6 +69,8 @@ linters:
         nobody-imports-bootstrap:
           files:
             - "!**/bootstrap/**"
+            # Runs pipelines in Benthos and in the engine, in one process.
+            - "!**/test/e2e/pipelines/**"
           deny:
             - pkg: github.com/understudy-ha/understudy/bootstrap
               desc: "bootstrap is the outermost part: what others need of it belongs into plugins/contract or profiler"
@@ -106,6 +108,8 @@ linters:
           files:
             - "!**/plugins/contract/**"
             - "!**/bootstrap/loader/**"
+            # Starts the component under test as a plugin.
+            - "!**/plugins/component/componenttest/**"
           deny:
             - pkg: github.com/hashicorp/go-plugin
               desc: "plugins/contract is the SDK, bootstrap/loader the only client; nobody else speaks go-plugin"

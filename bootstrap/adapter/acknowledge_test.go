@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -20,23 +21,23 @@ const (
 // When a source is acknowledged, if nobody says: early if it has nothing left of the message, another node has it,
 // and nobody waits for an answer.
 func TestAcknowledgeByKind(t *testing.T) {
-	forgets, answers := adapter.Traits{Forgets: true}, adapter.Traits{Answers: true}
+	forgets, answers := ports.Traits{Forgets: true}, ports.Traits{Answers: true}
 	for name, test := range map[string]struct {
 		settings []string
-		traits   map[string]adapter.Traits
+		traits   map[string]ports.Traits
 		alone    bool
 		early    bool
 	}{
 		"a source that delivers again":     {},
-		"one that does not":                {traits: map[string]adapter.Traits{consumerPath: forgets}, early: true},
-		"and late is what the file says":   {settings: []string{"acknowledge: late"}, traits: map[string]adapter.Traits{consumerPath: forgets}},
+		"one that does not":                {traits: map[string]ports.Traits{consumerPath: forgets}, early: true},
+		"and late is what the file says":   {settings: []string{"acknowledge: late"}, traits: map[string]ports.Traits{consumerPath: forgets}},
 		"early is what the file says":      {settings: []string{"acknowledge: early"}, early: true},
-		"this node alone":                  {traits: map[string]adapter.Traits{consumerPath: forgets}, alone: true},
+		"this node alone":                  {traits: map[string]ports.Traits{consumerPath: forgets}, alone: true},
 		"alone, and the file says so":      {settings: []string{"acknowledge: early"}, alone: true, early: true},
-		"the producer answers":             {traits: map[string]adapter.Traits{consumerPath: forgets, producerPath: answers}},
-		"a service answers":                {settings: []string{"services: [{id: s, do: x}]"}, traits: map[string]adapter.Traits{consumerPath: forgets, "orders/files/w/s": answers}},
-		"on-error answers":                 {settings: []string{"on-error: {out: {}}"}, traits: map[string]adapter.Traits{consumerPath: forgets, "orders/files/w/on-error": answers}},
-		"an answer to a source that keeps": {traits: map[string]adapter.Traits{producerPath: answers}},
+		"the producer answers":             {traits: map[string]ports.Traits{consumerPath: forgets, producerPath: answers}},
+		"a service answers":                {settings: []string{"services: [{id: s, do: x}]"}, traits: map[string]ports.Traits{consumerPath: forgets, "orders/files/w/s": answers}},
+		"on-error answers":                 {settings: []string{"on-error: {out: {}}"}, traits: map[string]ports.Traits{consumerPath: forgets, "orders/files/w/on-error": answers}},
+		"an answer to a source that keeps": {traits: map[string]ports.Traits{producerPath: answers}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(t *testing.T, w *world) {
@@ -46,7 +47,7 @@ func TestAcknowledgeByKind(t *testing.T) {
 				if err := a.Init(t.Context()); err != nil {
 					t.Fatal(err)
 				}
-				if err := a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}, Shared: func() bool { return !test.alone }}); err != nil {
+				if err := a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}, Shared: func() bool { return !test.alone }}); err != nil {
 					t.Fatal(err)
 				}
 				synctest.Wait()
@@ -179,7 +180,7 @@ func TestRepeatOfHeldMessage(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(t *testing.T, w *world) {
-				w.factory.traits = map[string]adapter.Traits{consumerPath: {Forgets: true}}
+				w.factory.traits = map[string]ports.Traits{consumerPath: {Forgets: true}}
 				source, settings := w.source(), []string{"on-takeover: hold", "retries: 0"}
 				if test.acknowledge != "" {
 					settings = append(settings, "acknowledge: "+test.acknowledge)
@@ -190,7 +191,7 @@ func TestRepeatOfHeldMessage(t *testing.T) {
 				}
 				e := entry("a", cluster.EntryReceived, "", "a")
 				w.entries["a"] = e
-				run := adapter.Run{Gate: w, Mirror: mirror{w}, Shared: func() bool { return test.shared }, InFlight: []adapter.Entry{e}}
+				run := ports.Run{Gate: w, Mirror: mirror{w}, Shared: func() bool { return test.shared }, InFlight: []ports.Entry{e}}
 				if err := a.Start(t.Context(), run); err != nil {
 					t.Fatal(err)
 				}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -60,7 +61,7 @@ func ask(t *testing.T, w *world, a *asker, settings ...string) []string {
 	if err := built.Init(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := built.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}}); err != nil {
+	if err := built.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}}); err != nil {
 		t.Fatal(err)
 	}
 	select {
@@ -105,16 +106,16 @@ func TestAskedAheadOfEachStep(t *testing.T) {
 // stays the engine's.
 func TestAgentsChangeMetadata(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
-		w.factory.services["s1"] = func(_ context.Context, b *batch) ([]adapter.Batch, error) {
-			if b.M["stamp"] != "n1" || b.M[adapter.MetaTerm] == "mine" {
+		w.factory.services["s1"] = func(_ context.Context, b *batch) ([]ports.Batch, error) {
+			if b.M["stamp"] != "n1" || b.M[ports.MetaTerm] == "mine" {
 				t.Errorf("the service sees %v", b.M)
 			}
-			return []adapter.Batch{b}, nil
+			return []ports.Batch{b}, nil
 		}
 		a := &asker{kinds: everywhere[:1], do: func(_ profiler.MessagePoint, view profiler.MessageView) error {
 			view.SetMeta("stamp", "n1")
-			view.SetMeta(adapter.MetaTerm, "mine")
-			view.RemoveMeta(adapter.MetaMessageID)
+			view.SetMeta(ports.MetaTerm, "mine")
+			view.RemoveMeta(ports.MetaMessageID)
 			if parts, err := view.Parts(); err != nil || string(parts[0]) != "a" {
 				t.Errorf("the agent sees %q, %v", parts, err)
 			}

@@ -9,11 +9,12 @@ import (
 	"testing/synctest"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // attempts notes what a service is told of each part: its number in the message, and + if that may be a repeat.
 func attempts(ctx context.Context, b *batch, noted *[]string) {
-	attempt := adapter.AttemptOf(ctx)
+	attempt := ports.AttemptOf(ctx)
 	for i, text := range b.texts() {
 		line := fmt.Sprint(text, attempt.Before+i)
 		if attempt.Repeated {
@@ -28,12 +29,12 @@ func TestPartsKeepTheirNumbers(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		var noted []string
 		w.failed = newFailedStore(w)
-		w.factory.services = map[string]serviceFunc{"threes": threes, "tell": func(ctx context.Context, b *batch) ([]adapter.Batch, error) {
+		w.factory.services = map[string]serviceFunc{"threes": threes, "tell": func(ctx context.Context, b *batch) ([]ports.Batch, error) {
 			attempts(ctx, b, &noted)
 			if b.Parts() == 3 {
 				b.bad = map[int]error{1: errors.New("away")}
 			}
-			return []adapter.Batch{b}, nil
+			return []ports.Batch{b}, nil
 		}}
 		w.deliverText("m", "a|b|c|d|e|f")
 		close(w.source().input)
@@ -50,9 +51,9 @@ func TestPartsKeepTheirNumbers(t *testing.T) {
 func TestServicesHearOfAnotherTry(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		var noted []string
-		tell := func(ctx context.Context, b *batch) ([]adapter.Batch, error) {
+		tell := func(ctx context.Context, b *batch) ([]ports.Batch, error) {
 			attempts(ctx, b, &noted)
-			return []adapter.Batch{b}, nil
+			return []ports.Batch{b}, nil
 		}
 		w.failed, w.factory.services = newFailedStore(w), map[string]serviceFunc{"one": tell, "two": tell}
 		w.plan("produce files/w/producer m as m", errContent)

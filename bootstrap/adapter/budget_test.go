@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
@@ -18,7 +19,7 @@ import (
 func (*batch) Size() int64 { return 30 << 20 }
 
 // startLimited starts an adapter with a budget of 64 MiB and a mirror that takes 100 bytes.
-func (w *world) startLimited(t *testing.T, text string, inFlight ...adapter.Entry) (*adapter.Adapter, *budget.Budget) {
+func (w *world) startLimited(t *testing.T, text string, inFlight ...ports.Entry) (*adapter.Adapter, *budget.Budget) {
 	t.Helper()
 	cfg, err := load(t, text)
 	if err != nil {
@@ -34,9 +35,9 @@ func (w *world) startLimited(t *testing.T, text string, inFlight ...adapter.Entr
 		err = a.Init(t.Context())
 	}
 	if err == nil {
-		err = a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}, InFlight: inFlight})
+		err = a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}, InFlight: inFlight})
 	}
-	if err != nil && !errors.Is(err, adapter.ErrGateShut) {
+	if err != nil && !errors.Is(err, ports.ErrGateShut) {
 		t.Fatal(err)
 	}
 	return a, options.Memory
@@ -45,9 +46,9 @@ func (w *world) startLimited(t *testing.T, text string, inFlight ...adapter.Entr
 func TestSourceWaitsForTheBudget(t *testing.T) {
 	for _, acknowledge := range []string{"acknowledge: late", "acknowledge: early"} {
 		scenario(t, func(t *testing.T, w *world) {
-			w.factory.services = map[string]serviceFunc{"slow": func(_ context.Context, b *batch) ([]adapter.Batch, error) {
+			w.factory.services = map[string]serviceFunc{"slow": func(_ context.Context, b *batch) ([]ports.Batch, error) {
 				time.Sleep(time.Second)
-				return []adapter.Batch{b}, nil
+				return []ports.Batch{b}, nil
 			}}
 			w.source().put("a", "b", "c", "d", "e")
 			a, memory := w.startLimited(t, workflowText("pool: 8", acknowledge, "services: [{id: slow, do: x}]"))
@@ -78,8 +79,8 @@ func TestBudgetIsReleasedOnEveryPath(t *testing.T) {
 				w.factory.services = map[string]serviceFunc{"up": upper, "bad": mark}
 				w.failed, w.shutAt, w.quiet = newFailedStore(w), at, true
 				w.source().put("a", "b", "a", "c")
-				payload, _ := codec{}.Marshal([]adapter.Batch{newBatch("r")}, adapter.NewestForms)
-				replay := adapter.Entry{Entry: cluster.Entry{MessageID: "r", WorkflowID: "w", State: cluster.EntryReceived, Payload: payload}}
+				payload, _ := codec{}.Marshal([]ports.Batch{newBatch("r")}, ports.NewestForms)
+				replay := ports.Entry{Entry: cluster.Entry{MessageID: "r", WorkflowID: "w", State: cluster.EntryReceived, Payload: payload}}
 				a, memory := w.startLimited(t, workflowText(settings...), replay)
 				time.Sleep(5 * time.Second)
 				more = w.has("SHUT")
@@ -94,10 +95,10 @@ func TestBudgetIsReleasedOnEveryPath(t *testing.T) {
 
 type boundedCodec struct{ codec }
 
-func (c boundedCodec) MarshalUpTo(batches []adapter.Batch, forms adapter.Forms, limit int64) ([]byte, error) {
+func (c boundedCodec) MarshalUpTo(batches []ports.Batch, forms ports.Forms, limit int64) ([]byte, error) {
 	payload, err := c.Marshal(batches, forms)
 	if int64(len(payload)) > limit {
-		return nil, adapter.ErrPayloadTooLarge
+		return nil, ports.ErrPayloadTooLarge
 	}
 	return payload, err
 }
@@ -106,9 +107,9 @@ func TestResultTooLargeForTheMirror(t *testing.T) {
 	for checkpoint, delivered := range map[string]bool{"false": true, "true": false} {
 		scenario(t, func(t *testing.T, w *world) {
 			w.factory.codec, w.failed = boundedCodec{}, newFailedStore(w)
-			w.factory.services = map[string]serviceFunc{"grow": func(_ context.Context, b *batch) ([]adapter.Batch, error) {
+			w.factory.services = map[string]serviceFunc{"grow": func(_ context.Context, b *batch) ([]ports.Batch, error) {
 				b.Text = strings.Repeat(b.Text, 200)
-				return []adapter.Batch{b}, nil
+				return []ports.Batch{b}, nil
 			}}
 			w.source().put("a")
 			a, _ := w.startLimited(t, workflowText("services: [{id: grow, do: x, checkpoint: "+checkpoint+"}]", "on-error: store"))

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // batch is text with metadata. Each | begins another part.
@@ -35,15 +35,15 @@ func (b *batch) Meta(key string) string    { return b.M[key] }
 func (b *batch) SetMeta(key, value string) { b.M[key] = value }
 func (b *batch) ClearErr()                 { b.failed, b.bad = nil, nil }
 func (b *batch) Err() error                { return b.failed }
-func (b *batch) Failures() (all []adapter.PartFailure) {
+func (b *batch) Failures() (all []ports.PartFailure) {
 	for i := range b.texts() {
 		if err := cmp.Or(b.bad[i], b.failed); err != nil {
-			all = append(all, adapter.PartFailure{Part: i, From: i, Err: err})
+			all = append(all, ports.PartFailure{Part: i, From: i, Err: err})
 		}
 	}
 	return all
 }
-func (b *batch) Part(i int) adapter.Batch {
+func (b *batch) Part(i int) ports.Batch {
 	return &batch{Text: b.texts()[i], M: maps.Clone(b.M), failed: cmp.Or(b.bad[i], b.failed)}
 }
 
@@ -53,7 +53,7 @@ func (b *batch) SetPlace(int, int)              {}
 // gone is the text of a batch without parts.
 const gone = "-"
 
-func (b *batch) Replace(with map[int][]adapter.Batch) {
+func (b *batch) Replace(with map[int][]ports.Batch) {
 	var texts []string
 	for i, text := range b.texts() {
 		others, replaced := with[i]
@@ -69,34 +69,34 @@ func (b *batch) Replace(with map[int][]adapter.Batch) {
 	}
 	b.Text = strings.Join(texts, "|")
 }
-func (b *batch) Copy() adapter.Batch {
+func (b *batch) Copy() ports.Batch {
 	return &batch{Text: b.Text, M: maps.Clone(b.M), failed: b.failed, bad: b.bad}
 }
 
 type codec struct{}
 
 // A payload with the forms of the released version ends with a line feed.
-func (codec) Marshal(batches []adapter.Batch, forms adapter.Forms) ([]byte, error) {
+func (codec) Marshal(batches []ports.Batch, forms ports.Forms) ([]byte, error) {
 	data, err := json.Marshal(batches)
-	if forms < adapter.NewestForms {
+	if forms < ports.NewestForms {
 		data = append(data, '\n')
 	}
 	return data, err
 }
 
-func (codec) Forms(payload []byte) adapter.Forms {
+func (codec) Forms(payload []byte) ports.Forms {
 	if bytes.HasSuffix(payload, []byte("\n")) {
-		return adapter.ReleasedForms
+		return ports.ReleasedForms
 	}
-	return adapter.NewestForms
+	return ports.NewestForms
 }
 
-func (codec) Unmarshal(payload []byte) ([]adapter.Batch, error) {
+func (codec) Unmarshal(payload []byte) ([]ports.Batch, error) {
 	var bs []*batch
 	if err := json.Unmarshal(payload, &bs); err != nil {
 		return nil, err
 	}
-	out := make([]adapter.Batch, len(bs))
+	out := make([]ports.Batch, len(bs))
 	for i, b := range bs {
 		out[i] = b
 	}
@@ -113,18 +113,18 @@ func (codec) Parts(payload []byte) int {
 }
 
 func encode(texts ...string) []byte {
-	var bs []adapter.Batch
+	var bs []ports.Batch
 	for _, t := range texts {
 		bs = append(bs, newBatch(t))
 	}
-	payload, err := codec{}.Marshal(bs, adapter.NewestForms)
+	payload, err := codec{}.Marshal(bs, ports.NewestForms)
 	if err != nil {
 		panic(err)
 	}
 	return payload
 }
 
-type serviceFunc func(ctx context.Context, b *batch) ([]adapter.Batch, error)
+type serviceFunc func(ctx context.Context, b *batch) ([]ports.Batch, error)
 
 // factory builds fakes. Consumers and services are found by their id; what is not there gets a plain one.
 type factory struct {
@@ -134,32 +134,32 @@ type factory struct {
 	idempotent map[string]bool
 	// pure: so are all services.
 	pure       bool
-	check      func(adapter.Spec) []error
+	check      func(ports.Spec) []error
 	broken     string // the path of a component that cannot be built
-	traits     map[string]adapter.Traits
-	codec      adapter.Codec // nil: a plain one
+	traits     map[string]ports.Traits
+	codec      ports.Codec   // nil: a plain one
 	closing    time.Duration // what a producer takes to close
 	changeOver func()        // nil: nothing
 	away       func() error  // why producers have no connection; nil: they have one
 }
 
-func (f *factory) Traits(spec adapter.Spec) adapter.Traits { return f.traits[spec.Path] }
+func (f *factory) Traits(spec ports.Spec) ports.Traits { return f.traits[spec.Path] }
 
-func (f *factory) Check(spec adapter.Spec) []error {
+func (f *factory) Check(spec ports.Spec) []error {
 	if f.check == nil {
 		return nil
 	}
 	return f.check(spec)
 }
 
-func (f *factory) err(spec adapter.Spec) error {
+func (f *factory) err(spec ports.Spec) error {
 	if spec.Path == f.broken {
 		return errors.New("cannot be built")
 	}
 	return nil
 }
 
-func (f *factory) Consumer(spec adapter.Spec) (adapter.Consumer, error) {
+func (f *factory) Consumer(spec ports.Spec) (ports.Consumer, error) {
 	c := f.consumers[spec.Path]
 	if c == nil {
 		c = newConsumer(f.world)
@@ -171,16 +171,16 @@ func (f *factory) Consumer(spec adapter.Spec) (adapter.Consumer, error) {
 	return c, f.err(spec)
 }
 
-func (f *factory) Service(spec adapter.Spec) (adapter.Service, error) {
+func (f *factory) Service(spec ports.Spec) (ports.Service, error) {
 	return &service{world: f.world, id: spec.ID, do: f.services[spec.ID], pure: f.pure}, f.err(spec)
 }
 
-func (f *factory) Producer(spec adapter.Spec) (adapter.Producer, error) {
+func (f *factory) Producer(spec ports.Spec) (ports.Producer, error) {
 	id := strings.TrimPrefix(spec.Path, "orders/")
 	return &producer{world: f.world, id: id, idempotent: f.idempotent[id]}, f.err(spec)
 }
 
-func (f *factory) Codec() adapter.Codec {
+func (f *factory) Codec() ports.Codec {
 	if f.codec != nil {
 		return f.codec
 	}
@@ -201,11 +201,11 @@ type consumer struct {
 	ahead      []string
 	world      *world
 	id         string
-	input      chan *adapter.Delivery
+	input      chan *ports.Delivery
 	redelivers bool
 	rescanned  chan struct{}
 	// history is that of the context of Open.
-	history adapter.History
+	history ports.History
 	// again delivers what was given back.
 	again bool
 	// opening is done by Open, if it is set.
@@ -213,7 +213,7 @@ type consumer struct {
 }
 
 func newConsumer(w *world) *consumer {
-	return &consumer{world: w, input: make(chan *adapter.Delivery, 100)}
+	return &consumer{world: w, input: make(chan *ports.Delivery, 100)}
 }
 
 func (c *consumer) put(ids ...string) {
@@ -222,8 +222,8 @@ func (c *consumer) put(ids ...string) {
 	}
 }
 
-func (c *consumer) delivery(id string) *adapter.Delivery {
-	return &adapter.Delivery{MessageID: id, Batch: newBatch(id), Settle: func(_ context.Context, failure error) error {
+func (c *consumer) delivery(id string) *ports.Delivery {
+	return &ports.Delivery{MessageID: id, Batch: newBatch(id), Settle: func(_ context.Context, failure error) error {
 		err := c.world.call("settle %s %s", id, outcome(failure))
 		if failure != nil && c.again {
 			c.put(id)
@@ -236,24 +236,24 @@ func outcome(failure error) string {
 	switch {
 	case failure == nil:
 		return "ok"
-	case errors.Is(failure, adapter.ErrGateShut), errors.Is(failure, adapter.ErrNotLeading):
+	case errors.Is(failure, ports.ErrGateShut), errors.Is(failure, ports.ErrNotLeading):
 		return "shut"
-	case errors.Is(failure, adapter.ErrStopping):
+	case errors.Is(failure, ports.ErrStopping):
 		return "stopping"
 	}
 	return "failed"
 }
 
 func (c *consumer) Open(ctx context.Context) error {
-	c.history = adapter.HistoryIn(ctx)
+	c.history = ports.HistoryIn(ctx)
 	if c.opening != nil {
 		c.opening(ctx)
 	}
 	return c.world.call("open %s", c.id)
 }
 
-func (c *consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
-	if adapter.IsLast(ctx) {
+func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
+	if ports.IsLast(ctx) {
 		if len(c.ahead) == 0 {
 			return nil, context.Canceled
 		}
@@ -269,7 +269,7 @@ func (c *consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
 	select {
 	case d, ok := <-c.input:
 		if !ok {
-			return nil, adapter.ErrEndOfInput
+			return nil, ports.ErrEndOfInput
 		}
 		return d, nil
 	case <-ctx.Done():
@@ -291,12 +291,12 @@ type service struct {
 }
 
 func (s *service) Pure() bool { return s.pure }
-func (s *service) Process(ctx context.Context, b adapter.Batch) ([]adapter.Batch, error) {
+func (s *service) Process(ctx context.Context, b ports.Batch) ([]ports.Batch, error) {
 	if err := s.world.call("process %s %s", s.id, b.(*batch).Text); err != nil {
 		return nil, err
 	}
 	if s.do == nil {
-		return []adapter.Batch{b}, nil
+		return []ports.Batch{b}, nil
 	}
 	return s.do(ctx, b.(*batch))
 }
@@ -309,24 +309,24 @@ type producer struct {
 }
 
 func (p *producer) Open(context.Context) error { return p.world.call("open %s", p.id) }
-func (p *producer) Produce(ctx context.Context, b adapter.Batch) error {
+func (p *producer) Produce(ctx context.Context, b ports.Batch) error {
 	x := b.(*batch)
 	extra := ""
-	for _, key := range []string{adapter.MetaPossibleDuplicate, adapter.MetaErrorStep, adapter.MetaError} {
+	for _, key := range []string{ports.MetaPossibleDuplicate, ports.MetaErrorStep, ports.MetaError} {
 		if v := x.M[key]; v != "" {
 			extra += " " + key + "=" + v
 		}
 	}
-	if x.M[adapter.MetaTerm] != "7:n1" {
+	if x.M[ports.MetaTerm] != "7:n1" {
 		extra += " without term"
 	}
-	err := p.world.call("produce %s %s as %s%s", p.id, x.Text, x.M[adapter.MetaMessageID], extra)
+	err := p.world.call("produce %s %s as %s%s", p.id, x.Text, x.M[ports.MetaMessageID], extra)
 	if errors.Is(err, errUnconnected) {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-adapter.Stopping(ctx).Done():
-			return adapter.ErrNotSent
+		case <-ports.Stopping(ctx).Done():
+			return ports.ErrNotSent
 		}
 	}
 	if errors.Is(err, errAnsweredLate) {
@@ -358,7 +358,7 @@ func (p *producer) Unconnected() error {
 }
 
 // slowly takes three seconds, and marks what has bad in it.
-func slowly(ctx context.Context, b *batch) ([]adapter.Batch, error) {
+func slowly(ctx context.Context, b *batch) ([]ports.Batch, error) {
 	select {
 	case <-time.After(3 * time.Second):
 	case <-ctx.Done():
@@ -367,5 +367,5 @@ func slowly(ctx context.Context, b *batch) ([]adapter.Batch, error) {
 	if strings.HasPrefix(b.Text, "bad") {
 		return mark(ctx, b)
 	}
-	return []adapter.Batch{b}, nil
+	return []ports.Batch{b}, nil
 }

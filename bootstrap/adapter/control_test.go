@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 )
 
 const twoChannels = `
@@ -200,7 +202,7 @@ func TestControlRefuses(t *testing.T) {
 		if _, err := a.StartWorkflows(t.Context(), "one"); !errors.Is(err, adapter.ErrNotRunning) {
 			t.Error(err)
 		}
-		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}})); err != nil {
+		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}})); err != nil {
 			t.Fatal(err)
 		}
 		_, err := a.StopWorkflows(t.Context(), "four")
@@ -424,7 +426,7 @@ func TestRestartOfWhatIsStuck(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		one, _, three := w.sources()
 		forever := make(chan struct{})
-		w.factory.services = map[string]serviceFunc{"s1": func(context.Context, *batch) ([]adapter.Batch, error) {
+		w.factory.services = map[string]serviceFunc{"s1": func(context.Context, *batch) ([]ports.Batch, error) {
 			<-forever
 			return nil, errors.New("late")
 		}}
@@ -458,7 +460,7 @@ func TestLoadRestart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := adapter.Restart{After: 2, Delay: 2 * time.Second, MaxDelay: 3 * time.Second, Max: 4, Window: 5 * time.Minute, GiveUp: true}
+	want := spec.Restart{After: 2, Delay: 2 * time.Second, MaxDelay: 3 * time.Second, Max: 4, Window: 5 * time.Minute, GiveUp: true}
 	if got := cfg.Channels[0].Workflows[0].Restart; got != want {
 		t.Errorf("%+v", got)
 	}

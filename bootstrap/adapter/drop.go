@@ -10,11 +10,11 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
 )
 
-// DropOrder is what an operator wants of Drop, and Dropped its result.
-type (
-	DropOrder = inflight.DropOrder
-	Dropped   = inflight.Dropped
-)
+// DropOrder is what an operator wants of Drop.
+type DropOrder = inflight.DropOrder
+
+// Dropped is the result of Drop.
+type Dropped = inflight.Dropped
 
 // Drop forgets a message in flight for good: it is done, for the mirror and for its source. If a worker has it, that is
 // refused with an ErrBusy, or, with force, the worker is interrupted and drops it; ctx bounds the wait for that. The error

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -25,7 +27,7 @@ func TestDropIdle(t *testing.T) {
 		w.failed = newFailedStore(w)
 		stile := newTurnstile()
 		w.factory.services = map[string]serviceFunc{"slow": stile.pass}
-		w.failed.items["failed"] = adapter.Failed{MessageID: "failed", Workflow: "w", Payload: encode("f")}
+		w.failed.items["failed"] = ports.Failed{MessageID: "failed", Workflow: "w", Payload: encode("f")}
 		failed := entry("failed", cluster.EntryHeld, "", "f")
 		failed.Reason = "failed: slow: no good"
 		w.entries["lost"] = entry("lost", cluster.EntryReceived, "", "l") // the engine knows nothing of it
@@ -188,7 +190,7 @@ func TestDropWhileProducing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}})); err != nil {
+		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}})); err != nil {
 			t.Fatal(err)
 		}
 		w.source().put("a")
@@ -208,10 +210,10 @@ func TestDropWaitsForTheWorker(t *testing.T) {
 		w.source() // before the start, so that it is the adapter's
 		open := make(chan struct{})
 		arrived := make(chan struct{}, 1)
-		w.factory.services = map[string]serviceFunc{"deaf": func(_ context.Context, b *batch) ([]adapter.Batch, error) {
+		w.factory.services = map[string]serviceFunc{"deaf": func(_ context.Context, b *batch) ([]ports.Batch, error) {
 			arrived <- struct{}{}
 			<-open
-			return []adapter.Batch{b}, nil
+			return []ports.Batch{b}, nil
 		}}
 		a := w.start(t, workflowText("services: [{id: deaf, do: x}]"))
 		w.source().put("a")
@@ -239,9 +241,9 @@ func TestGateShutsDuringDropAndRelease(t *testing.T) {
 					w.source() // before the start, so that it is the adapter's
 					stile := newTurnstile()
 					w.factory.services = map[string]serviceFunc{"slow": stile.pass}
-					var inFlight []adapter.Entry
+					var inFlight []ports.Entry
 					if kind != "force" {
-						inFlight = []adapter.Entry{entry("a", cluster.EntryHeld, "up", "a")}
+						inFlight = []ports.Entry{entry("a", cluster.EntryHeld, "up", "a")}
 					}
 					a := w.start(t, workflowText("acknowledge: early", "services: [{id: up, do: x}, {id: slow, do: x}]"), inFlight...)
 					if kind == "force" {
@@ -291,10 +293,10 @@ func TestDropRaces(t *testing.T) {
 			defer mu.Unlock()
 			return time.Duration(random.IntN(3)) * time.Millisecond
 		}
-		w.factory.services = map[string]serviceFunc{"nap": func(ctx context.Context, b *batch) ([]adapter.Batch, error) {
+		w.factory.services = map[string]serviceFunc{"nap": func(ctx context.Context, b *batch) ([]ports.Batch, error) {
 			select {
 			case <-time.After(nap()):
-				return []adapter.Batch{b}, nil
+				return []ports.Batch{b}, nil
 			case <-ctx.Done():
 				return nil, ctx.Err()
 			}
@@ -361,7 +363,7 @@ func TestDropWhileAPartFails(t *testing.T) {
 		if !w.done["m"] || len(w.entries) != 0 || len(a.Flights()) != 0 {
 			t.Errorf("%v: %q", stands(a), w.calls())
 		}
-		if got, want := a.Status().Workflows[0].Account, (adapter.Account{Received: 3, Dropped: 3}); got != want {
+		if got, want := a.Status().Workflows[0].Account, (stats.Account{Received: 3, Dropped: 3}); got != want {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 		stop(t, a)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -20,7 +21,7 @@ func TestFinishedElsewhere(t *testing.T) {
 		w.failed = newFailedStore(w)
 		stile := newTurnstile()
 		w.factory.services = map[string]serviceFunc{"slow": stile.pass}
-		w.failed.items["failed"] = adapter.Failed{MessageID: "failed", Workflow: "w", Payload: encode("f")}
+		w.failed.items["failed"] = ports.Failed{MessageID: "failed", Workflow: "w", Payload: encode("f")}
 		failed := entry("failed", cluster.EntryHeld, "", "f")
 		failed.Reason = "failed: slow: no good"
 		held := entry("held", cluster.EntryHeld, "", "h")
@@ -105,7 +106,7 @@ func TestFinishedElsewhereWhileProducing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}})); err != nil {
+		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}})); err != nil {
 			t.Fatal(err)
 		}
 		w.source().put("a")
@@ -122,10 +123,10 @@ func TestFinishedElsewhereWhileProducing(t *testing.T) {
 func TestFinishedElsewhereWithABusyWorker(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		open, arrived := make(chan struct{}), make(chan struct{}, 1)
-		w.factory.services = map[string]serviceFunc{"deaf": func(_ context.Context, b *batch) ([]adapter.Batch, error) {
+		w.factory.services = map[string]serviceFunc{"deaf": func(_ context.Context, b *batch) ([]ports.Batch, error) {
 			arrived <- struct{}{}
 			<-open
-			return []adapter.Batch{b}, nil
+			return []ports.Batch{b}, nil
 		}}
 		a := w.start(t, workflowText("services: [{id: deaf, do: x}]"), entry("deaf", cluster.EntryReceived, "", "d"), entry("held", cluster.EntryHeld, "", "h"))
 		<-arrived
@@ -146,7 +147,7 @@ func TestFinishedElsewhereWithABusyWorker(t *testing.T) {
 type resumingMirror struct{ mirror }
 
 func (m resumingMirror) Resume(_ context.Context, id string) error {
-	return m.change(id, m.call("mirror resumed %s", id), func(e *adapter.Entry) { e.State, e.Reason, e.Released = cluster.EntryReceived, "", true })
+	return m.change(id, m.call("mirror resumed %s", id), func(e *ports.Entry) { e.State, e.Reason, e.Released = cluster.EntryReceived, "", true })
 }
 
 // A message that an operator has released is released for the next master, too, also before its first service, and although its source
@@ -167,8 +168,8 @@ func TestReleaseIsMirrored(t *testing.T) {
 				begin := func() *adapter.Adapter {
 					t.Helper()
 					a := w.build(t, test.text)
-					inFlight := []adapter.Entry{w.entries["a"]}
-					run := adapter.Run{Gate: w, Mirror: resumingMirror{mirror{w}}, InFlight: inFlight}
+					inFlight := []ports.Entry{w.entries["a"]}
+					run := ports.Run{Gate: w, Mirror: resumingMirror{mirror{w}}, InFlight: inFlight}
 					if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), run)); err != nil {
 						t.Fatal(err)
 					}

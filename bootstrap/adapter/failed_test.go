@@ -10,22 +10,23 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// failedStore is a fake adapter.FailedStore.
+// failedStore is a fake ports.FailedStore.
 type failedStore struct {
 	world *world
-	items map[string]adapter.Failed
+	items map[string]ports.Failed
 	// slow holds up each Put until it is closed, listing each List; nil does not.
 	slow, listing chan struct{}
 }
 
 func newFailedStore(w *world) *failedStore {
-	return &failedStore{world: w, items: map[string]adapter.Failed{}}
+	return &failedStore{world: w, items: map[string]ports.Failed{}}
 }
 
-func (s *failedStore) Put(_ context.Context, f adapter.Failed) error {
+func (s *failedStore) Put(_ context.Context, f ports.Failed) error {
 	if err := s.world.call("store put %s", f.MessageID); err != nil {
 		return err
 	}
@@ -41,23 +42,23 @@ func (s *failedStore) Put(_ context.Context, f adapter.Failed) error {
 	return nil
 }
 
-func (s *failedStore) Get(_ context.Context, id string) (adapter.Failed, error) {
+func (s *failedStore) Get(_ context.Context, id string) (ports.Failed, error) {
 	s.world.mu.Lock()
 	defer s.world.mu.Unlock()
 	f, found := s.items[id]
 	if !found {
-		return f, adapter.ErrNoSuchFailed
+		return f, ports.ErrNoSuchFailed
 	}
 	return f, nil
 }
 
-func (s *failedStore) List(context.Context) ([]adapter.Failed, error) {
+func (s *failedStore) List(context.Context) ([]ports.Failed, error) {
 	if s.listing != nil {
 		<-s.listing
 	}
 	s.world.mu.Lock()
 	defer s.world.mu.Unlock()
-	var list []adapter.Failed
+	var list []ports.Failed
 	for _, f := range s.items {
 		f.Payload = nil
 		list = append(list, f)
@@ -118,12 +119,12 @@ func TestFailedMessagesAreStored(t *testing.T) {
 		},
 		"without a mirror": {
 			settings: []string{"on-error: store"},
-			fail:     map[string][]error{"mirror held a": {adapter.ErrRefused}},
+			fail:     map[string][]error{"mirror held a": {ports.ErrRefused}},
 			want:     "store put a|mirror held a|mirror released a|settle a ok", stored: 1,
 		},
 		"the mirror has another writer: whoever leads replays it": {
 			settings: []string{"on-error: store"},
-			fail:     map[string][]error{"mirror held a": {adapter.ErrNotLeading}},
+			fail:     map[string][]error{"mirror held a": {ports.ErrNotLeading}},
 			want:     "store put a|mirror held a|settle a shut",
 		},
 	}
@@ -149,23 +150,23 @@ func TestFailedMessagesAreStored(t *testing.T) {
 
 // What the mirror will never take would come again for ever, or be lost with its source. A sender that waits for an answer is told.
 func TestRefusedDeliveries(t *testing.T) {
-	refused := fmt.Errorf("%w: too large", adapter.ErrRefused)
+	refused := fmt.Errorf("%w: too large", ports.ErrRefused)
 	const stored = "store put a|mirror held a|mirror released a|settle a ok"
 	for name, test := range map[string]struct {
-		traits adapter.Traits
+		traits ports.Traits
 		fail   error
 		want   string
 	}{
 		"a source that delivers again":    {want: stored},
-		"a source that does not":          {traits: adapter.Traits{Transient: true}, want: stored},
-		"and the disk is full":            {traits: adapter.Traits{Transient: true}, fail: errDisk, want: "store put a|settle a failed"},
-		"somebody waits for the answer":   {traits: adapter.Traits{Forgets: true}, want: "settle a failed"},
-		"somebody, or a source that does": {traits: adapter.Traits{Forgets: true, Transient: true}, want: stored},
+		"a source that does not":          {traits: ports.Traits{Transient: true}, want: stored},
+		"and the disk is full":            {traits: ports.Traits{Transient: true}, fail: errDisk, want: "store put a|settle a failed"},
+		"somebody waits for the answer":   {traits: ports.Traits{Forgets: true}, want: "settle a failed"},
+		"somebody, or a source that does": {traits: ports.Traits{Forgets: true, Transient: true}, want: stored},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(t *testing.T, w *world) {
 				w.failed = newFailedStore(w)
-				w.factory.traits = map[string]adapter.Traits{consumerPath: test.traits}
+				w.factory.traits = map[string]ports.Traits{consumerPath: test.traits}
 				w.fail = map[string][]error{"mirror received a": {refused}, "mirror held a": {refused}, "mirror released a": {refused}}
 				if test.fail != nil {
 					w.fail["store put a"] = []error{test.fail}
@@ -202,7 +203,7 @@ func TestSenderHearsOfTheResult(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(t *testing.T, w *world) {
 				w.failed, w.factory.services = newFailedStore(w), map[string]serviceFunc{"bad": mark}
-				w.factory.traits = map[string]adapter.Traits{consumerPath: {Forgets: true}}
+				w.factory.traits = map[string]ports.Traits{consumerPath: {Forgets: true}}
 				w.source().put("a")
 				close(w.source().input)
 				a := w.start(t, workflowText(append(strings.Split(strings.Trim(test.settings, "{}"), ", "), badService)...))
@@ -220,7 +221,7 @@ func TestSenderHearsOfTheResult(t *testing.T) {
 func TestSenderHearsOfAPart(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.failed, w.factory.services = newFailedStore(w), map[string]serviceFunc{"check": markBad}
-		w.factory.traits = map[string]adapter.Traits{consumerPath: {Forgets: true}}
+		w.factory.traits = map[string]ports.Traits{consumerPath: {Forgets: true}}
 		var told error
 		d := w.source().delivery("m")
 		d.Batch = newBatch("a|bad|c")
@@ -229,7 +230,7 @@ func TestSenderHearsOfAPart(t *testing.T) {
 		close(w.source().input)
 		a := w.start(t, workflowText("acknowledge: late", "services: [{id: check, do: x}]"))
 		<-a.Done()
-		if !adapter.IsContent(told) || !strings.HasPrefix(told.Error(), "part 2 has failed") || !w.has("produce files/w/producer a|c as m") || !w.has("store put m!1.2") {
+		if !ports.IsContent(told) || !strings.HasPrefix(told.Error(), "part 2 has failed") || !w.has("produce files/w/producer a|c as m") || !w.has("store put m!1.2") {
 			t.Errorf("%v: %q", told, w.calls())
 		}
 		stop(t, a)
@@ -279,12 +280,12 @@ func TestTakeoverOfFailedMessages(t *testing.T) {
 	failedAgain := failedEntry
 	failedAgain.Reason += "\nattempt 5"
 	inFlight := entry("a", cluster.EntryReceived, "up", "A")
-	mine := adapter.Failed{MessageID: "a", Workflow: "w", Payload: encode("a"), ErrorStep: "same", Error: "no", Attempts: 3}
+	mine := ports.Failed{MessageID: "a", Workflow: "w", Payload: encode("a"), ErrorStep: "same", Error: "no", Attempts: 3}
 	half := mine
 	half.Step = "up"
 	tests := map[string]struct {
-		inFlight []adapter.Entry
-		mine     *adapter.Failed
+		inFlight []ports.Entry
+		mine     *ports.Failed
 		done     bool
 		fail     map[string][]error
 		want     []string
@@ -293,21 +294,21 @@ func TestTakeoverOfFailedMessages(t *testing.T) {
 		messages int
 	}{
 		"of another node": {
-			inFlight: []adapter.Entry{failedEntry}, want: []string{"store put a"}, stored: 1, attempts: 1, messages: 1,
+			inFlight: []ports.Entry{failedEntry}, want: []string{"store put a"}, stored: 1, attempts: 1, messages: 1,
 		},
 		"of another node, failed several times": {
-			inFlight: []adapter.Entry{failedAgain}, want: []string{"store put a"}, stored: 1, attempts: 5, messages: 1,
+			inFlight: []ports.Entry{failedAgain}, want: []string{"store put a"}, stored: 1, attempts: 5, messages: 1,
 		},
 		"of this node, failed again on another": {
-			inFlight: []adapter.Entry{failedAgain}, mine: &mine, want: []string{"store put a"}, stored: 1, attempts: 5, messages: 1,
+			inFlight: []ports.Entry{failedAgain}, mine: &mine, want: []string{"store put a"}, stored: 1, attempts: 5, messages: 1,
 		},
 		"of another node, and the disk is full": {
-			inFlight: []adapter.Entry{failedEntry}, fail: map[string][]error{"store put a": {errDisk}},
+			inFlight: []ports.Entry{failedEntry}, fail: map[string][]error{"store put a": {errDisk}},
 			want: []string{"store put a"}, stored: 1, messages: 1,
 		},
-		"of this node": {inFlight: []adapter.Entry{failedEntry}, mine: &mine, stored: 1, attempts: 3, messages: 1},
+		"of this node": {inFlight: []ports.Entry{failedEntry}, mine: &mine, stored: 1, attempts: 3, messages: 1},
 		"of this node, tried again and in flight on another": {
-			inFlight: []adapter.Entry{inFlight}, mine: &mine,
+			inFlight: []ports.Entry{inFlight}, mine: &mine,
 			want: []string{
 				"process same A", "mirror stepped a same unchanged", "mirror producing a", "produce files/w/producer A as a", "mirror done a",
 				"store remove a",
@@ -364,7 +365,7 @@ func TestTakeoverDoesNotWaitForTheStore(t *testing.T) {
 		disk := make(chan struct{})
 		listing := make(chan struct{})
 		w.failed.slow, w.failed.listing = disk, listing
-		var entries []adapter.Entry
+		var entries []ports.Entry
 		for i := range 100 {
 			e := entry(fmt.Sprint("m", i), cluster.EntryHeld, "", fmt.Sprint("m", i))
 			e.Reason = "failed: s: no"

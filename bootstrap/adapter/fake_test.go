@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/leaktest"
 )
@@ -35,7 +37,7 @@ type world struct {
 	// unmirrored tells the engine that the mirror keeps nothing; shared: that another node has what it keeps.
 	unmirrored, shared bool
 	// forms tells the engine what all nodes understand; nil: there are no others.
-	forms  func() adapter.Forms
+	forms  func() ports.Forms
 	ctx    context.Context
 	cancel context.CancelFunc
 
@@ -43,7 +45,7 @@ type world struct {
 	fail map[string][]error
 	done map[string]bool
 	// entries is the mirror's table.
-	entries map[string]adapter.Entry
+	entries map[string]ports.Entry
 
 	factory *factory
 	// failed is the failed-message store; nil: there is none.
@@ -52,7 +54,7 @@ type world struct {
 }
 
 func newWorld() *world {
-	w := &world{fail: map[string][]error{}, done: map[string]bool{}, entries: map[string]adapter.Entry{}}
+	w := &world{fail: map[string][]error{}, done: map[string]bool{}, entries: map[string]ports.Entry{}}
 	lastWorld = w
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	w.factory = &factory{world: w, consumers: map[string]*consumer{}, services: map[string]serviceFunc{}, idempotent: map[string]bool{}}
@@ -129,7 +131,7 @@ func (w *world) Check() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.shut {
-		return fmt.Errorf("%w: the test has shut it", adapter.ErrGateShut)
+		return fmt.Errorf("%w: the test has shut it", ports.ErrGateShut)
 	}
 	return nil
 }
@@ -151,21 +153,21 @@ func calledFrom(method string) bool {
 	}
 }
 
-// mirror is the fake adapter.Mirror of a world.
+// mirror is the fake ports.Mirror of a world.
 type mirror struct{ *world }
 
-func (m mirror) change(id string, planned error, apply func(*adapter.Entry)) error {
+func (m mirror) change(id string, planned error, apply func(*ports.Entry)) error {
 	if planned != nil {
 		return planned
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.shut {
-		return adapter.ErrNotLeading
+		return ports.ErrNotLeading
 	}
 	e, ok := m.entries[id]
 	if !ok {
-		return fmt.Errorf("%w: no entry %s", adapter.ErrRefused, id)
+		return fmt.Errorf("%w: no entry %s", ports.ErrRefused, id)
 	}
 	apply(&e)
 	e.Takeovers = 0
@@ -173,14 +175,14 @@ func (m mirror) change(id string, planned error, apply func(*adapter.Entry)) err
 	return nil
 }
 
-func (m mirror) Receive(_ context.Context, e adapter.Entry) (bool, error) {
+func (m mirror) Receive(_ context.Context, e ports.Entry) (bool, error) {
 	if err := m.call("mirror received %s", e.MessageID); err != nil {
 		return false, err
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.shut {
-		return false, adapter.ErrNotLeading
+		return false, ports.ErrNotLeading
 	}
 	if m.done[e.MessageID] {
 		return true, nil
@@ -198,7 +200,7 @@ func (m mirror) Step(_ context.Context, id, step string, payload []byte, wait bo
 		text += " wait"
 	}
 	planned := m.call("mirror stepped %s %s %s", id, step, text)
-	return m.change(id, planned, func(e *adapter.Entry) {
+	return m.change(id, planned, func(e *ports.Entry) {
 		e.Step = step
 		if payload != nil {
 			e.Payload = payload
@@ -207,11 +209,11 @@ func (m mirror) Step(_ context.Context, id, step string, payload []byte, wait bo
 }
 
 func (m mirror) Producing(_ context.Context, id string) error {
-	return m.change(id, m.call("mirror producing %s", id), func(e *adapter.Entry) { e.State = cluster.EntryProducing })
+	return m.change(id, m.call("mirror producing %s", id), func(e *ports.Entry) { e.State = cluster.EntryProducing })
 }
 
 func (m mirror) remove(id string, planned error, done bool) error {
-	err := m.change(id, planned, func(*adapter.Entry) {})
+	err := m.change(id, planned, func(*ports.Entry) {})
 	if err == nil {
 		m.mu.Lock()
 		defer m.mu.Unlock()
@@ -230,17 +232,17 @@ func (m mirror) Release(_ context.Context, id string) error {
 }
 
 func (m mirror) Hold(_ context.Context, id, reason string) error {
-	return m.change(id, m.call("mirror held %s", id), func(e *adapter.Entry) { e.State, e.Reason = cluster.EntryHeld, reason })
+	return m.change(id, m.call("mirror held %s", id), func(e *ports.Entry) { e.State, e.Reason = cluster.EntryHeld, reason })
 }
 
 // load writes text to a file and reads it as an adapter file.
-func load(tb testing.TB, text string) (*adapter.Config, error) {
+func load(tb testing.TB, text string) (*spec.Config, error) {
 	tb.Helper()
 	file := filepath.Join(tb.TempDir(), "adapter.yaml")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		tb.Fatal(err)
 	}
-	cfg, err := adapter.Load(file)
+	cfg, err := spec.Load(file)
 	if err != nil {
 		err = errors.New(strings.ReplaceAll(err.Error(), filepath.Dir(file)+"/", ""))
 	}
@@ -284,7 +286,7 @@ func (l *lockedWriter) Write(p []byte) (int, error) {
 }
 
 // start makes an adapter and starts it; the trace begins with what the workflows do.
-func (w *world) start(t *testing.T, text string, inFlight ...adapter.Entry) *adapter.Adapter {
+func (w *world) start(t *testing.T, text string, inFlight ...ports.Entry) *adapter.Adapter {
 	t.Helper()
 	for _, e := range inFlight {
 		w.entries[e.MessageID] = e
@@ -293,7 +295,7 @@ func (w *world) start(t *testing.T, text string, inFlight ...adapter.Entry) *ada
 	if err := a.Init(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}, Unmirrored: w.unmirrored, Shared: func() bool { return w.shared }, Forms: w.forms, InFlight: inFlight}); err != nil {
+	if err := a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}, Unmirrored: w.unmirrored, Shared: func() bool { return w.shared }, Forms: w.forms, InFlight: inFlight}); err != nil {
 		t.Fatal(err)
 	}
 	return a

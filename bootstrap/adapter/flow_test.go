@@ -3,7 +3,8 @@ package adapter_test
 import (
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 )
 
 // A variable can be the whole of a value within { } and [ ], as in Benthos, which replaces it before the YAML is read.
@@ -17,7 +18,7 @@ func TestVariablesInFlow(t *testing.T) {
 	if w.Pool != 3 || w.Retry.Max != 2 {
 		t.Errorf("%+v", w)
 	}
-	if text := adapter.Canonical(w.Consumer.Node); text != adapter.Canonical(consumerOf(t, `{n: "${N:1}", of: ["${A:x}", "${B:y}"]}`).Node) {
+	if text := spec.Canonical(w.Consumer.Node); text != spec.Canonical(consumerOf(t, `{n: "${N:1}", of: ["${A:x}", "${B:y}"]}`).Node) {
 		t.Error(text)
 	}
 	if _, err := load(t, "adapter: {id: ${ID:a}, channels: [}"); err == nil {
@@ -25,7 +26,7 @@ func TestVariablesInFlow(t *testing.T) {
 	}
 }
 
-func consumerOf(t *testing.T, options string) adapter.Spec {
+func consumerOf(t *testing.T, options string) ports.Spec {
 	t.Helper()
 	cfg, err := load(t, "adapter: {id: a, channels: [{workflows: [{consumer: {list: "+options+"}, producer: {out: {}}}]}]}")
 	if err != nil {

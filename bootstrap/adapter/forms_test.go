@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -16,7 +16,7 @@ import (
 func TestFormsThatAllNodesUnderstand(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		var understood atomic.Uint32
-		w.forms = func() adapter.Forms { return adapter.Forms(understood.Load()) }
+		w.forms = func() ports.Forms { return ports.Forms(understood.Load()) }
 		w.failed = newFailedStore(w)
 		source := w.source()
 		w.factory.services = map[string]serviceFunc{"check": markBad, "each": each}
@@ -33,8 +33,8 @@ func TestFormsThatAllNodesUnderstand(t *testing.T) {
 		deliver("1001", "a|b")
 		deliver("1002", "a|bad")
 		deliver("1003!1.2", "a")
-		understood.Store(uint32(adapter.NewestForms))
-		if err := a.TakeUp(t.Context(), []adapter.Entry{before}); err != nil {
+		understood.Store(uint32(ports.NewestForms))
+		if err := a.TakeUp(t.Context(), []ports.Entry{before}); err != nil {
 			t.Fatal(err)
 		}
 		deliver("2001", "a|b")

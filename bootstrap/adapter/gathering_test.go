@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -23,14 +25,14 @@ type gathering struct {
 	refuses int
 }
 
-func (g *gathering) Traits(spec adapter.Spec) adapter.Traits {
+func (g *gathering) Traits(spec ports.Spec) ports.Traits {
 	if strings.HasSuffix(spec.Path, "/producer") {
-		return adapter.Traits{Gathers: 3}
+		return ports.Traits{Gathers: 3}
 	}
 	return g.factory.Traits(spec)
 }
 
-func (g *gathering) Producer(spec adapter.Spec) (adapter.Producer, error) {
+func (g *gathering) Producer(spec ports.Spec) (ports.Producer, error) {
 	p, err := g.factory.Producer(spec)
 	if !strings.HasSuffix(spec.Path, "/producer") {
 		return p, err // an on-error
@@ -39,12 +41,12 @@ func (g *gathering) Producer(spec adapter.Spec) (adapter.Producer, error) {
 }
 
 type gatherer struct {
-	adapter.Producer
+	ports.Producer
 	of *gathering
 }
 
-func (p gatherer) Produce(ctx context.Context, b adapter.Batch) error {
-	g, workflow, done := p.of, adapter.GatheringOf(ctx), make(chan error, 1)
+func (p gatherer) Produce(ctx context.Context, b ports.Batch) error {
+	g, workflow, done := p.of, ports.GatheringOf(ctx), make(chan error, 1)
 	g.mu.Lock()
 	g.texts, g.waiting = append(g.texts, b.(*batch).Text), append(g.waiting, done)
 	full := len(g.texts) == 3
@@ -64,7 +66,7 @@ func (p gatherer) Produce(ctx context.Context, b adapter.Batch) error {
 	return <-done
 }
 
-func (g *gathering) flush(ctx context.Context, workflow *adapter.Gathering) {
+func (g *gathering) flush(ctx context.Context, workflow *ports.Gathering) {
 	g.mu.Lock()
 	texts, waiting := g.texts, g.waiting
 	g.texts, g.waiting = nil, nil
@@ -106,7 +108,7 @@ func TestGatheringProducer(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}})); err != nil {
+				if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}})); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(time.Minute)
@@ -118,7 +120,7 @@ func TestGatheringProducer(t *testing.T) {
 				if got := strings.Join(g.sent, " "); got != "abc def g" {
 					t.Errorf("after the stop %q", got)
 				}
-				if got, want := a.Status().Workflows[0].Account, (adapter.Account{Received: 7, Produced: 7}); got != want {
+				if got, want := a.Status().Workflows[0].Account, (stats.Account{Received: 7, Produced: 7}); got != want {
 					t.Errorf("%+v", got)
 				}
 			})
@@ -144,7 +146,7 @@ func TestPlaceInRowAfterTheEnd(t *testing.T) {
 		}
 		bad, held := entry("bad", cluster.EntryReceived, "", "bad"), entry("held", cluster.EntryHeld, "", "held")
 		w.entries["bad"], w.entries["held"] = bad, held
-		run := adapter.Run{Gate: w, Mirror: mirror{w}, InFlight: []adapter.Entry{bad, held}}
+		run := ports.Run{Gate: w, Mirror: mirror{w}, InFlight: []ports.Entry{bad, held}}
 		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), run)); err != nil {
 			t.Fatal(err)
 		}
@@ -160,7 +162,7 @@ func TestPlaceInRowAfterTheEnd(t *testing.T) {
 func TestGatheredMessagesAreWaitedFor(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.failed = newFailedStore(w)
-		w.factory.traits = map[string]adapter.Traits{consumerPath: {Forgets: true}}
+		w.factory.traits = map[string]ports.Traits{consumerPath: {Forgets: true}}
 		g := &gathering{factory: w.factory, refuses: 1000}
 		w.source().put("a", "b", "c")
 		cfg, err := load(t, workflowText("acknowledge: late"))
@@ -171,7 +173,7 @@ func TestGatheredMessagesAreWaitedFor(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}})); err != nil {
+		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}})); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(20 * time.Second)

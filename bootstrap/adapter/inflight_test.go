@@ -14,26 +14,27 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // slowProducer makes the producer of workflowText wait at a turnstile.
 type slowProducer struct {
-	adapter.Factory
+	ports.Factory
 	stile *turnstile
 }
 
 type waitingProducer struct {
-	adapter.Producer
+	ports.Producer
 	stile *turnstile
 }
 
-func (f slowProducer) Producer(spec adapter.Spec) (adapter.Producer, error) {
+func (f slowProducer) Producer(spec ports.Spec) (ports.Producer, error) {
 	p, err := f.Factory.Producer(spec)
 	return waitingProducer{p, f.stile}, err
 }
 
-func (p waitingProducer) Produce(ctx context.Context, b adapter.Batch) error {
+func (p waitingProducer) Produce(ctx context.Context, b ports.Batch) error {
 	if _, err := p.stile.pass(ctx, b.(*batch)); err != nil {
 		return err
 	}
@@ -151,7 +152,7 @@ func TestFlightsAtProducerAndAwaited(t *testing.T) {
 		}
 		awaited := entry("late", cluster.EntryProducing, "", "l")
 		w.entries["late"] = awaited
-		if err := a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}, InFlight: []adapter.Entry{awaited}}); err != nil {
+		if err := a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}, InFlight: []ports.Entry{awaited}}); err != nil {
 			t.Fatal(err)
 		}
 		w.source().put("new")
@@ -190,7 +191,7 @@ func TestRelease(t *testing.T) {
 	produced := entry("a", cluster.EntryProducing, "up", "A")
 	fresh := entry("a", cluster.EntryReceived, "", "a")
 	for name, test := range map[string]struct {
-		entry adapter.Entry
+		entry ports.Entry
 		want  []string
 	}{
 		"at its step": {entry("a", cluster.EntryReceived, "up", "A"), []string{
@@ -293,7 +294,7 @@ func TestReleaseWhileBusy(t *testing.T) {
 		stile := newTurnstile()
 		w.factory.services = map[string]serviceFunc{"slow": stile.pass}
 		ids := []string{"d", "a", "c", "b"}
-		var inFlight []adapter.Entry
+		var inFlight []ports.Entry
 		for _, id := range ids {
 			inFlight = append(inFlight, entry(id, cluster.EntryReceived, "", id))
 		}
@@ -368,7 +369,7 @@ func TestReleaseRaces(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.source().redelivers = true
 		const messages = 100
-		var inFlight []adapter.Entry
+		var inFlight []ports.Entry
 		for i := range messages {
 			id := fmt.Sprintf("m%03d", i)
 			e := entry(id, cluster.EntryHeld, "", id)
@@ -412,16 +413,16 @@ func TestFlightsSayWhatHindersThem(t *testing.T) {
 		source := w.source()
 		w.plan("produce files/w/producer m as m", errors.New("connection refused"))
 		var calls atomic.Int32
-		w.factory.services["s"] = func(ctx context.Context, b *batch) ([]adapter.Batch, error) {
+		w.factory.services["s"] = func(ctx context.Context, b *batch) ([]ports.Batch, error) {
 			switch calls.Add(1) {
 			case 1: // it repeats by itself
-				adapter.TriesAgain(ctx, errors.New("no answer"), 3*time.Second)
+				ports.TriesAgain(ctx, errors.New("no answer"), 3*time.Second)
 				time.Sleep(3 * time.Second)
 				return nil, errors.New("gave up")
 			case 2:
 				time.Sleep(time.Second)
 			}
-			return []adapter.Batch{b}, nil
+			return []ports.Batch{b}, nil
 		}
 		a := w.start(t, workflowText("services: [{id: s, do: x}]", retry))
 		source.put("m")

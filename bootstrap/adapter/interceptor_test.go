@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 )
 
 func TestThrottle(t *testing.T) {
@@ -71,8 +71,8 @@ func TestLoadInterceptors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if w := cfg.Channels[0].Workflows[0]; w.Throttle != (adapter.Throttle{Count: 5, Per: 2 * time.Second, Burst: 3}) ||
-		w.Metrics != (adapter.MetricsConfig{Slice: time.Minute, Slices: 7}) {
+	if w := cfg.Channels[0].Workflows[0]; w.Throttle != (spec.Throttle{Count: 5, Per: 2 * time.Second, Burst: 3}) ||
+		w.Metrics != (spec.MetricsConfig{Slice: time.Minute, Slices: 7}) {
 		t.Errorf("%+v", w)
 	}
 	for setting, want := range map[string]string{

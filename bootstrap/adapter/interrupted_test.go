@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -39,27 +41,27 @@ func always(failure error) (many []error) {
 func TestStopWhileAPartIsStored(t *testing.T) {
 	for name, test := range map[string]struct {
 		fail    map[string][]error
-		account adapter.Account
+		account stats.Account
 	}{
 		"the mirror is slow": {
-			map[string][]error{"mirror held m!1.2": always(errors.New("later"))}, adapter.Account{Received: 6, Produced: 5, Repeated: 1},
+			map[string][]error{"mirror held m!1.2": always(errors.New("later"))}, stats.Account{Received: 6, Produced: 5, Repeated: 1},
 		},
 		"the disk is full": {
-			map[string][]error{"store put m!1.2": always(errDisk)}, adapter.Account{Received: 6, Produced: 5, Repeated: 1},
+			map[string][]error{"store put m!1.2": always(errDisk)}, stats.Account{Received: 6, Produced: 5, Repeated: 1},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(t *testing.T, w *world) {
 				w.failed = newFailedStore(w)
-				w.factory.traits = map[string]adapter.Traits{consumerPath: {Transient: true}}
+				w.factory.traits = map[string]ports.Traits{consumerPath: {Transient: true}}
 				w.fail = test.fail
-				w.fail["produce files/w/producer a|b|c as m"] = []error{&adapter.PartErrors{Failed: map[int]error{1: errContent}}}
+				w.fail["produce files/w/producer a|b|c as m"] = []error{&ports.PartErrors{Failed: map[int]error{1: errContent}}}
 				w.deliverText("m", "a|b|c")
 				a := w.start(t, workflowText())
 				synctest.Wait()
 				restart(t, a, func() {
 					w.plan("")
-					w.plan("produce files/w/producer a|b|c as m possible-duplicate=true", &adapter.PartErrors{Failed: map[int]error{1: errContent}})
+					w.plan("produce files/w/producer a|b|c as m possible-duplicate=true", &ports.PartErrors{Failed: map[int]error{1: errContent}})
 				})
 				if _, stored := w.failed.items["m!1.2"]; !stored && !w.done["m!1.2"] || !w.done["m"] {
 					t.Errorf("%q", w.calls())
@@ -97,7 +99,7 @@ func TestRepeatWhileTheWorkflowStops(t *testing.T) {
 // sender hears that the end is not known.
 func TestStopWhileASenderWaits(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
-		w.factory.traits = map[string]adapter.Traits{consumerPath: {Forgets: true}}
+		w.factory.traits = map[string]ports.Traits{consumerPath: {Forgets: true}}
 		w.fail["produce files/w/producer m as m"] = []error{errors.New("no answer")}
 		w.fail["produce files/w/producer m as m possible-duplicate=true"] = always(errors.New("no answer"))
 		var told error
@@ -107,7 +109,7 @@ func TestStopWhileASenderWaits(t *testing.T) {
 		a := w.start(t, workflowText("acknowledge: late", "retry: {max: 999, delay: 10ms, max-delay: 10ms}"))
 		synctest.Wait()
 		restart(t, a, func() { w.plan("") })
-		if !errors.Is(told, adapter.ErrMirrored) || !w.done["m"] || w.number("produce files/w/producer m as m") != 1 {
+		if !errors.Is(told, ports.ErrMirrored) || !w.done["m"] || w.number("produce files/w/producer m as m") != 1 {
 			t.Errorf("the sender hears %v: %q", told, w.calls())
 		}
 		stop(t, a)
@@ -117,7 +119,7 @@ func TestStopWhileASenderWaits(t *testing.T) {
 // A message that still waits for a worker when the stop cuts the work off is in no mirror. Its sender has to hear that it must send it again.
 func TestStopWhileASenderWaitsForAWorker(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
-		w.factory.traits = map[string]adapter.Traits{consumerPath: {Forgets: true}}
+		w.factory.traits = map[string]ports.Traits{consumerPath: {Forgets: true}}
 		w.fail["produce files/w/producer first as first"] = []error{errors.New("no answer")}
 		w.fail["produce files/w/producer first as first possible-duplicate=true"] = always(errors.New("no answer"))
 		var answer error
@@ -132,7 +134,7 @@ func TestStopWhileASenderWaitsForAWorker(t *testing.T) {
 		if err := a.Close(ctx); err != nil {
 			t.Fatal(err)
 		}
-		if _, mirrored := w.entries["second"]; mirrored || !errors.Is(answer, adapter.ErrNotTaken) {
+		if _, mirrored := w.entries["second"]; mirrored || !errors.Is(answer, ports.ErrNotTaken) {
 			t.Errorf("the sender hears %v: %q", answer, w.calls())
 		}
 	})
@@ -206,7 +208,7 @@ func TestStopWhileTheMirrorHearsOfTheEnd(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.source().put("m")
 		a := w.build(t, workflowText())
-		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), adapter.Run{Gate: w, Mirror: deaf{mirror{w}, new(bool)}})); err != nil {
+		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), ports.Run{Gate: w, Mirror: deaf{mirror{w}, new(bool)}})); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()

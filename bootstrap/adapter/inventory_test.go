@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -90,11 +91,11 @@ func TestLogContextOfMessages(t *testing.T) {
 				v := &asked{log: &profiler.LogContext{}}
 				var mu sync.Mutex
 				var said []string
-				w.factory.services = map[string]serviceFunc{"say": func(_ context.Context, b *batch) ([]adapter.Batch, error) {
+				w.factory.services = map[string]serviceFunc{"say": func(_ context.Context, b *batch) ([]ports.Batch, error) {
 					mu.Lock()
 					defer mu.Unlock()
-					said = append(said, fmt.Sprint(b.Meta(adapter.MetaMessageID), v.log.Attrs()))
-					return []adapter.Batch{b}, nil
+					said = append(said, fmt.Sprint(b.Meta(ports.MetaMessageID), v.log.Attrs()))
+					return []ports.Batch{b}, nil
 				}}
 				ids := []string{"a", "b", "c", "d", "e"}
 				w.source().put(ids...)
@@ -110,7 +111,7 @@ func TestLogContextOfMessages(t *testing.T) {
 				if err := a.Init(t.Context()); err != nil {
 					t.Fatal(err)
 				}
-				if err := a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}}); err != nil {
+				if err := a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}}); err != nil {
 					t.Fatal(err)
 				}
 				<-a.Done()
@@ -137,17 +138,17 @@ func TestLogContextOfParents(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		v := &asked{log: &profiler.LogContext{}}
 		var said []string
-		var inFlight []adapter.Entry
-		w.factory.services = map[string]serviceFunc{"say": func(_ context.Context, b *batch) ([]adapter.Batch, error) {
+		var inFlight []ports.Entry
+		w.factory.services = map[string]serviceFunc{"say": func(_ context.Context, b *batch) ([]ports.Batch, error) {
 			said = append(said, fmt.Sprint(v.log.Attrs()))
 			w.mu.Lock()
 			defer w.mu.Unlock()
-			if e, found := w.entries[b.Meta(adapter.MetaMessageID)]; found && len(inFlight) < 5 {
+			if e, found := w.entries[b.Meta(ports.MetaMessageID)]; found && len(inFlight) < 5 {
 				inFlight = append(inFlight, e)
 			}
-			return []adapter.Batch{b}, nil
+			return []ports.Batch{b}, nil
 		}}
-		for id, meta := range map[string][2]string{"split": {adapter.MetaParentID, "whole"}, "sent": {adapter.MetaMessageID, "before"}, "first": {"x", "y"},
+		for id, meta := range map[string][2]string{"split": {ports.MetaParentID, "whole"}, "sent": {ports.MetaMessageID, "before"}, "first": {"x", "y"},
 			"by-http": {"Message-Id", "before"}, "by-nats": {"Understudy-Message-Id", "before"}} {
 			d := w.source().delivery(id)
 			d.Batch.SetMeta(meta[0], meta[1])
@@ -169,7 +170,7 @@ func TestLogContextOfParents(t *testing.T) {
 			if err := a.Init(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if err := a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}, InFlight: slices.Clone(inFlight)}); err != nil {
+			if err := a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}, InFlight: slices.Clone(inFlight)}); err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -95,7 +97,7 @@ func TestHooksInOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	v.seen = nil
-	if err := a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}}); err != nil {
+	if err := a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}}); err != nil {
 		t.Fatal(err)
 	}
 	const f = "orders/files"
@@ -147,7 +149,7 @@ func TestVetoes(t *testing.T) {
 			a := w.weave(t, workflowText(), v)
 			err := a.Init(t.Context())
 			if err == nil {
-				err = a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}})
+				err = a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}})
 			}
 			early := strings.Contains(veto, "init") || strings.Contains(veto, "start")
 			if early != (err != nil) || early && !strings.Contains(err.Error(), "not now") {
@@ -168,7 +170,7 @@ func TestHookPanics(t *testing.T) {
 	for _, when := range []string{"before init adapter orders", "after start workflow orders/files/w", "before stop consumer orders/files/w/consumer"} {
 		w, v := newWorld(), &weaver{hook: true, panics: when}
 		a := w.weave(t, workflowText(), v)
-		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}})); err != nil {
+		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}})); err != nil {
 			t.Errorf("%s: %v", when, err)
 		}
 		stop(t, a)
@@ -206,7 +208,7 @@ func TestLogLines(t *testing.T) {
 func TestMisuse(t *testing.T) {
 	w := newWorld()
 	a := w.build(t, workflowText())
-	run := adapter.Run{Gate: w, Mirror: mirror{w}}
+	run := ports.Run{Gate: w, Mirror: mirror{w}}
 	if err := a.Start(t.Context(), run); err == nil {
 		t.Error("started before it was initialised")
 	}
@@ -219,7 +221,7 @@ func TestMisuse(t *testing.T) {
 	if err := a.Init(t.Context()); err == nil {
 		t.Error("initialised twice")
 	}
-	if err := a.Start(t.Context(), adapter.Run{}); err == nil {
+	if err := a.Start(t.Context(), ports.Run{}); err == nil {
 		t.Error("started without a gate")
 	}
 	stop(t, a)
@@ -243,7 +245,7 @@ func TestStartFails(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.fail[call] = []error{failure}
-		if err := a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}}); !errors.Is(err, failure) {
+		if err := a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}}); !errors.Is(err, failure) {
 			t.Errorf("%s: %v", call, err)
 		}
 		if !w.has("close files/w/on-error") || w.has("receive") {
@@ -263,7 +265,7 @@ func TestGateShutBeforeStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.shutGate()
-	if err := a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}}); !errors.Is(err, adapter.ErrGateShut) {
+	if err := a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}}); !errors.Is(err, ports.ErrGateShut) {
 		t.Errorf("got %v", err)
 	}
 	if w.has("receive") {
@@ -290,7 +292,7 @@ func TestBuildFails(t *testing.T) {
 func TestCheck(t *testing.T) {
 	w := newWorld()
 	var seen []string
-	w.factory.check = func(spec adapter.Spec) []error {
+	w.factory.check = func(spec ports.Spec) []error {
 		seen = append(seen, fmt.Sprintf("%s %s %s:%d", spec.Kind, spec.Path, spec.Type, spec.Node.Content[0].Line))
 		if spec.Type == "bang" {
 			panic("bang")
@@ -304,7 +306,7 @@ func TestCheck(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = adapter.Check(cfg, w.factory)
+	err = spec.Check(cfg, w.factory)
 	want := []string{
 		"consumer orders/files/w/consumer list:9", "service orders/files/w/up do:7", "service orders/files/w/service-2 bang:7",
 		"producer orders/files/w/producer out:10", "producer orders/files/w/on-error bad:8",
@@ -347,16 +349,16 @@ func TestProducersCloseTogether(t *testing.T) {
 // The owner of the mirror need not wait for the components to close.
 func TestAtRest(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
-		w.factory.services = map[string]serviceFunc{"up": func(_ context.Context, b *batch) ([]adapter.Batch, error) {
+		w.factory.services = map[string]serviceFunc{"up": func(_ context.Context, b *batch) ([]ports.Batch, error) {
 			time.Sleep(time.Millisecond)
-			return []adapter.Batch{b}, nil
+			return []ports.Batch{b}, nil
 		}}
 		w.source().put("m1")
 		a := w.build(t, workflowText("services: [{id: up, do: x}]"))
 		if err := a.Init(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if err := a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}, AtRest: func() { _ = w.call("at rest") }}); err != nil {
+		if err := a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}, AtRest: func() { _ = w.call("at rest") }}); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()

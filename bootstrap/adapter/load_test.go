@@ -13,6 +13,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 )
 
 const full = `
@@ -52,7 +53,7 @@ func TestLoad(t *testing.T) {
 		t.Errorf("got %+v", cfg)
 	}
 	w := cfg.Channels[0].Workflows[0]
-	if w.ID != "in-to-out" || w.Pool != 4 || w.OnTakeover != adapter.TakeoverHold || w.Acknowledge != adapter.AcknowledgeEarly || w.Retry.Max != 0 {
+	if w.ID != "in-to-out" || w.Pool != 4 || w.OnTakeover != spec.TakeoverHold || w.Acknowledge != spec.AcknowledgeEarly || w.Retry.Max != 0 {
 		t.Errorf("got %+v", w)
 	}
 	if c := w.Consumer; c.Type != "fs" || c.ID != "consumer" || c.Path != "orders/files/in-to-out/consumer" || c.Node.Content[0].Line != 14 || c.File != cfg.File {
@@ -62,7 +63,7 @@ func TestLoad(t *testing.T) {
 		t.Errorf("got %+v", s)
 	}
 	second, third := cfg.Channels[0].Workflows[1], cfg.Channels[1].Workflows[0]
-	if second.ID != "workflow-2" || second.Pool != 1 || second.Retry.Max != 3 || second.OnTakeover != adapter.TakeoverReplay || second.Acknowledge != adapter.AcknowledgeByKind || second.Consumer.MessageID != nil {
+	if second.ID != "workflow-2" || second.Pool != 1 || second.Retry.Max != 3 || second.OnTakeover != spec.TakeoverReplay || second.Acknowledge != spec.AcknowledgeByKind || second.Consumer.MessageID != nil {
 		t.Errorf("got %+v", second)
 	}
 	if cfg.Channels[1].ID != "channel-2" || third.ID != "workflow-3" || third.Producer.Path != "orders/channel-2/workflow-3/producer" {
@@ -227,7 +228,7 @@ func TestLoadFaults(t *testing.T) {
 			}
 		})
 	}
-	if _, err := adapter.Load(filepath.Join(t.TempDir(), "none.yaml")); err == nil {
+	if _, err := spec.Load(filepath.Join(t.TempDir(), "none.yaml")); err == nil {
 		t.Error("a file that is not there was read")
 	}
 }
@@ -249,7 +250,7 @@ func FuzzLoad(f *testing.F) {
 		if err := os.WriteFile(file, text, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		cfg, err := adapter.Load(file)
+		cfg, err := spec.Load(file)
 		switch {
 		case err != nil && !strings.Contains(err.Error(), file):
 			t.Errorf("the error does not name the file: %v", err)
@@ -265,7 +266,7 @@ func TestParseSize(t *testing.T) {
 		"1KiB": 1 << 10, "64MiB": 64 << 20, "1GiB": 1 << 30, "8TiB": 8 << 40,
 		"": 0, "0": 0, "-1": 0, "MiB": 0, "1.5MiB": 0, "1 mob": 0, "1e3": 0, "9999999999GiB": 0, "8388608TiB": 0,
 	} {
-		if got, ok := adapter.ParseSize(text); got != want || ok != (want > 0) {
+		if got, ok := spec.ParseSize(text); got != want || ok != (want > 0) {
 			t.Errorf("%q: %d, %t, want %d", text, got, ok, want)
 		}
 	}
@@ -288,7 +289,7 @@ func TestLoadRetry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := cfg.Channels[0].Workflows[0].Retry, (adapter.Retry{Max: 7, Delay: time.Second, MaxDelay: time.Minute, Factor: 1.5, Services: true, Explicit: true}); got != want {
+	if got, want := cfg.Channels[0].Workflows[0].Retry, (spec.Retry{Max: 7, Delay: time.Second, MaxDelay: time.Minute, Factor: 1.5, Services: true, Explicit: true}); got != want {
 		t.Errorf("%+v", got)
 	}
 	tests := map[string]string{
@@ -323,7 +324,7 @@ func TestLoadRetry(t *testing.T) {
 		}
 	}
 	cfg, err = load(t, strings.Replace(workflowText(), "  channels:", "  failed: {max-messages: 5, max-size: 3MiB}\n  channels:", 1))
-	if err != nil || cfg.Failed != (adapter.FailedConfig{MaxMessages: 5, MaxBytes: 3 << 20}) {
+	if err != nil || cfg.Failed != (spec.FailedConfig{MaxMessages: 5, MaxBytes: 3 << 20}) {
 		t.Errorf("%v, %v", cfg, err)
 	}
 	if retry := cfg.Channels[0].Workflows[0].Retry; retry.Max != 3 {

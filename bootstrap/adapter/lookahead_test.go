@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -26,12 +27,12 @@ func (m foresighted) Done(ctx context.Context, id string) error {
 	return m.mirror.Done(ctx, id)
 }
 
-func (m foresighted) Receive(ctx context.Context, e adapter.Entry) (bool, error) {
+func (m foresighted) Receive(ctx context.Context, e ports.Entry) (bool, error) {
 	time.Sleep(time.Second)
 	return m.mirror.Receive(ctx, e)
 }
 
-func (m foresighted) Introduce(_ context.Context, e adapter.Entry) func(context.Context) (bool, error) {
+func (m foresighted) Introduce(_ context.Context, e ports.Entry) func(context.Context) (bool, error) {
 	text := "mirror introduced " + e.MessageID
 	if e.State == cluster.EntryProducing {
 		text += " producing"
@@ -43,7 +44,7 @@ func (m foresighted) Introduce(_ context.Context, e adapter.Entry) func(context.
 	switch {
 	case planned != nil:
 	case m.shut:
-		planned = adapter.ErrNotLeading
+		planned = ports.ErrNotLeading
 	case !done:
 		m.entries[e.MessageID] = e
 	}
@@ -56,7 +57,7 @@ func (w *world) startForesighted(t *testing.T, ending time.Duration, settings ..
 	if err := a.Init(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.Start(t.Context(), adapter.Run{Gate: w, Mirror: foresighted{mirror{w}, ending}}); err != nil && !errors.Is(err, adapter.ErrGateShut) {
+	if err := a.Start(t.Context(), ports.Run{Gate: w, Mirror: foresighted{mirror{w}, ending}}); err != nil && !errors.Is(err, ports.ErrGateShut) {
 		t.Fatal(err)
 	}
 	return a

@@ -10,14 +10,15 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // inMirror is what the next master finds there.
-func (w *world) inMirror() []adapter.Entry {
+func (w *world) inMirror() []ports.Entry {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.SortedFunc(maps.Values(w.entries), func(a, b adapter.Entry) int { return strings.Compare(a.MessageID, b.MessageID) })
+	return slices.SortedFunc(maps.Values(w.entries), func(a, b ports.Entry) int { return strings.Compare(a.MessageID, b.MessageID) })
 }
 
 // What an operator has stopped stays stopped under the next master, with its messages, until an operator starts it.
@@ -32,14 +33,14 @@ func TestStopsOutliveTheMaster(t *testing.T) {
 		if len(marks) != 1 || marks[0].State != cluster.EntryHeld || !strings.Contains(marks[0].Reason, "bootstrap workflow start one") {
 			t.Fatalf("%+v", marks)
 		}
-		if workflow, ok := adapter.StopMark(marks[0].MessageID); !ok || workflow != "one" {
+		if workflow, ok := ports.StopMark(marks[0].MessageID); !ok || workflow != "one" {
 			t.Error(workflow, ok)
 		}
 		stop(t, a)
 
 		one, _, three := w.sources()
 		now := time.Now()
-		inFlight := []adapter.Entry{
+		inFlight := []ports.Entry{
 			marks[0],
 			{Entry: cluster.Entry{MessageID: "m1", WorkflowID: "one", State: cluster.EntryReceived, Payload: encode("m1"), Received: now}},
 			{Entry: cluster.Entry{MessageID: "m2", WorkflowID: "one", State: cluster.EntryHeld, Payload: encode("m2"), Received: now, Reason: "no service"}},
@@ -90,8 +91,8 @@ func TestStoppedWorkflowDecidesAtItsStart(t *testing.T) {
 		one, _, _ := w.sources()
 		one.redelivers = true
 		a := w.start(t, twoChannels,
-			adapter.Entry{Entry: cluster.Entry{MessageID: "understudy/stopped/one", WorkflowID: "one", State: cluster.EntryReceived}},
-			adapter.Entry{Entry: cluster.Entry{MessageID: "m1", WorkflowID: "one", State: cluster.EntryProducing, Step: "s1", Payload: encode("m1")}})
+			ports.Entry{Entry: cluster.Entry{MessageID: "understudy/stopped/one", WorkflowID: "one", State: cluster.EntryReceived}},
+			ports.Entry{Entry: cluster.Entry{MessageID: "m1", WorkflowID: "one", State: cluster.EntryProducing, Step: "s1", Payload: encode("m1")}})
 		one.put("m1")
 		synctest.Wait()
 		if w.has("mirror received m1") {
@@ -114,8 +115,8 @@ func TestStopThatTheMirrorDoesNotTake(t *testing.T) {
 		scenario(t, func(t *testing.T, w *world) {
 			w.sources()
 			a := w.start(t, twoChannels)
-			w.plan(hold, adapter.ErrRefused)
-			w.plan("mirror released understudy/stopped/one", adapter.ErrRefused)
+			w.plan(hold, ports.ErrRefused)
+			w.plan("mirror released understudy/stopped/one", ports.ErrRefused)
 			for _, change := range []func() error{
 				func() error { _, err := a.StopWorkflows(within(t, time.Minute), "one"); return err },
 				func() error { _, err := a.StartWorkflows(within(t, time.Minute), "one"); return err },
@@ -134,7 +135,7 @@ func TestStopThatTheMirrorDoesNotTake(t *testing.T) {
 		scenario(t, func(t *testing.T, w *world) {
 			w.sources()
 			a := w.start(t, twoChannels)
-			w.plan(receive, adapter.ErrNotLeading)
+			w.plan(receive, ports.ErrNotLeading)
 			status, err := a.StopWorkflows(within(t, time.Minute), "one")
 			if err == nil || !strings.Contains(err.Error(), "workflow one: the mirror could not be told that it is stopped, so the next master would start it") {
 				t.Error(err)
@@ -171,9 +172,9 @@ func TestMarkOfAReturningNode(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.sources()
 		a := w.start(t, twoChannels)
-		mark := adapter.Entry{Entry: cluster.Entry{MessageID: "understudy/stopped/one", WorkflowID: "one", State: cluster.EntryHeld}}
+		mark := ports.Entry{Entry: cluster.Entry{MessageID: "understudy/stopped/one", WorkflowID: "one", State: cluster.EntryHeld}}
 		w.entries[mark.MessageID] = mark
-		if err := a.TakeUp(t.Context(), []adapter.Entry{mark}); err != nil {
+		if err := a.TakeUp(t.Context(), []ports.Entry{mark}); err != nil {
 			t.Error(err)
 		}
 		if got := states(a); got != "one started, two started, three started" || len(w.inMirror()) != 0 {

@@ -7,17 +7,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // What a consumer remembers is there when it is opened again, by this master or the next one, and whatever a returning node had.
 func TestMemory(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
-		var memory *adapter.Memory
+		var memory *ports.Memory
 		var recalled []string
 		w.source().opening = func(ctx context.Context) {
-			memory = adapter.MemoryIn(ctx)
+			memory = ports.MemoryIn(ctx)
 			recalled = append(recalled, memory.Recall("here"))
 		}
 		a := w.start(t, workflowText())
@@ -28,21 +28,21 @@ func TestMemory(t *testing.T) {
 		}
 		_, err := a.StopWorkflows(within(t, time.Minute), "w")
 		_, err2 := a.StartWorkflows(within(t, time.Minute), "w")
-		old := []adapter.Entry{
-			entry("understudy//memory/here", cluster.EntryReceived, "", ""), entry(adapter.SurvivedMark, cluster.EntryReceived, "", ""),
+		old := []ports.Entry{
+			entry("understudy//memory/here", cluster.EntryReceived, "", ""), entry(ports.SurvivedMark, cluster.EntryReceived, "", ""),
 		}
 		if err := errors.Join(err, err2, a.TakeUp(t.Context(), old), memory.Remember(t.Context(), "here", "three")); err != nil {
 			t.Error(err)
 		}
 		stop(t, a)
-		if w.number("mirror released "+adapter.SurvivedMark) > 0 {
+		if w.number("mirror released "+ports.SurvivedMark) > 0 {
 			t.Error("it is forgotten who has survived the messages")
 		}
 		if err := memory.Remember(t.Context(), "here", "four"); err == nil {
 			t.Error("it was remembered after the end")
 		}
 		left := w.inMirror()
-		if len(left) != 1 || left[0].WorkflowID != "" || !adapter.IsMark(left[0].MessageID) {
+		if len(left) != 1 || left[0].WorkflowID != "" || !ports.IsMark(left[0].MessageID) {
 			t.Errorf("%+v", left)
 		}
 		stop(t, w.start(t, workflowText(), left...))
@@ -57,7 +57,7 @@ func TestNoMemoryWithoutAMirror(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.unmirrored = true
 		w.source().opening = func(ctx context.Context) {
-			if adapter.MemoryIn(ctx) != nil {
+			if ports.MemoryIn(ctx) != nil {
 				t.Error("there is one")
 			}
 		}

@@ -11,26 +11,27 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-func upper(_ context.Context, b *batch) ([]adapter.Batch, error) {
+func upper(_ context.Context, b *batch) ([]ports.Batch, error) {
 	b.Text = strings.ToUpper(b.Text)
-	return []adapter.Batch{b}, nil
+	return []ports.Batch{b}, nil
 }
 
-func filter(context.Context, *batch) ([]adapter.Batch, error) { return nil, nil }
+func filter(context.Context, *batch) ([]ports.Batch, error) { return nil, nil }
 
-func split(_ context.Context, b *batch) ([]adapter.Batch, error) {
-	return []adapter.Batch{newBatch(b.Text + "1"), newBatch(b.Text + "2")}, nil
+func split(_ context.Context, b *batch) ([]ports.Batch, error) {
+	return []ports.Batch{newBatch(b.Text + "1"), newBatch(b.Text + "2")}, nil
 }
 
-func mark(_ context.Context, b *batch) ([]adapter.Batch, error) {
-	b.failed = &adapter.ContentError{Err: errors.New("bad content")}
-	return []adapter.Batch{b}, nil
+func mark(_ context.Context, b *batch) ([]ports.Batch, error) {
+	b.failed = &ports.ContentError{Err: errors.New("bad content")}
+	return []ports.Batch{b}, nil
 }
 
-func boom(context.Context, *batch) ([]adapter.Batch, error) { panic("boom") }
+func boom(context.Context, *batch) ([]ports.Batch, error) { panic("boom") }
 
 const twoServices = "services: [{id: up, do: x, checkpoint: true}, {id: same, do: x}]"
 
@@ -118,7 +119,7 @@ func TestMessagePaths(t *testing.T) {
 		"a newer master is at the receiver, on-error is not for that": {
 			settings:   []string{"on-error: {out: {}}"},
 			idempotent: []string{"files/w/producer"},
-			fail:       map[string][]error{"produce files/w/producer a as a": {fmt.Errorf("folder: %w", adapter.ErrFenced)}},
+			fail:       map[string][]error{"produce files/w/producer a as a": {fmt.Errorf("folder: %w", ports.ErrFenced)}},
 			want:       []string{"mirror received a", "produce files/w/producer a as a", "settle a failed"},
 		},
 		"the produce fails for good": {
@@ -149,11 +150,11 @@ func TestMessagePaths(t *testing.T) {
 			},
 		},
 		"another term writes the mirror": {
-			fail: map[string][]error{"mirror producing a": {adapter.ErrNotLeading}},
+			fail: map[string][]error{"mirror producing a": {ports.ErrNotLeading}},
 			want: []string{"mirror received a", "mirror producing a", "settle a shut"},
 		},
 		"the mirror refuses": {
-			fail: map[string][]error{"mirror producing a": {adapter.ErrRefused}},
+			fail: map[string][]error{"mirror producing a": {ports.ErrRefused}},
 			want: []string{"mirror received a", "mirror producing a", "settle a failed"},
 		},
 		"an early one that fails stays until it works": {
@@ -247,7 +248,7 @@ func TestGateShutsBeforeEachCall(t *testing.T) {
 						t.Fatal(err)
 					}
 					w.shutAt, w.quiet = at, true
-					if err := a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}}); err != nil && !errors.Is(err, adapter.ErrGateShut) {
+					if err := a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}}); err != nil && !errors.Is(err, ports.ErrGateShut) {
 						t.Error(err)
 					}
 					time.Sleep(time.Minute) // of the bubble
@@ -310,11 +311,11 @@ func TestCheckpointRefused(t *testing.T) {
 					w.failed = newFailedStore(w)
 				}
 				for range 10 {
-					w.fail[refused] = append(w.fail[refused], fmt.Errorf("%w: too large", adapter.ErrRefused))
+					w.fail[refused] = append(w.fail[refused], fmt.Errorf("%w: too large", ports.ErrRefused))
 				}
-				w.factory.services = map[string]serviceFunc{"grow": func(_ context.Context, b *batch) ([]adapter.Batch, error) {
+				w.factory.services = map[string]serviceFunc{"grow": func(_ context.Context, b *batch) ([]ports.Batch, error) {
 					b.Text += b.Text
-					return []adapter.Batch{b}, nil
+					return []ports.Batch{b}, nil
 				}}
 				w.source().put("a")
 				a := w.start(t, workflowText(append(test.settings, "services: [{id: grow, do: x, checkpoint: true}]")...))
@@ -336,7 +337,7 @@ func TestCheckpointRefused(t *testing.T) {
 // A refusal that no step is to blame for leaves a message that no source has to an operator.
 func TestRefusedMessageIsHeld(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
-		w.fail["mirror producing a"] = []error{adapter.ErrRefused}
+		w.fail["mirror producing a"] = []error{ports.ErrRefused}
 		w.source().put("a")
 		a := w.start(t, workflowText("acknowledge: early"))
 		synctest.Wait()
@@ -355,7 +356,7 @@ func TestRefusedMessageIsHeld(t *testing.T) {
 func TestRefusedStepIsNotSkipped(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		const refused = "mirror stepped a grow changed"
-		w.fail[refused] = []error{fmt.Errorf("%w: too large", adapter.ErrRefused)}
+		w.fail[refused] = []error{fmt.Errorf("%w: too large", ports.ErrRefused)}
 		w.factory.services = map[string]serviceFunc{"grow": upper}
 		close(w.source().input)
 		e := entry("a", cluster.EntryReceived, "", "a")
@@ -371,7 +372,7 @@ func TestRefusedStepIsNotSkipped(t *testing.T) {
 func TestRefusedStepIsNotSkippedAfterARestart(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		const refused = "mirror stepped a grow changed"
-		w.fail[refused] = []error{fmt.Errorf("%w: too large", adapter.ErrRefused)}
+		w.fail[refused] = []error{fmt.Errorf("%w: too large", ports.ErrRefused)}
 		w.fail["process same A"] = []error{errors.New("down")}
 		w.factory.services = map[string]serviceFunc{"grow": upper}
 		close(w.source().input)

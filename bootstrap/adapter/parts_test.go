@@ -11,24 +11,26 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-var errContent = &adapter.ContentError{Err: errors.New("no good")}
+var errContent = &ports.ContentError{Err: errors.New("no good")}
 
 // markBad marks the parts that begin with bad.
-func markBad(_ context.Context, b *batch) ([]adapter.Batch, error) {
+func markBad(_ context.Context, b *batch) ([]ports.Batch, error) {
 	b.bad = map[int]error{}
 	for i, text := range b.texts() {
 		if strings.HasPrefix(text, "bad") {
 			b.bad[i] = errContent
 		}
 	}
-	return []adapter.Batch{b}, nil
+	return []ports.Batch{b}, nil
 }
 
 // each makes a batch of each part.
-func each(_ context.Context, b *batch) (out []adapter.Batch, err error) {
+func each(_ context.Context, b *batch) (out []ports.Batch, err error) {
 	for i := range b.texts() {
 		out = append(out, b.Part(i))
 	}
@@ -36,7 +38,7 @@ func each(_ context.Context, b *batch) (out []adapter.Batch, err error) {
 }
 
 // threes makes batches of three parts.
-func threes(_ context.Context, b *batch) (out []adapter.Batch, err error) {
+func threes(_ context.Context, b *batch) (out []ports.Batch, err error) {
 	for some := range slices.Chunk(b.texts(), 3) {
 		out = append(out, newBatch(strings.Join(some, "|")))
 	}
@@ -61,14 +63,14 @@ func TestFailedPartsAreSplitOff(t *testing.T) {
 		for _, i := range parts {
 			failed[i] = errContent
 		}
-		return &adapter.PartErrors{Failed: failed}
+		return &ports.PartErrors{Failed: failed}
 	}
 	away := func(parts ...int) error {
 		failed := map[int]error{}
 		for _, i := range parts {
 			failed[i] = errors.New("away")
 		}
-		return &adapter.PartErrors{Failed: failed}
+		return &ports.PartErrors{Failed: failed}
 	}
 	for name, test := range map[string]struct {
 		settings []string
@@ -76,7 +78,7 @@ func TestFailedPartsAreSplitOff(t *testing.T) {
 		fail     map[string][]error
 		text     string
 		want     []string // among the calls, in this order
-		account  adapter.Account
+		account  stats.Account
 	}{
 		"by a service, to on-error": {
 			settings: []string{"services: [{id: check, do: x}]", "on-error: {out: {}}"}, services: map[string]serviceFunc{"check": markBad},
@@ -85,43 +87,43 @@ func TestFailedPartsAreSplitOff(t *testing.T) {
 				"mirror received m!1.2", fmt.Sprintf(toOnError, "bad", "m!1.2", "check"), fmt.Sprintf(toOnError, "bad2", "m!1.4", "check"),
 				"mirror stepped m check changed", "mirror done m!1.2", fmt.Sprintf(produced, "a|c", "m"), "mirror done m", "settle m ok",
 			},
-			account: adapter.Account{Received: 4, Produced: 2, OnError: 2},
+			account: stats.Account{Received: 4, Produced: 2, OnError: 2},
 		},
 		"by a service, to the store, which is the default": {
 			settings: []string{"services: [{id: check, do: x}]"}, services: map[string]serviceFunc{"check": markBad},
 			text:    "a|bad|c",
 			want:    []string{"store put m!1.2", "mirror held m!1.2", fmt.Sprintf(produced, "a|c", "m"), "settle m ok"},
-			account: adapter.Account{Received: 3, Produced: 2, Stored: 1},
+			account: stats.Account{Received: 3, Produced: 2, Stored: 1},
 		},
 		"by a service, and the source wants whole messages": {
 			settings: []string{"services: [{id: check, do: x}]", "on-error: source"}, services: map[string]serviceFunc{"check": markBad},
 			text:    "a|bad|c",
 			want:    []string{"process check a|bad|c", "mirror released m", "settle m failed"},
-			account: adapter.Account{Received: 3, Returned: 3},
+			account: stats.Account{Received: 3, Returned: 3},
 		},
 		"all of them: the message": {
 			settings: []string{"services: [{id: check, do: x}]"}, services: map[string]serviceFunc{"check": markBad},
 			text:    "bad|bad2",
 			want:    []string{"store put m", "settle m ok"},
-			account: adapter.Account{Received: 2, Stored: 2},
+			account: stats.Account{Received: 2, Stored: 2},
 		},
 		"passed on": {
 			settings: []string{"services: [{id: check, do: x}]", "on-error: pass"}, services: map[string]serviceFunc{"check": markBad},
 			text:    "a|bad",
 			want:    []string{fmt.Sprintf(produced, "a|bad", "m"), "settle m ok"},
-			account: adapter.Account{Received: 2, Produced: 2},
+			account: stats.Account{Received: 2, Produced: 2},
 		},
 		"by the producer: the others are not produced again": {
 			text: "a|b|c", fail: map[string][]error{fmt.Sprintf(produced, "a|b|c", "m"): {refuse(1)}},
 			want:    []string{fmt.Sprintf(produced, "a|b|c", "m"), "store put m!1.2", "mirror done m", "settle m ok"},
-			account: adapter.Account{Received: 3, Produced: 2, Stored: 1},
+			account: stats.Account{Received: 3, Produced: 2, Stored: 1},
 		},
 		"whose receiver is away: they alone are tried again": {
 			text: "a|b|c", fail: map[string][]error{fmt.Sprintf(produced, "a|b|c", "m"): {away(0, 2)}, fmt.Sprintf(produced, "a|c", "m") + "": {away(0)}},
 			want: []string{
 				fmt.Sprintf(produced, "a|b|c", "m"), "produce files/w/producer a|c as m possible-duplicate=true", "mirror done m", "settle m ok",
 			},
-			account: adapter.Account{Received: 3, Produced: 3},
+			account: stats.Account{Received: 3, Produced: 3},
 		},
 		"some away for good, an on-error has these": {
 			settings: []string{"retries: 0", "on-error: {out: {}}"},
@@ -130,7 +132,7 @@ func TestFailedPartsAreSplitOff(t *testing.T) {
 				fmt.Sprintf(produced, "a|b|c", "m"), "produce files/w/on-error a as m!1.1 possible-duplicate=true error-step=producer error=away",
 				"produce files/w/on-error c as m!1.3 possible-duplicate=true error-step=producer error=away", "settle m ok",
 			},
-			account: adapter.Account{Received: 3, Produced: 1, OnError: 2},
+			account: stats.Account{Received: 3, Produced: 1, OnError: 2},
 		},
 		"some of one batch away for good, and the next batch with them": {
 			settings: []string{"services: [{id: threes, do: x}]", "retries: 0", "on-error: {out: {}}"}, services: map[string]serviceFunc{"threes": threes},
@@ -140,7 +142,7 @@ func TestFailedPartsAreSplitOff(t *testing.T) {
 				"produce files/w/on-error c as m!2.3 possible-duplicate=true error-step=producer error=away",
 				"mirror received m!2.4", "mirror received m!2.5", "mirror received m!2.6", "mirror received m!2.7", "settle m ok",
 			},
-			account: adapter.Account{Received: 7, Produced: 1, OnError: 6},
+			account: stats.Account{Received: 7, Produced: 1, OnError: 6},
 		},
 		"one batch of several": {
 			settings: []string{"services: [{id: each, do: x}]"}, services: map[string]serviceFunc{"each": each},
@@ -148,7 +150,7 @@ func TestFailedPartsAreSplitOff(t *testing.T) {
 			want: []string{
 				fmt.Sprintf(produced, "a", "m"), fmt.Sprintf(produced, "b", "m!0.2"), "store put m!2.2", fmt.Sprintf(produced, "c", "m!0.3"), "settle m ok",
 			},
-			account: adapter.Account{Received: 3, Produced: 2, Stored: 1},
+			account: stats.Account{Received: 3, Produced: 2, Stored: 1},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -183,7 +185,7 @@ func TestPartIsTriedAgainInItsPlace(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.failed = newFailedStore(w)
 		tries := 0
-		w.factory.services = map[string]serviceFunc{"ask": func(_ context.Context, b *batch) ([]adapter.Batch, error) {
+		w.factory.services = map[string]serviceFunc{"ask": func(_ context.Context, b *batch) ([]ports.Batch, error) {
 			for i, text := range b.texts() {
 				if text == "b" {
 					if tries++; tries < 20 {
@@ -192,7 +194,7 @@ func TestPartIsTriedAgainInItsPlace(t *testing.T) {
 				}
 			}
 			b.Text = strings.ToUpper(b.Text)
-			return []adapter.Batch{b}, nil
+			return []ports.Batch{b}, nil
 		}}
 		w.deliverText("m", "a|b|c")
 		close(w.source().input)
@@ -211,14 +213,14 @@ func TestPartsAfterTakeover(t *testing.T) {
 	stored := part
 	stored.State, stored.Reason = cluster.EntryHeld, "failed: check: no good"
 	for name, test := range map[string]struct {
-		inFlight []adapter.Entry
+		inFlight []ports.Entry
 		done     bool
 		onError  int
-		account  adapter.Account
+		account  stats.Account
 	}{
-		"done before":  {done: true, account: adapter.Account{Received: 3, Produced: 2, Repeated: 1}},
-		"in the store": {inFlight: []adapter.Entry{stored}, account: adapter.Account{Received: 3, Produced: 2, Repeated: 1}},
-		"in flight":    {inFlight: []adapter.Entry{part}, onError: 1, account: adapter.Account{Received: 4, Produced: 2, Repeated: 1, OnError: 1}},
+		"done before":  {done: true, account: stats.Account{Received: 3, Produced: 2, Repeated: 1}},
+		"in the store": {inFlight: []ports.Entry{stored}, account: stats.Account{Received: 3, Produced: 2, Repeated: 1}},
+		"in flight":    {inFlight: []ports.Entry{part}, onError: 1, account: stats.Account{Received: 4, Produced: 2, Repeated: 1, OnError: 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(t *testing.T, w *world) {
@@ -284,7 +286,7 @@ func TestOrderOverRestarts(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.failed = newFailedStore(w)
 		w.factory.idempotent["files/w/producer"] = true
-		w.factory.traits = map[string]adapter.Traits{"orders/files/w/consumer": {Transient: true}}
+		w.factory.traits = map[string]ports.Traits{"orders/files/w/consumer": {Transient: true}}
 		for range 30 {
 			w.fail["produce files/w/producer a as a"] = append(w.fail["produce files/w/producer a as a"], errors.New("away"))
 		}
@@ -301,7 +303,7 @@ func TestOrderOverRestarts(t *testing.T) {
 		if want := strings.Repeat("a", 31) + "bc"; produced != want || a.Status().Workflows[0].Restarts < 5 {
 			t.Errorf("%s, want %s", produced, want)
 		}
-		if got, want := a.Status().Workflows[0].Account, (adapter.Account{Received: 3, Produced: 3}); got != want {
+		if got, want := a.Status().Workflows[0].Account, (stats.Account{Received: 3, Produced: 3}); got != want {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 		stop(t, a)
@@ -364,7 +366,7 @@ func TestRefusedPartsLeaveRepeatsMarked(t *testing.T) {
 		failure  error
 		again    string
 	}{
-		"a part of a batch": {fail: whole, failure: &adapter.PartErrors{Failed: map[int]error{1: errContent}}, again: whole + " possible-duplicate=true"},
+		"a part of a batch": {fail: whole, failure: &ports.PartErrors{Failed: map[int]error{1: errContent}}, again: whole + " possible-duplicate=true"},
 		"all of it":         {fail: whole, failure: errContent, again: whole},
 		"one batch of several": {
 			services: "services: [{id: each, do: x}]", fail: "produce files/w/producer b as m!0.2", failure: errContent,
@@ -404,9 +406,9 @@ func TestStoredMessageIsWithoutItsParts(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.failed = newFailedStore(w)
 		mended := false
-		w.factory.services = map[string]serviceFunc{"check": func(ctx context.Context, b *batch) ([]adapter.Batch, error) {
+		w.factory.services = map[string]serviceFunc{"check": func(ctx context.Context, b *batch) ([]ports.Batch, error) {
 			if mended {
-				return []adapter.Batch{b}, nil
+				return []ports.Batch{b}, nil
 			}
 			return markBad(ctx, b)
 		}}
@@ -448,7 +450,7 @@ func TestMirrorHasPartsWhole(t *testing.T) {
 			settings: []string{"services: [{id: check, do: x}]", "on-takeover: hold"}, want: []string{"received m!1.2", "producing m!1.2"},
 		},
 		"its receiver may have it": {
-			fail: map[string][]error{"produce files/w/producer a|c as m": {&adapter.PartErrors{Failed: map[int]error{1: errors.New("no answer")}}}},
+			fail: map[string][]error{"produce files/w/producer a|c as m": {&ports.PartErrors{Failed: map[int]error{1: errors.New("no answer")}}}},
 			want: []string{"introduced m!3.2 producing", "stepped m!3.2 check unchanged wait", "resumed m!3.2"},
 		},
 	} {
@@ -465,7 +467,7 @@ func TestMirrorHasPartsWhole(t *testing.T) {
 				close(w.source().input)
 				a := w.build(t, workflowText(append(test.settings, "retries: 0", "on-error: {out: {}}")...))
 				mirror := resuming{foresighted{mirror{w}, 0}}
-				if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror})); err != nil {
+				if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror})); err != nil {
 					t.Fatal(err)
 				}
 				<-a.Done()
@@ -503,11 +505,11 @@ func TestAccountOfRetries(t *testing.T) {
 				restart()
 				if refused {
 					close(stile.open)
-					w.plan("mirror producing m", adapter.ErrRefused)
+					w.plan("mirror producing m", ports.ErrRefused)
 				}
 				_, _ = a.RetryFailed(within(t, time.Second), "m")
 				restart()
-				if got, want := a.Status().Workflows[0].Account, (adapter.Account{Received: 4, Stored: 4}); got != want {
+				if got, want := a.Status().Workflows[0].Account, (stats.Account{Received: 4, Stored: 4}); got != want {
 					t.Errorf("%+v, want %+v: %q", got, want, w.calls())
 				}
 				if d, err := a.Drop(within(t, time.Second), "m", force()); err != nil {
@@ -525,8 +527,8 @@ func TestAccountOfRetries(t *testing.T) {
 // The on-error is down at first. The refused part waits for it, and the receiver does not get the other parts again.
 func TestRefusedPartWaitsForItsOnError(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
-		w.factory.traits = map[string]adapter.Traits{consumerPath: {Transient: true}}
-		w.fail["produce files/w/producer a|b|c as m"] = []error{&adapter.PartErrors{Failed: map[int]error{1: errContent}}}
+		w.factory.traits = map[string]ports.Traits{consumerPath: {Transient: true}}
+		w.fail["produce files/w/producer a|b|c as m"] = []error{&ports.PartErrors{Failed: map[int]error{1: errContent}}}
 		w.fail["produce files/w/on-error b as m!1.2 error-step=producer error=no good"] = []error{errors.New("away")}
 		w.deliverText("m", "a|b|c")
 		close(w.source().input)
@@ -535,7 +537,7 @@ func TestRefusedPartWaitsForItsOnError(t *testing.T) {
 		if w.has("produce files/w/producer a|b|c as m possible-duplicate=true") {
 			t.Errorf("%q", w.calls())
 		}
-		if got, want := a.Status().Workflows[0].Account, (adapter.Account{Received: 3, Produced: 2, OnError: 1}); got != want {
+		if got, want := a.Status().Workflows[0].Account, (stats.Account{Received: 3, Produced: 2, OnError: 1}); got != want {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 		stop(t, a)
@@ -544,21 +546,21 @@ func TestRefusedPartWaitsForItsOnError(t *testing.T) {
 
 // oneByOne makes a producer that needs a second for each part.
 type oneByOne struct {
-	adapter.Factory
+	ports.Factory
 	got []string
 }
 
 type oneByOneProducer struct {
-	adapter.Producer
+	ports.Producer
 	to *oneByOne
 }
 
-func (f *oneByOne) Producer(spec adapter.Spec) (adapter.Producer, error) {
+func (f *oneByOne) Producer(spec ports.Spec) (ports.Producer, error) {
 	p, err := f.Factory.Producer(spec)
 	return oneByOneProducer{p, f}, err
 }
 
-func (p oneByOneProducer) Produce(ctx context.Context, b adapter.Batch) error {
+func (p oneByOneProducer) Produce(ctx context.Context, b ports.Batch) error {
 	failed := map[int]error{}
 	for i, text := range b.(*batch).texts() {
 		select {
@@ -569,7 +571,7 @@ func (p oneByOneProducer) Produce(ctx context.Context, b adapter.Batch) error {
 		}
 	}
 	if len(failed) > 0 {
-		return &adapter.PartErrors{Failed: failed}
+		return &ports.PartErrors{Failed: failed}
 	}
 	return nil
 }
@@ -589,7 +591,7 @@ func TestPartsThatATimeoutCutsOff(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}})); err != nil {
+		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}})); err != nil {
 			t.Fatal(err)
 		}
 		<-a.Done()

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 )
 
 // loadWith reads an adapter file with a workflow that names a file of Benthos.
-func loadWith(t *testing.T, workflow, pipeline string) (*adapter.Config, error) {
+func loadWith(t *testing.T, workflow, pipeline string) (*spec.Config, error) {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range map[string]string{
@@ -20,7 +20,7 @@ func loadWith(t *testing.T, workflow, pipeline string) (*adapter.Config, error) 
 			t.Fatal(err)
 		}
 	}
-	return adapter.Load(filepath.Join(dir, "adapter.yaml"))
+	return spec.Load(filepath.Join(dir, "adapter.yaml"))
 }
 
 func TestFileOfBenthos(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -128,7 +129,7 @@ func TestReloadOfWhatIsShared(t *testing.T) {
 				synctest.Wait()
 				before := w.calls()
 				next := *w.factory
-				next.traits = map[string]adapter.Traits{test.uses: {Uses: "another cache"}}
+				next.traits = map[string]ports.Traits{test.uses: {Uses: "another cache"}}
 				next.changeOver = func() {
 					calls := since(w.calls(), before)
 					for _, id := range test.changed {
@@ -284,7 +285,7 @@ func TestReloadKeepsWhatOperatorsAndMessagesNeed(t *testing.T) {
 		three.redelivers = true
 		stile := newTurnstile()
 		w.factory.services = map[string]serviceFunc{"s2": stile.pass}
-		a := w.start(t, twoChannels, adapter.Entry{Entry: cluster.Entry{MessageID: "awaited", WorkflowID: "three", State: cluster.EntryProducing, Payload: encode("x")}})
+		a := w.start(t, twoChannels, ports.Entry{Entry: cluster.Entry{MessageID: "awaited", WorkflowID: "three", State: cluster.EntryProducing, Payload: encode("x")}})
 		two.put("early")
 		synctest.Wait()
 		if _, err := a.StopWorkflows(within(t, time.Second), "two"); err != nil {
@@ -333,7 +334,7 @@ func TestReloadOfAStandby(t *testing.T) {
 				t.Errorf("a standby has called %q", c)
 			}
 		}
-		if err := a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}}); err != nil {
+		if err := a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}}); err != nil {
 			t.Fatal(err)
 		}
 		two.put("m")
@@ -381,7 +382,7 @@ func TestReloadWhenStopped(t *testing.T) {
 		a := w.start(t, twoChannels)
 		stop(t, a)
 		change, _, err := w.reload(t, a, strings.Replace(twoChannels, "id: two, ", "id: two, pool: 2, ", 1))
-		if !errors.Is(err, adapter.ErrStopping) || !slices.Equal(change.Changed, []string{"two"}) {
+		if !errors.Is(err, ports.ErrStopping) || !slices.Equal(change.Changed, []string{"two"}) {
 			t.Errorf("%+v, %v", change, err)
 		}
 	})

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // failing is a service that fails until it is mended.
 type failing struct{ mended bool }
 
-func (f *failing) process(ctx context.Context, b *batch) ([]adapter.Batch, error) {
+func (f *failing) process(ctx context.Context, b *batch) ([]ports.Batch, error) {
 	if f.mended {
 		return upper(ctx, b)
 	}
@@ -69,7 +70,7 @@ func TestRetryFailed(t *testing.T) {
 		if s := a.Status().Workflows[0]; s.Stored != 0 || s.InFlight != 0 || s.Produced != 1 {
 			t.Errorf("%+v", s)
 		}
-		if _, err := a.RetryFailed(t.Context(), "a"); !errors.Is(err, adapter.ErrNoSuchFailed) {
+		if _, err := a.RetryFailed(t.Context(), "a"); !errors.Is(err, ports.ErrNoSuchFailed) {
 			t.Error(err)
 		}
 		stop(t, a)
@@ -85,7 +86,7 @@ func TestRetryRefusesAndWaits(t *testing.T) {
 		w.failed = newFailedStore(w)
 		stile := newTurnstile()
 		w.factory.services = map[string]serviceFunc{"slow": stile.pass}
-		for id, f := range map[string]adapter.Failed{
+		for id, f := range map[string]ports.Failed{
 			"stray": {Workflow: "gone"}, "old": {Workflow: "w", Step: "renamed"}, "good": {Workflow: "w"}, "dropped": {Workflow: "w"},
 		} {
 			f.MessageID, f.Payload = id, encode(id)
@@ -124,7 +125,7 @@ func TestRetryRefusesAndWaits(t *testing.T) {
 		if err := a.DropFailed(t.Context(), "dropped"); err != nil || !w.done["dropped"] {
 			t.Error(err)
 		}
-		if err := a.DropFailed(t.Context(), "dropped"); !errors.Is(err, adapter.ErrNoSuchFailed) {
+		if err := a.DropFailed(t.Context(), "dropped"); !errors.Is(err, ports.ErrNoSuchFailed) {
 			t.Error(err)
 		}
 		if err := a.DropFailed(t.Context(), "stray"); err != nil {
@@ -179,7 +180,7 @@ func TestGateShutsDuringRetry(t *testing.T) {
 			w.failed = newFailedStore(w)
 			held := entry("a", cluster.EntryHeld, "", "a")
 			held.Reason = "failed: up: bad"
-			w.failed.items["a"] = adapter.Failed{MessageID: "a", Workflow: "w", Payload: encode("a"), Attempts: 1}
+			w.failed.items["a"] = ports.Failed{MessageID: "a", Workflow: "w", Payload: encode("a"), Attempts: 1}
 			a := w.start(t, workflowText(twoServices), held)
 			synctest.Wait()
 			w.mu.Lock()
@@ -203,12 +204,12 @@ func TestGateShutsDuringRetry(t *testing.T) {
 func TestRetryOfServices(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		tries := 0
-		w.factory.services = map[string]serviceFunc{"up": upper, "flaky": func(ctx context.Context, b *batch) ([]adapter.Batch, error) {
+		w.factory.services = map[string]serviceFunc{"up": upper, "flaky": func(ctx context.Context, b *batch) ([]ports.Batch, error) {
 			if tries++; tries < 4 {
 				b.Text += " spoilt"
 				return mark(ctx, b)
 			}
-			return []adapter.Batch{b}, nil
+			return []ports.Batch{b}, nil
 		}}
 		w.source().put("a")
 		close(w.source().input)

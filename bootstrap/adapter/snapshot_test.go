@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // countingCodec counts what is encoded; with broken it encodes nothing.
@@ -19,7 +19,7 @@ type countingCodec struct {
 	broken  bool
 }
 
-func (c *countingCodec) Marshal(batches []adapter.Batch, forms adapter.Forms) ([]byte, error) {
+func (c *countingCodec) Marshal(batches []ports.Batch, forms ports.Forms) ([]byte, error) {
 	c.encoded++
 	if c.broken {
 		return nil, errors.New("it has no form")
@@ -51,18 +51,18 @@ func unmirrored(t *testing.T, prepare func(w *world), settings []string, want ..
 
 // spoil changes a message in place, and then fails the first so many times, in one of the three ways in which a service can.
 func spoil(times int, how string) serviceFunc {
-	return func(_ context.Context, b *batch) ([]adapter.Batch, error) {
+	return func(_ context.Context, b *batch) ([]ports.Batch, error) {
 		b.Text += "!"
-		b.SetMeta(adapter.MetaErrorStep, "of the service")
+		b.SetMeta(ports.MetaErrorStep, "of the service")
 		if times--; times < 0 {
-			return []adapter.Batch{b}, nil
+			return []ports.Batch{b}, nil
 		}
 		switch how {
 		case "panic":
 			panic("boom")
 		case "mark":
 			b.failed = errors.New("boom")
-			return []adapter.Batch{b}, nil
+			return []ports.Batch{b}, nil
 		}
 		return nil, errors.New("boom")
 	}
@@ -111,7 +111,7 @@ func TestUnmirroredOnErrorGetsTheMessageAsItWas(t *testing.T) {
 		"process up a", "process same a!", "store put a", "settle a ok")
 	failed := store.items["a"]
 	restored, err := codec{}.Unmarshal(failed.Payload)
-	if err != nil || failed.Step != "" || restored[0].(*batch).Text != "a" || restored[0].Meta(adapter.MetaErrorStep) != "" {
+	if err != nil || failed.Step != "" || restored[0].(*batch).Text != "a" || restored[0].Meta(ports.MetaErrorStep) != "" {
 		t.Errorf("stored %q after step %q, %v", failed.Payload, failed.Step, err)
 	}
 }

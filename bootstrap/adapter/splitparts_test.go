@@ -11,13 +11,15 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // A part was given up, and its master ended before the mirror had the message without it. For the next master the part is a message of its
 // own, wherever that is. It does not come out with the message as well, though nothing is wrong with it any more.
 func TestGivenUpPartsAfterTakeover(t *testing.T) {
-	stored := func(id string) adapter.Entry {
+	stored := func(id string) ports.Entry {
 		e := entry(id, cluster.EntryHeld, "", "b")
 		e.Reason = "failed: x: away"
 		return e
@@ -25,28 +27,28 @@ func TestGivenUpPartsAfterTakeover(t *testing.T) {
 	for name, test := range map[string]struct {
 		settings []string
 		services map[string]serviceFunc
-		parts    []adapter.Entry
+		parts    []ports.Entry
 		want     []string // what the producer gets
-		account  adapter.Account
+		account  stats.Account
 	}{
 		"by a service, in the store": {
-			settings: []string{"services: [{id: same, do: x}]"}, parts: []adapter.Entry{stored("m!1.2"), stored("m!1.4")},
-			want: []string{"a|c as m"}, account: adapter.Account{Received: 4, Produced: 2, Repeated: 2},
+			settings: []string{"services: [{id: same, do: x}]"}, parts: []ports.Entry{stored("m!1.2"), stored("m!1.4")},
+			want: []string{"a|c as m"}, account: stats.Account{Received: 4, Produced: 2, Repeated: 2},
 		},
 		"by a service, in flight": {
-			settings: []string{"services: [{id: same, do: x}]"}, parts: []adapter.Entry{entry("m!1.2", cluster.EntryReceived, "", "b")},
-			want: []string{"a|c|d as m", "b as m!1.2"}, account: adapter.Account{Received: 5, Produced: 4, Repeated: 1},
+			settings: []string{"services: [{id: same, do: x}]"}, parts: []ports.Entry{entry("m!1.2", cluster.EntryReceived, "", "b")},
+			want: []string{"a|c|d as m", "b as m!1.2"}, account: stats.Account{Received: 5, Produced: 4, Repeated: 1},
 		},
 		"by the producer, in the store": {
-			parts: []adapter.Entry{stored("m!1.2")}, want: []string{"a|c|d as m"}, account: adapter.Account{Received: 4, Produced: 3, Repeated: 1},
+			parts: []ports.Entry{stored("m!1.2")}, want: []string{"a|c|d as m"}, account: stats.Account{Received: 4, Produced: 3, Repeated: 1},
 		},
 		"by the producer, one of several batches": {
-			settings: []string{"services: [{id: each, do: x}]"}, services: map[string]serviceFunc{"each": each}, parts: []adapter.Entry{stored("m!2.2")},
-			want: []string{"a as m", "c as m!0.3", "d as m!0.4"}, account: adapter.Account{Received: 4, Produced: 3, Repeated: 1},
+			settings: []string{"services: [{id: each, do: x}]"}, services: map[string]serviceFunc{"each": each}, parts: []ports.Entry{stored("m!2.2")},
+			want: []string{"a as m", "c as m!0.3", "d as m!0.4"}, account: stats.Account{Received: 4, Produced: 3, Repeated: 1},
 		},
 		"all of them": {
-			settings: []string{"services: [{id: same, do: x}]"}, parts: []adapter.Entry{stored("m!1.1"), stored("m!1.2"), stored("m!1.3"), stored("m!1.4")},
-			account: adapter.Account{Received: 4, Repeated: 4},
+			settings: []string{"services: [{id: same, do: x}]"}, parts: []ports.Entry{stored("m!1.1"), stored("m!1.2"), stored("m!1.3"), stored("m!1.4")},
+			account: stats.Account{Received: 4, Repeated: 4},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -78,11 +80,11 @@ func TestGivenUpPartsAfterTakeover(t *testing.T) {
 // know that the part is a message of its own.
 func TestPartsAreDoneAfterTheirStep(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
-		w.factory.services = map[string]serviceFunc{"ask": func(_ context.Context, b *batch) ([]adapter.Batch, error) {
+		w.factory.services = map[string]serviceFunc{"ask": func(_ context.Context, b *batch) ([]ports.Batch, error) {
 			if i := slices.Index(b.texts(), "b"); i >= 0 {
 				b.bad = map[int]error{i: errors.New("away")}
 			}
-			return []adapter.Batch{b}, nil
+			return []ports.Batch{b}, nil
 		}}
 		w.deliverText("m", "a|b")
 		close(w.source().input)
@@ -108,10 +110,10 @@ func TestStoreOfANodeThatLeadsAgain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(t *testing.T, w *world) {
 				w.failed = newFailedStore(w)
-				w.failed.items["a"] = adapter.Failed{MessageID: "a", Workflow: "w", Payload: encode("a"), ErrorStep: "producer", Error: "no", Attempts: 1}
+				w.failed.items["a"] = ports.Failed{MessageID: "a", Workflow: "w", Payload: encode("a"), ErrorStep: "producer", Error: "no", Attempts: 1}
 				close(w.source().input)
 				a := w.build(t, workflowText())
-				run := adapter.Run{Gate: w, Mirror: mirror{w}, Succeeds: succeeds}
+				run := ports.Run{Gate: w, Mirror: mirror{w}, Succeeds: succeeds}
 				if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), run)); err != nil {
 					t.Fatal(err)
 				}
@@ -154,14 +156,14 @@ func TestRetryLosesAnotherPart(t *testing.T) {
 		w.failed = newFailedStore(w)
 		failing := "one"
 		refuse := func(step, prefix string) serviceFunc {
-			return func(_ context.Context, b *batch) ([]adapter.Batch, error) {
+			return func(_ context.Context, b *batch) ([]ports.Batch, error) {
 				b.bad = map[int]error{}
 				for i, text := range b.texts() {
 					if failing == "all" && step == "one" || failing == step && strings.HasPrefix(text, prefix) {
 						b.bad[i] = errContent
 					}
 				}
-				return []adapter.Batch{b}, nil
+				return []ports.Batch{b}, nil
 			}
 		}
 		w.factory.services = map[string]serviceFunc{"one": refuse("one", "a"), "two": refuse("two", "a")}

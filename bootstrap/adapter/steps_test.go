@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
@@ -15,9 +15,9 @@ func TestStepEvents(t *testing.T) {
 	for name, panics := range map[string]string{"plain": "", "a sink that panics": "sink"} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(t *testing.T, w *world) {
-				slow := func(_ context.Context, b *batch) ([]adapter.Batch, error) {
+				slow := func(_ context.Context, b *batch) ([]ports.Batch, error) {
 					time.Sleep(time.Second)
-					return []adapter.Batch{b}, nil
+					return []ports.Batch{b}, nil
 				}
 				w.factory.services = map[string]serviceFunc{"slow": slow, "bad": mark}
 				w.source().put("a")
@@ -28,7 +28,7 @@ func TestStepEvents(t *testing.T) {
 				if err := a.Init(t.Context()); err != nil {
 					t.Fatal(err)
 				}
-				if err := a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}}); err != nil {
+				if err := a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}}); err != nil {
 					t.Fatal(err)
 				}
 				<-a.Done()
@@ -58,19 +58,19 @@ func TestStepEvents(t *testing.T) {
 func TestPauseIsNoStep(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		tries := 0
-		w.factory.services = map[string]serviceFunc{"busy": func(_ context.Context, b *batch) ([]adapter.Batch, error) {
+		w.factory.services = map[string]serviceFunc{"busy": func(_ context.Context, b *batch) ([]ports.Batch, error) {
 			time.Sleep(time.Second)
 			if tries++; tries == 1 {
 				return nil, errors.New("busy")
 			}
-			return []adapter.Batch{b}, nil
+			return []ports.Batch{b}, nil
 		}}
 		w.unmirrored = true
 		w.source().put("a")
 		close(w.source().input)
 		v := &weaver{steps: func(profiler.Kind) bool { return true }}
 		a := w.weave(t, workflowText("retry: {max: 1, delay: 1h, max-delay: 1h, steps: all}", "services: [{id: busy, mapping: x}]"), v)
-		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}, Unmirrored: true})); err != nil {
+		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}, Unmirrored: true})); err != nil {
 			t.Fatal(err)
 		}
 		<-a.Done()

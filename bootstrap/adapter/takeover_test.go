@@ -10,12 +10,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-func entry(id string, state cluster.EntryState, step, text string) adapter.Entry {
-	return adapter.Entry{Entry: cluster.Entry{MessageID: id, WorkflowID: "w", State: state, Step: step, Payload: encode(text)}}
+func entry(id string, state cluster.EntryState, step, text string) ports.Entry {
+	return ports.Entry{Entry: cluster.Entry{MessageID: id, WorkflowID: "w", State: state, Step: step, Payload: encode(text)}}
 }
 
 func TestTakeover(t *testing.T) {
@@ -27,7 +27,7 @@ func TestTakeover(t *testing.T) {
 	before.PossibleDuplicate = true
 	tests := map[string]struct {
 		settings []string
-		entry    adapter.Entry
+		entry    ports.Entry
 		want     []string
 		held     uint64
 		strays   uint64
@@ -235,11 +235,11 @@ func TestReplaysKeepTheOrder(t *testing.T) {
 func TestReplayIsNeverLost(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		tries := 0
-		w.factory.services = map[string]serviceFunc{"up": func(_ context.Context, b *batch) ([]adapter.Batch, error) {
+		w.factory.services = map[string]serviceFunc{"up": func(_ context.Context, b *batch) ([]ports.Batch, error) {
 			if tries++; tries < 20 {
 				panic("not yet")
 			}
-			return []adapter.Batch{b}, nil
+			return []ports.Batch{b}, nil
 		}}
 		a := w.start(t, workflowText("services: [{id: up, do: x}]"), entry("a", cluster.EntryReceived, "", "a"))
 		time.Sleep(time.Minute)
@@ -260,9 +260,9 @@ func TestDeliveryDuringReplay(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.factory.idempotent["files/w/producer"] = true
 		goOn := make(chan struct{})
-		w.factory.services = map[string]serviceFunc{"up": func(_ context.Context, b *batch) ([]adapter.Batch, error) {
+		w.factory.services = map[string]serviceFunc{"up": func(_ context.Context, b *batch) ([]ports.Batch, error) {
 			<-goOn
-			return []adapter.Batch{b}, nil
+			return []ports.Batch{b}, nil
 		}}
 		w.source().put("a")
 		a := w.start(t, workflowText("pool: 2", "services: [{id: up, do: x}]"), entry("a", cluster.EntryReceived, "", "a"))
@@ -286,8 +286,8 @@ func TestTakeoverFails(t *testing.T) {
 		if err := a.Init(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		w.fail["mirror held a"] = []error{adapter.ErrNotLeading}
-		err := a.Start(t.Context(), adapter.Run{Gate: w, Mirror: mirror{w}, InFlight: []adapter.Entry{entry("a", cluster.EntryReceived, "", "a")}})
+		w.fail["mirror held a"] = []error{ports.ErrNotLeading}
+		err := a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}, InFlight: []ports.Entry{entry("a", cluster.EntryReceived, "", "a")}})
 		if err == nil || w.has("open consumer") {
 			t.Errorf("started: %v %v", err, w.calls())
 		}
@@ -327,7 +327,7 @@ func TestFailedProduceIsReleased(t *testing.T) {
 // a producer that answers what is no request is a fault of the file.
 func TestAnswerToNobody(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
-		lost := fmt.Errorf("sync_response: %w", adapter.ErrNobodyWaits)
+		lost := fmt.Errorf("sync_response: %w", ports.ErrNobodyWaits)
 		w.plan("produce files/w/producer a as a", lost)
 		w.plan("produce files/w/producer b as b", lost, lost)
 		w.plan("produce files/w/producer b as b possible-duplicate=true", lost)
@@ -363,14 +363,14 @@ func (m meeting) Hold(ctx context.Context, id, reason string) error {
 func TestTakeoverHoldsMessagesTogether(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		var arrived sync.WaitGroup
-		var inFlight []adapter.Entry
+		var inFlight []ports.Entry
 		for _, id := range []string{"a", "b", "c"} {
 			w.entries[id] = entry(id, cluster.EntryReceived, "", id)
 			inFlight = append(inFlight, w.entries[id])
 			arrived.Add(1)
 		}
 		a := w.build(t, workflowText("on-takeover: hold"))
-		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), adapter.Run{Gate: w, Mirror: meeting{mirror{w}, &arrived}, InFlight: inFlight})); err != nil {
+		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), ports.Run{Gate: w, Mirror: meeting{mirror{w}, &arrived}, InFlight: inFlight})); err != nil {
 			t.Fatal(err)
 		}
 		if held := a.Status().Workflows[0].Held; held != 3 {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -21,13 +22,13 @@ func TestTakeUp(t *testing.T) {
 		if _, err := a.StopWorkflows(t.Context(), "two"); err != nil {
 			t.Fatal(err)
 		}
-		at := func(id, workflow string, state cluster.EntryState, reason string) adapter.Entry {
+		at := func(id, workflow string, state cluster.EntryState, reason string) ports.Entry {
 			e := entry(id, state, "", id)
 			e.WorkflowID, e.Reason = workflow, reason
 			w.entries[id] = e
 			return e
 		}
-		err := a.TakeUp(t.Context(), []adapter.Entry{
+		err := a.TakeUp(t.Context(), []ports.Entry{
 			at("replayed", "one", cluster.EntryProducing, ""), at("later", "two", cluster.EntryReceived, ""),
 			at("awaited", "three", cluster.EntryReceived, ""), at("never", "three", cluster.EntryReceived, ""),
 			at("failed", "one", cluster.EntryHeld, "failed: s1: no"), at("stray", "gone", cluster.EntryReceived, ""),
@@ -75,8 +76,8 @@ func TestTakeUp(t *testing.T) {
 func TestTakeUpGoesOnAfterAnError(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		a := w.start(t, workflowText("on-takeover: hold"))
-		w.plan("mirror held bad", adapter.ErrRefused)
-		var entries []adapter.Entry
+		w.plan("mirror held bad", ports.ErrRefused)
+		var entries []ports.Entry
 		for _, id := range []string{"bad", "good", "done"} {
 			e := entry(id, cluster.EntryReceived, "", id)
 			w.entries[id] = e
@@ -85,7 +86,7 @@ func TestTakeUpGoesOnAfterAnError(t *testing.T) {
 		delete(w.entries, "done")
 		w.done["done"] = true // its source has delivered it again, and was quick
 		err := a.TakeUp(t.Context(), entries)
-		if !errors.Is(err, adapter.ErrRefused) || !strings.Contains(err.Error(), "message bad") || strings.Contains(err.Error(), "message done") {
+		if !errors.Is(err, ports.ErrRefused) || !strings.Contains(err.Error(), "message bad") || strings.Contains(err.Error(), "message done") {
 			t.Error(err)
 		}
 		if w.entries["good"].State != cluster.EntryHeld {
@@ -102,8 +103,8 @@ func TestTakeUpMarksWhatIsHere(t *testing.T) {
 		three.redelivers = true
 		stile := newTurnstile()
 		w.factory.services = map[string]serviceFunc{"s1": stile.pass}
-		var here []adapter.Entry
-		for _, e := range []adapter.Entry{
+		var here []ports.Entry
+		for _, e := range []ports.Entry{
 			{Entry: cluster.Entry{MessageID: "carried", WorkflowID: "one"}}, {Entry: cluster.Entry{MessageID: "queued", WorkflowID: "one"}}, {Entry: cluster.Entry{MessageID: "late", WorkflowID: "two"}},
 			{Entry: cluster.Entry{MessageID: "awaited", WorkflowID: "three"}}, {Entry: cluster.Entry{MessageID: "held", WorkflowID: "one", State: cluster.EntryHeld}},
 		} {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -13,7 +13,7 @@ func TestTerm(t *testing.T) {
 	ascending := []string{"1:a", "2:a", "2:b", "10:a", "10:a:b", "18446744073709551615:z"}
 	var terms []cluster.Term
 	for _, text := range ascending {
-		term, err := adapter.ParseTerm(text)
+		term, err := ports.ParseTerm(text)
 		if err != nil || term.String() != text || !(cluster.Term{}).Less(term) {
 			t.Errorf("%s: %v, %v", text, term, err)
 		}
@@ -28,7 +28,7 @@ func TestTerm(t *testing.T) {
 		t.Errorf("not in order: %v", terms)
 	}
 	for _, text := range []string{"", "1", "1:", ":a", "-1:a", "x:a", "18446744073709551616:a"} {
-		if term, err := adapter.ParseTerm(text); err == nil {
+		if term, err := ports.ParseTerm(text); err == nil {
 			t.Errorf("%q is read as %v", text, term)
 		}
 	}

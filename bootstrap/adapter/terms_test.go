@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -33,7 +34,7 @@ func ends(found map[string][]end, calls []string, refused map[string][]error) {
 		if planned := refused[call]; len(planned) > 0 {
 			failure, refused[call] = planned[0], planned[1:]
 		}
-		parts, named := errors.AsType[*adapter.PartErrors](failure)
+		parts, named := errors.AsType[*ports.PartErrors](failure)
 		if failure != nil && !named {
 			continue
 		}
@@ -42,7 +43,7 @@ func ends(found map[string][]end, calls []string, refused map[string][]error) {
 		id, _, _ := strings.Cut(rest, " ")
 		for i, text := range strings.Split(texts, "|") {
 			if parts == nil || parts.Failed[i] == nil {
-				found[text] = append(found[text], end{where, id, strings.Contains(rest, adapter.MetaPossibleDuplicate+"=true")})
+				found[text] = append(found[text], end{where, id, strings.Contains(rest, ports.MetaPossibleDuplicate+"=true")})
 			}
 		}
 	}
@@ -96,7 +97,7 @@ func TestEachPartOverTwoTerms(t *testing.T) {
 		},
 		"the receiver gives a part up": {
 			settings: []string{"retries: 0"}, text: "a|b|c", refused: map[string][]error{
-				"produce files/w/producer a|b|c as m": {&adapter.PartErrors{Failed: map[int]error{1: away}}},
+				"produce files/w/producer a|b|c as m": {&ports.PartErrors{Failed: map[int]error{1: away}}},
 			},
 		},
 		"the receiver gives a message up": {
@@ -164,14 +165,14 @@ func TestEachPartOverTwoTerms(t *testing.T) {
 
 // refusing fails parts that begin with no.
 func refusing(failure error) serviceFunc {
-	return func(_ context.Context, b *batch) ([]adapter.Batch, error) {
+	return func(_ context.Context, b *batch) ([]ports.Batch, error) {
 		b.bad = map[int]error{}
 		for i, text := range b.texts() {
 			if strings.HasPrefix(text, "no") {
 				b.bad[i] = failure
 			}
 		}
-		return []adapter.Batch{b}, nil
+		return []ports.Batch{b}, nil
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 )
 
 // What nobody but the engine has, a tick of a clock say, outlives whatever happens to its workflow.
@@ -40,7 +42,7 @@ func TestTransientMessageIsNotLost(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				scenario(t, func(t *testing.T, w *world) {
 					w.unmirrored = unmirrored
-					w.factory.traits = map[string]adapter.Traits{consumerPath: {Transient: true}}
+					w.factory.traits = map[string]ports.Traits{consumerPath: {Transient: true}}
 					w.failNext(produce, 1)
 					w.failNext(produce+" possible-duplicate=true", 6)
 					w.source().put("m")
@@ -65,7 +67,7 @@ func TestTransientMessageIsNotLost(t *testing.T) {
 func TestTransientMessagesThatWereReadAhead(t *testing.T) {
 	for _, transient := range []bool{true, false} {
 		scenario(t, func(t *testing.T, w *world) {
-			w.factory.traits = map[string]adapter.Traits{consumerPath: {Transient: transient}}
+			w.factory.traits = map[string]ports.Traits{consumerPath: {Transient: transient}}
 			w.source().ahead = []string{"m", "n"}
 			a := w.start(t, restarting("{after: 0}"))
 			synctest.Wait()
@@ -80,9 +82,9 @@ func TestTransientMessagesThatWereReadAhead(t *testing.T) {
 // It waits for an operator without its source, too, and one that is done is not taken up again.
 func TestTransientMessageOfAnOperator(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
-		w.factory.traits = map[string]adapter.Traits{consumerPath: {Transient: true}}
+		w.factory.traits = map[string]ports.Traits{consumerPath: {Transient: true}}
 		w.source().put("m")
-		w.plan("mirror producing m", adapter.ErrRefused)
+		w.plan("mirror producing m", ports.ErrRefused)
 		a := w.start(t, restarting("{after: 0}"))
 		synctest.Wait()
 		w.failNext("produce files/w/producer m as m", 1)
@@ -111,11 +113,11 @@ func TestDoneMessageIsNotTakenUp(t *testing.T) {
 	for name, redelivers := range map[string]bool{"transient": false, "redelivered": true} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(t *testing.T, w *world) {
-				w.factory.traits = map[string]adapter.Traits{consumerPath: {Transient: !redelivers}}
+				w.factory.traits = map[string]ports.Traits{consumerPath: {Transient: !redelivers}}
 				w.source().redelivers, w.source().again = redelivers, redelivers
 				w.source().put("m")
 				a := w.build(t, restarting("{after: 0}"))
-				if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), adapter.Run{Gate: w, Mirror: slowMirror{mirror{w}}})); err != nil {
+				if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), ports.Run{Gate: w, Mirror: slowMirror{mirror{w}}})); err != nil {
 					t.Fatal(err)
 				}
 				synctest.Wait()
@@ -141,7 +143,7 @@ func TestTransientMessageInHandOutlivesAFirmStop(t *testing.T) {
 			scenario(t, func(t *testing.T, w *world) {
 				stile := newTurnstile()
 				w.factory.services = map[string]serviceFunc{"slow": stile.pass}
-				w.factory.traits = map[string]adapter.Traits{consumerPath: {Transient: true}}
+				w.factory.traits = map[string]ports.Traits{consumerPath: {Transient: true}}
 				w.source().put("a", "b", "c", "d")
 				a := w.start(t, workflowText("services: [{id: slow, do: x}]", pool))
 				synctest.Wait()
@@ -158,7 +160,7 @@ func TestTransientMessageInHandOutlivesAFirmStop(t *testing.T) {
 						t.Errorf("%s is lost: %q", id, w.calls())
 					}
 				}
-				if got, want := a.Status().Workflows[0].Account, (adapter.Account{Received: 4, Produced: 4}); got != want {
+				if got, want := a.Status().Workflows[0].Account, (stats.Account{Received: 4, Produced: 4}); got != want {
 					t.Errorf("%+v, want %+v", got, want)
 				}
 				stop(t, a)

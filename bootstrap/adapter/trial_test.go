@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -19,7 +20,7 @@ const (
 )
 
 // taken is a message that so many masters have had since there was news of it.
-func taken(takeovers int, id string, state cluster.EntryState, step string) adapter.Entry {
+func taken(takeovers int, id string, state cluster.EntryState, step string) ports.Entry {
 	e := entry(id, state, step, id)
 	e.Takeovers = takeovers
 	return e
@@ -36,7 +37,7 @@ func TestTrial(t *testing.T) {
 	guilty.Reason = "the last one in step producer: it may be what ends them"
 	tests := map[string]struct {
 		settings []string
-		entry    adapter.Entry
+		entry    ports.Entry
 		fail     map[string][]error
 		want     []string
 	}{
@@ -109,7 +110,7 @@ func TestPoisonMessage(t *testing.T) {
 
 func findPoison(t *testing.T, takeovers, want int) {
 	t.Helper()
-	table := map[string]adapter.Entry{}
+	table := map[string]ports.Entry{}
 	for _, id := range []string{"a", "poison", "z"} {
 		table[id] = taken(takeovers, id, cluster.EntryReceived, "")
 	}
@@ -120,13 +121,13 @@ func findPoison(t *testing.T, takeovers, want int) {
 		}
 		w, died := newWorld(), make(chan struct{})
 		w.shared = true
-		work := func(_ context.Context, b *batch) ([]adapter.Batch, error) {
+		work := func(_ context.Context, b *batch) ([]ports.Batch, error) {
 			if b.Text != "poison" {
 				time.Sleep(time.Second) // the others are under way when it happens
 			}
-			return []adapter.Batch{b}, nil
+			return []ports.Batch{b}, nil
 		}
-		w.factory.services = map[string]serviceFunc{"first": work, "up": func(ctx context.Context, b *batch) ([]adapter.Batch, error) {
+		w.factory.services = map[string]serviceFunc{"first": work, "up": func(ctx context.Context, b *batch) ([]ports.Batch, error) {
 			if b.Text == "poison" {
 				w.shutGate() // nothing that the node does after that counts
 				close(died)
@@ -134,7 +135,7 @@ func findPoison(t *testing.T, takeovers, want int) {
 			}
 			return work(ctx, b)
 		}}
-		var inFlight []adapter.Entry
+		var inFlight []ports.Entry
 		for _, e := range table {
 			e.Takeovers++
 			inFlight = append(inFlight, e)
@@ -165,12 +166,12 @@ func TestTrialsAreApart(t *testing.T) {
 				w.shared = true
 				began := time.Now()
 				starts := make(chan time.Duration, 3)
-				w.factory.services = map[string]serviceFunc{"up": func(_ context.Context, b *batch) ([]adapter.Batch, error) {
+				w.factory.services = map[string]serviceFunc{"up": func(_ context.Context, b *batch) ([]ports.Batch, error) {
 					starts <- time.Since(began)
 					time.Sleep(took)
-					return []adapter.Batch{b}, nil
+					return []ports.Batch{b}, nil
 				}}
-				var inFlight []adapter.Entry
+				var inFlight []ports.Entry
 				for i := range cap(starts) {
 					inFlight = append(inFlight, taken(2, fmt.Sprint(i), cluster.EntryReceived, ""))
 				}
@@ -226,8 +227,8 @@ func TestTrialAwaitsAStandby(t *testing.T) {
 				a := w.build(t, workflowText("retries: 3"))
 				again := "produce files/w/producer a as a possible-duplicate=true"
 				w.plan(again, errors.New("busy"), errors.New("busy"))
-				run := adapter.Run{
-					Gate: w, Mirror: mirror{w}, InFlight: []adapter.Entry{taken(2, "a", cluster.EntryProducing, "")},
+				run := ports.Run{
+					Gate: w, Mirror: mirror{w}, InFlight: []ports.Entry{taken(2, "a", cluster.EntryProducing, "")},
 					Shared: func() bool { return time.Since(began) >= comes },
 				}
 				w.entries["a"] = run.InFlight[0]
@@ -266,10 +267,10 @@ func TestStopDuringTrial(t *testing.T) {
 	for name, patience := range map[string]time.Duration{"in time": 10 * time.Second, "cut off": time.Second} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(t *testing.T, w *world) {
-				w.factory.services = map[string]serviceFunc{"up": func(ctx context.Context, b *batch) ([]adapter.Batch, error) {
+				w.factory.services = map[string]serviceFunc{"up": func(ctx context.Context, b *batch) ([]ports.Batch, error) {
 					select {
 					case <-time.After(5 * time.Second):
-						return []adapter.Batch{b}, nil
+						return []ports.Batch{b}, nil
 					case <-ctx.Done():
 						return nil, ctx.Err()
 					}
@@ -284,7 +285,7 @@ func TestStopDuringTrial(t *testing.T) {
 				}
 				left := 0
 				for id, e := range w.entries {
-					if left++; e.State != cluster.EntryReceived || adapter.IsMark(id) {
+					if left++; e.State != cluster.EntryReceived || ports.IsMark(id) {
 						t.Errorf("%s: %+v", id, e)
 					}
 				}
@@ -302,7 +303,7 @@ func TestTrialOfAReturningNode(t *testing.T) {
 		mark := entry("understudy//trial/a", cluster.EntryReceived, "", "")
 		a := w.start(t, workflowText())
 		w.entries[mark.MessageID] = mark
-		if err := a.TakeUp(t.Context(), []adapter.Entry{mark}); err != nil {
+		if err := a.TakeUp(t.Context(), []ports.Entry{mark}); err != nil {
 			t.Error(err)
 		}
 		w.expect(t, survived)
@@ -314,7 +315,7 @@ func TestTrialOfAReturningNode(t *testing.T) {
 func TestConvictedAfterAFailure(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.failed = newFailedStore(w)
-		if err := w.failed.Put(t.Context(), adapter.Failed{MessageID: "a", Workflow: "w", ErrorStep: "producer", Error: "long ago"}); err != nil {
+		if err := w.failed.Put(t.Context(), ports.Failed{MessageID: "a", Workflow: "w", ErrorStep: "producer", Error: "long ago"}); err != nil {
 			t.Fatal(err)
 		}
 		mark := entry("understudy//trial/a", cluster.EntryReceived, "", "")
@@ -336,12 +337,12 @@ func TestConvictedAfterAFailure(t *testing.T) {
 func TestStopWithAMirrorThatHangs(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		w.shared = true
-		var inFlight []adapter.Entry
+		var inFlight []ports.Entry
 		for i := range 6 {
 			inFlight = append(inFlight, taken(2, fmt.Sprint(i), cluster.EntryReceived, ""))
 		}
 		a := w.build(t, workflowText("pool: 2", "services: [{id: up, do: x}]"))
-		run := adapter.Run{Gate: w, Mirror: hungMirror{mirror{w}}, InFlight: inFlight, Shared: func() bool { return true }}
+		run := ports.Run{Gate: w, Mirror: hungMirror{mirror{w}}, InFlight: inFlight, Shared: func() bool { return true }}
 		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), run)); err != nil {
 			t.Fatal(err)
 		}
@@ -353,7 +354,7 @@ func TestStopWithAMirrorThatHangs(t *testing.T) {
 // hungMirror answers nothing.
 type hungMirror struct{ mirror }
 
-func (hungMirror) Receive(ctx context.Context, _ adapter.Entry) (bool, error) {
+func (hungMirror) Receive(ctx context.Context, _ ports.Entry) (bool, error) {
 	<-ctx.Done()
 	return false, context.Cause(ctx)
 }

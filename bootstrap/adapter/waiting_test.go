@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // A message that only waits does not hold up a stop, as long as the next master does with it just what this node would do.
@@ -18,7 +18,7 @@ func TestStopLeavesWhatOnlyWaits(t *testing.T) {
 	tests := map[string]struct {
 		settings []string
 		alone    bool
-		traits   adapter.Traits
+		traits   ports.Traits
 		service  serviceFunc
 		produce  []error
 		on       string
@@ -31,8 +31,8 @@ func TestStopLeavesWhatOnlyWaits(t *testing.T) {
 		"nobody else has it":             {produce: []error{down}, alone: true, waits: true},
 		"it would be dropped":            {settings: []string{"on-takeover: drop"}, produce: []error{down}, waits: true},
 		"it would be held":               {settings: []string{"on-takeover: hold"}, produce: []error{down}, waits: true},
-		"somebody waits for the answer":  {settings: []string{"acknowledge: late"}, traits: adapter.Traits{Forgets: true}, produce: []error{down}, waits: true},
-		"who has sent it has his answer": {traits: adapter.Traits{Forgets: true}, produce: []error{down}},
+		"somebody waits for the answer":  {settings: []string{"acknowledge: late"}, traits: ports.Traits{Forgets: true}, produce: []error{down}, waits: true},
+		"who has sent it has his answer": {traits: ports.Traits{Forgets: true}, produce: []error{down}},
 		"a part of it has arrived":       {settings: []string{"services: [{id: s, do: x}]"}, service: twice, on: "m2 as m!0.2", produce: []error{down}, waits: true},
 	}
 	for name, test := range tests {
@@ -40,7 +40,7 @@ func TestStopLeavesWhatOnlyWaits(t *testing.T) {
 			scenario(t, func(t *testing.T, w *world) {
 				w.shared = !test.alone
 				w.source().redelivers = !test.traits.Forgets
-				w.factory.traits = map[string]adapter.Traits{"orders/files/w/consumer": test.traits}
+				w.factory.traits = map[string]ports.Traits{"orders/files/w/consumer": test.traits}
 				w.factory.services["s"] = test.service
 				if test.on == "" {
 					test.on = "m as m"
@@ -68,8 +68,8 @@ func TestStopLeavesWhatOnlyWaits(t *testing.T) {
 }
 
 // twice makes two messages of one.
-func twice(_ context.Context, b *batch) ([]adapter.Batch, error) {
-	return []adapter.Batch{newBatch(b.Text + "1"), newBatch(b.Text + "2")}, nil
+func twice(_ context.Context, b *batch) ([]ports.Batch, error) {
+	return []ports.Batch{newBatch(b.Text + "1"), newBatch(b.Text + "2")}, nil
 }
 
 // If only the workflow stops, this node goes on with the message at its next start, marked.
@@ -77,7 +77,7 @@ func TestWorkflowStopLeavesWhatOnlyWaits(t *testing.T) {
 	for _, redelivers := range []bool{true, false} {
 		scenario(t, func(t *testing.T, w *world) {
 			w.source().redelivers, w.source().again = redelivers, redelivers
-			w.factory.traits = map[string]adapter.Traits{"orders/files/w/consumer": {Transient: !redelivers}}
+			w.factory.traits = map[string]ports.Traits{"orders/files/w/consumer": {Transient: !redelivers}}
 			w.plan("produce files/w/producer m as m", errors.New("down"))
 			a := w.start(t, workflowText("retry: {max: 3, delay: 10m, max-delay: 10m}"))
 			w.source().put("m")

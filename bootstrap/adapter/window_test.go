@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
@@ -37,7 +38,7 @@ func afterRoundTrip(done bool, err error) func(context.Context) (bool, error) {
 	}
 }
 
-func (m pipelined) SendReceived(ctx context.Context, e adapter.Entry) func(context.Context) (bool, error) {
+func (m pipelined) SendReceived(ctx context.Context, e ports.Entry) func(context.Context) (bool, error) {
 	e.PossibleDuplicate = e.State == cluster.EntryProducing
 	return afterRoundTrip(m.Receive(ctx, e))
 }
@@ -56,7 +57,7 @@ func (m pipelined) Release(ctx context.Context, id string) error {
 }
 
 // startWindowed starts a workflow with a window of four. factory is that of the world, or wraps it. memory may be nil.
-func (w *world) startWindowed(t *testing.T, factory adapter.Factory, memory *budget.Budget, inFlight []adapter.Entry, settings ...string) *adapter.Adapter {
+func (w *world) startWindowed(t *testing.T, factory ports.Factory, memory *budget.Budget, inFlight []ports.Entry, settings ...string) *adapter.Adapter {
 	t.Helper()
 	cfg, err := load(t, workflowText(append(settings, "window: 4")...))
 	if err != nil {
@@ -72,9 +73,9 @@ func (w *world) startWindowed(t *testing.T, factory adapter.Factory, memory *bud
 		err = a.Init(t.Context())
 	}
 	if err == nil {
-		err = a.Start(t.Context(), adapter.Run{Gate: w, Mirror: pipelined{mirror{w}}, InFlight: inFlight})
+		err = a.Start(t.Context(), ports.Run{Gate: w, Mirror: pipelined{mirror{w}}, InFlight: inFlight})
 	}
-	if err != nil && !errors.Is(err, adapter.ErrGateShut) {
+	if err != nil && !errors.Is(err, ports.ErrGateShut) {
 		t.Fatal(err)
 	}
 	return a
@@ -86,7 +87,7 @@ func (w *world) sequence(prefix string) string {
 	for _, call := range w.calls() {
 		if rest, found := strings.CutPrefix(call, prefix+" "); found {
 			id, _, _ := strings.Cut(rest, " ")
-			if strings.Contains(rest, adapter.MetaPossibleDuplicate) {
+			if strings.Contains(rest, ports.MetaPossibleDuplicate) {
 				id += "*"
 			}
 			ids = append(ids, id)
@@ -96,11 +97,11 @@ func (w *world) sequence(prefix string) string {
 }
 
 // mirrored returns the messages that the mirror has, by id.
-func (w *world) mirrored() []adapter.Entry {
+func (w *world) mirrored() []ports.Entry {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	entries := slices.DeleteFunc(slices.Collect(maps.Values(w.entries)), func(e adapter.Entry) bool { return adapter.IsMark(e.MessageID) })
-	slices.SortFunc(entries, func(a, b adapter.Entry) int { return strings.Compare(a.MessageID, b.MessageID) })
+	entries := slices.DeleteFunc(slices.Collect(maps.Values(w.entries)), func(e ports.Entry) bool { return ports.IsMark(e.MessageID) })
+	slices.SortFunc(entries, func(a, b ports.Entry) int { return strings.Compare(a.MessageID, b.MessageID) })
 	return entries
 }
 
@@ -138,7 +139,7 @@ func TestWindowWithRepeatsAndFailures(t *testing.T) {
 		w.factory.services = map[string]serviceFunc{"s": slowly}
 		w.plan("mirror received lost", errors.New("down"))
 		w.plan("mirror done a", errors.New("down"))
-		w.plan("mirror received large", adapter.ErrRefused, adapter.ErrRefused)
+		w.plan("mirror received large", ports.ErrRefused, ports.ErrRefused)
 		const input = "a a bad1 bad1 lost large a bad2 bad3 bad4 b"
 		w.source().put(strings.Fields(input)...)
 		close(w.source().input)
@@ -287,9 +288,9 @@ func TestSuccessInAWindowResetsThePause(t *testing.T) {
 func TestStopWithReplaysInAWindow(t *testing.T) {
 	for range 20 { // a cancelled worker takes a free slot or not, by chance
 		scenario(t, func(t *testing.T, w *world) {
-			var inFlight []adapter.Entry
+			var inFlight []ports.Entry
 			for _, id := range strings.Fields("a b c d e") {
-				inFlight = append(inFlight, adapter.Entry{Entry: cluster.Entry{MessageID: id, WorkflowID: "w", State: cluster.EntryReceived, Payload: encode(id)}})
+				inFlight = append(inFlight, ports.Entry{Entry: cluster.Entry{MessageID: id, WorkflowID: "w", State: cluster.EntryReceived, Payload: encode(id)}})
 			}
 			w.factory.services = map[string]serviceFunc{"s": slowly}
 			w.source().put("f")

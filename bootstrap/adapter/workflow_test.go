@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -24,11 +24,11 @@ func newTurnstile() *turnstile {
 	return &turnstile{arrived: make(chan string, 100), open: make(chan struct{})}
 }
 
-func (g *turnstile) pass(ctx context.Context, b *batch) ([]adapter.Batch, error) {
+func (g *turnstile) pass(ctx context.Context, b *batch) ([]ports.Batch, error) {
 	g.arrived <- b.Text
 	select {
 	case <-g.open:
-		return []adapter.Batch{b}, nil
+		return []ports.Batch{b}, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -142,7 +142,7 @@ func TestStopDoesNotWaitForBackOff(t *testing.T) {
 func TestStopNamesWhatIsStuck(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		forever := make(chan struct{})
-		w.factory.services = map[string]serviceFunc{"stuck": func(context.Context, *batch) ([]adapter.Batch, error) {
+		w.factory.services = map[string]serviceFunc{"stuck": func(context.Context, *batch) ([]ports.Batch, error) {
 			<-forever
 			return nil, errors.New("late")
 		}}
@@ -228,11 +228,11 @@ func TestBadDeliveries(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		settled := make(chan error, 1)
 		w.source().input <- nil
-		w.source().input <- &adapter.Delivery{MessageID: "empty", Settle: func(_ context.Context, failure error) error {
+		w.source().input <- &ports.Delivery{MessageID: "empty", Settle: func(_ context.Context, failure error) error {
 			settled <- failure
 			panic("settling")
 		}}
-		w.source().input <- &adapter.Delivery{MessageID: "unsettled", Batch: newBatch("a")}
+		w.source().input <- &ports.Delivery{MessageID: "unsettled", Batch: newBatch("a")}
 		close(w.source().input)
 		a := w.start(t, workflowText())
 		<-a.Done()

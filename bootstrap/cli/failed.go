@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
@@ -157,7 +158,7 @@ func newFailedShowCommand(dataDir func() (string, error)) *cobra.Command {
 					return err
 				}
 				return show(cmd.OutOrStdout(), output, m, printFailedMessage)
-			})(adapter.UnescapeID(args[0]))
+			})(ports.UnescapeID(args[0]))
 		},
 	}
 	output.add(cmd)

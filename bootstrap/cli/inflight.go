@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/control"
 	"github.com/understudy-ha/understudy/bootstrap/node"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
@@ -158,7 +159,7 @@ func newInflightShowCommand(dataDir func() (string, error)) *cobra.Command {
 					return err
 				}
 				return show(cmd.OutOrStdout(), output, m, printInflightMessage)
-			})(adapter.UnescapeID(args[0]))
+			})(ports.UnescapeID(args[0]))
 		},
 	}
 	output.add(cmd)

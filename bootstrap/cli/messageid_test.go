@@ -6,7 +6,7 @@ import (
 	"testing"
 	"unicode"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 var awkwardIDs = []string{
@@ -20,7 +20,7 @@ func TestShownIDIsTakenBack(t *testing.T) {
 	for _, id := range awkwardIDs {
 		text := shownID(id)
 		word, _ := unquoteID(text)
-		if got := adapter.UnescapeID(word); got != id || known[text] || text[0] == '-' ||
+		if got := ports.UnescapeID(word); got != id || known[text] || text[0] == '-' ||
 			strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) {
 			t.Errorf("%q is shown as %q, and taken for %q", id, text, got)
 		}
@@ -49,7 +49,7 @@ func TestShownIDSurvivesBash(t *testing.T) {
 		t.Fatalf("%v:\n%s", err, out)
 	}
 	for i, id := range awkwardIDs {
-		if got := adapter.UnescapeID(words[i]); got != id {
+		if got := ports.UnescapeID(words[i]); got != id {
 			t.Errorf("%q arrives as %q", id, got)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/management"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
@@ -38,7 +38,7 @@ func messageIDs(cmd *cobra.Command, args []string, all bool, list func(context.C
 	}
 	ids := make([]string, len(args))
 	for i, arg := range args {
-		ids[i] = adapter.UnescapeID(arg)
+		ids[i] = ports.UnescapeID(arg)
 	}
 	return ids, nil
 }

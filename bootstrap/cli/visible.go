@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/control"
 )
 
@@ -111,8 +111,8 @@ func shownID(id string) string {
 // safeID escapes an id that would break a line, control a terminal, lose a space, end a quotation or be parsed as a flag.
 func safeID(id string) string {
 	unsafe := func(r rune) bool { return !unicode.IsPrint(r) || r == '\'' }
-	if strings.ContainsFunc(id, unsafe) || !utf8.ValidString(id) || id != strings.TrimSpace(id) || strings.HasPrefix(id, "-") || adapter.IsEscapedID(id) {
-		return adapter.EscapeID(id)
+	if strings.ContainsFunc(id, unsafe) || !utf8.ValidString(id) || id != strings.TrimSpace(id) || strings.HasPrefix(id, "-") || ports.IsEscapedID(id) {
+		return ports.EscapeID(id)
 	}
 	return id
 }

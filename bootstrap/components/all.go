@@ -8,7 +8,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/fanout"
 	"github.com/understudy-ha/understudy/profiler"
@@ -17,10 +17,10 @@ import (
 // typeAll is the producer that gives each message to a list of producers.
 const typeAll = "all"
 
-func isAll(spec adapter.Spec) bool { return spec.Kind == profiler.KindProducer && spec.Type == typeAll }
+func isAll(spec ports.Spec) bool { return spec.Kind == profiler.KindProducer && spec.Type == typeAll }
 
 // members returns the producers in the list of an all. Their nodes are not resolved yet, like that of any Spec.
-func (f *Factory) members(spec adapter.Spec) (members []adapter.Spec, faults []error) {
+func (f *Factory) members(spec ports.Spec) (members []ports.Spec, faults []error) {
 	source := f.source(spec.File)
 	faults = keysBeside(source, spec, spec.Node)
 	list := spec.Node
@@ -52,7 +52,7 @@ func (f *Factory) members(spec adapter.Spec) (members []adapter.Spec, faults []e
 }
 
 // flatten replaces each all by its members.
-func (f *Factory) flatten(specs iter.Seq[adapter.Spec]) (flat []adapter.Spec) {
+func (f *Factory) flatten(specs iter.Seq[ports.Spec]) (flat []ports.Spec) {
 	for spec := range specs {
 		if !isAll(spec) {
 			flat = append(flat, spec)
@@ -64,7 +64,7 @@ func (f *Factory) flatten(specs iter.Seq[adapter.Spec]) (flat []adapter.Spec) {
 	return flat
 }
 
-func (f *Factory) checkAll(spec adapter.Spec) []error {
+func (f *Factory) checkAll(spec ports.Spec) []error {
 	members, faults := f.members(spec)
 	for _, member := range members {
 		faults = append(faults, f.Check(member)...)
@@ -72,9 +72,9 @@ func (f *Factory) checkAll(spec adapter.Spec) []error {
 	return faults
 }
 
-func (f *Factory) traitsOfAll(spec adapter.Spec) adapter.Traits {
+func (f *Factory) traitsOfAll(spec ports.Spec) ports.Traits {
 	members, _ := f.members(spec) // Check has reported the faults
-	traits := adapter.Traits{Catches: true}
+	traits := ports.Traits{Catches: true}
 	for _, member := range members {
 		one := f.Traits(member)
 		traits.Answers, traits.Catches, traits.Uses = traits.Answers || one.Answers, traits.Catches && one.Catches, traits.Uses+one.Uses
@@ -82,7 +82,7 @@ func (f *Factory) traitsOfAll(spec adapter.Spec) adapter.Traits {
 	return traits
 }
 
-func (f *Factory) producerOfAll(spec adapter.Spec) (adapter.Producer, error) {
+func (f *Factory) producerOfAll(spec ports.Spec) (ports.Producer, error) {
 	specs, faults := f.members(spec)
 	var members []fanout.Member
 	for _, member := range specs {

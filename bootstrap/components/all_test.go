@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -74,7 +75,7 @@ func TestSeveralProducers(t *testing.T) {
 	w.Adapter, err = adapter.New(cfg, made, nil, w.log.logger(), adapter.Options{Failed: w.store, Grace: 10 * time.Second})
 	must(t, err)
 	must(t, w.Init(t.Context()))
-	must(t, w.Start(t.Context(), adapter.Run{Gate: w.cluster, Mirror: w.cluster}))
+	must(t, w.Start(t.Context(), ports.Run{Gate: w.cluster, Mirror: w.cluster}))
 	<-w.Done()
 	must(t, errors.Join(w.Stop(within(t)), w.Close(within(t))))
 

@@ -18,6 +18,8 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
@@ -43,7 +45,7 @@ var changing = []string{
 // and the store: with a mirror and without, and though what was given up works on.
 func TestEachAttemptGetsTheMessageAsItWas(t *testing.T) {
 	made := factory(t, components.Options{})
-	var services []adapter.Service
+	var services []ports.Service
 	for _, text := range changing {
 		services = append(services, processor(t, made, text))
 	}
@@ -66,7 +68,7 @@ func TestServicesLeaveTheOriginalAsItWas(t *testing.T) {
 		`mapping: meta x = this.v`, `mapping: 'root = this.merge({"v": [1], "a": {"v": 1}})'`, `mapping: 'root = this.assign({"i": {"v": 1}})'`,
 		`mutation: root.v = 7`, `jq: {query: .v}`, `mapping: root = throw("no")`,
 	}, changing...)
-	var services []adapter.Service
+	var services []ports.Service
 	for _, text := range texts {
 		services = append(services, processor(t, made, text))
 	}
@@ -158,13 +160,13 @@ func TestOutputsLeaveTheMessageAsItWas(t *testing.T) {
 
 // trial is a step, which is to be given want, one batch after the other. At one of them it fails so many times, in one way.
 type trial struct {
-	adapter.Producer // what is not asked for
-	t                *testing.T
-	does             adapter.Service
-	want             []string
-	next, at         int
-	failures         int
-	how              string
+	ports.Producer // what is not asked for
+	t              *testing.T
+	does           ports.Service
+	want           []string
+	next, at       int
+	failures       int
+	how            string
 	// marking: all parts fail, each with a mark of its own.
 	marking bool
 }
@@ -188,7 +190,7 @@ func (s *trial) given(messages service.MessageBatch) (fails bool) {
 }
 
 // Process does the work also if it fails: before that, or, late, after it.
-func (s *trial) Process(ctx context.Context, batch adapter.Batch) ([]adapter.Batch, error) {
+func (s *trial) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch, error) {
 	messages, err := message.Lend(batch, message.WritesAnywhere)
 	must(s.t, err)
 	fails := s.given(messages)
@@ -224,7 +226,7 @@ func (s *trial) Process(ctx context.Context, batch adapter.Batch) ([]adapter.Bat
 }
 
 // Produce works on the messages as an output with processors does, and may go on with that when it has returned.
-func (s *trial) Produce(ctx context.Context, batch adapter.Batch) error {
+func (s *trial) Produce(ctx context.Context, batch ports.Batch) error {
 	messages, err := message.Lend(batch, message.WritesInside)
 	must(s.t, err)
 	fails := s.given(messages)
@@ -247,15 +249,15 @@ func (*trial) Idempotent() bool            { return false }
 
 // passage is the way of one message through a workflow whose steps fail as planned. It is the source, the factory and the store, too.
 type passage struct {
-	adapter.Factory // what is not asked for
-	unmirrored      bool
-	transient       bool
-	settings        string
-	input           service.MessageBatch
-	received        []string
-	services        []*trial
-	producer        *trial
-	onError         *trial
+	ports.Factory // what is not asked for
+	unmirrored    bool
+	transient     bool
+	settings      string
+	input         service.MessageBatch
+	received      []string
+	services      []*trial
+	producer      *trial
+	onError       *trial
 	// produced is how many batches are to be produced before the rest goes to on-error, or the message to the store.
 	produced int
 	diverted bool
@@ -269,7 +271,7 @@ const toSource = "on-error: source"
 const attempts = 3
 
 // newPassage works out what each step has to be given, from copies that share nothing.
-func newPassage(t *testing.T, random *rand.Rand, services []adapter.Service) *passage {
+func newPassage(t *testing.T, random *rand.Rand, services []ports.Service) *passage {
 	handler := []string{"on-error: {any: {}}", "on-error: store", toSource}[random.IntN(3)]
 	p := &passage{
 		unmirrored: random.IntN(3) > 0, transient: handler == toSource || random.IntN(2) == 0, onError: &trial{t: t, does: services[0]},
@@ -280,7 +282,7 @@ func newPassage(t *testing.T, random *rand.Rand, services []adapter.Service) *pa
 	}
 	p.received = seen(t, p.input)
 	current := []service.MessageBatch{p.input.DeepCopy()}
-	step := func(does adapter.Service, how ...string) *trial {
+	step := func(does ports.Service, how ...string) *trial {
 		want := seen(t, current...)
 		s := &trial{
 			t: t, does: does, want: want, at: random.IntN(len(want)), failures: max(0, random.IntN(7)-2), how: how[random.IntN(len(how))],
@@ -326,7 +328,7 @@ func anyMessage(t *testing.T, random *rand.Rand) *service.Message {
 	return m
 }
 
-func made(t *testing.T, s adapter.Service, batches []service.MessageBatch) (out []service.MessageBatch) {
+func made(t *testing.T, s ports.Service, batches []service.MessageBatch) (out []service.MessageBatch) {
 	for _, messages := range batches {
 		results, err := s.Process(t.Context(), message.NewBatch(messages.DeepCopy()))
 		must(t, err)
@@ -352,7 +354,7 @@ func seen(t *testing.T, batches ...service.MessageBatch) (out []string) {
 			metadata := map[string]any{}
 			must(t, m.MetaWalkMut(func(key string, value any) error {
 				if !slices.Contains([]string{
-					adapter.MetaMessageID, adapter.MetaTerm, adapter.MetaPossibleDuplicate, adapter.MetaError, adapter.MetaErrorStep,
+					ports.MetaMessageID, ports.MetaTerm, ports.MetaPossibleDuplicate, ports.MetaError, ports.MetaErrorStep,
 				}, key) {
 					metadata[key] = value
 				}
@@ -371,13 +373,13 @@ func seen(t *testing.T, batches ...service.MessageBatch) (out []string) {
 func (p *passage) run(t *testing.T, file string) {
 	text := "adapter:\n  id: a\n  channels:\n  - id: c\n    workflows:\n    - id: w\n      consumer: {any: {}}\n      producer: {any: {}}" + p.settings
 	must(t, os.WriteFile(file, []byte(text), 0o600))
-	cfg, err := adapter.Load(file)
+	cfg, err := adapterfile.Load(file)
 	must(t, err)
 	a, err := adapter.New(cfg, p, nil, slog.New(slog.DiscardHandler), adapter.Options{Failed: passageStore{passage: p}})
 	must(t, err)
 	must(t, a.Init(t.Context()))
 	node := &testCluster{}
-	must(t, a.Start(t.Context(), adapter.Run{Gate: node, Mirror: node, Unmirrored: p.unmirrored}))
+	must(t, a.Start(t.Context(), ports.Run{Gate: node, Mirror: node, Unmirrored: p.unmirrored}))
 	<-a.Done()
 	must(t, errors.Join(a.Stop(t.Context()), a.Close(t.Context())))
 	synctest.Wait()
@@ -402,19 +404,19 @@ func (p *passage) run(t *testing.T, file string) {
 	}
 }
 
-func (*passage) Check(adapter.Spec) []error           { return nil }
-func (p *passage) Traits(adapter.Spec) adapter.Traits { return adapter.Traits{Transient: p.transient} }
-func (*passage) Codec() adapter.Codec                 { return message.Codec{} }
-func (p *passage) Consumer(adapter.Spec) (adapter.Consumer, error) {
+func (*passage) Check(ports.Spec) []error         { return nil }
+func (p *passage) Traits(ports.Spec) ports.Traits { return ports.Traits{Transient: p.transient} }
+func (*passage) Codec() ports.Codec               { return message.Codec{} }
+func (p *passage) Consumer(ports.Spec) (ports.Consumer, error) {
 	return &once{messages: p.input}, nil
 }
 
-func (p *passage) Service(spec adapter.Spec) (adapter.Service, error) {
+func (p *passage) Service(spec ports.Spec) (ports.Service, error) {
 	i, err := strconv.Atoi(strings.TrimPrefix(spec.ID, "s"))
 	return p.services[i], err
 }
 
-func (p *passage) Producer(spec adapter.Spec) (adapter.Producer, error) {
+func (p *passage) Producer(spec ports.Spec) (ports.Producer, error) {
 	if strings.HasSuffix(spec.Path, "/producer") {
 		return p.producer, nil
 	}
@@ -423,31 +425,31 @@ func (p *passage) Producer(spec adapter.Spec) (adapter.Producer, error) {
 
 // once delivers one message.
 type once struct {
-	adapter.Consumer // what is not asked for
-	messages         service.MessageBatch
+	ports.Consumer // what is not asked for
+	messages       service.MessageBatch
 }
 
 func (*once) Open(context.Context) error  { return nil }
 func (*once) Close(context.Context) error { return nil }
 func (*once) Redelivers() bool            { return false }
 
-func (o *once) Receive(context.Context) (*adapter.Delivery, error) {
+func (o *once) Receive(context.Context) (*ports.Delivery, error) {
 	if o.messages == nil {
-		return nil, adapter.ErrEndOfInput
+		return nil, ports.ErrEndOfInput
 	}
 	batch := message.NewBatch(o.messages)
 	o.messages = nil
-	return &adapter.Delivery{Batch: batch, Settle: func(context.Context, error) error { return nil }}, nil
+	return &ports.Delivery{Batch: batch, Settle: func(context.Context, error) error { return nil }}, nil
 }
 
 // passageStore keeps what is put there.
 type passageStore struct {
-	adapter.FailedStore // what is not asked for
-	passage             *passage
+	ports.FailedStore // what is not asked for
+	passage           *passage
 }
 
-func (passageStore) List(context.Context) ([]adapter.Failed, error) { return nil, nil }
-func (s passageStore) Put(_ context.Context, failed adapter.Failed) error {
+func (passageStore) List(context.Context) ([]ports.Failed, error) { return nil, nil }
+func (s passageStore) Put(_ context.Context, failed ports.Failed) error {
 	s.passage.stored = failed.Payload
 	return nil
 }

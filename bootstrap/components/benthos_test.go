@@ -14,7 +14,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
 	"github.com/understudy-ha/understudy/profiler"
@@ -67,7 +67,7 @@ func TestResourcesLoggerAndRelativePathsReachComponents(t *testing.T) {
 		t.Errorf("read %q", got)
 	}
 	must(t, delivery.Settle(t.Context(), nil))
-	if _, err := input.Receive(within(t)); !errors.Is(err, adapter.ErrEndOfInput) {
+	if _, err := input.Receive(within(t)); !errors.Is(err, ports.ErrEndOfInput) {
 		t.Errorf("after the last line: %v", err)
 	}
 	must(t, input.Close(within(t)))
@@ -210,7 +210,7 @@ func TestFailureSitsOnTheBatch(t *testing.T) {
 // A workflow's messages in flight share one processor.
 func TestServiceIsUsedByManyAtOnce(t *testing.T) {
 	made := factory(t, components.Options{Resources: parse(t, "cache_resources: [{label: seen, memory: {}}]")})
-	steps := []adapter.Service{
+	steps := []ports.Service{
 		processor(t, made, "mapping: 'root.a = content().string()'"),
 		processor(t, made, "mutation: 'root.b = this.a.uppercase()'"),
 		processor(t, made, `dedupe: {cache: seen, key: '${! json("a") }'}`),
@@ -220,7 +220,7 @@ func TestServiceIsUsedByManyAtOnce(t *testing.T) {
 	for worker := range 8 {
 		workers.Go(func() {
 			for i := range 50 {
-				current := []adapter.Batch{batch(fmt.Sprintf("m-%d-%d", worker, i))}
+				current := []ports.Batch{batch(fmt.Sprintf("m-%d-%d", worker, i))}
 				for _, step := range steps {
 					next, err := step.Process(t.Context(), current[0])
 					if err != nil || len(next) != 1 || next[0].Err() != nil {
@@ -310,7 +310,7 @@ func TestAnswerWithoutRequest(t *testing.T) {
 	for _, text := range []string{"sync_response: {}", "broker: {pattern: fan_out_sequential_fail_fast, outputs: [{sync_response: {}}, {drop: {}}]}"} {
 		reply := producer(t, made, text)
 		must(t, reply.Open(t.Context()))
-		if err := reply.Produce(within(t), batch("x")); !errors.Is(err, adapter.ErrNobodyWaits) {
+		if err := reply.Produce(within(t), batch("x")); !errors.Is(err, ports.ErrNobodyWaits) {
 			t.Errorf("%s: %v", text, err)
 		}
 		must(t, reply.Close(within(t)))

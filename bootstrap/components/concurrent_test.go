@@ -17,7 +17,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/profiler"
@@ -105,7 +105,7 @@ func TestServicesConcurrently(t *testing.T) {
 }
 
 // serveSample runs a service over two parts, which must not fail.
-func serveSample(t *testing.T, s adapter.Service, input string) (result string) {
+func serveSample(t *testing.T, s ports.Service, input string) (result string) {
 	out, err := s.Process(t.Context(), batch(input, input))
 	for _, b := range out {
 		if err == nil {

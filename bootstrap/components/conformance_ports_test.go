@@ -9,7 +9,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -41,9 +41,9 @@ type publicStep struct {
 	env  component.Env
 
 	factory  *components.Factory
-	consumer adapter.Consumer
-	service  adapter.Service
-	producer adapter.Producer
+	consumer ports.Consumer
+	service  ports.Service
+	producer ports.Producer
 	mu       sync.Mutex
 	pure     bool // guarded by mu
 }
@@ -63,7 +63,7 @@ func (s *publicStep) Open(ctx context.Context) (err error) {
 		}
 	case component.KindService:
 		s.service, err = s.factory.Service(specOf(profiler.KindService, node))
-		pure, declares := s.service.(adapter.PureService)
+		pure, declares := s.service.(ports.PureService)
 		s.mu.Lock()
 		s.pure = declares && pure.Pure()
 		s.mu.Unlock()
@@ -111,7 +111,7 @@ func (s *publicStep) Produce(ctx context.Context, parts []*component.Message) er
 const originKey = "origin"
 
 func (s *publicStep) Process(ctx context.Context, parts []*component.Message) (results []*component.Message, err error) {
-	attempt := adapter.Attempt{MessageID: parts[0].ID, Step: s.env.Step, Before: parts[0].Index, Term: parts[0].Term.String(), Repeated: parts[0].PossibleDuplicate}
+	attempt := ports.Attempt{MessageID: parts[0].ID, Step: s.env.Step, Before: parts[0].Index, Term: parts[0].Term.String(), Repeated: parts[0].PossibleDuplicate}
 	batches, err := s.service.Process(attempt.In(ctx), engineBatch(parts))
 	for _, b := range batches {
 		made, failed := publicParts(b, parts[0])
@@ -120,7 +120,7 @@ func (s *publicStep) Process(ctx context.Context, parts []*component.Message) (r
 	return results, publicFailure(err)
 }
 
-func engineBatch(parts []*component.Message) adapter.Batch {
+func engineBatch(parts []*component.Message) ports.Batch {
 	var messages service.MessageBatch
 	for i, part := range parts {
 		m := service.NewMessage(part.Content)
@@ -128,13 +128,13 @@ func engineBatch(parts []*component.Message) adapter.Batch {
 			m.MetaSetMut(key, value)
 		}
 		m.MetaSetMut(originKey, strconv.Itoa(i))
-		m.MetaSetMut(adapter.MetaPossibleDuplicate, strconv.FormatBool(part.PossibleDuplicate))
+		m.MetaSetMut(ports.MetaPossibleDuplicate, strconv.FormatBool(part.PossibleDuplicate))
 		messages = append(messages, m)
 	}
 	return message.NewBatch(messages)
 }
 
-func publicParts(from adapter.Batch, model *component.Message) (parts []*component.Message, err error) {
+func publicParts(from ports.Batch, model *component.Message) (parts []*component.Message, err error) {
 	messages, err := message.From(from)
 	for _, m := range messages {
 		content, failed := m.AsBytes()
@@ -154,7 +154,7 @@ func publicParts(from adapter.Batch, model *component.Message) (parts []*compone
 }
 
 func publicFailure(err error) error {
-	if parts, is := errors.AsType[*adapter.PartErrors](err); is {
+	if parts, is := errors.AsType[*ports.PartErrors](err); is {
 		failed := maps.Clone(parts.Failed)
 		for i, reason := range failed {
 			failed[i] = publicFailure(reason)
@@ -162,9 +162,9 @@ func publicFailure(err error) error {
 		return &component.PartErrors{Failed: failed}
 	}
 	switch {
-	case adapter.IsContent(err):
+	case ports.IsContent(err):
 		return component.Content(err)
-	case errors.Is(err, adapter.ErrEndOfInput):
+	case errors.Is(err, ports.ErrEndOfInput):
 		return component.ErrEndOfInput
 	}
 	return err

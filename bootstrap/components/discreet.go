@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/bootstrap/components/secrets"
 )
@@ -13,7 +13,7 @@ import (
 // looks for, they have to pass on.
 
 type discreetConsumer struct {
-	adapter.Consumer
+	ports.Consumer
 	secrets *secrets.Secrets
 }
 
@@ -21,7 +21,7 @@ func (c *discreetConsumer) Open(ctx context.Context) error {
 	return c.secrets.Error(c.Consumer.Open(ctx))
 }
 
-func (c *discreetConsumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
+func (c *discreetConsumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 	delivery, err := c.Consumer.Receive(ctx)
 	if delivery != nil {
 		settle := delivery.Settle
@@ -36,21 +36,21 @@ func (c *discreetConsumer) Close(ctx context.Context) error {
 }
 
 func (c *discreetConsumer) Unconnected() error {
-	return c.secrets.Error(adapter.MissingConnection(c.Consumer))
+	return c.secrets.Error(ports.MissingConnection(c.Consumer))
 }
 
 // discreetRescanner is a discreet consumer that can tell when it has offered everything.
 type discreetRescanner struct {
 	*discreetConsumer
-	adapter.Rescanner
+	ports.Rescanner
 }
 
 type discreetService struct {
-	adapter.Service
+	ports.Service
 	secrets *secrets.Secrets
 }
 
-func (s *discreetService) Process(ctx context.Context, batch adapter.Batch) ([]adapter.Batch, error) {
+func (s *discreetService) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch, error) {
 	batches, err := s.Service.Process(ctx, batch)
 	for _, b := range batches {
 		if own, _ := message.Own(b); own != nil {
@@ -65,17 +65,17 @@ func (s *discreetService) Close(ctx context.Context) error {
 }
 
 func (s *discreetService) Pure() bool {
-	pure, is := s.Service.(adapter.PureService)
+	pure, is := s.Service.(ports.PureService)
 	return is && pure.Pure()
 }
 
 func (s *discreetService) Merges() bool {
-	merging, is := s.Service.(adapter.MergingService)
+	merging, is := s.Service.(ports.MergingService)
 	return is && merging.Merges()
 }
 
 type discreetProducer struct {
-	adapter.Producer
+	ports.Producer
 	secrets *secrets.Secrets
 }
 
@@ -83,9 +83,9 @@ func (p *discreetProducer) Open(ctx context.Context) error {
 	return p.secrets.Error(p.Producer.Open(ctx))
 }
 
-func (p *discreetProducer) Produce(ctx context.Context, batch adapter.Batch) error {
+func (p *discreetProducer) Produce(ctx context.Context, batch ports.Batch) error {
 	err := p.Producer.Produce(ctx, batch)
-	if parts, named := errors.AsType[*adapter.PartErrors](err); named { // the engine reports each by itself
+	if parts, named := errors.AsType[*ports.PartErrors](err); named { // the engine reports each by itself
 		for i, reason := range parts.Failed {
 			parts.Failed[i] = p.secrets.Error(reason)
 		}
@@ -98,5 +98,5 @@ func (p *discreetProducer) Close(ctx context.Context) error {
 }
 
 func (p *discreetProducer) Unconnected() error {
-	return p.secrets.Error(adapter.MissingConnection(p.Producer))
+	return p.secrets.Error(ports.MissingConnection(p.Producer))
 }

@@ -16,6 +16,8 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
 )
@@ -51,13 +53,13 @@ func TestStopDrainsInput(t *testing.T) {
 				file := filepath.Join(t.TempDir(), "adapter.yaml")
 				text := "adapter: {id: a, channels: [{id: c, workflows: [{id: w, consumer: {" + c.input + "}, producer: {any: {}}}]}]}"
 				must(t, os.WriteFile(file, []byte(text), 0o600))
-				cfg, err := adapter.Load(file)
+				cfg, err := adapterfile.Load(file)
 				must(t, err)
 				a, err := adapter.New(cfg, w, nil, slog.New(slog.DiscardHandler), adapter.Options{Grace: time.Minute})
 				must(t, err)
 				must(t, a.Init(t.Context()))
 				node := &testCluster{}
-				must(t, a.Start(t.Context(), adapter.Run{Gate: node, Mirror: node}))
+				must(t, a.Start(t.Context(), ports.Run{Gate: node, Mirror: node}))
 				var sent []string
 				for n := range c.count {
 					sent = append(sent, strconv.Itoa(n))

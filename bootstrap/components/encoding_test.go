@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -32,7 +32,7 @@ func TestStepsNameTheEncoding(t *testing.T) {
 		switch {
 		case test.want == "" && failure != nil:
 			t.Errorf("%q: %v", test.content, failure)
-		case test.want != "" && (failure == nil || !strings.Contains(failure.Error(), test.want) || !adapter.IsContent(failure)):
+		case test.want != "" && (failure == nil || !strings.Contains(failure.Error(), test.want) || !ports.IsContent(failure)):
 			t.Errorf("%q: %v, want %q", test.content, failure, test.want)
 		}
 	}

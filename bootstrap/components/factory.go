@@ -12,7 +12,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
@@ -92,7 +92,7 @@ type Factory struct {
 	digests map[string]string
 }
 
-var _ adapter.Factory = (*Factory)(nil)
+var _ ports.Factory = (*Factory)(nil)
 
 // New returns a factory; nothing is started before the first component is made. The error joins everything that
 // is wrong with the resources. The factory that comes with it can check components, so that all faults of a file
@@ -149,7 +149,7 @@ func (f *Factory) source(file string) document.Source {
 
 // Check reports what is wrong with a component, and which paths of the shared HTTP server it wants that another one has, which
 // was checked before.
-func (f *Factory) Check(spec adapter.Spec) []error {
+func (f *Factory) Check(spec ports.Spec) []error {
 	if isAll(spec) {
 		return f.checkAll(spec)
 	}
@@ -185,7 +185,7 @@ type part struct {
 
 // read resolves a component's configuration, and builds it if it is registered. Benthos's are linted only by Check, because that
 // takes longer than to build them.
-func (f *Factory) read(spec adapter.Spec) (part, []error) {
+func (f *Factory) read(spec ports.Spec) (part, []error) {
 	source := f.source(spec.File)
 	node, faults := f.resolve(spec)
 	f.secrets.Learn(node)
@@ -200,7 +200,7 @@ func (f *Factory) read(spec adapter.Spec) (part, []error) {
 	return config, append(faults, document.Without(wrong, faults)...)
 }
 
-func (f *Factory) readResolved(source document.Source, spec adapter.Spec, node *yaml.Node) (part, []error) {
+func (f *Factory) readResolved(source document.Source, spec ports.Spec, node *yaml.Node) (part, []error) {
 	if _, ok := kinds[spec.Kind]; !ok {
 		return part{}, []error{source.Fault(node.Line, "%s: a %s is no component", spec.Path, spec.Kind)}
 	}
@@ -214,7 +214,7 @@ func (f *Factory) readResolved(source document.Source, spec adapter.Spec, node *
 }
 
 // readIdentity reads a workflow's message-id.
-func (f *Factory) readIdentity(source document.Source, spec adapter.Spec) (*benthos.Identity, error) {
+func (f *Factory) readIdentity(source document.Source, spec ports.Spec) (*benthos.Identity, error) {
 	if definition, _ := f.definition(spec); definition.Spec.QualifiedIDs || definition.Spec.Capabilities.Redelivers {
 		return nil, source.Fault(spec.MessageID.Line, "message-id: %s names its messages itself; leave it out", spec.Type)
 	}
@@ -222,7 +222,7 @@ func (f *Factory) readIdentity(source document.Source, spec adapter.Spec) (*bent
 }
 
 // Traits says what is known of a component from its configuration.
-func (f *Factory) Traits(spec adapter.Spec) adapter.Traits {
+func (f *Factory) Traits(spec ports.Spec) ports.Traits {
 	if isAll(spec) {
 		return f.traitsOfAll(spec)
 	}
@@ -232,7 +232,7 @@ func (f *Factory) Traits(spec adapter.Spec) adapter.Traits {
 	}
 	layout, inside := f.layout(spec, node)
 	node = layout.Running
-	traits := adapter.Traits{Uses: f.runtime.Uses(node) + f.contents(node)}
+	traits := ports.Traits{Uses: f.runtime.Uses(node) + f.contents(node)}
 	for _, one := range inside {
 		traits.Uses += f.registeredTraits(one.definition, one.spec, one.Node).Uses
 	}
@@ -251,30 +251,30 @@ func (f *Factory) Traits(spec adapter.Spec) adapter.Traits {
 }
 
 // ready reads a component's configuration in order to make it.
-func (f *Factory) ready(spec adapter.Spec) (part, error) {
+func (f *Factory) ready(spec ports.Spec) (part, error) {
 	config, faults := f.read(spec)
 	return config, errors.Join(f.broken, errors.Join(faults...))
 }
 
 // Consumer makes a consumer.
-func (f *Factory) Consumer(spec adapter.Spec) (adapter.Consumer, error) {
+func (f *Factory) Consumer(spec ports.Spec) (ports.Consumer, error) {
 	consumer, err := f.consumer(spec)
 	if err != nil || !f.secrets.Any() {
 		return consumer, f.secrets.Error(err)
 	}
 	discreet := &discreetConsumer{consumer, f.secrets}
-	if rescanner, is := consumer.(adapter.Rescanner); is {
+	if rescanner, is := consumer.(ports.Rescanner); is {
 		return &discreetRescanner{discreet, rescanner}, nil
 	}
 	return discreet, nil
 }
 
-func (f *Factory) consumer(spec adapter.Spec) (adapter.Consumer, error) {
+func (f *Factory) consumer(spec ports.Spec) (ports.Consumer, error) {
 	config, err := f.ready(spec)
 	if err != nil {
 		return nil, err
 	}
-	var consumer adapter.Consumer
+	var consumer ports.Consumer
 	if config.instance != nil {
 		consumer = config.instance.Consumer(f.options.Memory)
 	} else if consumer, err = f.input(spec, config.node); err != nil {
@@ -297,12 +297,12 @@ func (f *Factory) consumer(spec adapter.Spec) (adapter.Consumer, error) {
 }
 
 // Service makes a service.
-func (f *Factory) Service(spec adapter.Spec) (adapter.Service, error) {
+func (f *Factory) Service(spec ports.Spec) (ports.Service, error) {
 	config, err := f.ready(spec)
 	if err != nil {
 		return nil, f.secrets.Error(err)
 	}
-	var made adapter.Service
+	var made ports.Service
 	if config.instance != nil {
 		made = config.instance.Service()
 	} else {
@@ -315,7 +315,7 @@ func (f *Factory) Service(spec adapter.Spec) (adapter.Service, error) {
 }
 
 // Producer makes a producer.
-func (f *Factory) Producer(spec adapter.Spec) (adapter.Producer, error) {
+func (f *Factory) Producer(spec ports.Spec) (ports.Producer, error) {
 	if isAll(spec) {
 		return f.producerOfAll(spec)
 	}
@@ -330,7 +330,7 @@ func (f *Factory) Producer(spec adapter.Spec) (adapter.Producer, error) {
 	return &discreetProducer{producer, f.secrets}, nil
 }
 
-func (f *Factory) producer(spec adapter.Spec) (adapter.Producer, error) {
+func (f *Factory) producer(spec ports.Spec) (ports.Producer, error) {
 	config, err := f.ready(spec)
 	if err != nil {
 		return nil, err
@@ -347,7 +347,7 @@ func (f *Factory) producer(spec adapter.Spec) (adapter.Producer, error) {
 }
 
 // output makes a producer that Benthos describes, and that does not gather messages.
-func (f *Factory) output(spec adapter.Spec, node *yaml.Node, served bool) (adapter.Producer, error) {
+func (f *Factory) output(spec ports.Spec, node *yaml.Node, served bool) (ports.Producer, error) {
 	checked := guard.Interpolations(node)
 	if options, alone := f.alone(checked, "http_client", "rate_limit", "batching"); alone {
 		return httpclient.NewProducer(spec.Path, options, benthos.Files(f.options.Dir), f.clients, f.options.Logger)
@@ -369,7 +369,7 @@ func (f *Factory) output(spec adapter.Spec, node *yaml.Node, served bool) (adapt
 func (f *Factory) Figures() []benthos.Figure { return f.runtime.Figures() }
 
 // Codec gives batches their form in the mirror.
-func (f *Factory) Codec() adapter.Codec { return message.Codec{} }
+func (f *Factory) Codec() ports.Codec { return message.Codec{} }
 
 // ChangeOver makes the resources of this factory's file those that count, and its paths those that there are.
 func (f *Factory) ChangeOver(ctx context.Context) error {

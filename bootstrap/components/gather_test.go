@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 )
 
@@ -65,7 +65,7 @@ func TestRestOfABatchAtAStop(t *testing.T) {
 		receiver := newFussy(t)
 		w := run(t, workflow(`consumer: {generate: {mapping: 'root = "a"', interval: 1h}}`,
 			"producer: {http_client: {url: '"+receiver.url+"', batching: {count: 3}}}"))
-		w.eventually(t, "the message", func() bool { return w.Status().Workflows[0].Account == adapter.Account{Received: 1, InFlight: 1} })
+		w.eventually(t, "the message", func() bool { return w.Status().Workflows[0].Account == stats.Account{Received: 1, InFlight: 1} })
 		must(t, w.Stop(within(t)))
 		if taken, _ := receiver.seen(); taken != "a" {
 			t.Fatalf("the receiver has %q\n%s", taken, w.log.String())

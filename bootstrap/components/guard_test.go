@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/charset"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
@@ -26,7 +26,7 @@ const (
 )
 
 // outcomes runs a service, and returns the content and the failure of each resulting part.
-func outcomes(t testing.TB, s adapter.Service, parts ...string) (texts []string, failures []error) {
+func outcomes(t testing.TB, s ports.Service, parts ...string) (texts []string, failures []error) {
 	t.Helper()
 	out, err := s.Process(t.Context(), batch(parts...))
 	must(t, err)
@@ -50,7 +50,7 @@ var nestings = []string{
 }
 
 // eachNesting runs a test with a processor in each of the nestings.
-func eachNesting(t *testing.T, step string, test func(s adapter.Service, name string)) {
+func eachNesting(t *testing.T, step string, test func(s ports.Service, name string)) {
 	t.Helper()
 	resources := "{cache_resources: [{label: c, memory: {}}], processor_resources: [{label: it, " + step[1:] + "]}"
 	made := factory(t, components.Options{Resources: parse(t, resources), Logger: new(logBuffer).logger()})
@@ -72,18 +72,18 @@ func TestStepsThatReadText(t *testing.T) {
 		`{branch: {processors: [{noop: {}}], result_map: 'meta name = this.name'}}`,
 		`{workflow: {branches: {b: {processors: [{noop: {}}]}}}}`,
 	} {
-		eachNesting(t, step, func(s adapter.Service, name string) { checkEncodings(t, s, name, inANSI, inUTF16, surrogate) })
+		eachNesting(t, step, func(s ports.Service, name string) { checkEncodings(t, s, name, inANSI, inUTF16, surrogate) })
 	}
 	for _, step := range []string{
 		`{jq: {query: ., raw: true}}`, `{grok: {expressions: ['%{GREEDYDATA:all}']}}`, `{mapping: 'root = content().uppercase()'}`,
 		`{mapping: 'root.text = content().string()'}`, `{mapping: 'root = content().parse_yaml()'}`,
 		`{mapping: 'root = [content().string()].format_json()'}`,
 	} {
-		eachNesting(t, step, func(s adapter.Service, name string) { checkEncodings(t, s, name, inANSI, inUTF16) })
+		eachNesting(t, step, func(s ports.Service, name string) { checkEncodings(t, s, name, inANSI, inUTF16) })
 	}
 }
 
-func checkEncodings(t *testing.T, s adapter.Service, name string, refused ...string) {
+func checkEncodings(t *testing.T, s ports.Service, name string, refused ...string) {
 	t.Helper()
 	want, plainFailures := outcomes(t, s, inUTF8)
 	got, failures := outcomes(t, s, charset.BOM+inUTF8)
@@ -92,7 +92,7 @@ func checkEncodings(t *testing.T, s adapter.Service, name string, refused ...str
 	}
 	for _, content := range refused {
 		got, failures := outcomes(t, s, content)
-		if got[0] != content || !adapter.IsContent(failures[0]) {
+		if got[0] != content || !ports.IsContent(failures[0]) {
 			t.Errorf("%s, for %q: %q, %v", name, content, got, failures[0])
 		} else if reason := failures[0].Error(); !strings.Contains(reason, charset.Remedy) && content != surrogate {
 			t.Errorf("%s, for %q: no remedy in %q", name, content, reason)
@@ -106,7 +106,7 @@ func TestStepsThatDoNotReadText(t *testing.T) {
 		`{mapping: 'root = if @kind == "json" { this } else { content() }'}`, `{group_by_value: {value: '${! content().hash("md5").encode("hex") }'}}`,
 		`{processors: [{compress: {algorithm: gzip}}, {decompress: {algorithm: gzip}}]}`,
 	} {
-		eachNesting(t, step, func(s adapter.Service, name string) {
+		eachNesting(t, step, func(s ports.Service, name string) {
 			if strings.Contains(name, "result_map") { // it parses the message, to map onto it
 				return
 			}
@@ -159,9 +159,9 @@ func TestValuesThatJSONCannotHold(t *testing.T) {
 		`{cache: {resource: c, operator: set, key: k, value: '${! {"x": this.nan.number()} }'}}`,
 		`{cache: {resource: c, operator: set, key: k, value: '{"x": ${! this.big * 10 }}'}}`,
 	} {
-		eachNesting(t, step, func(s adapter.Service, name string) {
+		eachNesting(t, step, func(s ports.Service, name string) {
 			got, failures := outcomes(t, s, content)
-			if got[0] != content || !adapter.IsContent(failures[0]) || !cannotHold.MatchString(failures[0].Error()) {
+			if got[0] != content || !ports.IsContent(failures[0]) || !cannotHold.MatchString(failures[0].Error()) {
 				t.Errorf("%s: %q, %v", name, got, failures[0])
 			}
 		})
@@ -183,8 +183,8 @@ func TestProducersDoNotMisread(t *testing.T) {
 		must(t, p.Open(within(t)))
 		err := p.Produce(within(t), batch(inANSI, charset.BOM+inUTF8))
 		must(t, p.Close(within(t)))
-		parts, named := errors.AsType[*adapter.PartErrors](err)
-		if !named || len(parts.Failed) != 1 || !adapter.IsContent(parts.Failed[0]) || !strings.Contains(err.Error(), charset.Remedy) {
+		parts, named := errors.AsType[*ports.PartErrors](err)
+		if !named || len(parts.Failed) != 1 || !ports.IsContent(parts.Failed[0]) || !strings.Contains(err.Error(), charset.Remedy) {
 			t.Errorf("%s: %v", text, err)
 		}
 		written, err := filepath.Glob(filepath.Join(dir, "[^.]*"))
@@ -234,12 +234,12 @@ func TestInputsDoNotMisread(t *testing.T) {
 		var got []string
 		for {
 			delivery, err := c.Receive(within(t))
-			if errors.Is(err, adapter.ErrEndOfInput) {
+			if errors.Is(err, ports.ErrEndOfInput) {
 				break
 			}
 			must(t, err)
 			text := contents(t, delivery.Batch)[0]
-			if err := p.Produce(within(t), mirrored(t, delivery.Batch)); adapter.IsContent(err) {
+			if err := p.Produce(within(t), mirrored(t, delivery.Batch)); ports.IsContent(err) {
 				text = refused + text
 			}
 			got = append(got, text)
@@ -253,9 +253,9 @@ func TestInputsDoNotMisread(t *testing.T) {
 }
 
 // mirrored returns a batch as the next master, or the failed store, would give it back.
-func mirrored(t testing.TB, b adapter.Batch) adapter.Batch {
+func mirrored(t testing.TB, b ports.Batch) ports.Batch {
 	t.Helper()
-	payload, err := message.Codec{}.Marshal([]adapter.Batch{b}, adapter.NewestForms)
+	payload, err := message.Codec{}.Marshal([]ports.Batch{b}, ports.NewestForms)
 	must(t, err)
 	batches, err := message.Codec{}.Unmarshal(payload)
 	must(t, err)

@@ -10,7 +10,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs/fileoutput"
@@ -27,7 +27,7 @@ const typeHTTP = "http"
 var aliases = map[profiler.Kind]string{profiler.KindConsumer: "http_server", profiler.KindProducer: "http_client"}
 
 // typeOf is the type of a component as its resolved node has it.
-func typeOf(spec adapter.Spec) string {
+func typeOf(spec ports.Spec) string {
 	if alias := aliases[spec.Kind]; alias != "" && spec.Type == typeHTTP {
 		return alias
 	}
@@ -35,7 +35,7 @@ func typeOf(spec adapter.Spec) string {
 }
 
 // resolve returns a component's node with its variables replaced, and the one name of its type.
-func (f *Factory) resolve(spec adapter.Spec) (*yaml.Node, []error) {
+func (f *Factory) resolve(spec ports.Spec) (*yaml.Node, []error) {
 	node, faults := f.source(spec.File).Resolve(spec.Node)
 	for key := range document.Pairs(node) {
 		if key.Value == spec.Type {
@@ -54,10 +54,10 @@ func (f *Factory) extend(environment *service.Environment, files fs.FS) error {
 		httpserver.Register(environment, f.mux, f.options.Memory, f.options.Logger))
 }
 
-var _ adapter.MemoryUser = (*Factory)(nil)
+var _ ports.MemoryUser = (*Factory)(nil)
 
 // UseMemory lets the HTTP clients pass their OAuth 2 refresh tokens on to the next master.
-func (f *Factory) UseMemory(memory *adapter.Memory) {
+func (f *Factory) UseMemory(memory *ports.Memory) {
 	if memory == nil {
 		f.clients.UseMirror(nil)
 		return
@@ -66,7 +66,7 @@ func (f *Factory) UseMemory(memory *adapter.Memory) {
 }
 
 // input makes a consumer that Benthos describes.
-func (f *Factory) input(spec adapter.Spec, node *yaml.Node) (adapter.Consumer, error) {
+func (f *Factory) input(spec ports.Spec, node *yaml.Node) (ports.Consumer, error) {
 	if spec.Type == typeHTTP {
 		unpack(node.Content[1])
 	}
@@ -77,7 +77,7 @@ func (f *Factory) input(spec adapter.Spec, node *yaml.Node) (adapter.Consumer, e
 	return httpserver.Named{Consumer: consumer, Path: spec.Path}, nil
 }
 
-func (f *Factory) unnamedInput(spec adapter.Spec, node *yaml.Node) (adapter.Consumer, error) {
+func (f *Factory) unnamedInput(spec ports.Spec, node *yaml.Node) (ports.Consumer, error) {
 	options, alone := f.alone(node, "http_server", "rate_limit")
 	if !alone {
 		return benthos.NewConsumer(f.runtime, spec.Path, node)

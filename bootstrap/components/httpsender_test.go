@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
 	"github.com/understudy-ha/understudy/internal/cluster"
@@ -22,11 +23,11 @@ import (
 // receiptMirror is a mirror that keeps receipts, and outlives the masters that write it.
 type receiptMirror struct {
 	*testCluster
-	entries  map[string]adapter.Entry
+	entries  map[string]ports.Entry
 	receipts map[string]string // of finished messages
 }
 
-func (m *receiptMirror) Receive(_ context.Context, e adapter.Entry) (bool, error) {
+func (m *receiptMirror) Receive(_ context.Context, e ports.Entry) (bool, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if _, done := m.receipts[e.MessageID]; done {
@@ -74,7 +75,7 @@ type shop struct {
 // openShop starts a workflow with these lines. ADDRESS in them is where it listens.
 func openShop(t *testing.T, lines ...string) *shop {
 	t.Helper()
-	s := &shop{t: t, address: nobody(t), mirror: &receiptMirror{&testCluster{}, map[string]adapter.Entry{}, map[string]string{}}}
+	s := &shop{t: t, address: nobody(t), mirror: &receiptMirror{&testCluster{}, map[string]ports.Entry{}, map[string]string{}}}
 	s.text = "adapter:\n  id: shop\n  resources: {rate_limit_resources: [{label: often, local: {count: 1000}}]}\n  channels:\n    - workflows:\n        - id: w\n          " +
 		strings.ReplaceAll(strings.Join(lines, "\n          "), "ADDRESS", s.address) + "\n"
 	s.takeOver()
@@ -99,7 +100,7 @@ func (s *shop) takeOver() {
 	must(t, err)
 	s.Adapter, err = adapter.New(cfg, made, nil, s.log.logger(), adapter.Options{Failed: s.store})
 	must(t, err)
-	with := adapter.Run{Gate: s.mirror, Mirror: s.mirror, Receipt: s.mirror.receipt, Shared: func() bool { return true }}
+	with := ports.Run{Gate: s.mirror, Mirror: s.mirror, Receipt: s.mirror.receipt, Shared: func() bool { return true }}
 	for _, e := range s.mirror.entries {
 		with.InFlight = append(with.InFlight, e)
 	}

@@ -14,7 +14,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
@@ -22,7 +22,7 @@ import (
 )
 
 // named is a consumer whose messages are named by an expression.
-func named(t *testing.T, expression, text string, log *logBuffer) (adapter.Consumer, error) {
+func named(t *testing.T, expression, text string, log *logBuffer) (ports.Consumer, error) {
 	t.Helper()
 	s := spec(t, profiler.KindConsumer, text)
 	s.MessageID = parse(t, expression)
@@ -122,8 +122,8 @@ func TestTraits(t *testing.T) {
 	made := factory(t, components.Options{Resources: parse(t,
 		"input_resources: [{label: posts, http_server: {path: /a, address: '127.0.0.1:0'}}, {label: within, broker: {inputs: [{resource: posts}]}}]\n"+
 			"output_resources: [{label: reply, sync_response: {}}]\nprocessor_resources: [{label: answer, sync_response: {}}]")})
-	forgets, transient := adapter.Traits{Forgets: true}, adapter.Traits{Transient: true}
-	for text, want := range map[string]adapter.Traits{
+	forgets, transient := ports.Traits{Forgets: true}, ports.Traits{Transient: true}
+	for text, want := range map[string]ports.Traits{
 		"http_server: {path: /a}": forgets, "resource: posts": forgets, "resource: within": forgets,
 		"stdin: {}": transient, "socket_server: {network: tcp, address: x}": transient, "socket: {}": transient, "websocket: {url: x}": transient,
 		"subprocess: {name: x}": transient, "http_client: {url: x}": transient, "generate: {mapping: root = 1}": transient, "dynamic: {}": transient,
@@ -226,10 +226,10 @@ func FuzzMessageID(f *testing.F) {
 
 // oneMessage is a consumer of what a test gives it.
 type oneMessage struct {
-	adapter.Consumer
+	ports.Consumer
 	content string
 }
 
-func (o *oneMessage) Receive(context.Context) (*adapter.Delivery, error) {
-	return &adapter.Delivery{Batch: batch(o.content)}, nil
+func (o *oneMessage) Receive(context.Context) (*ports.Delivery, error) {
+	return &ports.Delivery{Batch: batch(o.content)}, nil
 }

@@ -3,13 +3,13 @@ package components
 import (
 	"iter"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
 // Inboxes returns the input folders of the fs consumers. They stay usable after the factory is closed.
-func (f *Factory) Inboxes(specs iter.Seq[adapter.Spec]) (inboxes []*fs.Inbox) {
+func (f *Factory) Inboxes(specs iter.Seq[ports.Spec]) (inboxes []*fs.Inbox) {
 	for spec := range specs {
 		if spec.Kind != profiler.KindConsumer {
 			continue

@@ -8,17 +8,17 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-var _ adapter.Inspector = (*Factory)(nil)
+var _ ports.Inspector = (*Factory)(nil)
 
-// Inspect implements adapter.Inspector.
-func (f *Factory) Inspect(spec adapter.Spec) adapter.Inspection {
+// Inspect implements ports.Inspector.
+func (f *Factory) Inspect(spec ports.Spec) ports.Inspection {
 	node, _ := f.resolve(spec)
-	found := adapter.Inspection{Names: map[string]bool{}}
+	found := ports.Inspection{Names: map[string]bool{}}
 	configurations := []*yaml.Node{node}
 	if definition, registered := f.definition(spec); registered {
 		found.SelfContained = spec.Kind == profiler.KindService && definition.Spec.Capabilities.Pure

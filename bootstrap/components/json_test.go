@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/charset"
 )
@@ -128,7 +128,7 @@ func TestJSONAgreesWithPython(t *testing.T) {
 		{[]string{`jq: {query: tojson, output_raw: true}`}, true},
 		{[]string{`jmespath: {query: '@'}`}, true},
 	} {
-		var services []adapter.Service
+		var services []ports.Service
 		for _, text := range step.texts {
 			services = append(services, processor(t, made, text))
 		}

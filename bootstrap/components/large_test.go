@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
@@ -61,7 +61,7 @@ func TestLargeBatch(t *testing.T) {
 	if before.Meta("term") != "" {
 		t.Error("the metadata of a copy has changed")
 	}
-	for _, b := range []adapter.Batch{out[0], mirrored(t, out[0])} {
+	for _, b := range []ports.Batch{out[0], mirrored(t, out[0])} {
 		parts, err := message.From(b)
 		must(t, err)
 		for _, changed := range []int{0, 999, 2000, 3000} {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
@@ -38,7 +38,7 @@ func TestOversizedSplitIsRefusedWithoutEncoding(t *testing.T) {
 	split := rows(count)
 	split.SetMeta("name", strings.Repeat("x", 100))
 	allocations := testing.AllocsPerRun(5, func() {
-		if _, err := (message.Codec{}).MarshalUpTo([]adapter.Batch{split}, adapter.NewestForms, count*100); !errors.Is(err, adapter.ErrPayloadTooLarge) {
+		if _, err := (message.Codec{}).MarshalUpTo([]ports.Batch{split}, ports.NewestForms, count*100); !errors.Is(err, ports.ErrPayloadTooLarge) {
 			t.Errorf("got %v, want ErrPayloadTooLarge", err)
 		}
 	})

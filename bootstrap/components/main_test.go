@@ -12,7 +12,7 @@ import (
 	"go.uber.org/goleak"
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/internal/leaktest"
@@ -56,13 +56,13 @@ func tryParse(text string) *yaml.Node {
 }
 
 // spec is a component of adapter.yaml whose only or first key is its type.
-func spec(t testing.TB, kind profiler.Kind, text string) adapter.Spec {
+func spec(t testing.TB, kind profiler.Kind, text string) ports.Spec {
 	t.Helper()
 	return specOf(kind, parse(t, text))
 }
 
-func specOf(kind profiler.Kind, node *yaml.Node) adapter.Spec {
-	return adapter.Spec{
+func specOf(kind profiler.Kind, node *yaml.Node) ports.Spec {
+	return ports.Spec{
 		Kind: kind, ID: "it", Path: "orders/files/work/it", Type: node.Content[0].Value,
 		File: "adapter.yaml", Node: node,
 	}
@@ -93,7 +93,7 @@ func within(t testing.TB) context.Context {
 	return ctx
 }
 
-func consumer(t testing.TB, from *components.Factory, text string) adapter.Consumer {
+func consumer(t testing.TB, from *components.Factory, text string) ports.Consumer {
 	t.Helper()
 	made, err := from.Consumer(spec(t, profiler.KindConsumer, text))
 	if err != nil {
@@ -102,7 +102,7 @@ func consumer(t testing.TB, from *components.Factory, text string) adapter.Consu
 	return made
 }
 
-func producer(t testing.TB, from *components.Factory, text string) adapter.Producer {
+func producer(t testing.TB, from *components.Factory, text string) ports.Producer {
 	t.Helper()
 	made, err := from.Producer(spec(t, profiler.KindProducer, text))
 	if err != nil {
@@ -111,7 +111,7 @@ func producer(t testing.TB, from *components.Factory, text string) adapter.Produ
 	return made
 }
 
-func processor(t testing.TB, from *components.Factory, text string) adapter.Service {
+func processor(t testing.TB, from *components.Factory, text string) ports.Service {
 	t.Helper()
 	made, err := from.Service(spec(t, profiler.KindService, text))
 	if err != nil {
@@ -134,7 +134,7 @@ func batch(contents ...string) *message.Batch {
 }
 
 // contents are the parts of a batch as text.
-func contents(t testing.TB, from adapter.Batch) []string {
+func contents(t testing.TB, from ports.Batch) []string {
 	t.Helper()
 	messages, err := message.From(from)
 	if err != nil {

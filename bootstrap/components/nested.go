@@ -5,7 +5,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
@@ -18,13 +18,13 @@ import (
 type inner struct {
 	nested.Site
 	definition component.Definition
-	spec       adapter.Spec
+	spec       ports.Spec
 }
 
 // layout separates the resolved configuration of a component of Benthos from the registered services inside it.
-func (f *Factory) layout(spec adapter.Spec, node *yaml.Node) (layout nested.Layout, inside []inner) {
+func (f *Factory) layout(spec ports.Spec, node *yaml.Node) (layout nested.Layout, inside []inner) {
 	layout = nested.Find(node, func(name string) bool {
-		_, registered := f.definition(adapter.Spec{Kind: profiler.KindService, Type: name})
+		_, registered := f.definition(ports.Spec{Kind: profiler.KindService, Type: name})
 		return registered
 	})
 	for i, site := range layout.Sites {
@@ -38,7 +38,7 @@ func (f *Factory) layout(spec adapter.Spec, node *yaml.Node) (layout nested.Layo
 }
 
 // readNested builds the registered services inside a component of Benthos.
-func (f *Factory) readNested(source document.Source, spec adapter.Spec, node *yaml.Node) (config part, faults []error) {
+func (f *Factory) readNested(source document.Source, spec ports.Spec, node *yaml.Node) (config part, faults []error) {
 	layout, inside := f.layout(spec, node)
 	config = part{node: layout.Running, checked: layout.Checked}
 	if spec.Kind != profiler.KindService {
@@ -73,14 +73,14 @@ func (f *Factory) checkResources(source document.Source, resources *yaml.Node) [
 	if resources == nil {
 		return nil
 	}
-	if _, inside := f.layout(adapter.Spec{}, resources); len(inside) > 0 {
+	if _, inside := f.layout(ports.Spec{}, resources); len(inside) > 0 {
 		return misplaced(source, "resources", inside)
 	}
 	return f.runtime.CheckResources()
 }
 
 // processor makes a service that Benthos runs.
-func (f *Factory) processor(spec adapter.Spec, node *yaml.Node, inside []*bridge.Service) (adapter.Service, error) {
+func (f *Factory) processor(spec ports.Spec, node *yaml.Node, inside []*bridge.Service) (ports.Service, error) {
 	outer, err := benthos.NewService(f.runtime, spec.Path, node)
 	switch {
 	case err != nil:

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
@@ -101,9 +102,9 @@ func newBookings(t *testing.T) (*bookings, *component.Registry) {
 }
 
 // serveNested returns the parts that a step makes, with the class of each failure in place of its content.
-func serveNested(t *testing.T, step adapter.Service, contents ...string) (string, error) {
+func serveNested(t *testing.T, step ports.Service, contents ...string) (string, error) {
 	t.Helper()
-	batches, err := step.Process(adapter.Attempt{MessageID: "m", Step: "it", Term: "1:test"}.In(within(t)), batch(contents...))
+	batches, err := step.Process(ports.Attempt{MessageID: "m", Step: "it", Term: "1:test"}.In(within(t)), batch(contents...))
 	var got []string
 	for _, b := range batches {
 		parts, failed := publicParts(b, &component.Message{})
@@ -149,7 +150,7 @@ func TestRegisteredServiceInsideProcessors(t *testing.T) {
 				t.Errorf("after a panic: %q, %v", got, err)
 			}
 			_, err := serveNested(t, step, "fenced")
-			if fenced, is := errors.AsType[*adapter.FencedError](err); !is || fenced.By.Number != 9 {
+			if fenced, is := errors.AsType[*ports.FencedError](err); !is || fenced.By.Number != 9 {
 				t.Errorf("after a fenced write: %v", err)
 			}
 		})
@@ -181,7 +182,7 @@ func TestNestedServiceResults(t *testing.T) {
 func TestCatchDoesNotHideFencing(t *testing.T) {
 	b, registry := newBookings(t)
 	step := processor(t, factory(t, components.Options{Registry: registry}), `processors: [{book: {}}, {catch: [{mapping: 'root = "next"'}]}, {book: {}}]`)
-	if _, err := serveNested(t, step, "fenced"); !errors.Is(err, adapter.ErrFenced) || len(b.keysOf("next")) > 0 {
+	if _, err := serveNested(t, step, "fenced"); !errors.Is(err, ports.ErrFenced) || len(b.keysOf("next")) > 0 {
 		t.Errorf("%v; the next service was called with the keys %q", err, b.keysOf("next"))
 	}
 }

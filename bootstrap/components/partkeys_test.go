@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
 )
 
@@ -59,7 +60,7 @@ func (w *work) drop(t *testing.T, name, content string) {
 }
 
 // awaitStored returns the failed message once there is exactly one, and no message is in flight.
-func (w *work) awaitStored(t *testing.T) adapter.Failed {
+func (w *work) awaitStored(t *testing.T) ports.Failed {
 	t.Helper()
 	w.eventually(t, "the failed parts are stored", func() bool {
 		status := w.Status().Workflows[0]

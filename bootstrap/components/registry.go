@@ -6,7 +6,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/child"
@@ -98,7 +98,7 @@ func (f *Factory) Types(kind profiler.Kind) []string {
 }
 
 // definition returns the definition of a component that runs through package bridge.
-func (f *Factory) definition(spec adapter.Spec) (component.Definition, bool) {
+func (f *Factory) definition(spec ports.Spec) (component.Definition, bool) {
 	if f.isNative(kinds[spec.Kind].public, spec.Type) {
 		return component.Definition{}, false
 	}
@@ -106,7 +106,7 @@ func (f *Factory) definition(spec adapter.Spec) (component.Definition, bool) {
 }
 
 // parse reads the options of a registered component from its resolved node.
-func (f *Factory) parse(definition component.Definition, spec adapter.Spec, node *yaml.Node) *component.Config {
+func (f *Factory) parse(definition component.Definition, spec ports.Spec, node *yaml.Node) *component.Config {
 	options := component.Node{Line: node.Line}
 	for key, value := range document.Pairs(node) {
 		if key.Value == spec.Type {
@@ -119,7 +119,7 @@ func (f *Factory) parse(definition component.Definition, spec adapter.Spec, node
 }
 
 // instance builds a registered component from its resolved node. It returns nil or no faults, unless a key stands beside the type.
-func (f *Factory) instance(definition component.Definition, spec adapter.Spec, node *yaml.Node) (*bridge.Instance, []error) {
+func (f *Factory) instance(definition component.Definition, spec ports.Spec, node *yaml.Node) (*bridge.Instance, []error) {
 	source := f.source(spec.File)
 	faults := keysBeside(source, spec, node)
 	built, err := bridge.Build(definition, f.parse(definition, spec, node), component.Env{
@@ -137,7 +137,7 @@ func optionFaults(source document.Source, what string, err error, line int) (fau
 	return faults
 }
 
-func keysBeside(source document.Source, spec adapter.Spec, node *yaml.Node) (faults []error) {
+func keysBeside(source document.Source, spec ports.Spec, node *yaml.Node) (faults []error) {
 	for key := range document.Pairs(node) {
 		if key.Value != spec.Type {
 			faults = append(faults, source.Fault(key.Line, "%s: unknown key %q beside %s; it has its options below it", spec.Kind, key.Value, spec.Type))
@@ -147,8 +147,8 @@ func keysBeside(source document.Source, spec adapter.Spec, node *yaml.Node) (fau
 }
 
 // registeredTraits derives the traits of a component from what it declares.
-func (f *Factory) registeredTraits(definition component.Definition, spec adapter.Spec, node *yaml.Node) adapter.Traits {
-	traits := adapter.Traits{Uses: f.contents(node)}
+func (f *Factory) registeredTraits(definition component.Definition, spec ports.Spec, node *yaml.Node) ports.Traits {
+	traits := ports.Traits{Uses: f.contents(node)}
 	f.parse(definition, spec, node).Walk(func(_ string, option component.Option, owner *component.Config) {
 		if option.Type == component.TypeFile {
 			traits.Uses += f.content(owner.String(option.Name), 1)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -27,11 +27,11 @@ func TestReloadKeepsResources(t *testing.T) {
 		through = "processor_resources: [{label: through, cache: {resource: changed, operator: get, key: a}}]"
 	)
 	one := factory(t, components.Options{Resources: parse(t, fmt.Sprintf(kept, "5m", "gone")+through)})
-	add := func(from *components.Factory, cache string) adapter.Service {
+	add := func(from *components.Factory, cache string) ports.Service {
 		return processor(t, from, "cache: {resource: "+cache+", operator: add, key: a, value: x}")
 	}
 	// isNew says whether a cache does not have the key yet; afterwards it has.
-	isNew := func(s adapter.Service) bool {
+	isNew := func(s ports.Service) bool {
 		t.Helper()
 		out, err := s.Process(t.Context(), batch("x"))
 		must(t, err)
@@ -190,7 +190,7 @@ func TestReloadOfTheSharedServer(t *testing.T) {
 	other := consumer(t, two, "http_server: {path: /two}")
 	must(t, errors.Join(two.ChangeOver(t.Context()), other.Open(t.Context()), one.Close(t.Context())))
 	for _, path := range []string{"/one", "/two"} {
-		from := map[string]adapter.Consumer{"/one": input, "/two": other}[path]
+		from := map[string]ports.Consumer{"/one": input, "/two": other}[path]
 		answer := make(chan error, 1)
 		go func() {
 			response, err := http.Post("http://"+address+path, "text/plain", strings.NewReader("x"))

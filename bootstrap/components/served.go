@@ -8,7 +8,8 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
@@ -35,7 +36,7 @@ func (f *Factory) readHTTP(after *Factory) []error {
 	options := component.Parse(httpserver.Options, component.FromYAML(node), f.options.Dir)
 	settings := httpserver.ReadConfig(options)
 	settings.Logger = f.options.Logger
-	f.served = adapter.Canonical(node) + f.contents(node)
+	f.served = adapterfile.Canonical(node) + f.contents(node)
 	if after != nil && after.served == f.served {
 		f.server = after.server
 	} else {
@@ -44,7 +45,7 @@ func (f *Factory) readHTTP(after *Factory) []error {
 	return append(faults, document.Without(optionFaults(source, "http", options.Err(), node.Line), faults)...)
 }
 
-func (f *Factory) checkPaths(spec adapter.Spec, node *yaml.Node) []error {
+func (f *Factory) checkPaths(spec ports.Spec, node *yaml.Node) []error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.paths == nil {
@@ -114,7 +115,7 @@ func (p *servedProducer) Close(ctx context.Context) error {
 // servedConsumer is an input on the shared server, which listens while at least one such input is open: a standby must
 // not.
 type servedConsumer struct {
-	adapter.Consumer
+	ports.Consumer
 	factory *Factory
 	paths   []string
 
@@ -123,7 +124,7 @@ type servedConsumer struct {
 }
 
 // Unconnected returns why the input has no connection, nil if it has one.
-func (c *servedConsumer) Unconnected() error { return adapter.MissingConnection(c.Consumer) }
+func (c *servedConsumer) Unconnected() error { return ports.MissingConnection(c.Consumer) }
 
 // Open opens the input, then lets the server listen. The first to do so comes before the others of its file.
 func (c *servedConsumer) Open(ctx context.Context) error {

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
@@ -156,7 +156,7 @@ func TestPathThatHasMoved(t *testing.T) {
 }
 
 // expectOne posts a message, and wants that the consumer gets it.
-func expectOne(t *testing.T, from adapter.Consumer, url string) {
+func expectOne(t *testing.T, from ports.Consumer, url string) {
 	t.Helper()
 	var worker sync.WaitGroup
 	worker.Go(func() {

@@ -5,7 +5,8 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -26,7 +27,7 @@ const (
 func (f *Factory) maxContent() int64 { return max(f.options.MaxMirrored-metadataRoom, 0) }
 
 // surveySizes warns of a consumer that accepts messages which this node cannot process.
-func (f *Factory) surveySizes(source document.Source, spec adapter.Spec, node *yaml.Node) (warnings []error) {
+func (f *Factory) surveySizes(source document.Source, spec ports.Spec, node *yaml.Node) (warnings []error) {
 	sizes := statedSizes(node)
 	definition, registered := f.definition(spec)
 	switch {
@@ -63,7 +64,7 @@ type statedSize struct {
 // statedSizes finds sizeOptions at any depth of a component.
 func statedSizes(node *yaml.Node) (found []statedSize) {
 	for key, value := range document.Pairs(node) {
-		if bytes, valid := adapter.ParseSize(value.Value); valid && slices.Contains(sizeOptions, key.Value) {
+		if bytes, valid := adapterfile.ParseSize(value.Value); valid && slices.Contains(sizeOptions, key.Value) {
 			found = append(found, statedSize{key.Value, bytes, key.Line})
 		}
 	}

@@ -19,6 +19,8 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -200,7 +202,7 @@ func TestEveryInputHasTraits(t *testing.T) {
 	}
 	for _, name := range offered {
 		traits := made.Traits(spec(t, profiler.KindConsumer, name+": {}"))
-		if known := traits != (adapter.Traits{}); known == slices.Contains(composite, name) {
+		if known := traits != (ports.Traits{}); known == slices.Contains(composite, name) {
 			t.Errorf("%s: %+v", name, traits)
 		}
 	}
@@ -213,7 +215,7 @@ func TestUnconnected(t *testing.T) {
 		"producer: {broker: {outputs: [{socket: {network: tcp, address: '"+address+"'}}]}}",
 		"on-error: store"))
 	w.eventually(t, "it is in the store", func() bool { return w.Status().Workflows[0].Stored == 1 })
-	missing := func() *adapter.Unconnected { return w.Status().Workflows[0].Unconnected }
+	missing := func() *stats.Unconnected { return w.Status().Workflows[0].Unconnected }
 	w.eventually(t, "the status says so", func() bool { return missing() != nil })
 	if u := missing(); u.Step != "producer" || !strings.Contains(u.Error, "connection refused") {
 		t.Errorf("%+v", u)

@@ -17,6 +17,8 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
@@ -48,22 +50,22 @@ func (l *line) Read(ctx context.Context) (*service.Message, service.AckFunc, err
 
 // lineWorkflow makes the components of a workflow that takes a message a millisecond from a line.
 type lineWorkflow struct {
-	adapter.Factory // what is not asked for
-	runtime         *benthos.Runtime
-	received        []string
+	ports.Factory // what is not asked for
+	runtime       *benthos.Runtime
+	received      []string
 }
 
-func (*lineWorkflow) Check(adapter.Spec) []error         { return nil }
-func (*lineWorkflow) Traits(adapter.Spec) adapter.Traits { return adapter.Traits{Transient: true} }
-func (*lineWorkflow) Codec() adapter.Codec               { return message.Codec{} }
-func (w *lineWorkflow) Consumer(spec adapter.Spec) (adapter.Consumer, error) {
+func (*lineWorkflow) Check(ports.Spec) []error       { return nil }
+func (*lineWorkflow) Traits(ports.Spec) ports.Traits { return ports.Traits{Transient: true} }
+func (*lineWorkflow) Codec() ports.Codec             { return message.Codec{} }
+func (w *lineWorkflow) Consumer(spec ports.Spec) (ports.Consumer, error) {
 	return benthos.NewConsumer(w.runtime, spec.Path, spec.Node)
 }
-func (w *lineWorkflow) Producer(adapter.Spec) (adapter.Producer, error) { return w, nil }
-func (*lineWorkflow) Open(context.Context) error                        { return nil }
-func (*lineWorkflow) Close(context.Context) error                       { return nil }
-func (*lineWorkflow) Idempotent() bool                                  { return false }
-func (w *lineWorkflow) Produce(_ context.Context, batch adapter.Batch) error {
+func (w *lineWorkflow) Producer(ports.Spec) (ports.Producer, error) { return w, nil }
+func (*lineWorkflow) Open(context.Context) error                    { return nil }
+func (*lineWorkflow) Close(context.Context) error                   { return nil }
+func (*lineWorkflow) Idempotent() bool                              { return false }
+func (w *lineWorkflow) Produce(_ context.Context, batch ports.Batch) error {
 	time.Sleep(time.Millisecond)
 	messages, err := message.From(batch)
 	if err != nil {
@@ -89,13 +91,13 @@ func TestStopTakesWhatWasSent(t *testing.T) {
 		}, nil)
 		file := filepath.Join(t.TempDir(), "adapter.yaml")
 		must(t, os.WriteFile(file, []byte("adapter:\n  id: a\n  channels:\n  - id: c\n    workflows:\n    - {id: w, consumer: {socket: {}}, producer: {any: {}}}\n"), 0o600))
-		cfg, err := adapter.Load(file)
+		cfg, err := adapterfile.Load(file)
 		must(t, err)
 		a, err := adapter.New(cfg, w, nil, slog.New(slog.DiscardHandler), adapter.Options{Grace: time.Minute})
 		must(t, err)
 		must(t, a.Init(t.Context()))
 		node := &testCluster{}
-		must(t, a.Start(t.Context(), adapter.Run{Gate: node, Mirror: node}))
+		must(t, a.Start(t.Context(), ports.Run{Gate: node, Mirror: node}))
 		var sent []string
 		for range 50 {
 			for range random.IntN(40) {

@@ -13,7 +13,8 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
@@ -23,7 +24,7 @@ import (
 
 // Survey looks for what components without faults of their own will find on this machine, and changes nothing: folders that are
 // missing or closed to this user are faults. Warnings are about what may be meant.
-func (f *Factory) Survey(specs iter.Seq[adapter.Spec]) (faults, warnings []error) {
+func (f *Factory) Survey(specs iter.Seq[ports.Spec]) (faults, warnings []error) {
 	defer func() { faults, warnings = f.secrets.Errors(faults), f.secrets.Errors(warnings) }()
 	var found loopFinder
 	failing := false // messages may come with a failure, which only processors inside of their consumer leave on them
@@ -67,7 +68,7 @@ func (f *Factory) Survey(specs iter.Seq[adapter.Spec]) (faults, warnings []error
 }
 
 // Build makes the components as a start does, and closes them again, so that what cannot be made shows before a node leads.
-func (f *Factory) Build(ctx context.Context, specs iter.Seq[adapter.Spec]) (faults []error) {
+func (f *Factory) Build(ctx context.Context, specs iter.Seq[ports.Spec]) (faults []error) {
 	for _, spec := range f.flatten(specs) {
 		var made interface{ Close(context.Context) error }
 		var err error
@@ -90,7 +91,7 @@ func (f *Factory) Build(ctx context.Context, specs iter.Seq[adapter.Spec]) (faul
 }
 
 // rehearse builds an input or an output of Benthos, which a start does only when it opens them.
-func (f *Factory) rehearse(ctx context.Context, spec adapter.Spec) error {
+func (f *Factory) rehearse(ctx context.Context, spec ports.Spec) error {
 	if _, registered := f.definition(spec); registered || spec.Kind == profiler.KindService {
 		return nil
 	}
@@ -106,7 +107,7 @@ const adviceOnDedupe = "dedupe takes a message that comes to it again, after a f
 
 // inVain says why a component gets none of the failed messages that it is there for. Benthos marks a message whose processor has failed, and
 // goes on with it; here its way through the workflow ends.
-func (f *Factory) inVain(spec adapter.Spec, node *yaml.Node) string {
+func (f *Factory) inVain(spec ports.Spec, node *yaml.Node) string {
 	switch {
 	case spec.Kind == profiler.KindService && spec.Type == "catch":
 		return "catch never runs as a service of its own: a message that a service before it has failed goes to the on-error, and does not come " +
@@ -119,7 +120,7 @@ func (f *Factory) inVain(spec adapter.Spec, node *yaml.Node) string {
 }
 
 // again says what comes of it that a consumer begins at the top.
-func again(spec adapter.Spec) string {
+func again(spec ports.Spec) string {
 	const remembered = "among the last cachesync.dedupe.count messages of all workflows (100000 by default), for cachesync.dedupe.time (24h), " +
 		"and with cachesync.store=memory until all nodes are down"
 	if spec.MessageID != nil {
@@ -131,7 +132,7 @@ func again(spec adapter.Spec) string {
 }
 
 // surveyRegistered asks a registered component for its findings, and adds it to the search for loops.
-func (f *Factory) surveyRegistered(definition component.Definition, spec adapter.Spec, node *yaml.Node, found *loopFinder) (faults, warnings []error) {
+func (f *Factory) surveyRegistered(definition component.Definition, spec ports.Spec, node *yaml.Node, found *loopFinder) (faults, warnings []error) {
 	source := f.source(spec.File)
 	instance, faults := f.instance(definition, spec, node)
 	if instance == nil {
@@ -179,7 +180,7 @@ func (f *Factory) surveyFiles(source document.Source, node *yaml.Node) (faults [
 }
 
 // SurveyPorts tries the addresses that components listen on while this node leads.
-func (f *Factory) SurveyPorts(specs iter.Seq[adapter.Spec]) (faults, warnings []error) {
+func (f *Factory) SurveyPorts(specs iter.Seq[ports.Spec]) (faults, warnings []error) {
 	for _, l := range f.listeners(f.options.HTTP, f.options.File, specs) {
 		fault, warning := Listenable(l.Address)
 		if fault != nil {
@@ -204,7 +205,7 @@ func (l listener) fault(err error) error {
 }
 
 // listeners are the address of a shared server, http, and those that components have.
-func (f *Factory) listeners(http *yaml.Node, file string, specs iter.Seq[adapter.Spec]) (found []listener) {
+func (f *Factory) listeners(http *yaml.Node, file string, specs iter.Seq[ports.Spec]) (found []listener) {
 	if http != nil {
 		source := f.source(file)
 		node, _ := source.Resolve(http)
@@ -226,26 +227,26 @@ func (f *Factory) listeners(http *yaml.Node, file string, specs iter.Seq[adapter
 
 // SurveyReload looks for what would keep the workflows of cfg, this factory's file, from starting on a node that works by another one:
 // folders that are missing or closed, addresses that are taken. What both files have alike is not looked at.
-func (f *Factory) SurveyReload(before, cfg *adapter.Config) []error {
+func (f *Factory) SurveyReload(before, cfg *adapterfile.Config) []error {
 	known := map[string]string{}
 	for spec := range before.Specs {
-		known[spec.Path] = adapter.Canonical(spec.Node)
+		known[spec.Path] = adapterfile.Canonical(spec.Node)
 	}
-	faults, _ := f.Survey(func(yield func(adapter.Spec) bool) {
+	faults, _ := f.Survey(func(yield func(ports.Spec) bool) {
 		for spec := range cfg.Specs {
-			if text, there := known[spec.Path]; (!there || text != adapter.Canonical(spec.Node)) && !yield(spec) {
+			if text, there := known[spec.Path]; (!there || text != adapterfile.Canonical(spec.Node)) && !yield(spec) {
 				return
 			}
 		}
 	})
 	// A port that this node has is free when it is needed, whatever the address before it.
-	ports := map[string]bool{}
+	taken := map[string]bool{}
 	for _, l := range f.listeners(before.HTTP, before.File, before.Specs) {
 		_, port, _ := net.SplitHostPort(l.Address)
-		ports[port] = true
+		taken[port] = true
 	}
 	for _, l := range f.listeners(cfg.HTTP, cfg.File, cfg.Specs) {
-		if _, port, _ := net.SplitHostPort(l.Address); ports[port] {
+		if _, port, _ := net.SplitHostPort(l.Address); taken[port] {
 			continue
 		}
 		if probe, err := net.Listen("tcp", l.Address); err != nil {

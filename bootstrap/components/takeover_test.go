@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/filename"
@@ -40,12 +41,12 @@ adapter:
         - {id: two, consumer: {fs: {directory: DIR/in}}, producer: {file: {path: DIR/two, codec: lines}}}
 `, components.Options{Logger: w.log.logger()})
 	must(t, err)
-	payload, err := made.Codec().Marshal([]adapter.Batch{delivery.Batch}, adapter.NewestForms)
+	payload, err := made.Codec().Marshal([]ports.Batch{delivery.Batch}, ports.NewestForms)
 	must(t, err)
 	w.Adapter, err = adapter.New(cfg, made, nil, w.log.logger(), adapter.Options{Grace: 10 * time.Second})
 	must(t, err)
 	must(t, w.Init(t.Context()))
-	must(t, w.Start(t.Context(), adapter.Run{Gate: w.cluster, Mirror: w.cluster, InFlight: []adapter.Entry{
+	must(t, w.Start(t.Context(), ports.Run{Gate: w.cluster, Mirror: w.cluster, InFlight: []ports.Entry{
 		{Entry: cluster.Entry{MessageID: delivery.MessageID, WorkflowID: "two", State: cluster.EntryReceived, Payload: payload, Received: time.Now()}},
 	}}))
 	defer func() {
@@ -83,11 +84,11 @@ func TestTakeoverOfASchedule(t *testing.T) {
 			w.Adapter, err = adapter.New(cfg, made, nil, w.log.logger(), adapter.Options{Grace: 10 * time.Second})
 			must(t, err)
 			must(t, w.Init(t.Context()))
-			var known []adapter.Entry
+			var known []ports.Entry
 			if test.there != "" {
-				known = []adapter.Entry{{Entry: cluster.Entry{MessageID: "understudy//memory/" + path, State: cluster.EntryReceived, Payload: []byte(test.there)}}}
+				known = []ports.Entry{{Entry: cluster.Entry{MessageID: "understudy//memory/" + path, State: cluster.EntryReceived, Payload: []byte(test.there)}}}
 			}
-			must(t, w.Start(t.Context(), adapter.Run{Gate: w.cluster, Mirror: w.cluster, InFlight: known}))
+			must(t, w.Start(t.Context(), ports.Run{Gate: w.cluster, Mirror: w.cluster, InFlight: known}))
 			if got := readFile(t, file); got != test.want {
 				t.Errorf("this node remembers %q, want %q", got, test.want)
 			}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 )
 
@@ -225,9 +226,9 @@ func TestEqualPiecesHaveDifferentKeys(t *testing.T) {
 }
 
 // repeated returns a message with an id that is marked as a possible duplicate.
-func repeated(id string, parts ...string) adapter.Batch {
+func repeated(id string, parts ...string) ports.Batch {
 	b := batch(parts...)
-	b.SetMeta(adapter.MetaPossibleDuplicate, "true")
-	b.SetMeta(adapter.MetaMessageID, id)
+	b.SetMeta(ports.MetaPossibleDuplicate, "true")
+	b.SetMeta(ports.MetaMessageID, id)
 	return b
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 )
@@ -35,7 +35,7 @@ func TestFileIsNotNamedNaN(t *testing.T) {
 	output := producer(t, factory(t, components.Options{}), "fs: {directory: '"+dir+"', name: '${! this.n.number() }.json'}")
 	must(t, output.Open(t.Context()))
 	must(t, output.Produce(within(t), batch(`{"n": "1.5"}`)))
-	if err := output.Produce(within(t), batch(`{"n": "NaN"}`)); !adapter.IsContent(err) {
+	if err := output.Produce(within(t), batch(`{"n": "NaN"}`)); !ports.IsContent(err) {
 		t.Errorf("want a content fault: %v", err)
 	}
 	must(t, output.Close(within(t)))

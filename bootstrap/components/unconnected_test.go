@@ -5,7 +5,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 )
 
@@ -30,7 +30,7 @@ func TestInputThatNeverConnects(t *testing.T) {
 				must(t, input.Open(t.Context()))
 				if tried {
 					ctx := within(t)
-					for input.(adapter.Connector).Unconnected() == nil {
+					for input.(ports.Connector).Unconnected() == nil {
 						must(t, ctx.Err())
 					}
 				}

@@ -18,6 +18,9 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
 	"github.com/understudy-ha/understudy/internal/freeport"
@@ -36,7 +39,7 @@ func (*testCluster) Check() error             { return nil }
 func (*testCluster) Context() context.Context { return context.Background() }
 func (*testCluster) Term() string             { return "1:test" }
 
-func (c *testCluster) Receive(context.Context, adapter.Entry) (bool, error) { return false, nil }
+func (c *testCluster) Receive(context.Context, ports.Entry) (bool, error) { return false, nil }
 func (c *testCluster) Step(_ context.Context, _, step string, _ []byte, _ bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,18 +77,18 @@ type work struct {
 }
 
 // configure reads an adapter file and checks it, as a start does.
-func configure(t testing.TB, dir, text string, options components.Options) (*adapter.Config, *components.Factory, error) {
+func configure(t testing.TB, dir, text string, options components.Options) (*adapterfile.Config, *components.Factory, error) {
 	t.Helper()
 	file := filepath.Join(dir, "adapter.yaml")
 	must(t, os.WriteFile(file, []byte(strings.ReplaceAll(text, "DIR", dir)), 0o600))
-	cfg, err := adapter.Load(file)
+	cfg, err := adapterfile.Load(file)
 	if cfg == nil {
 		return nil, nil, err
 	}
 	options.File, options.Resources, options.HTTP = "adapter.yaml", cfg.Resources, cfg.HTTP
 	made, broken := components.New(options)
 	t.Cleanup(func() { must(t, made.Close(context.Background())) })
-	if err = errors.Join(err, broken, adapter.Check(cfg, made)); err != nil {
+	if err = errors.Join(err, broken, adapterfile.Check(cfg, made)); err != nil {
 		err = errors.New(strings.ReplaceAll(err.Error(), file, "adapter.yaml"))
 	}
 	return cfg, made, err
@@ -119,7 +122,7 @@ func runRegistered(t *testing.T, text string, shared func() bool, registry *comp
 	w.Adapter, err = adapter.New(cfg, made, nil, w.log.logger(), adapter.Options{Failed: w.store, Grace: 10 * time.Second})
 	must(t, err)
 	must(t, w.Init(t.Context()))
-	must(t, w.Start(t.Context(), adapter.Run{Gate: w.cluster, Mirror: w.cluster, Shared: shared}))
+	must(t, w.Start(t.Context(), ports.Run{Gate: w.cluster, Mirror: w.cluster, Shared: shared}))
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
@@ -194,7 +197,7 @@ func TestFailedFilteredSplit(t *testing.T) {
 		return err == nil && len(left) == 0
 	})
 	s := w.Status().Workflows[0]
-	account := adapter.Account{Received: 3, Added: 4, Produced: 5, Filtered: 1, Stored: 1}
+	account := stats.Account{Received: 3, Added: 4, Produced: 5, Filtered: 1, Stored: 1}
 	if s.Filtered != 1 || s.Produced != 2 || s.Stored != 1 || s.Failed != 1 || w.cluster.done() != 3 || s.Account != account {
 		t.Errorf("%+v", s)
 	}
@@ -416,7 +419,7 @@ func TestSharedServer(t *testing.T) {
 		t.Fatal("a standby listens")
 	}
 	c := &testCluster{}
-	must(t, a.Start(t.Context(), adapter.Run{Gate: c, Mirror: c}))
+	must(t, a.Start(t.Context(), ports.Run{Gate: c, Mirror: c}))
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	ask := func(path string) string {
 		t.Helper()

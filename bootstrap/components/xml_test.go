@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 )
 
@@ -26,11 +26,11 @@ func TestXSDFailuresAreClassified(t *testing.T) {
 			return out[0].Err()
 		}
 		must(t, failure("<a/>"))
-		if err := failure("<b/>"); !adapter.IsContent(err) {
+		if err := failure("<b/>"); !ports.IsContent(err) {
 			t.Errorf("%s, invalid document: %v", config, err)
 		}
 		must(t, os.Remove(schema))
-		if err := failure("<a/>"); err == nil || adapter.IsContent(err) {
+		if err := failure("<a/>"); err == nil || ports.IsContent(err) {
 			t.Errorf("%s, missing schema: %v", config, err)
 		}
 	}

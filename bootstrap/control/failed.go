@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/internal/redact"
@@ -180,7 +181,7 @@ func (s *Service) dropFailed(ctx context.Context, request *controlv1.DropFailedR
 // failedError converts an error of the engine to a gRPC status.
 func failedError(err error) error {
 	switch {
-	case errors.Is(err, adapter.ErrNoSuchFailed):
+	case errors.Is(err, ports.ErrNoSuchFailed):
 		return status.Error(codes.NotFound, err.Error()+"; bootstrap failed list shows those that there are")
 	case errors.Is(err, adapter.ErrNotRunning):
 		return status.Error(codes.FailedPrecondition, err.Error())

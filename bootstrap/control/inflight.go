@@ -13,6 +13,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -97,7 +100,7 @@ func (v *inflightView) messages(s *Service) []*controlv1.InflightMessage {
 	seen := map[string]bool{}
 	for i := range v.table.Entries {
 		e := &v.table.Entries[i]
-		if adapter.IsMark(e.MessageID) {
+		if ports.IsMark(e.MessageID) {
 			continue
 		}
 		seen[e.MessageID] = true
@@ -147,8 +150,8 @@ func mirroredMessage(e *contract.ListedEntry) *controlv1.InflightMessage {
 		m.State = MessageProducing
 	case contract.EntryHeld:
 		m.State = MessageHeld
-		if step, why, failed := adapter.FailedReason(e.Reason); failed {
-			m.State, m.Reason = MessageFailed, Text(step+": "+why)
+		if reason, failed := flow.ParseReason(e.Reason); failed {
+			m.State, m.Reason = MessageFailed, Text(reason.Step+": "+reason.Text)
 		}
 	}
 	return m
@@ -173,8 +176,8 @@ func addFlight(m *controlv1.InflightMessage, f adapter.Flight, nodeID string) {
 		m.State, m.Reason = MessageHeld, Text(f.Reason)
 	case adapter.ActivityFailed:
 		m.State = MessageFailed
-		if step, why, failed := adapter.FailedReason(f.Reason); failed {
-			m.Reason = Text(step + ": " + why)
+		if reason, failed := flow.ParseReason(f.Reason); failed {
+			m.Reason = Text(reason.Step + ": " + reason.Text)
 		}
 	}
 }
@@ -299,8 +302,8 @@ const (
 	stepWorking = "working"
 )
 
-func serviceSteps(w *adapter.WorkflowConfig, m *controlv1.InflightMessage) []*controlv1.InflightStep {
-	last := slices.IndexFunc(w.Services, func(s adapter.ServiceConfig) bool { return s.ID == m.Step })
+func serviceSteps(w *spec.WorkflowConfig, m *controlv1.InflightMessage) []*controlv1.InflightStep {
+	last := slices.IndexFunc(w.Services, func(s spec.ServiceConfig) bool { return s.ID == m.Step })
 	var steps []*controlv1.InflightStep
 	for i, service := range w.Services {
 		step := &controlv1.InflightStep{Id: service.ID, Type: service.Type}
@@ -377,10 +380,10 @@ func (s *Service) changeInflight(id string, waitNanos int64) (*adapter.Adapter, 
 	if id == "" || waitNanos < 0 {
 		return nil, 0, status.Error(codes.InvalidArgument, "name a message, and a time that is not negative")
 	}
-	if workflow, mark := adapter.StopMark(id); mark {
+	if workflow, mark := ports.StopMark(id); mark {
 		return nil, 0, status.Errorf(codes.InvalidArgument, "%q is no message; bootstrap workflow start %s starts the workflow", id, workflow)
 	}
-	if adapter.IsMark(id) {
+	if ports.IsMark(id) {
 		return nil, 0, status.Errorf(codes.InvalidArgument, "%q is no message", id)
 	}
 	a, err := s.workingAdapter()

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/host"
@@ -41,7 +42,7 @@ type Node interface {
 // Engine is the node's message engine.
 type Engine interface {
 	// Config returns the adapter file in use, or nil if the node has no adapter.
-	Config() *adapter.Config
+	Config() *spec.Config
 	// Adapter returns the adapter that was built last, or nil.
 	Adapter() *adapter.Adapter
 	// FailedStore returns this node's store of failed messages, or ErrNoAdapter.

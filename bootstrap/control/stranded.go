@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
@@ -129,7 +130,7 @@ func (s *Service) offerOne(ctx context.Context, master, id string) error {
 	}
 	f, err := store.Get(ctx, id)
 	switch {
-	case errors.Is(err, adapter.ErrNoSuchFailed): // an operator has deleted its folder
+	case errors.Is(err, ports.ErrNoSuchFailed): // an operator has deleted its folder
 		return nil
 	case err != nil:
 		return status.Error(codes.Aborted, err.Error())
@@ -161,7 +162,7 @@ func (s *Service) adoptFailed(ctx context.Context, request *controlv1.AdoptFaile
 		return nil, err
 	}
 	m := request.GetMessage()
-	if m.GetMessageId() == "" || adapter.IsMark(m.MessageId) {
+	if m.GetMessageId() == "" || ports.IsMark(m.MessageId) {
 		return nil, status.Error(codes.Aborted, "the offered message has no valid id")
 	}
 	if _, inFlight := a.Flights()[m.MessageId]; inFlight {
@@ -170,7 +171,7 @@ func (s *Service) adoptFailed(ctx context.Context, request *controlv1.AdoptFaile
 	if _, err := a.FailedMessage(ctx, m.MessageId); err == nil {
 		return &controlv1.AdoptFailedResponse{}, nil
 	}
-	adopted, err := s.node.Host().AdoptFailed(ctx, adapter.Failed{
+	adopted, err := s.node.Host().AdoptFailed(ctx, ports.Failed{
 		MessageID: m.MessageId, Workflow: m.Workflow, Step: m.Step, ErrorStep: m.ErrorStep, Error: m.Error, Attempts: int(m.Attempts),
 		Received: fromUnixNano(m.ReceivedUnixNano), Failed: fromUnixNano(m.FailedUnixNano), Payload: request.Payload, Receipt: string(request.Receipt),
 	})

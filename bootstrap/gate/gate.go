@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -79,7 +79,7 @@ func New(cfg Config) *Gate {
 // reasonLapsed is the reason for a lease that expired without a demotion.
 const reasonLapsed = "the election has not renewed it in time"
 
-var errLapsed = fmt.Errorf("%w (%s)", adapter.ErrGateShut, reasonLapsed)
+var errLapsed = fmt.Errorf("%w (%s)", ports.ErrGateShut, reasonLapsed)
 
 // Open ends the current pass, if any, and opens the gate for a term. asOf is the time to which the election's report refers, and
 // validUntil is the end of the lease.
@@ -142,7 +142,7 @@ func (g *Gate) Shut(reason string) {
 
 func (g *Gate) shutLocked(reason string) {
 	if p := g.pass.Load(); p != nil {
-		p.cancel(fmt.Errorf("%w (%s)", adapter.ErrGateShut, reason)) // first: a caller that finds no pass expects its context to be cancelled
+		p.cancel(fmt.Errorf("%w (%s)", ports.ErrGateShut, reason)) // first: a caller that finds no pass expects its context to be cancelled
 		g.pass.Store(nil)
 	}
 }

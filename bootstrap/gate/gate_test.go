@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/boottime"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
@@ -41,7 +41,7 @@ func TestGateOpensShutsAndKeepsTheFirstReason(t *testing.T) {
 	gate.Shut("demoted by 8:b")
 	gate.Shut("something later")
 	err := pass.Check()
-	if !errors.Is(err, adapter.ErrGateShut) || !strings.Contains(err.Error(), "demoted by 8:b") {
+	if !errors.Is(err, ports.ErrGateShut) || !strings.Contains(err.Error(), "demoted by 8:b") {
 		t.Errorf("shut gate: %v", err)
 	}
 	if pass.Context().Err() == nil {
@@ -67,11 +67,11 @@ func TestGateLapses(t *testing.T) {
 		t.Fatalf("renewed gate at %v: %v", clock.read(), err)
 	}
 	clock.advance(time.Second)
-	if err := pass.Check(); !errors.Is(err, adapter.ErrGateShut) {
+	if err := pass.Check(); !errors.Is(err, ports.ErrGateShut) {
 		t.Errorf("at its end: %v", err)
 	}
 	gate.Renew(term7, clock.read(), clock.until(2*time.Second))
-	if err := pass.Check(); !errors.Is(err, adapter.ErrGateShut) {
+	if err := pass.Check(); !errors.Is(err, ports.ErrGateShut) {
 		t.Error("a gate that has lapsed was opened again by a late renewal")
 	}
 }
@@ -83,7 +83,7 @@ func TestGateIgnoresOtherTerms(t *testing.T) {
 	gate.Renew(contract.Term{Number: 8, Node: "b"}, clock.read(), clock.until(time.Hour))
 	clock.advance(time.Second / 2)
 	gate.tick()
-	if err := pass.Check(); !errors.Is(err, adapter.ErrGateShut) {
+	if err := pass.Check(); !errors.Is(err, ports.ErrGateShut) {
 		t.Errorf("another term's renewal kept the gate open: %v", err)
 	}
 }
@@ -131,7 +131,7 @@ func TestGateShutWhileAsking(t *testing.T) {
 	go func() { checked <- pass.Check() }()
 	<-asked
 	gate.Shut("another one leads")
-	if err := <-checked; !errors.Is(err, adapter.ErrGateShut) {
+	if err := <-checked; !errors.Is(err, ports.ErrGateShut) {
 		t.Errorf("shut while it asked: %v", err)
 	}
 }
@@ -148,7 +148,7 @@ func TestGateLapsesWhileAsking(t *testing.T) {
 	<-asked
 	clock.advance(8 * time.Second)
 	gate.Renew(term7, clock.read(), clock.read())
-	if err := <-checked; !errors.Is(err, adapter.ErrGateShut) {
+	if err := <-checked; !errors.Is(err, ports.ErrGateShut) {
 		t.Errorf("passed after the end of the lease: %v", err)
 	}
 }
@@ -195,7 +195,7 @@ func TestGateOpensAgainInTheSameTerm(t *testing.T) {
 	}
 	clock.advance(time.Second + 5*time.Second)
 	gate.tick()
-	if err := pass.Check(); !errors.Is(err, adapter.ErrGateShut) {
+	if err := pass.Check(); !errors.Is(err, ports.ErrGateShut) {
 		t.Errorf("after the time in which it could come back: %v", err)
 	}
 }
@@ -221,7 +221,7 @@ func TestGateStaysShutWithoutALease(t *testing.T) {
 			t.Errorf("open without a lease: %+v, passed %d", gate.State(), len(passed))
 		}
 		gate.Shut("the end")
-		if err := <-passed; !errors.Is(err, adapter.ErrGateShut) {
+		if err := <-passed; !errors.Is(err, ports.ErrGateShut) {
 			t.Error(err)
 		}
 	})

@@ -5,51 +5,51 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
 // Guard returns a factory whose consumers and producers obey the lease: their calls are cancelled when it lapses, and repeated when it is
 // renewed in the same term. If a receiver fences a producer or a service off, a newer master exists: fenced is called with its term, and
 // the pass ends.
-func (g *Gate) Guard(factory adapter.Factory, fenced func(by contract.Term)) adapter.Factory {
+func (g *Gate) Guard(factory ports.Factory, fenced func(by contract.Term)) ports.Factory {
 	return guardedFactory{Factory: factory, gate: g, fenced: fenced}
 }
 
 type guardedFactory struct {
-	adapter.Factory
+	ports.Factory
 	gate   *Gate
 	fenced func(by contract.Term)
 }
 
-// Inspect implements adapter.Inspector.
-func (f guardedFactory) Inspect(spec adapter.Spec) adapter.Inspection {
-	if inspector, is := f.Factory.(adapter.Inspector); is {
+// Inspect implements ports.Inspector.
+func (f guardedFactory) Inspect(spec ports.Spec) ports.Inspection {
+	if inspector, is := f.Factory.(ports.Inspector); is {
 		return inspector.Inspect(spec)
 	}
-	return adapter.Inspection{}
+	return ports.Inspection{}
 }
 
-// UseMemory implements adapter.MemoryUser.
-func (f guardedFactory) UseMemory(memory *adapter.Memory) {
-	if user, is := f.Factory.(adapter.MemoryUser); is {
+// UseMemory implements ports.MemoryUser.
+func (f guardedFactory) UseMemory(memory *ports.Memory) {
+	if user, is := f.Factory.(ports.MemoryUser); is {
 		user.UseMemory(memory)
 	}
 }
 
-func (f guardedFactory) Consumer(spec adapter.Spec) (adapter.Consumer, error) {
+func (f guardedFactory) Consumer(spec ports.Spec) (ports.Consumer, error) {
 	c, err := f.Factory.Consumer(spec)
 	if err != nil {
 		return nil, err
 	}
 	guarded := &guardedConsumer{Consumer: c, gate: f.gate}
-	if r, ok := c.(adapter.Rescanner); ok {
+	if r, ok := c.(ports.Rescanner); ok {
 		return guardedRescanner{guardedConsumer: guarded, Rescanner: r}, nil
 	}
 	return guarded, nil
 }
 
-func (f guardedFactory) Producer(spec adapter.Spec) (adapter.Producer, error) {
+func (f guardedFactory) Producer(spec ports.Spec) (ports.Producer, error) {
 	p, err := f.Factory.Producer(spec)
 	if err != nil {
 		return nil, err
@@ -57,7 +57,7 @@ func (f guardedFactory) Producer(spec adapter.Spec) (adapter.Producer, error) {
 	return &guardedProducer{Producer: p, factory: f}, nil
 }
 
-func (f guardedFactory) Service(spec adapter.Spec) (adapter.Service, error) {
+func (f guardedFactory) Service(spec ports.Spec) (ports.Service, error) {
 	s, err := f.Factory.Service(spec)
 	if err != nil {
 		return nil, err
@@ -66,53 +66,53 @@ func (f guardedFactory) Service(spec adapter.Spec) (adapter.Service, error) {
 }
 
 type guardedService struct {
-	adapter.Service
+	ports.Service
 	factory guardedFactory
 }
 
 // Process ends the pass if a receiver of the service has recorded a newer term.
-func (s *guardedService) Process(ctx context.Context, batch adapter.Batch) ([]adapter.Batch, error) {
+func (s *guardedService) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch, error) {
 	pass := s.factory.gate.current()
 	batches, err := s.Service.Process(ctx, batch)
-	if pass != nil && errors.Is(err, adapter.ErrFenced) {
+	if pass != nil && errors.Is(err, ports.ErrFenced) {
 		s.factory.fenceOff(pass.term, err)
 	}
 	return batches, err
 }
 
-// Pure implements adapter.PureService.
+// Pure implements ports.PureService.
 func (s *guardedService) Pure() bool {
-	pure, is := s.Service.(adapter.PureService)
+	pure, is := s.Service.(ports.PureService)
 	return is && pure.Pure()
 }
 
-// Merges implements adapter.MergingService.
+// Merges implements ports.MergingService.
 func (s *guardedService) Merges() bool {
-	merging, is := s.Service.(adapter.MergingService)
+	merging, is := s.Service.(ports.MergingService)
 	return is && merging.Merges()
 }
 
 // fenceOff shuts the gate of a term that was fenced off.
 func (f guardedFactory) fenceOff(term contract.Term, err error) {
-	if by := (*adapter.FencedError)(nil); errors.As(err, &by) {
+	if by := (*ports.FencedError)(nil); errors.As(err, &by) {
 		f.fenced(by.By) // before the resignation, which names it
 	}
 	f.gate.ShutTerm(term, err.Error())
 }
 
 type guardedConsumer struct {
-	adapter.Consumer
+	ports.Consumer
 	gate *Gate
 }
 
 type guardedRescanner struct {
 	*guardedConsumer
-	adapter.Rescanner
+	ports.Rescanner
 }
 
 // Receive waits for the lease while it has lapsed, so that nothing is taken out of a source that another node may be
 // reading.
-func (c *guardedConsumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
+func (c *guardedConsumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 	pass := c.gate.current()
 	if pass == nil {
 		return c.Consumer.Receive(ctx) // the pass has ended, and so has ctx
@@ -129,19 +129,19 @@ func (c *guardedConsumer) Receive(ctx context.Context) (*adapter.Delivery, error
 	}
 }
 
-// Unconnected implements adapter.Connector.
-func (c *guardedConsumer) Unconnected() error { return adapter.MissingConnection(c.Consumer) }
+// Unconnected implements ports.Connector.
+func (c *guardedConsumer) Unconnected() error { return ports.MissingConnection(c.Consumer) }
 
 type guardedProducer struct {
-	adapter.Producer
+	ports.Producer
 	factory guardedFactory
 }
 
-// Unconnected implements adapter.Connector.
-func (p *guardedProducer) Unconnected() error { return adapter.MissingConnection(p.Producer) }
+// Unconnected implements ports.Connector.
+func (p *guardedProducer) Unconnected() error { return ports.MissingConnection(p.Producer) }
 
 // Produce is cancelled with the lease. A cancelled write may still have reached the receiver.
-func (p *guardedProducer) Produce(ctx context.Context, batch adapter.Batch) error {
+func (p *guardedProducer) Produce(ctx context.Context, batch ports.Batch) error {
 	pass := p.factory.gate.current()
 	if pass == nil {
 		return p.Producer.Produce(ctx, batch)
@@ -150,7 +150,7 @@ func (p *guardedProducer) Produce(ctx context.Context, batch adapter.Batch) erro
 		lease := pass.leased()
 		err := p.Producer.Produce(lease.during(ctx), batch)
 		again := err != nil && lease.lapsed() && ctx.Err() == nil
-		if errors.Is(err, adapter.ErrFenced) {
+		if errors.Is(err, ports.ErrFenced) {
 			p.factory.fenceOff(pass.term, err)
 			return err
 		}
@@ -161,7 +161,7 @@ func (p *guardedProducer) Produce(ctx context.Context, batch adapter.Batch) erro
 			return fmt.Errorf("%w; the produce that it cut off: %w", shut, err)
 		}
 		if !p.Idempotent() {
-			batch.SetMeta(adapter.MetaPossibleDuplicate, "true")
+			batch.SetMeta(ports.MetaPossibleDuplicate, "true")
 		}
 	}
 }

@@ -6,12 +6,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
 // Pass is the permission to work in one term. While its lease has lapsed, callers wait. Once the pass has ended it never becomes valid
-// again; the next term gets a new pass. It implements adapter.Gate.
+// again; the next term gets a new pass. It implements ports.Gate.
 type Pass struct {
 	gate   *Gate
 	term   contract.Term
@@ -36,9 +36,9 @@ type Pass struct {
 	renewed chan struct{}
 }
 
-var _ adapter.Gate = (*Pass)(nil)
+var _ ports.Gate = (*Pass)(nil)
 
-// Check implements adapter.Gate. After a lapse or a stall, it waits until the lease is confirmed or the pass ends.
+// Check implements ports.Gate. After a lapse or a stall, it waits until the lease is confirmed or the pass ends.
 func (p *Pass) Check() error {
 	if p.ctx.Err() != nil {
 		return p.cause()
@@ -94,10 +94,10 @@ func (p *Pass) await(ctx context.Context) error {
 // leased returns the most recent lease, which may have lapsed.
 func (p *Pass) leased() *lease { return p.lease.Load() }
 
-// Context implements adapter.Gate. It is cancelled when the pass ends.
+// Context implements ports.Gate. It is cancelled when the pass ends.
 func (p *Pass) Context() context.Context { return p.ctx }
 
-// Term implements adapter.Gate.
+// Term implements ports.Gate.
 func (p *Pass) Term() string { return p.text }
 
 // TermHeld returns the term of the pass.
@@ -163,7 +163,7 @@ func (l *lease) during(ctx context.Context) context.Context {
 }
 
 // AlwaysOpen returns the gate of a node without an election. It has no term, and is open until ctx ends.
-func AlwaysOpen(ctx context.Context) adapter.Gate { return alwaysOpen{ctx} }
+func AlwaysOpen(ctx context.Context) ports.Gate { return alwaysOpen{ctx} }
 
 type alwaysOpen struct{ ctx context.Context }
 

@@ -3,7 +3,7 @@ package host
 import (
 	"context"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -11,7 +11,7 @@ import (
 type Taker interface {
 	// TakeUp returns once it has decided how to handle each message, not when the messages are done. It also returns soon after ctx ends,
 	// and immediately if the workload has stopped.
-	TakeUp(ctx context.Context, entries []adapter.Entry) error
+	TakeUp(ctx context.Context, entries []ports.Entry) error
 }
 
 // adopt passes the running workload the messages that only a returning node had. A former master that ran without standbys may have

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
@@ -47,7 +47,7 @@ type takingWorkload struct {
 	slow bool
 }
 
-func (w *takingWorkload) TakeUp(ctx context.Context, entries []adapter.Entry) error {
+func (w *takingWorkload) TakeUp(ctx context.Context, entries []ports.Entry) error {
 	for _, e := range entries {
 		w.diary.note("take up %s of %s %s %s %v", e.MessageID, e.WorkflowID, e.Payload, e.Step, e.PossibleDuplicate)
 	}

@@ -7,13 +7,14 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
 // AdoptFailed gives this master a failed message that only another node's disk has. The message is committed to the mirror as failed and
 // passed to the workload, which stores it. It is marked as a possible duplicate, because a master may have delivered it in a term whose
 // mirror is lost. adopted is false if the mirror already has the message or records it as done. Calls must not overlap.
-func (n *Node) AdoptFailed(ctx context.Context, failed adapter.Failed) (adopted bool, err error) {
+func (n *Node) AdoptFailed(ctx context.Context, failed ports.Failed) (adopted bool, err error) {
 	m := n.serving.Load()
 	if m == nil {
 		return false, adapter.ErrNotRunning
@@ -32,13 +33,13 @@ func (n *Node) AdoptFailed(ctx context.Context, failed adapter.Failed) (adopted 
 	if adopted, err = m.sealed.addHeld(term, entry); !adopted { //nolint:contextcheck // see above
 		return false, err
 	}
-	m.tally.adopt([]adapter.Entry{entry})
-	return true, taker.TakeUp(term, []adapter.Entry{entry}) //nolint:contextcheck // see above
+	m.tally.adopt([]ports.Entry{entry})
+	return true, taker.TakeUp(term, []ports.Entry{entry}) //nolint:contextcheck // see above
 }
 
 // addHeld writes a held entry that is a possible duplicate. The changes are sent together, so that the standbys receive them in one batch.
 // added is false without an error if the message is done.
-func (m *mirror) addHeld(ctx context.Context, e adapter.Entry) (added bool, err error) {
+func (m *mirror) addHeld(ctx context.Context, e ports.Entry) (added bool, err error) {
 	ops := []contract.Op{received(e), {Kind: contract.OpProducing, MessageID: e.MessageID}}
 	if e.Step != "" {
 		ops = append(ops, contract.Op{Kind: contract.OpStepped, MessageID: e.MessageID, Step: e.Step})

@@ -17,17 +17,19 @@ func (n *Node) awaitCopy(ctx context.Context, m *mastership) {
 	if m.plugin == nil {
 		return
 	}
+	asking, stop := context.WithTimeout(ctx, max(m.end-n.opt.Clock(), 0)+copyLook) // the drain may have used up the time
+	defer stop()
 	ctx, cancel := context.WithTimeout(ctx, m.end-n.opt.Clock())
 	defer cancel()
 	look := time.NewTicker(copyLook)
 	defer look.Stop()
 	for logged := false; n.election.mirrorAnswers(); logged = true {
-		mirror, err := m.plugin.Status(ctx)
-		if ctx.Err() != nil {
-			n.log.Warn("no standby has received all messages in flight in time: those that only this node has are lost with it, unless its mirror is on a disk")
+		mirror, err := m.plugin.Status(asking)
+		if asking.Err() == nil && (err != nil || mirror.Entries == 0 || !copying(mirror.Peers)) {
 			return
 		}
-		if err != nil || mirror.Entries == 0 || !copying(mirror.Peers) {
+		if ctx.Err() != nil {
+			n.log.Warn("no standby has received all messages in flight in time: those that only this node has are lost with it, unless its mirror is on a disk")
 			return
 		}
 		if !logged {

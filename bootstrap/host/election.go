@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/gate"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
@@ -397,15 +397,15 @@ func (e *election) report() contract.HostReport {
 		Mirror: mirror.Position, MirrorInSync: mirror.InSync, MirrorAddress: mirror.Address,
 		MirrorKnown: e.health.mirror.absent || e.health.mirror.last != nil, NoMirror: e.health.mirror.absent,
 		Set:      contract.InSyncSet{Term: mirror.SetTerm, Version: mirror.SetVersion, Members: mirror.SetMembers, Before: mirror.SetBefore},
-		Liveness: e.liveness, Later: later, AdapterDigest: e.health.digest, Forms: uint32(adapter.NewestForms),
+		Liveness: e.liveness, Later: later, AdapterDigest: e.health.digest, Forms: uint32(ports.NewestForms),
 	}
 }
 
 // forms returns the format version that every node of the cluster supports.
-func (e *election) forms() adapter.Forms {
+func (e *election) forms() ports.Forms {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return adapter.Forms(e.latest.Forms)
+	return ports.Forms(e.latest.Forms)
 }
 
 // declineLocked declines the current term if this node is master but may not open its gate. It reports whether it is certain that no work

@@ -1,12 +1,12 @@
 package host
 
 import (
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
 // Guard returns a factory whose components obey the lease of this node, see gate.Gate.Guard.
-func (n *Node) Guard(factory adapter.Factory) adapter.Factory {
+func (n *Node) Guard(factory ports.Factory) ports.Factory {
 	if n.opt.Part == Alone {
 		return factory
 	}

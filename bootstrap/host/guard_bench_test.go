@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/internal/boottime"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -30,7 +30,7 @@ func BenchmarkGuardedProduce(b *testing.B) {
 	ended := make(chan error, 1)
 	go func() { ended <- node.Run(ctx) }()
 	<-started
-	producer, err := node.Guard(fakeFactory{producer: fakeProducer{produce: func(context.Context) error { return nil }}}).Producer(adapter.Spec{})
+	producer, err := node.Guard(fakeFactory{producer: fakeProducer{produce: func(context.Context) error { return nil }}}).Producer(ports.Spec{})
 	if err != nil {
 		b.Fatal(err)
 	}

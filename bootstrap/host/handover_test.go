@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -193,13 +193,13 @@ func TestHandoverMissesItsDeadline(t *testing.T) {
 		synctest.Wait()
 		s.failover.resigned = leadsOfB
 		for _, id := range []string{"m3", "m2", "held", "done", "m4"} {
-			if _, err := s.workload.run.Mirror.Receive(t.Context(), adapter.Entry{Entry: cluster.Entry{MessageID: id}}); err != nil {
+			if _, err := s.workload.run.Mirror.Receive(t.Context(), ports.Entry{Entry: cluster.Entry{MessageID: id}}); err != nil {
 				t.Fatal(err)
 			}
 		}
 		s.mirror.result = contract.Invalid
 		for _, id := range []string{"too-large", "m2"} { // the second is in the mirror all the same
-			if _, err := s.workload.run.Mirror.Receive(t.Context(), adapter.Entry{Entry: cluster.Entry{MessageID: id}}); !errors.Is(err, adapter.ErrRefused) {
+			if _, err := s.workload.run.Mirror.Receive(t.Context(), ports.Entry{Entry: cluster.Entry{MessageID: id}}); !errors.Is(err, ports.ErrRefused) {
 				t.Error(err)
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -87,7 +87,7 @@ func TestAnotherMasterDuringALapse(t *testing.T) {
 		passed := make(chan error, 1)
 		go func() { passed <- s.workload.run.Gate.Check() }()
 		s.failover.become(leadsOfB)
-		if err := <-passed; !errors.Is(err, adapter.ErrGateShut) {
+		if err := <-passed; !errors.Is(err, ports.ErrGateShut) {
 			t.Errorf("passed: %v", err)
 		}
 		s.expect(t, "stop gate-open=false", "follow", "resign 7:a")
@@ -118,7 +118,7 @@ func TestStopDuringALapse(t *testing.T) {
 		passed := make(chan error, 1)
 		go func() { passed <- s.workload.run.Gate.Check() }()
 		s.workload.draining = func(context.Context) {
-			if err := <-passed; !errors.Is(err, adapter.ErrGateShut) {
+			if err := <-passed; !errors.Is(err, ports.ErrGateShut) {
 				t.Errorf("passed: %v", err)
 			}
 		}
@@ -198,30 +198,30 @@ func TestFirstLeaseIsWaitedFor(t *testing.T) {
 
 // fakeFactory makes one producer and one consumer.
 type fakeFactory struct {
-	adapter.Factory
-	producer adapter.Producer
-	consumer adapter.Consumer
-	service  adapter.Service
+	ports.Factory
+	producer ports.Producer
+	consumer ports.Consumer
+	service  ports.Service
 }
 
-func (f fakeFactory) Service(adapter.Spec) (adapter.Service, error)   { return f.service, nil }
-func (f fakeFactory) Producer(adapter.Spec) (adapter.Producer, error) { return f.producer, nil }
-func (f fakeFactory) Consumer(adapter.Spec) (adapter.Consumer, error) { return f.consumer, nil }
+func (f fakeFactory) Service(ports.Spec) (ports.Service, error)   { return f.service, nil }
+func (f fakeFactory) Producer(ports.Spec) (ports.Producer, error) { return f.producer, nil }
+func (f fakeFactory) Consumer(ports.Spec) (ports.Consumer, error) { return f.consumer, nil }
 
 type fakeProducer struct {
-	adapter.Producer
+	ports.Producer
 	produce func(ctx context.Context) error
 }
 
-func (p fakeProducer) Produce(ctx context.Context, _ adapter.Batch) error { return p.produce(ctx) }
-func (fakeProducer) Idempotent() bool                                     { return false }
+func (p fakeProducer) Produce(ctx context.Context, _ ports.Batch) error { return p.produce(ctx) }
+func (fakeProducer) Idempotent() bool                                   { return false }
 
 type fakeService struct {
-	adapter.Service
+	ports.Service
 	process func(ctx context.Context) error
 }
 
-func (s fakeService) Process(ctx context.Context, _ adapter.Batch) ([]adapter.Batch, error) {
+func (s fakeService) Process(ctx context.Context, _ ports.Batch) ([]ports.Batch, error) {
 	return nil, s.process(ctx)
 }
 
@@ -232,18 +232,18 @@ func (fakeProducer) Unconnected() error { return errAway }
 func (fakeConsumer) Unconnected() error { return errAway }
 
 type fakeConsumer struct {
-	adapter.Consumer
-	receive func(ctx context.Context) (*adapter.Delivery, error)
+	ports.Consumer
+	receive func(ctx context.Context) (*ports.Delivery, error)
 }
 
-func (c fakeConsumer) Receive(ctx context.Context) (*adapter.Delivery, error) { return c.receive(ctx) }
+func (c fakeConsumer) Receive(ctx context.Context) (*ports.Delivery, error) { return c.receive(ctx) }
 
 type fakeRescanner struct{ fakeConsumer }
 
 func (fakeRescanner) Rescanned() <-chan struct{} { return nil }
 
 type fakeBatch struct {
-	adapter.Batch
+	ports.Batch
 	meta map[string]string
 }
 
@@ -260,11 +260,11 @@ func TestGuardedProduce(t *testing.T) {
 				return ctx.Err()
 			}
 			return nil
-		}}}).Producer(adapter.Spec{})
+		}}}).Producer(ports.Spec{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := adapter.MissingConnection(producer); !errors.Is(err, errAway) {
+		if err := ports.MissingConnection(producer); !errors.Is(err, errAway) {
 			t.Errorf("a producer that can tell why it waits no longer can: %v", err)
 		}
 		batch := fakeBatch{meta: map[string]string{}}
@@ -277,7 +277,7 @@ func TestGuardedProduce(t *testing.T) {
 			t.Fatalf("%d tries", tries)
 		}
 		s.failover.promote(term7)
-		if err := <-produced; err != nil || tries != 2 || batch.meta[adapter.MetaPossibleDuplicate] != "true" {
+		if err := <-produced; err != nil || tries != 2 || batch.meta[ports.MetaPossibleDuplicate] != "true" {
 			t.Errorf("%d tries, %v, metadata %v", tries, err, batch.meta)
 		}
 		s.end(t)
@@ -288,13 +288,13 @@ func TestGuardedProduce(t *testing.T) {
 func TestGuardedProduceDoesNotAllocate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := leading(t)
-		producer, err := s.node.Guard(fakeFactory{producer: fakeProducer{produce: func(context.Context) error { return nil }}}).Producer(adapter.Spec{})
+		producer, err := s.node.Guard(fakeFactory{producer: fakeProducer{produce: func(context.Context) error { return nil }}}).Producer(ports.Spec{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		worker, end := context.WithCancel(t.Context())
 		defer end()
-		var batch adapter.Batch = fakeBatch{}
+		var batch ports.Batch = fakeBatch{}
 		if n := testing.AllocsPerRun(100, func() {
 			if err := producer.Produce(worker, batch); err != nil {
 				t.Error(err)
@@ -312,7 +312,7 @@ func TestGuardedProduceThatIsDemoted(t *testing.T) {
 		producer, _ := s.node.Guard(fakeFactory{producer: fakeProducer{produce: func(ctx context.Context) error {
 			<-ctx.Done()
 			return ctx.Err()
-		}}}).Producer(adapter.Spec{})
+		}}}).Producer(ports.Spec{})
 		produced := make(chan error, 1)
 		go func() { produced <- producer.Produce(s.workload.run.Gate.Context(), fakeBatch{}) }()
 		s.failover.become(lapsedMaster)
@@ -328,16 +328,16 @@ func TestGuardedProduceThatIsDemoted(t *testing.T) {
 // Whoever is told of a newer master by a receiver does not wait for the election to hear of it, but tells it.
 func TestFencedStepShutsTheGate(t *testing.T) {
 	fenced := func(context.Context) error {
-		return fmt.Errorf("folder: %w", &adapter.FencedError{By: cluster.Term{Number: 8, Node: "b"}, Err: adapter.ErrFenced})
+		return fmt.Errorf("folder: %w", &ports.FencedError{By: cluster.Term{Number: 8, Node: "b"}, Err: ports.ErrFenced})
 	}
 	factory := fakeFactory{producer: fakeProducer{produce: fenced}, service: fakeService{process: fenced}}
-	for name, step := range map[string]func(t *testing.T, guarded adapter.Factory) error{
-		"producer": func(t *testing.T, guarded adapter.Factory) error {
-			producer, _ := guarded.Producer(adapter.Spec{})
+	for name, step := range map[string]func(t *testing.T, guarded ports.Factory) error{
+		"producer": func(t *testing.T, guarded ports.Factory) error {
+			producer, _ := guarded.Producer(ports.Spec{})
 			return producer.Produce(t.Context(), fakeBatch{})
 		},
-		"service": func(t *testing.T, guarded adapter.Factory) error {
-			service, _ := guarded.Service(adapter.Spec{})
+		"service": func(t *testing.T, guarded ports.Factory) error {
+			service, _ := guarded.Service(ports.Spec{})
 			_, err := service.Process(t.Context(), fakeBatch{})
 			return err
 		},
@@ -352,7 +352,7 @@ func shutsTheGate(t *testing.T, step func(t *testing.T, node *host.Node) error) 
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		s := leading(t)
-		if err := step(t, s.node); !errors.Is(err, adapter.ErrFenced) {
+		if err := step(t, s.node); !errors.Is(err, ports.ErrFenced) {
 			t.Error(err)
 		}
 		time.Sleep(100 * time.Millisecond) // The host looks for the answer to a report of a later moment.
@@ -369,24 +369,24 @@ func TestGuardedReceive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := leading(t)
 		tries := 0
-		factory := s.node.Guard(fakeFactory{consumer: fakeRescanner{fakeConsumer{receive: func(ctx context.Context) (*adapter.Delivery, error) {
+		factory := s.node.Guard(fakeFactory{consumer: fakeRescanner{fakeConsumer{receive: func(ctx context.Context) (*ports.Delivery, error) {
 			if tries++; tries == 1 {
 				<-ctx.Done()
 				return nil, ctx.Err()
 			}
-			return &adapter.Delivery{MessageID: "m2"}, nil
+			return &ports.Delivery{MessageID: "m2"}, nil
 		}}}})
-		consumer, err := factory.Consumer(adapter.Spec{})
+		consumer, err := factory.Consumer(ports.Spec{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, ok := consumer.(adapter.Rescanner); !ok {
+		if _, ok := consumer.(ports.Rescanner); !ok {
 			t.Error("a consumer that can tell when it has offered everything no longer can")
 		}
-		if err := adapter.MissingConnection(consumer); !errors.Is(err, errAway) {
+		if err := ports.MissingConnection(consumer); !errors.Is(err, errAway) {
 			t.Errorf("a consumer that can tell why it waits no longer can: %v", err)
 		}
-		received := make(chan *adapter.Delivery, 1)
+		received := make(chan *ports.Delivery, 1)
 		go func() {
 			d, err := consumer.Receive(t.Context())
 			if err != nil {

@@ -9,14 +9,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
 // mastership holds the state of one term as master: its gate, mirror and workload.
 type mastership struct {
 	workload Workload
-	gate     adapter.Gate
+	gate     ports.Gate
 	term     contract.Term
 	tally    *tally
 	// plugin is the mirror that this node has sealed; nil if there is none.
@@ -94,7 +94,7 @@ func (n *Node) work(leading, stop context.Context, m *mastership, healthy func()
 
 // start seals the mirror and starts the workload.
 func (n *Node) start(leading, starting context.Context, m *mastership, report *Change) error {
-	run := adapter.Run{Gate: m.gate, Mirror: noMirror{}, Unmirrored: true}
+	run := ports.Run{Gate: m.gate, Mirror: noMirror{}, Unmirrored: true}
 	if n.opt.Part != Alone {
 		run.Forms = n.election.forms
 	}
@@ -168,7 +168,7 @@ func (n *Node) ending(leading, stop context.Context) departure {
 }
 
 // seal makes this node the mirror's writer.
-func (n *Node) seal(ctx context.Context, m *mastership) (adapter.Mirror, []adapter.Entry, string, error) {
+func (n *Node) seal(ctx context.Context, m *mastership) (ports.Mirror, []ports.Entry, string, error) {
 	plugin, _, err := n.mirror.wait(ctx)
 	if err != nil {
 		return nil, nil, "", err
@@ -181,7 +181,7 @@ func (n *Node) seal(ctx context.Context, m *mastership) (adapter.Mirror, []adapt
 	n.mirror.reportGap(term, before.gap(lead))
 	taken := entries(lead.Entries, lead.Ended)
 	if len(taken) > 0 || lead.TakenFrom != "" {
-		messages := slices.DeleteFunc(slices.Clone(taken), func(e adapter.Entry) bool { return adapter.IsMark(e.MessageID) })
+		messages := slices.DeleteFunc(slices.Clone(taken), func(e ports.Entry) bool { return ports.IsMark(e.MessageID) })
 		n.log.Info("the mirror has been taken over", "in_flight", len(messages), "from", lead.TakenFrom,
 			"index", lead.Sealed.Index)
 	}
@@ -267,7 +267,7 @@ func (n *Node) noteSurvival(ctx context.Context, m *mastership) {
 	terms := m.endedCleanly[max(0, len(m.endedCleanly)-mostSurvivals):]
 	ctx, cancel := context.WithTimeout(ctx, survivalTimeout)
 	defer cancel()
-	if err := adapter.WriteMark(ctx, m.sealed, adapter.SurvivedMark, strings.Join(terms, "\n")); err != nil {
+	if err := ports.WriteMark(ctx, m.sealed, ports.SurvivedMark, strings.Join(terms, "\n")); err != nil {
 		n.log.Debug("the mirror has not heard that the messages left were survived", "error", err)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
@@ -25,7 +25,7 @@ type mirror struct {
 	waiting atomic.Int64
 }
 
-var _ adapter.Mirror = (*mirror)(nil)
+var _ ports.Mirror = (*mirror)(nil)
 
 // commit sends one change and waits until it is committed.
 func (m *mirror) commit(ctx context.Context, op contract.Op) (contract.CommitResult, error) {
@@ -62,16 +62,16 @@ func (m *mirror) judge(op contract.Op, result contract.CommitResult, err error) 
 	switch {
 	case result == contract.NotLeading:
 		m.lost("another term writes the mirror")
-		return adapter.ErrNotLeading
+		return ports.ErrNotLeading
 	case result == contract.Invalid:
-		return fmt.Errorf("mirror message %s: %w: %w", op.MessageID, adapter.ErrRefused, err)
+		return fmt.Errorf("mirror message %s: %w: %w", op.MessageID, ports.ErrRefused, err)
 	case err != nil:
 		return fmt.Errorf("mirror message %s: %w", op.MessageID, err)
 	}
 	return nil
 }
 
-func received(entry adapter.Entry) contract.Op {
+func received(entry ports.Entry) contract.Op {
 	payload := entry.Payload
 	if payload == nil {
 		payload = []byte{}
@@ -79,22 +79,22 @@ func received(entry adapter.Entry) contract.Op {
 	return contract.Op{Kind: contract.OpReceived, MessageID: entry.MessageID, WorkflowID: entry.WorkflowID, Payload: payload, Receipt: entry.Receipt}
 }
 
-func (m *mirror) Receive(ctx context.Context, entry adapter.Entry) (bool, error) {
+func (m *mirror) Receive(ctx context.Context, entry ports.Entry) (bool, error) {
 	result, err := m.commit(ctx, received(entry))
 	return result == contract.DoneBefore, err
 }
 
-// Introduce implements adapter.Introducer.
-func (m *mirror) Introduce(ctx context.Context, entry adapter.Entry) func(context.Context) (bool, error) {
+// Introduce implements ports.Introducer.
+func (m *mirror) Introduce(ctx context.Context, entry ports.Entry) func(context.Context) (bool, error) {
 	return m.sendReceived(ctx, entry, true)
 }
 
-// SendReceived implements adapter.Pipeline.
-func (m *mirror) SendReceived(ctx context.Context, entry adapter.Entry) func(context.Context) (bool, error) {
+// SendReceived implements ports.Pipeline.
+func (m *mirror) SendReceived(ctx context.Context, entry ports.Entry) func(context.Context) (bool, error) {
 	return m.sendReceived(ctx, entry, false)
 }
 
-// SendDone implements adapter.Pipeline.
+// SendDone implements ports.Pipeline.
 func (m *mirror) SendDone(ctx context.Context, messageID string) func(context.Context) error {
 	committed := m.send(ctx, contract.Op{Kind: contract.OpDone, MessageID: messageID, Receipt: cluster.KeepReceipt})
 	return func(ctx context.Context) error {
@@ -104,7 +104,7 @@ func (m *mirror) SendDone(ctx context.Context, messageID string) func(context.Co
 }
 
 // sendReceived sends OpReceived, followed by OpProducing if the entry is in that state. more is set if another change follows immediately.
-func (m *mirror) sendReceived(ctx context.Context, entry adapter.Entry, more bool) func(context.Context) (bool, error) {
+func (m *mirror) sendReceived(ctx context.Context, entry ports.Entry, more bool) func(context.Context) (bool, error) {
 	op := received(entry)
 	op.More = more || entry.State == cluster.EntryProducing
 	taken, producing := m.send(ctx, op), func(context.Context) (contract.CommitResult, error) { return 0, nil }
@@ -128,7 +128,7 @@ func (m *mirror) Step(ctx context.Context, messageID, step string, payload []byt
 	}
 	if len(payload) > contract.MaxPayload {
 		// Fail now: a later step that sends no payload would assume that the mirror has this one.
-		return fmt.Errorf("mirror message %s: %w: it has %d bytes, at most %d can be mirrored", messageID, adapter.ErrRefused, len(payload), contract.MaxPayload)
+		return fmt.Errorf("mirror message %s: %w: it has %d bytes, at most %d can be mirrored", messageID, ports.ErrRefused, len(payload), contract.MaxPayload)
 	}
 	op.Time = m.now()
 	m.sync.Commit(ctx, m.term, op, true, func(result contract.CommitResult, err error) {
@@ -157,28 +157,28 @@ func (m *mirror) Hold(ctx context.Context, messageID, reason string) error {
 	return err
 }
 
-// Resume implements adapter.Resumer. A plugin that does not support it rejects the change.
+// Resume implements ports.Resumer. A plugin that does not support it rejects the change.
 func (m *mirror) Resume(ctx context.Context, messageID string) error {
 	_, err := m.commit(ctx, contract.Op{Kind: contract.OpResumed, MessageID: messageID})
 	return err
 }
 
 // entries adds to each entry of the mirror how many masters have died since its last change. ended are the earlier terms, oldest first.
-func entries(in []contract.Entry, ended []contract.Term) []adapter.Entry {
+func entries(in []contract.Entry, ended []contract.Term) []ports.Entry {
 	clean := endedCleanly(in)
 	died := slices.DeleteFunc(slices.Clone(ended), func(t contract.Term) bool { return slices.Contains(clean, t.String()) })
-	out := make([]adapter.Entry, 0, len(in))
+	out := make([]ports.Entry, 0, len(in))
 	for _, e := range in {
 		before := sort.Search(len(died), func(i int) bool { return !died[i].Less(e.Position.Term) })
-		out = append(out, adapter.Entry{Entry: e, Takeovers: len(died) - before})
+		out = append(out, ports.Entry{Entry: e, Takeovers: len(died) - before})
 	}
 	return out
 }
 
-// endedCleanly returns the terms whose master stopped cleanly, as adapter.SurvivedMark lists them.
+// endedCleanly returns the terms whose master stopped cleanly, as ports.SurvivedMark lists them.
 func endedCleanly(in []contract.Entry) []string {
 	for _, e := range in {
-		if e.MessageID == adapter.SurvivedMark {
+		if e.MessageID == ports.SurvivedMark {
 			return strings.Split(string(e.Payload), "\n")
 		}
 	}
@@ -188,7 +188,7 @@ func endedCleanly(in []contract.Entry) []string {
 // noMirror stands in for the mirror on a node without a mirror plugin. It stores nothing.
 type noMirror struct{}
 
-func (noMirror) Receive(context.Context, adapter.Entry) (bool, error) { return false, nil }
+func (noMirror) Receive(context.Context, ports.Entry) (bool, error) { return false, nil }
 func (noMirror) Step(context.Context, string, string, []byte, bool) error {
 	return nil
 }
@@ -196,5 +196,5 @@ func (noMirror) Producing(context.Context, string) error { return nil }
 func (noMirror) Done(context.Context, string) error      { return nil }
 func (noMirror) Release(context.Context, string) error   { return nil }
 func (noMirror) Hold(_ context.Context, id, reason string) error {
-	return fmt.Errorf("hold message %s (%s): there is no mirror: %w", id, reason, adapter.ErrRefused)
+	return fmt.Errorf("hold message %s (%s): there is no mirror: %w", id, reason, ports.ErrRefused)
 }

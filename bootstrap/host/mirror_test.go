@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -21,7 +21,7 @@ func TestStepTooLargeIsRefusedAtOnce(t *testing.T) {
 		synctest.Wait()
 		payload := make([]byte, contract.MaxPayload+1)
 		mirror := s.workload.run.Mirror
-		if err := mirror.Step(t.Context(), "m1", "grow", payload, false); !errors.Is(err, adapter.ErrRefused) {
+		if err := mirror.Step(t.Context(), "m1", "grow", payload, false); !errors.Is(err, ports.ErrRefused) {
 			t.Error(err)
 		}
 		if err := mirror.Step(t.Context(), "m1", "fits", payload[1:], false); err != nil {
@@ -56,13 +56,13 @@ func TestTakeoversAreCounted(t *testing.T) {
 				for _, number := range []uint64{1, 2, 4, 6} {
 					s.mirror.ended = append(s.mirror.ended, at(number).Term)
 				}
-				s.mirror.more = append(slices.Clone(messages), contract.Entry{MessageID: adapter.SurvivedMark, Payload: []byte(test.inOrder)})
+				s.mirror.more = append(slices.Clone(messages), contract.Entry{MessageID: ports.SurvivedMark, Payload: []byte(test.inOrder)})
 				synctest.Wait()
 				s.failover.promote(term7)
 				synctest.Wait()
 				got := map[string]int{}
 				for _, e := range s.workload.run.InFlight {
-					if !adapter.IsMark(e.MessageID) {
+					if !ports.IsMark(e.MessageID) {
 						got[e.MessageID] = e.Takeovers
 					}
 				}
@@ -105,7 +105,7 @@ func TestSurvivalIsNoted(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newStage(t, true)
 				if test.old != "" {
-					s.mirror.more = []contract.Entry{{MessageID: adapter.SurvivedMark, Payload: []byte(test.old)}}
+					s.mirror.more = []contract.Entry{{MessageID: ports.SurvivedMark, Payload: []byte(test.old)}}
 				}
 				synctest.Wait()
 				s.failover.promote(term7)

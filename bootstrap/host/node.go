@@ -14,6 +14,7 @@ import (
 	"github.com/cenkalti/backoff/v5"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/gate"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	"github.com/understudy-ha/understudy/profiler"
@@ -24,7 +25,7 @@ type Workload interface {
 	// Init prepares everything that can be prepared while standing by.
 	Init(ctx context.Context) error
 	// Start begins to work. ctx bounds the start only.
-	Start(ctx context.Context, run adapter.Run) error
+	Start(ctx context.Context, run ports.Run) error
 	// Stop drains the work in progress until ctx ends, and then aborts the rest. No work is in progress when it returns.
 	Stop(ctx context.Context) error
 	Close(ctx context.Context) error
@@ -396,7 +397,7 @@ func (n *Node) prepare(ctx context.Context) (Workload, error) {
 }
 
 // open opens the gate, and returns it as the adapter sees it.
-func (n *Node) open(ctx context.Context) (adapter.Gate, contract.Term, error) {
+func (n *Node) open(ctx context.Context) (ports.Gate, contract.Term, error) {
 	if n.opt.Part == Alone {
 		if ctx.Err() != nil { // The node began to shut down during an agent's hook.
 			return nil, contract.Term{}, context.Cause(ctx)

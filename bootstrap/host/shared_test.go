@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
@@ -65,7 +65,7 @@ func TestStopMarksAreNoMessages(t *testing.T) {
 			}
 		}
 		mirror := s.workload.run.Mirror
-		if _, err := mirror.Receive(t.Context(), adapter.Entry{Entry: cluster.Entry{MessageID: "understudy/stopped/v"}}); err != nil {
+		if _, err := mirror.Receive(t.Context(), ports.Entry{Entry: cluster.Entry{MessageID: "understudy/stopped/v"}}); err != nil {
 			t.Error(err)
 		}
 		if err := mirror.Done(t.Context(), "m1"); err != nil {

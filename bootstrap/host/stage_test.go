@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -200,7 +201,7 @@ func (m *fakeMirror) Follow(ctx context.Context) (contract.Term, error) {
 }
 
 func (m *fakeMirror) Commit(_ context.Context, _ contract.Term, op contract.Op, quiet bool, settle func(contract.CommitResult, error)) {
-	if op.MessageID == adapter.SurvivedMark {
+	if op.MessageID == ports.SurvivedMark {
 		m.survived.Store(string(op.Payload))
 	}
 	if !m.silent.Load() && (!quiet || m.result != contract.Committed) {
@@ -234,7 +235,7 @@ type fakeWorkload struct {
 	diary    *diary
 	startErr error
 	stopErr  error
-	run      adapter.Run
+	run      ports.Run
 	// preparing, starting and draining are done by Init, Start and Stop, if they are set.
 	preparing          func(ctx context.Context) error
 	starting, draining func(ctx context.Context)
@@ -253,7 +254,7 @@ func (w *fakeWorkload) Init(ctx context.Context) error {
 	return nil
 }
 
-func (w *fakeWorkload) Start(ctx context.Context, run adapter.Run) error {
+func (w *fakeWorkload) Start(ctx context.Context, run ports.Run) error {
 	w.run = run
 	w.diary.note("start term=%s in-flight=%d", run.Gate.Term(), len(run.InFlight))
 	if w.starting != nil {

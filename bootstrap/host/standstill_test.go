@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
@@ -41,7 +41,7 @@ func TestStopWhileTheMirrorWaits(t *testing.T) {
 					time.AfterFunc(test.enough, func() { s.mirror.state <- contract.MirrorState{Leading: true} })
 				}
 				s.workload.draining = func(ctx context.Context) {
-					_, _ = s.workload.run.Mirror.Receive(ctx, adapter.Entry{Entry: cluster.Entry{MessageID: "m2"}})
+					_, _ = s.workload.run.Mirror.Receive(ctx, ports.Entry{Entry: cluster.Entry{MessageID: "m2"}})
 				}
 				began := time.Now()
 				s.end(t)

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
@@ -28,7 +28,7 @@ func TestStopBetweenPromotionAndOpeningResigns(t *testing.T) {
 
 type slowStart struct{ *fakeWorkload }
 
-func (slowStart) Start(ctx context.Context, _ adapter.Run) error {
+func (slowStart) Start(ctx context.Context, _ ports.Run) error {
 	<-ctx.Done()
 	return ctx.Err()
 }

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // tally wraps the adapter's mirror and tracks the ids of the messages in flight. Takeover reports use it to count the messages that a term
 // inherited and to list those that it left unfinished.
 type tally struct {
-	adapter.Mirror
+	ports.Mirror
 
 	mu   sync.Mutex
 	open map[string]bool // guarded by mu; the id of each message under way, and whether it is held for an operator
@@ -30,10 +30,10 @@ func duringTakeover(ctx context.Context) context.Context {
 	return context.WithValue(ctx, takingOver{}, true)
 }
 
-func newTally(mirror adapter.Mirror, inherited []adapter.Entry) *tally {
+func newTally(mirror ports.Mirror, inherited []ports.Entry) *tally {
 	t := &tally{Mirror: mirror, open: map[string]bool{}}
 	for _, e := range inherited {
-		if adapter.IsMark(e.MessageID) {
+		if ports.IsMark(e.MessageID) {
 			continue
 		}
 		t.inherited++
@@ -48,11 +48,11 @@ func newTally(mirror adapter.Mirror, inherited []adapter.Entry) *tally {
 
 // adopt adds the messages that the mirror has adopted from a returning node. It returns how many are new here, and how many were in
 // flight already.
-func (t *tally) adopt(entries []adapter.Entry) (fresh, known int) {
+func (t *tally) adopt(entries []ports.Entry) (fresh, known int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, e := range entries {
-		if adapter.IsMark(e.MessageID) {
+		if ports.IsMark(e.MessageID) {
 			continue
 		}
 		if _, open := t.open[e.MessageID]; open {
@@ -66,34 +66,34 @@ func (t *tally) adopt(entries []adapter.Entry) (fresh, known int) {
 }
 
 // Receive counts the message before the call: after an error it is unknown whether the mirror has it.
-func (t *tally) Receive(ctx context.Context, entry adapter.Entry) (done bool, err error) {
+func (t *tally) Receive(ctx context.Context, entry ports.Entry) (done bool, err error) {
 	before, known := t.begin(entry.MessageID)
 	done, err = t.Mirror.Receive(ctx, entry)
 	t.answered(entry.MessageID, done, err, before, known)
 	return done, err
 }
 
-// Introduce implements adapter.Introducer.
-func (t *tally) Introduce(ctx context.Context, entry adapter.Entry) func(context.Context) (bool, error) {
-	mirror, able := t.Mirror.(adapter.Introducer)
+// Introduce implements ports.Introducer.
+func (t *tally) Introduce(ctx context.Context, entry ports.Entry) func(context.Context) (bool, error) {
+	mirror, able := t.Mirror.(ports.Introducer)
 	if !able {
 		return func(ctx context.Context) (bool, error) { return t.Receive(ctx, entry) }
 	}
 	return t.sendReceived(ctx, entry, mirror.Introduce)
 }
 
-// SendReceived implements adapter.Pipeline.
-func (t *tally) SendReceived(ctx context.Context, entry adapter.Entry) func(context.Context) (bool, error) {
-	mirror, able := t.Mirror.(adapter.Pipeline)
+// SendReceived implements ports.Pipeline.
+func (t *tally) SendReceived(ctx context.Context, entry ports.Entry) func(context.Context) (bool, error) {
+	mirror, able := t.Mirror.(ports.Pipeline)
 	if !able {
 		return func(ctx context.Context) (bool, error) { return t.Receive(ctx, entry) }
 	}
 	return t.sendReceived(ctx, entry, mirror.SendReceived)
 }
 
-// SendDone implements adapter.Pipeline.
+// SendDone implements ports.Pipeline.
 func (t *tally) SendDone(ctx context.Context, messageID string) func(context.Context) error {
-	mirror, able := t.Mirror.(adapter.Pipeline)
+	mirror, able := t.Mirror.(ports.Pipeline)
 	if !able {
 		return func(ctx context.Context) error { return t.Done(ctx, messageID) }
 	}
@@ -108,7 +108,7 @@ func (t *tally) SendDone(ctx context.Context, messageID string) func(context.Con
 }
 
 func (t *tally) sendReceived(
-	ctx context.Context, entry adapter.Entry, send func(context.Context, adapter.Entry) func(context.Context) (bool, error),
+	ctx context.Context, entry ports.Entry, send func(context.Context, ports.Entry) func(context.Context) (bool, error),
 ) func(context.Context) (bool, error) {
 	before, known := t.begin(entry.MessageID)
 	answer := send(ctx, entry)
@@ -124,7 +124,7 @@ func (t *tally) begin(id string) (isHeld, known bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	isHeld, known = t.open[id]
-	if !adapter.IsMark(id) {
+	if !ports.IsMark(id) {
 		t.open[id] = false
 	}
 	return isHeld, known
@@ -132,7 +132,7 @@ func (t *tally) begin(id string) (isHeld, known bool) {
 
 // answered undoes begin if the mirror has rejected the message or reports it as already done.
 func (t *tally) answered(id string, done bool, err error, before, known bool) {
-	switch refused := errors.Is(err, adapter.ErrRefused); {
+	switch refused := errors.Is(err, ports.ErrRefused); {
 	case refused && known:
 		t.set(id, before)
 	case refused, done && err == nil:
@@ -146,11 +146,11 @@ func (t *tally) Step(ctx context.Context, messageID, step string, payload []byte
 	return t.Mirror.Step(ctx, messageID, step, payload, wait)
 }
 
-// Resume implements adapter.Resumer. The message stops counting as held if the mirror accepts the change.
+// Resume implements ports.Resumer. The message stops counting as held if the mirror accepts the change.
 func (t *tally) Resume(ctx context.Context, messageID string) error {
-	resumer, ok := t.Mirror.(adapter.Resumer)
+	resumer, ok := t.Mirror.(ports.Resumer)
 	if !ok {
-		return adapter.ErrRefused
+		return ports.ErrRefused
 	}
 	err := resumer.Resume(ctx, messageID)
 	if err == nil {
@@ -212,7 +212,7 @@ func (t *tally) decided(ctx context.Context, count *int) {
 }
 
 func (t *tally) set(id string, held bool) {
-	if adapter.IsMark(id) {
+	if ports.IsMark(id) {
 		return
 	}
 	t.mu.Lock()

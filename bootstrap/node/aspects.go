@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/profiler"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
@@ -32,12 +32,12 @@ func (r *runner) Aspects(context.Context, *controlv1.AspectsRequest) (*controlv1
 }
 
 // components returns the components of the workload, which agents can hook. A witness has none.
-func (r *runner) components() []adapter.Component {
+func (r *runner) components() []spec.Component {
 	if cfg := r.engine.Config(); cfg != nil {
 		return cfg.Components()
 	}
 	if id := r.setup.workloadID(); id != "" {
-		return []adapter.Component{{Kind: profiler.KindAdapter, ID: id, Type: "adapter", Path: id}}
+		return []spec.Component{{Kind: profiler.KindAdapter, ID: id, Type: "adapter", Path: id}}
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/config"
@@ -32,7 +32,7 @@ type setup struct {
 	// checkOnly: the configuration is checked, and nothing will be started. More is looked at then.
 	checkOnly bool
 	cfg       *config.Config
-	adapter   *adapter.Config
+	adapter   *spec.Config
 	weave     profiler.Weave
 	warnings  []string
 	// missing is what the components would not have found on this machine when the adapter file was read.
@@ -69,7 +69,7 @@ func configure(ctx context.Context, options Options, checkOnly bool) (*setup, er
 	faults = append(faults, s.checkLeased())
 	s.warnOfQuorumWithoutElection()
 	if cfg.AdapterFile != "" {
-		s.adapter, err = adapter.Load(cfg.AdapterFile)
+		s.adapter, err = spec.Load(cfg.AdapterFile)
 		faults = append(faults, err)
 		if s.adapter != nil {
 			faults = append(faults, s.withComponents(ctx, func() error { return s.checkComponents(ctx) }))
@@ -246,7 +246,7 @@ func (s *setup) checkAspects(gated bool) error {
 func (s *setup) checkPatterns() {
 	included, excluded := s.weave.Narrowed()
 	for _, pattern := range slices.Concat(included, excluded) {
-		if !slices.ContainsFunc(s.adapter.Components(), func(c adapter.Component) bool { return profiler.Within(pattern, c.Path, c.Type) }) {
+		if !slices.ContainsFunc(s.adapter.Components(), func(c spec.Component) bool { return profiler.Within(pattern, c.Path, c.Type) }) {
 			s.warnings = append(s.warnings, fmt.Sprintf("%s: within=%q fits no component of %s; want an id, a type, or the end of a path such as workflow/service",
 				s.weaveFile(), pattern, s.adapter.File))
 		}
@@ -296,7 +296,7 @@ func readWeave(file string) (profiler.Weave, []string, error) {
 }
 
 // factory makes the components of an adapter file, which comes after that of another factory in a reload.
-func (s *setup) factory(cfg *adapter.Config, log *slog.Logger, jobs supervisor.Launcher, after *components.Factory) (*components.Factory, error) {
+func (s *setup) factory(cfg *spec.Config, log *slog.Logger, jobs supervisor.Launcher, after *components.Factory) (*components.Factory, error) {
 	registry, conflicts := s.components.registry()
 	factory, err := components.New(components.Options{
 		File: cfg.File, Resources: cfg.Resources, HTTP: cfg.HTTP, Logger: log, LookupEnv: os.LookupEnv, Registry: registry,
@@ -309,7 +309,7 @@ func (s *setup) factory(cfg *adapter.Config, log *slog.Logger, jobs supervisor.L
 func (s *setup) checkComponents(ctx context.Context) error {
 	// A factory with broken resources can check the rest all the same.
 	factory, err := s.factory(s.adapter, slog.New(slog.DiscardHandler), nil, nil)
-	if err = errors.Join(err, adapter.Check(s.adapter, factory)); err == nil {
+	if err = errors.Join(err, spec.Check(s.adapter, factory)); err == nil {
 		s.surveySources(s.adapter, factory)
 		err = s.survey(factory) //nolint:contextcheck // what it builds ends with the factory
 		if s.checkOnly {

@@ -16,6 +16,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
 	"github.com/understudy-ha/understudy/bootstrap/control"
@@ -42,7 +44,7 @@ type engine struct {
 	// first is the factory that adapter was built with; nil before.
 	first atomic.Pointer[components.Factory]
 	// config is the adapter file as it was reloaded last, nil before.
-	config atomic.Pointer[adapter.Config]
+	config atomic.Pointer[spec.Config]
 
 	// missing are warnings from when the adapter file was read: folders and servers that its components had not found. nil for none.
 	missing atomic.Pointer[[]string]
@@ -59,7 +61,7 @@ type engine struct {
 }
 
 // Config returns the adapter file as it was read last; nil if the node has no adapter.
-func (e *engine) Config() *adapter.Config {
+func (e *engine) Config() *spec.Config {
 	if cfg := e.config.Load(); cfg != nil {
 		return cfg
 	}
@@ -150,7 +152,7 @@ func (w *workload) current() *components.Factory {
 
 // changeOver reloads the adapter by cfg, whose components have been checked. fresh is the factory for it. The factory that is not needed any
 // more is closed: the old one, or fresh if the reload has failed.
-func (w *workload) changeOver(ctx context.Context, cfg *adapter.Config, fresh *components.Factory, guard func(adapter.Factory) adapter.Factory) (adapter.Change, []error, error) {
+func (w *workload) changeOver(ctx context.Context, cfg *spec.Config, fresh *components.Factory, guard func(ports.Factory) ports.Factory) (adapter.Change, []error, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	change, faults, err := w.Reload(ctx, cfg, guard(fresh))
@@ -201,7 +203,7 @@ func (e *engine) Reload(ctx context.Context, request *controlv1.ReloadRequest) (
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ReloadTimeout(len(w.Status().Workflows), e.setup.cfg.StopTimeout))
 	defer cancel()
 	change, faults, err := w.changeOver(ctx, cfg, fresh, e.host().Guard)
-	if err != nil && !errors.Is(err, adapter.ErrStopping) { // the next mastership's is built by the new file
+	if err != nil && !errors.Is(err, ports.ErrStopping) { // the next mastership's is built by the new file
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
 	e.useConfig(cfg, fresh)
@@ -215,7 +217,7 @@ func (e *engine) Reload(ctx context.Context, request *controlv1.ReloadRequest) (
 
 // surveyReload looks at what the new file needs on this machine. As at a start a standby only warns: it may get its folders later, and
 // the ports may be those of the master.
-func (e *engine) surveyReload(dryRun bool, old, cfg *adapter.Config, fresh *components.Factory) error {
+func (e *engine) surveyReload(dryRun bool, old, cfg *spec.Config, fresh *components.Factory) error {
 	switch {
 	case e.host().Status().Phase == host.PhaseRunning:
 		return errors.Join(fresh.SurveyReload(old, cfg)...)
@@ -232,7 +234,7 @@ func (e *engine) surveyReload(dryRun bool, old, cfg *adapter.Config, fresh *comp
 }
 
 // useConfig makes another file the one that counts, and says so to the others.
-func (e *engine) useConfig(cfg *adapter.Config, factory *components.Factory) {
+func (e *engine) useConfig(cfg *spec.Config, factory *components.Factory) {
 	e.setup.surveySources(cfg, factory)
 	e.config.Store(cfg)
 	e.host().Reloaded(e.setup.workloadDigest(cfg))
@@ -244,19 +246,19 @@ func ReloadTimeout(workflows int, stop time.Duration) time.Duration {
 }
 
 // readAdapter reads and checks an adapter file, and makes a factory for it. before is the factory in use, nil if there is none.
-func (e *engine) readAdapter(ctx context.Context, file string, before *components.Factory) (*adapter.Config, *components.Factory, error) {
-	cfg, err := adapter.Load(file)
+func (e *engine) readAdapter(ctx context.Context, file string, before *components.Factory) (*spec.Config, *components.Factory, error) {
+	cfg, err := spec.Load(file)
 	if cfg == nil {
 		return nil, nil, err
 	}
 	factory, broken := e.setup.factory(cfg, e.log, e.jobs, before)
-	if err = errors.Join(err, broken, adapter.Check(cfg, factory)); err != nil {
+	if err = errors.Join(err, broken, spec.Check(cfg, factory)); err != nil {
 		return nil, nil, errors.Join(err, factory.Close(ctx))
 	}
 	return cfg, factory, nil
 }
 
-func reloadProto(change adapter.Change, cfg *adapter.Config, faults []error) *controlv1.ReloadResponse {
+func reloadProto(change adapter.Change, cfg *spec.Config, faults []error) *controlv1.ReloadResponse {
 	out := &controlv1.ReloadResponse{
 		Unchanged: change.Unchanged, Changed: change.Changed, Added: change.Added, Removed: change.Removed, Digest: cfg.Digest,
 	}

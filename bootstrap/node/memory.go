@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"runtime/debug"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -91,7 +91,7 @@ func (s *setup) maxMirrored() int64 {
 func (s *setup) mirroredFailedBytes() int64 { return s.memory.bytes / 4 }
 
 // failedBytes is the capacity of the failed-message store.
-func (s *setup) failedBytes(cfg adapter.FailedConfig) int64 {
+func (s *setup) failedBytes(cfg spec.FailedConfig) int64 {
 	if cfg.DefaultBytes && s.maxMirrored() > 0 {
 		return min(cfg.MaxBytes, s.mirroredFailedBytes())
 	}

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 )
@@ -36,7 +36,7 @@ func TestPlanMemory(t *testing.T) {
 }
 
 func TestFailedMessagesFitIntoTheMirror(t *testing.T) {
-	s := &setup{cfg: &config.Config{}, adapter: &adapter.Config{Failed: adapter.FailedConfig{MaxBytes: 1 << 30, DefaultBytes: true}}}
+	s := &setup{cfg: &config.Config{}, adapter: &spec.Config{Failed: spec.FailedConfig{MaxBytes: 1 << 30, DefaultBytes: true}}}
 	s.memory.bytes = 1 << 30
 	check := func(what string, want int64, warnings int) {
 		t.Helper()

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/supervisor"
 	"github.com/understudy-ha/understudy/failover"
@@ -91,7 +91,7 @@ func (s *setup) workloadID() string {
 }
 
 // workloadDigest identifies the adapter file and the command. Nodes compare their digests to find out whether they run the same workload.
-func (s *setup) workloadDigest(file *adapter.Config) string {
+func (s *setup) workloadDigest(file *spec.Config) string {
 	program, hasProgram := s.programConfig()
 	words := program.Command
 	switch {

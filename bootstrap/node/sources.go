@@ -8,7 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 	"github.com/understudy-ha/understudy/bootstrap/control"
@@ -25,7 +26,7 @@ type sources struct {
 }
 
 // surveySources replaces the sources by those of an adapter file.
-func (s *setup) surveySources(cfg *adapter.Config, factory *components.Factory) {
+func (s *setup) surveySources(cfg *spec.Config, factory *components.Factory) {
 	s.sources.Store(&sources{volatile: s.volatileWarning(cfg, factory), inboxes: factory.Inboxes(cfg.Specs)})
 }
 
@@ -44,7 +45,7 @@ func (s *setup) sourceWarnings() (warnings []string) {
 	return warnings
 }
 
-func (s *setup) volatileWarning(cfg *adapter.Config, factory *components.Factory) string {
+func (s *setup) volatileWarning(cfg *spec.Config, factory *components.Factory) string {
 	onServers := s.cfg.NATSMirror && s.loads("nats")
 	mirrored := s.mayMirror()
 	if onServers || mirrored && s.cfg.Properties()["cachesync.store"] == "disk" {
@@ -55,8 +56,8 @@ func (s *setup) volatileWarning(cfg *adapter.Config, factory *components.Factory
 		for i := range channel.Workflows {
 			w := &channel.Workflows[i]
 			// By default a source is acknowledged early only while a standby is in sync.
-			if w.Acknowledge == adapter.AcknowledgeEarly ||
-				mirrored && w.Acknowledge == adapter.AcknowledgeByKind && earlyByDefault(factory, w, w.OnError, channel.OnError, cfg.OnError) {
+			if w.Acknowledge == spec.AcknowledgeEarly ||
+				mirrored && w.Acknowledge == spec.AcknowledgeByKind && earlyByDefault(factory, w, w.OnError, channel.OnError, cfg.OnError) {
 				early = append(early, w.ID)
 			}
 		}
@@ -72,9 +73,9 @@ func (s *setup) volatileWarning(cfg *adapter.Config, factory *components.Factory
 		"all nodes stop or lose power; set cachesync.store=disk, or acknowledge: late", someOf(early))
 }
 
-// earlyByDefault is the rule of adapter.AcknowledgeByKind: the source cannot redeliver, and no step answers it.
-func earlyByDefault(factory *components.Factory, w *adapter.WorkflowConfig, handlers ...*adapter.ErrorHandler) bool {
-	steps := []adapter.Spec{w.Producer}
+// earlyByDefault is the rule of spec.AcknowledgeByKind: the source cannot redeliver, and no step answers it.
+func earlyByDefault(factory *components.Factory, w *spec.WorkflowConfig, handlers ...*spec.ErrorHandler) bool {
+	steps := []ports.Spec{w.Producer}
 	for _, service := range w.Services {
 		steps = append(steps, service.Spec)
 	}
@@ -83,7 +84,7 @@ func earlyByDefault(factory *components.Factory, w *adapter.WorkflowConfig, hand
 			steps = append(steps, h.Spec)
 		}
 	}
-	return factory.Traits(w.Consumer).Forgets && !slices.ContainsFunc(steps, func(step adapter.Spec) bool { return factory.Traits(step).Answers })
+	return factory.Traits(w.Consumer).Forgets && !slices.ContainsFunc(steps, func(step ports.Spec) bool { return factory.Traits(step).Answers })
 }
 
 // someOf lists the first few names.

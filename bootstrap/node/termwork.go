@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/bootstrap/supervisor"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -76,7 +77,7 @@ func (w *termWork) Init(ctx context.Context) error {
 }
 
 // Start implements host.Workload.
-func (w *termWork) Start(ctx context.Context, run adapter.Run) error {
+func (w *termWork) Start(ctx context.Context, run ports.Run) error {
 	m := supervisor.Mastership{Context: run.Gate.Context()}
 	if lease, ok := run.Gate.(termLease); ok {
 		term := lease.TermHeld()

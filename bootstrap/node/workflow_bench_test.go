@@ -18,6 +18,8 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service" //nolint:depguard // the peer of the benchmark
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -165,7 +167,7 @@ func benchNative(b *testing.B, workflow benchWorkflow, n int) time.Duration {
 	return time.Since(began)
 }
 
-func benchEngine(b *testing.B, workflow benchWorkflow, n int, weaver adapter.Weaver) time.Duration {
+func benchEngine(b *testing.B, workflow benchWorkflow, n int, weaver ports.Weaver) time.Duration {
 	text := fmt.Sprintf("adapter:\n  id: a\n  channels:\n  - id: c\n    workflows:\n    - id: w\n      pool: %d\n"+
 		"      consumer: {%s}\n      services:\n", workflow.pool, workflow.source(b, n))
 	for i := range workflow.services {
@@ -176,7 +178,7 @@ func benchEngine(b *testing.B, workflow benchWorkflow, n int, weaver adapter.Wea
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		b.Fatal(err)
 	}
-	cfg, err := adapter.Load(file)
+	cfg, err := spec.Load(file)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -194,7 +196,7 @@ func benchEngine(b *testing.B, workflow benchWorkflow, n int, weaver adapter.Wea
 	}
 	b.ResetTimer()
 	began := time.Now()
-	if err := a.Start(b.Context(), adapter.Run{Gate: openForBench{}, Mirror: noMirrorForBench{}, Unmirrored: true}); err != nil {
+	if err := a.Start(b.Context(), ports.Run{Gate: openForBench{}, Mirror: noMirrorForBench{}, Unmirrored: true}); err != nil {
 		b.Fatal(err)
 	}
 	<-a.Done()
@@ -219,7 +221,7 @@ func (openForBench) Check() error             { return nil }
 func (openForBench) Context() context.Context { return context.Background() }
 func (openForBench) Term() string             { return "1:n" }
 
-func (noMirrorForBench) Receive(context.Context, adapter.Entry) (bool, error) { return false, nil }
+func (noMirrorForBench) Receive(context.Context, ports.Entry) (bool, error) { return false, nil }
 func (noMirrorForBench) Step(context.Context, string, string, []byte, bool) error {
 	return nil
 }

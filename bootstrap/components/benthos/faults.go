@@ -12,7 +12,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/bootstrap/components/nested"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -79,10 +79,10 @@ var contentErrorTexts = []string{"failed assignment", "interpolation error", "re
 
 // classify marks a failure that lies in the content of the message.
 func (r reach) classify(err error) error {
-	if err == nil || adapter.IsContent(err) || !r.isContentFault(err) {
+	if err == nil || ports.IsContent(err) || !r.isContentFault(err) {
 		return err
 	}
-	return &adapter.ContentError{Err: err}
+	return &ports.ContentError{Err: err}
 }
 
 func (r reach) isContentFault(err error) bool {
@@ -129,22 +129,22 @@ func partErrors(err error, index *service.Indexer, parts int, classify func(erro
 			failed[i] = classify(err)
 		}
 	}
-	return &adapter.PartErrors{Failed: failed}
+	return &ports.PartErrors{Failed: failed}
 }
 
 // asBatchError turns the failures of single parts into one failure of the whole batch.
 func asBatchError(err error) error {
-	some, is := errors.AsType[*adapter.PartErrors](err)
+	some, is := errors.AsType[*ports.PartErrors](err)
 	if !is {
 		return err
 	}
 	whole := errors.New(err.Error())
 	for _, failure := range some.Failed {
-		if !adapter.IsContent(failure) {
+		if !ports.IsContent(failure) {
 			return whole
 		}
 	}
-	return &adapter.ContentError{Err: whole}
+	return &ports.ContentError{Err: whole}
 }
 
 // catching are the components that do something with the failures which parts carry.

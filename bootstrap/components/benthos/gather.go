@@ -13,7 +13,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
@@ -22,7 +22,7 @@ import (
 // without that policy. Benthos's own batching cannot be used: it does not say when it has taken a message, and sends the rest only when
 // it closes.
 type Gatherer struct {
-	adapter.Producer
+	ports.Producer
 	path string
 	// trigger says when a batch is full or due. It has no processors, so that it can be emptied when a message is taken out. batcher runs
 	// the policy's processors over a batch.
@@ -50,7 +50,7 @@ type gathered struct {
 // isGivenUp reports whether its Produce has returned. Such a message is not sent: it has been dropped or stored, or comes again.
 func (w *gathered) isGivenUp() bool { return w.ctx.Err() != nil }
 
-var _ adapter.Connector = (*Gatherer)(nil)
+var _ ports.Connector = (*Gatherer)(nil)
 
 // maxGathered bounds how many messages wait for each other if the policy does not say.
 const maxGathered = 1024
@@ -109,7 +109,7 @@ func gathers(policy *yaml.Node) (most int) {
 }
 
 // NewGatherer takes the policy that Batching has returned, and a producer for the rest of the output.
-func NewGatherer(runtime *Runtime, path string, policy *yaml.Node, to adapter.Producer) (*Gatherer, error) {
+func NewGatherer(runtime *Runtime, path string, policy *yaml.Node, to ports.Producer) (*Gatherer, error) {
 	fault := func(err error) error { return runtime.config.Source.Fault(policy.Line, "%s: batching: %v", path, err) }
 	text, err := yaml.Marshal(map[string]*yaml.Node{"batching": runtime.guards.Output(policy, false)})
 	if err != nil {
@@ -142,12 +142,12 @@ func NewGatherer(runtime *Runtime, path string, policy *yaml.Node, to adapter.Pr
 }
 
 // Produce returns when the batch that the message has come into is delivered, or has failed.
-func (g *Gatherer) Produce(ctx context.Context, batch adapter.Batch) error {
+func (g *Gatherer) Produce(ctx context.Context, batch ports.Batch) error {
 	messages, err := message.Lend(batch, message.WritesAnywhere)
 	if err != nil {
 		return fmt.Errorf("%s: %w", g.path, err)
 	}
-	workflow := adapter.GatheringOf(ctx)
+	workflow := ports.GatheringOf(ctx)
 	own := &gathered{ctx: ctx, parts: message.Placed(messages), result: make(chan error, 1)} //nolint:contextcheck // parts have contexts of their own
 	if g.add(own) {                                                                          //nolint:contextcheck // the trigger does nothing that could be cancelled
 		g.flush() //nolint:contextcheck // it is for all that wait. The next message waits, too, and so the order stays
@@ -238,7 +238,7 @@ func (g *Gatherer) flush() {
 	if err == nil {
 		err = ctx.Err()
 	}
-	parts, named := errors.AsType[*adapter.PartErrors](err)
+	parts, named := errors.AsType[*ports.PartErrors](err)
 	at := 0
 	for _, w := range waiting {
 		if named && kept {
@@ -272,9 +272,9 @@ func placesIn(made service.MessageBatch, given int) (places []int, kept bool) {
 // came again by themselves would come in any order.
 func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
 	if g.left {
-		return adapter.ErrNotSent
+		return ports.ErrNotSent
 	}
-	workflow := adapter.GatheringOf(ctx)
+	workflow := ports.GatheringOf(ctx)
 	rest, failed := message.NewBatch(batch), map[int]error{}
 	indexes := make([]int, len(batch)) // those that the parts of rest have in batch
 	for i := range indexes {
@@ -282,12 +282,12 @@ func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
 	}
 	for try := 0; ; try++ {
 		err := g.Producer.Produce(ctx, rest)
-		if parts, named := errors.AsType[*adapter.PartErrors](err); named {
+		if parts, named := errors.AsType[*ports.PartErrors](err); named {
 			messages, before := message.Placed(rest.Messages()), indexes //nolint:contextcheck // parts have contexts of their own
 			var again service.MessageBatch
 			indexes, err = nil, nil
 			for i, part := range messages {
-				if reason := parts.Failed[i]; adapter.IsContent(reason) {
+				if reason := parts.Failed[i]; ports.IsContent(reason) {
 					failed[before[i]] = reason
 				} else if reason != nil {
 					again, indexes, err = append(again, part), append(indexes, before[i]), reason
@@ -297,11 +297,11 @@ func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
 		}
 		if err != nil && ctx.Err() == nil {
 			if err = workflow.Repeat(ctx, err, try); err == nil {
-				rest.SetMeta(adapter.MetaPossibleDuplicate, "true")
+				rest.SetMeta(ports.MetaPossibleDuplicate, "true")
 				continue
 			}
 		}
-		g.left = errors.Is(err, adapter.ErrNotSent)
+		g.left = errors.Is(err, ports.ErrNotSent)
 		if err == nil && len(failed) == 0 || err != nil && len(indexes) == len(batch) {
 			return err
 		}
@@ -310,12 +310,12 @@ func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
 				failed[i] = err
 			}
 		}
-		return &adapter.PartErrors{Failed: failed}
+		return &ports.PartErrors{Failed: failed}
 	}
 }
 
 // errorOfMessage picks the failures of one message out of those of its batch. places are the indexes of its parts there.
-func errorOfMessage(all *adapter.PartErrors, places []int) error {
+func errorOfMessage(all *ports.PartErrors, places []int) error {
 	failed := map[int]error{}
 	for i, place := range places {
 		if err := all.Failed[place]; err != nil {
@@ -328,13 +328,13 @@ func errorOfMessage(all *adapter.PartErrors, places []int) error {
 	case len(places) == 1:
 		return failed[0]
 	}
-	return &adapter.PartErrors{Failed: failed}
+	return &ports.PartErrors{Failed: failed}
 }
 
 // jointContext returns a context that ends when the contexts of all waiting messages have ended. It has the values of a persistent
 // message, if there is one, so that the batch is repeated for as long as any of its messages requires.
 func jointContext(waiting []*gathered) (context.Context, context.CancelFunc) {
-	persistent := slices.IndexFunc(waiting, func(w *gathered) bool { return adapter.GatheringOf(w.ctx).Persistent() })
+	persistent := slices.IndexFunc(waiting, func(w *gathered) bool { return ports.GatheringOf(w.ctx).Persistent() })
 	ctx, cancel := context.WithCancel(context.WithoutCancel(waiting[max(persistent, 0)].ctx))
 	var left atomic.Int64
 	left.Store(int64(len(waiting)))
@@ -355,7 +355,7 @@ func jointContext(waiting []*gathered) (context.Context, context.CancelFunc) {
 }
 
 // Unconnected returns why the output has no connection, nil if it has one.
-func (g *Gatherer) Unconnected() error { return adapter.MissingConnection(g.Producer) }
+func (g *Gatherer) Unconnected() error { return ports.MissingConnection(g.Producer) }
 
 // Idempotent is false: a repeated message may come in another batch.
 func (g *Gatherer) Idempotent() bool { return false }

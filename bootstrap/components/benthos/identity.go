@@ -14,7 +14,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
@@ -113,28 +113,28 @@ func (i *Identity) of(batch *message.Batch) (string, error) {
 
 // Identified is an input whose messages have ids of their own, the same each time they are delivered.
 type Identified struct {
-	adapter.Consumer
+	ports.Consumer
 	identity *Identity
 	path     string
 	log      *slog.Logger
 }
 
 var (
-	_ adapter.Consumer  = (*Identified)(nil)
-	_ adapter.Connector = (*Identified)(nil)
+	_ ports.Consumer  = (*Identified)(nil)
+	_ ports.Connector = (*Identified)(nil)
 )
 
 // NewIdentified gives the messages of an input ids.
-func NewIdentified(consumer adapter.Consumer, identity *Identity, path string, log *slog.Logger) *Identified {
+func NewIdentified(consumer ports.Consumer, identity *Identity, path string, log *slog.Logger) *Identified {
 	return &Identified{Consumer: consumer, identity: identity, path: path, log: log}
 }
 
 // Unconnected returns why the input has no connection, nil if it has one.
-func (c *Identified) Unconnected() error { return adapter.MissingConnection(c.Consumer) }
+func (c *Identified) Unconnected() error { return ports.MissingConnection(c.Consumer) }
 
 // Receive gives the next message its id, with the path of this consumer in front, because no two sources may have the same id. A message that
 // has no id counts as a new message, with a warning.
-func (c *Identified) Receive(ctx context.Context) (*adapter.Delivery, error) {
+func (c *Identified) Receive(ctx context.Context) (*ports.Delivery, error) {
 	delivery, err := c.Consumer.Receive(ctx)
 	if err != nil {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/guard"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
@@ -35,8 +35,8 @@ type Consumer struct {
 }
 
 var (
-	_ adapter.Consumer  = (*Consumer)(nil)
-	_ adapter.Connector = (*Consumer)(nil)
+	_ ports.Consumer  = (*Consumer)(nil)
+	_ ports.Connector = (*Consumer)(nil)
 )
 
 // NewConsumer takes a resolved configuration that has been checked.
@@ -71,7 +71,7 @@ func (c *Consumer) Open(context.Context) error {
 
 // Receive waits for the next batch. Its message id is empty: Benthos inputs name no messages, so a message that comes again after it
 // was given back looks like a new one.
-func (c *Consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
+func (c *Consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 	c.mu.Lock()
 	input, last := c.input, c.drain
 	c.mu.Unlock()
@@ -79,21 +79,21 @@ func (c *Consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
 		return nil, fmt.Errorf("%s: %w", c.path, errNotOpen)
 	}
 	read := input.read
-	if adapter.IsLast(ctx) {
+	if ports.IsLast(ctx) {
 		read = last.read
 	}
 	messages, ack, err := read(ctx)
 	if errors.Is(err, service.ErrEndOfInput) {
-		return nil, adapter.ErrEndOfInput
+		return nil, ports.ErrEndOfInput
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: receive: %w", c.path, err)
 	}
 	guard.Received(messages)
-	return &adapter.Delivery{
+	return &ports.Delivery{
 		Batch: message.NewBatch(messages),
 		Settle: func(ctx context.Context, failure error) error {
-			if errors.Is(failure, adapter.ErrMirrored) && !c.answers {
+			if errors.Is(failure, ports.ErrMirrored) && !c.answers {
 				failure = nil // Benthos would bring it again while the workflow stops
 			}
 			if err := ack(ctx, failure); err != nil {
@@ -155,7 +155,7 @@ func (s *stream) giveBack(ctx context.Context) (end func() int) {
 				return
 			}
 			parts += len(batch)
-			_ = ack(ctx, adapter.ErrNotTaken)
+			_ = ack(ctx, ports.ErrNotTaken)
 		}
 	})
 	return func() int {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
@@ -46,7 +46,7 @@ func (o *ongoing) reset() {
 }
 
 // take removes and returns the earlier write of a batch, if there is one.
-func (o *ongoing) take(batch adapter.Batch) (w pendingWrite, found bool) {
+func (o *ongoing) take(batch ports.Batch) (w pendingWrite, found bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(o.writes) == 0 { // as a rule, so that no batch is hashed
@@ -62,7 +62,7 @@ func (o *ongoing) take(batch adapter.Batch) (w pendingWrite, found bool) {
 }
 
 // keep remembers the write of a batch for the next attempt.
-func (o *ongoing) keep(batch adapter.Batch, w pendingWrite) {
+func (o *ongoing) keep(batch ports.Batch, w pendingWrite) {
 	id, err := fingerprintOf(batch)
 	if err != nil {
 		return // no output can write a batch without content
@@ -77,7 +77,7 @@ func (o *ongoing) keep(batch adapter.Batch, w pendingWrite) {
 
 // fingerprintOf hashes the ids and the contents of the parts: a message that an operator sends again may have the same id and another
 // content.
-func fingerprintOf(batch adapter.Batch) (id fingerprint, err error) {
+func fingerprintOf(batch ports.Batch) (id fingerprint, err error) {
 	parts, err := message.Lend(batch, message.WritesNowhere)
 	if err != nil {
 		return id, err
@@ -88,7 +88,7 @@ func fingerprintOf(batch adapter.Batch) (id fingerprint, err error) {
 		hash.Write(data)
 	}
 	for _, part := range parts {
-		name, _ := part.MetaGet(adapter.MetaMessageID)
+		name, _ := part.MetaGet(ports.MetaMessageID)
 		content, err := part.AsBytes()
 		if err != nil {
 			return id, err

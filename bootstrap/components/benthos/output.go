@@ -14,7 +14,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
@@ -38,8 +38,8 @@ type Producer struct {
 const noStore = "result store not found"
 
 var (
-	_ adapter.Producer  = (*Producer)(nil)
-	_ adapter.Connector = (*Producer)(nil)
+	_ ports.Producer  = (*Producer)(nil)
+	_ ports.Connector = (*Producer)(nil)
 )
 
 // NewProducer takes a resolved configuration that has been checked.
@@ -94,7 +94,7 @@ func (p *Producer) Open(context.Context) error {
 
 // Produce waits until the output has delivered the batch. When ctx ends first, it gives up; the batch may have
 // been handed over already, and may be delivered still.
-func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
+func (p *Producer) Produce(ctx context.Context, batch ports.Batch) error {
 	p.mu.Lock()
 	output := p.output
 	p.mu.Unlock()
@@ -109,13 +109,13 @@ func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
 		return nil
 	}
 	if strings.Contains(err.Error(), noStore) {
-		err = fmt.Errorf("%w: %w", adapter.ErrNobodyWaits, err)
+		err = fmt.Errorf("%w: %w", ports.ErrNobodyWaits, err)
 	}
 	return fmt.Errorf("%s: produce: %w", p.path, err)
 }
 
 // write hands a batch to the output, unless an earlier attempt has done so, and says which parts of it have failed.
-func (p *Producer) write(ctx context.Context, output *stream, batch adapter.Batch) error {
+func (p *Producer) write(ctx context.Context, output *stream, batch ports.Batch) error {
 	if p.traits.drops && batch.Parts() > dropSlice {
 		return dropInSlices(ctx, output, batch)
 	}
@@ -143,7 +143,7 @@ func (p *Producer) write(ctx context.Context, output *stream, batch adapter.Batc
 	case !over:
 		p.ongoing.keep(batch, w)
 		return err
-	case errors.Is(err, adapter.ErrNotSent):
+	case errors.Is(err, ports.ErrNotSent):
 		return err
 	}
 	err = partErrors(err, w.index, batch.Parts(), p.traits.reach.classify)
@@ -158,7 +158,7 @@ const dropSlice = 4096
 
 // dropInSlices writes a large batch to a drop. Other outputs get a batch whole: its size can show in what they send, and the parts of
 // another message could get between two slices.
-func dropInSlices(ctx context.Context, output *stream, batch adapter.Batch) error {
+func dropInSlices(ctx context.Context, output *stream, batch ports.Batch) error {
 	own, err := message.Own(batch)
 	for start := 0; err == nil && start < own.Parts(); start += dropSlice {
 		err = output.write(ctx, own.LendRange(start, min(start+dropSlice, own.Parts()), message.WritesNowhere))
@@ -169,7 +169,7 @@ func dropInSlices(ctx context.Context, output *stream, batch adapter.Batch) erro
 // withRefusals adds to the result of a write the refusals that Benthos has not heard of. After a failure of the whole batch they stay
 // in the receipts, for the next attempt.
 func withRefusals(err error, receipts message.Receipts) error {
-	parts, named := errors.AsType[*adapter.PartErrors](err)
+	parts, named := errors.AsType[*ports.PartErrors](err)
 	if len(receipts) == 0 || err != nil && !named {
 		return err
 	}
@@ -180,12 +180,12 @@ func withRefusals(err error, receipts message.Receipts) error {
 	if len(failed) == 0 || len(receipts) == 1 {
 		return failed[0]
 	}
-	return &adapter.PartErrors{Failed: failed}
+	return &ports.PartErrors{Failed: failed}
 }
 
 // begin hands a copy of the batch to the output. It needs a copy because it may still read it after the produce was given up, while the
 // caller changes the batch.
-func (p *Producer) begin(ctx context.Context, output *stream, batch adapter.Batch) (w pendingWrite, err error) {
+func (p *Producer) begin(ctx context.Context, output *stream, batch ports.Batch) (w pendingWrite, err error) {
 	var messages service.MessageBatch
 	if p.traits.receipts != message.NoReceipts {
 		messages, w.receipts, err = message.LendWithReceipts(p, batch, p.traits.writes, p.traits.receipts) //nolint:contextcheck // parts have contexts of their own

@@ -8,7 +8,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/guard"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
@@ -32,10 +32,10 @@ type Service struct {
 }
 
 var (
-	_ adapter.Service     = (*Service)(nil)
-	_ adapter.PureService = (*Service)(nil)
+	_ ports.Service     = (*Service)(nil)
+	_ ports.PureService = (*Service)(nil)
 
-	_ adapter.MergingService = (*Service)(nil)
+	_ ports.MergingService = (*Service)(nil)
 )
 
 // NewService builds the processor, so that a resource that is not there shows before the node leads.
@@ -55,7 +55,7 @@ func NewService(runtime *Runtime, path string, node *yaml.Node) (*Service, error
 
 // Process runs the processor. An error means that ctx has ended; a failure of the processor itself sits on the
 // batches that come back.
-func (s *Service) Process(ctx context.Context, batch adapter.Batch) ([]adapter.Batch, error) {
+func (s *Service) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch, error) {
 	own, err := message.Own(batch)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.path, err)
@@ -66,14 +66,14 @@ func (s *Service) Process(ctx context.Context, batch adapter.Batch) ([]adapter.B
 		return nil, fmt.Errorf("%s: %w", s.path, err)
 	}
 	reach := s.reach
-	if s.subprocess && adapter.RetriesServices(ctx) {
+	if s.subprocess && ports.RetriesServices(ctx) {
 		reach = reachAll
 	}
 	message.Trace(results, given, reach.classify) //nolint:contextcheck // parts have contexts of their own
 	if len(results) == 1 && len(results[0]) > 0 {
 		return own.Become(results[0]), nil
 	}
-	batches := make([]adapter.Batch, 0, len(results))
+	batches := make([]ports.Batch, 0, len(results))
 	for _, result := range results {
 		if len(result) > 0 {
 			batches = append(batches, message.NewBatch(result))
@@ -115,10 +115,10 @@ func (s *Service) run(ctx context.Context, batch *message.Batch) ([]service.Mess
 	}
 }
 
-// Pure implements adapter.PureService.
+// Pure implements ports.PureService.
 func (s *Service) Pure() bool { return s.pure }
 
-// Merges implements adapter.MergingService.
+// Merges implements ports.MergingService.
 func (s *Service) Merges() bool { return s.merges }
 
 // Close closes the processor.

@@ -11,7 +11,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 )
 
 // Each stream of Benthos has resources of its own, but the resources of an adapter file are for all of its components. So each resource
@@ -195,13 +195,13 @@ func (r *Runtime) eagerResources() []resource {
 
 // madeFrom returns a text that is equal for equal resources.
 func (r *Runtime) madeFrom(res resource) string {
-	return adapter.Canonical(res.node) + r.Uses(res.node)
+	return adapterfile.Canonical(res.node) + r.Uses(res.node)
 }
 
 // Uses returns, as text, the resources that a component names, directly or through other resources.
 func (r *Runtime) Uses(node *yaml.Node) (text string) {
 	for _, res := range r.needed(node) {
-		text += res.kind + " " + adapter.Canonical(res.node)
+		text += res.kind + " " + adapterfile.Canonical(res.node)
 	}
 	return text
 }

@@ -24,7 +24,7 @@ import (
 	_ "github.com/redpanda-data/benthos/v4/public/components/io"
 	_ "github.com/redpanda-data/benthos/v4/public/components/pure"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/guard"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
@@ -207,7 +207,7 @@ func (r *Runtime) releaseLocked(ctx context.Context) error {
 }
 
 // Guard returns a producer that refuses the parts that the one with this configuration would misread.
-func (r *Runtime) Guard(producer adapter.Producer, node *yaml.Node) adapter.Producer {
+func (r *Runtime) Guard(producer ports.Producer, node *yaml.Node) ports.Producer {
 	return guard.Producer(producer, node, Files(r.config.Dir), r.Catches(node))
 }
 

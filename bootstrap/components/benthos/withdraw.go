@@ -8,7 +8,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // An output such as socket takes a message, and waits with it for its receiver. When the workflow stops, the next master can do that
@@ -27,11 +27,11 @@ func isWithdrawable(node *yaml.Node) bool {
 const pollInterval = 5 * time.Millisecond
 
 // mayWithdraw reports whether the batch can be taken back. Of several parts the output may have sent some before it lost its connection.
-func (p *Producer) mayWithdraw(batch adapter.Batch) bool {
+func (p *Producer) mayWithdraw(batch ports.Batch) bool {
 	return p.traits.withdrawable && batch.Parts() == 1
 }
 
-// beginOrWithdraw is stream.begin, except that it returns adapter.ErrNotSent if the workflow stops before the output takes the batch.
+// beginOrWithdraw is stream.begin, except that it returns ports.ErrNotSent if the workflow stops before the output takes the batch.
 func beginOrWithdraw(ctx context.Context, output *stream, messages service.MessageBatch) (result <-chan error, err error) {
 	j := job{messages, make(chan error, 1)}
 	select {
@@ -39,20 +39,20 @@ func beginOrWithdraw(ctx context.Context, output *stream, messages service.Messa
 		return j.result, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
-	case <-adapter.Stopping(ctx).Done():
+	case <-ports.Stopping(ctx).Done():
 	case <-output.ended:
 	}
-	return nil, adapter.ErrNotSent
+	return nil, ports.ErrNotSent
 }
 
-// awaitOrWithdraw is stream.await, except that it returns adapter.ErrNotSent if there is no connection when the workflow stops.
+// awaitOrWithdraw is stream.await, except that it returns ports.ErrNotSent if there is no connection when the workflow stops.
 func (p *Producer) awaitOrWithdraw(ctx context.Context, output *stream, result <-chan error) (over bool, err error) {
 	select {
 	case err := <-result:
 		return true, err
 	case <-ctx.Done():
 		return false, ctx.Err()
-	case <-adapter.Stopping(ctx).Done():
+	case <-ports.Stopping(ctx).Done():
 	case <-output.ended:
 	}
 	return p.withdraw(ctx, output, result)
@@ -80,7 +80,7 @@ func (p *Producer) withdraw(ctx context.Context, output *stream, result <-chan e
 			case err := <-result:
 				return true, err
 			default:
-				return true, adapter.ErrNotSent
+				return true, ports.ErrNotSent
 			}
 		default:
 		}

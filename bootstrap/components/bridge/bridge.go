@@ -6,7 +6,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -33,7 +33,7 @@ func Build(definition component.Definition, config *component.Config, env compon
 }
 
 // Consumer returns the port of a consumer. memory may be nil.
-func (in *Instance) Consumer(memory *budget.Budget) adapter.Consumer {
+func (in *Instance) Consumer(memory *budget.Budget) ports.Consumer {
 	source, _ := in.Component.(component.Consumer) // Build has checked the kind
 	c := &consumer{port: port{in}, source: source, memory: memory}
 	if rescanner, is := source.(component.Rescanner); is {
@@ -49,7 +49,7 @@ func (in *Instance) Service() *Service {
 }
 
 // Producer returns the port of a producer.
-func (in *Instance) Producer() adapter.Producer {
+func (in *Instance) Producer() ports.Producer {
 	receiver, _ := in.Component.(component.Producer) // Build has checked the kind
 	return &producer{port: port{in}, receiver: receiver}
 }
@@ -69,7 +69,7 @@ func (p port) Open(ctx context.Context) error {
 // Close closes the component.
 func (p port) Close(ctx context.Context) error { return p.failure(p.in.Component.Close(ctx)) }
 
-// Unconnected implements adapter.Connector.
+// Unconnected implements ports.Connector.
 func (p port) Unconnected() error {
 	if connector, is := p.in.Component.(component.Connector); is {
 		return connector.Unconnected()

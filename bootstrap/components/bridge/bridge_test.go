@@ -13,7 +13,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
@@ -62,8 +62,8 @@ func batchOf(contents ...string) *message.Batch {
 		messages = append(messages, service.NewMessage([]byte(content)))
 	}
 	batch := message.NewBatch(messages)
-	batch.SetMeta(adapter.MetaMessageID, "7")
-	batch.SetMeta(adapter.MetaTerm, "3:a")
+	batch.SetMeta(ports.MetaMessageID, "7")
+	batch.SetMeta(ports.MetaTerm, "3:a")
 	return batch
 }
 
@@ -78,8 +78,8 @@ func TestProducerGetsIdentityAndEvaluatedOptions(t *testing.T) {
 		return nil
 	}}, `{to: {topic: 'a.${! content().number() }'}, values: ['content().length()', 'meta("none")']}`).Producer()
 	batch := batchOf("1", "2", "NaN")
-	batch.SetMeta(adapter.MetaPossibleDuplicate, "true")
-	batch.Replace(map[int][]adapter.Batch{0: nil})
+	batch.SetMeta(ports.MetaPossibleDuplicate, "true")
+	batch.Replace(map[int][]ports.Batch{0: nil})
 	err := producer.Produce(t.Context(), batch)
 	if want := []string{`2 7!/2 1/3 3:a true "a.2" false [1 <nil>]`, `NaN 7!/3 2/3 3:a true "" true [3 <nil>]`}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v\nwant %q", got, err, want)
@@ -110,17 +110,17 @@ func TestFailuresKeepTheirClass(t *testing.T) {
 		err error
 		is  func(error) bool
 	}{
-		"temporary": {errors.New("down"), func(err error) bool { return !adapter.IsContent(err) && err.Error() == path+": down" }},
-		"content":   {fmt.Errorf("wrapped: %w", bad), adapter.IsContent},
-		"not sent":  {component.ErrNotSent, func(err error) bool { return errors.Is(err, adapter.ErrNotSent) }},
-		"postponed": {&component.RetryError{After: time.Hour, Err: errors.New("busy")}, func(err error) bool { return adapter.RetryAfter(err) == time.Hour }},
+		"temporary": {errors.New("down"), func(err error) bool { return !ports.IsContent(err) && err.Error() == path+": down" }},
+		"content":   {fmt.Errorf("wrapped: %w", bad), ports.IsContent},
+		"not sent":  {component.ErrNotSent, func(err error) bool { return errors.Is(err, ports.ErrNotSent) }},
+		"postponed": {&component.RetryError{After: time.Hour, Err: errors.New("busy")}, func(err error) bool { return ports.RetryAfter(err) == time.Hour }},
 		"fenced": {component.Fenced(component.Term{Number: 4, Node: "b"}), func(err error) bool {
-			fenced, is := errors.AsType[*adapter.FencedError](err)
-			return is && fenced.By.String() == "4:b" && errors.Is(err, adapter.ErrFenced)
+			fenced, is := errors.AsType[*ports.FencedError](err)
+			return is && fenced.By.String() == "4:b" && errors.Is(err, ports.ErrFenced)
 		}},
 		"one part": {&component.PartErrors{Failed: map[int]error{1: bad}}, func(err error) bool {
-			parts, is := errors.AsType[*adapter.PartErrors](err)
-			return is && len(parts.Failed) == 1 && adapter.IsContent(parts.Failed[1])
+			parts, is := errors.AsType[*ports.PartErrors](err)
+			return is && len(parts.Failed) == 1 && ports.IsContent(parts.Failed[1])
 		}},
 		// The engine would take both parts for delivered.
 		"a part that does not exist": {&component.PartErrors{Failed: map[int]error{2: bad}}, isMisuse},
@@ -134,8 +134,8 @@ func TestFailuresKeepTheirClass(t *testing.T) {
 }
 
 func isMisuse(err error) bool {
-	_, named := errors.AsType[*adapter.PartErrors](err)
-	return !named && !adapter.IsContent(err) && strings.Contains(err.Error(), "report that to its author")
+	_, named := errors.AsType[*ports.PartErrors](err)
+	return !named && !ports.IsContent(err) && strings.Contains(err.Error(), "report that to its author")
 }
 
 func TestServiceChangesSplitsFiltersAndFails(t *testing.T) {
@@ -158,7 +158,7 @@ func TestServiceChangesSplitsFiltersAndFails(t *testing.T) {
 	}, "{}").Service()
 	original := batchOf("a", "b", "c", `{"d":1}`)
 	original.SetMeta("key", "old")
-	ctx := adapter.Attempt{MessageID: "7", Step: "step", Before: 10}.In(t.Context())
+	ctx := ports.Attempt{MessageID: "7", Step: "step", Before: 10}.In(t.Context())
 	if _, err := step.Process(ctx, original.Copy()); err == nil {
 		t.Error("Process succeeded although Open failed")
 	}
@@ -170,7 +170,7 @@ func TestServiceChangesSplitsFiltersAndFails(t *testing.T) {
 		if got, want := show(t, out[0]), `a= a2=7!step/11 c=old {"d":1,"n":12345678901234567890}=old`; got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
-		if failures := out[0].Failures(); len(failures) != 1 || failures[0].Part != 2 || failures[0].From != 2 || !adapter.IsContent(failures[0].Err) {
+		if failures := out[0].Failures(); len(failures) != 1 || failures[0].Part != 2 || failures[0].From != 2 || !ports.IsContent(failures[0].Err) {
 			t.Errorf("failures: %+v", failures)
 		}
 	}
@@ -179,7 +179,7 @@ func TestServiceChangesSplitsFiltersAndFails(t *testing.T) {
 	}
 }
 
-func show(t *testing.T, batch adapter.Batch) string {
+func show(t *testing.T, batch ports.Batch) string {
 	t.Helper()
 	messages, err := message.From(batch)
 	if err != nil {
@@ -203,7 +203,7 @@ func TestConsumerIDsAndSettlement(t *testing.T) {
 	if err != nil || delivery.MessageID != path+"@1" || consumer.Redelivers() {
 		t.Fatalf("%+v, %v", delivery, err)
 	}
-	for given, want := range map[error]error{nil: nil, adapter.ErrGateShut: component.ErrHandover, adapter.ErrIDReused: component.ErrIDReused} {
+	for given, want := range map[error]error{nil: nil, ports.ErrGateShut: component.ErrHandover, ports.ErrIDReused: component.ErrIDReused} {
 		if err := delivery.Settle(t.Context(), given); err != nil || !errors.Is(settled, want) {
 			t.Errorf("%v became %v, %v", given, settled, err)
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -27,15 +27,15 @@ type rescanningConsumer struct {
 	component.Rescanner
 }
 
-// Open implements adapter.Consumer.
+// Open implements ports.Consumer.
 func (c *consumer) Open(ctx context.Context) error {
 	h := &host{in: c.in, call: ctx, opened: ctx, memory: c.memory}
 	c.opened.Store(h)
 	return c.failure(c.source.Open(component.WithHost(ctx, h)))
 }
 
-// Receive implements adapter.Consumer.
-func (c *consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
+// Receive implements ports.Consumer.
+func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 	h := &host{in: c.in, call: ctx, opened: ctx, memory: c.memory}
 	if opened := c.opened.Load(); opened != nil {
 		h.opened = opened.opened
@@ -43,15 +43,15 @@ func (c *consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
 	from, err := c.source.Receive(component.WithHost(ctx, h))
 	switch {
 	case errors.Is(err, component.ErrEndOfInput):
-		return nil, adapter.ErrEndOfInput
+		return nil, ports.ErrEndOfInput
 	case err != nil:
 		return nil, c.failure(err)
 	case from == nil:
 		return nil, c.misuse("returned neither a delivery nor an error")
 	}
-	delivery := &adapter.Delivery{MessageID: c.in.messageID(from.ID), Digest: from.Digest, Fault: from.Fault, Settle: c.settler(from.Settle)}
+	delivery := &ports.Delivery{MessageID: c.in.messageID(from.ID), Digest: from.Digest, Fault: from.Fault, Settle: c.settler(from.Settle)}
 	if component.IsContent(from.Fault) {
-		delivery.Fault = &adapter.ContentError{Err: from.Fault}
+		delivery.Fault = &ports.ContentError{Err: from.Fault}
 	}
 	if reserved, is := from.Reservation.(*budget.Reservation); is {
 		delivery.Memory = reserved
@@ -86,7 +86,7 @@ func (c *consumer) settler(settle func(context.Context, error) error) func(conte
 	}
 }
 
-// Redelivers implements adapter.Consumer.
+// Redelivers implements ports.Consumer.
 func (c *consumer) Redelivers() bool { return c.capabilities().Redelivers }
 
 // messageID returns the id under which the cluster knows a message that has this id in its source.

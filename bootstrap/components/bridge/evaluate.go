@@ -11,7 +11,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/guard"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -72,7 +72,7 @@ func (in *Instance) Sample(from *component.Message) *component.Message {
 	}
 	m := service.NewMessage(from.Content)
 	setMetadata(m, from.Metadata)
-	m.MetaSetMut(adapter.MetaMessageID, "0")
+	m.MetaSetMut(ports.MetaMessageID, "0")
 	part := in.export(m, 0, metadataOf(m))
 	part.Key, part.Total = part.ID, 1
 	in.evaluate(service.MessageBatch{m}, []*component.Message{part})

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -32,15 +32,15 @@ func (p port) failure(err error) error {
 	switch {
 	case errors.Is(err, component.ErrFenced):
 		fenced, is := errors.AsType[*component.FencedError](err)
-		if err = (&alsoError{err, adapter.ErrFenced}); is && !fenced.By.IsZero() {
-			return &adapter.FencedError{By: cluster.Term(fenced.By), Err: err}
+		if err = (&alsoError{err, ports.ErrFenced}); is && !fenced.By.IsZero() {
+			return &ports.FencedError{By: cluster.Term(fenced.By), Err: err}
 		}
 	case errors.Is(err, component.ErrNotLeading):
-		return &alsoError{err, adapter.ErrGateShut}
+		return &alsoError{err, ports.ErrGateShut}
 	case errors.Is(err, component.ErrNotSent):
-		return &alsoError{err, adapter.ErrNotSent}
+		return &alsoError{err, ports.ErrNotSent}
 	case component.IsContent(err):
-		return &adapter.ContentError{Err: err}
+		return &ports.ContentError{Err: err}
 	}
 	return err
 }
@@ -66,20 +66,20 @@ func (p port) produceFailure(err error, parts int) error {
 	case parts == 1:
 		return failed[0]
 	}
-	return &adapter.PartErrors{Failed: failed}
+	return &ports.PartErrors{Failed: failed}
 }
 
 // settlement converts the reason why the engine returns a message to its source.
 func settlement(failure error) error {
-	if errors.Is(failure, adapter.ErrIDReused) {
+	if errors.Is(failure, ports.ErrIDReused) {
 		return &alsoError{failure, component.ErrIDReused}
 	}
-	for _, left := range []error{adapter.ErrGateShut, adapter.ErrNotLeading, adapter.ErrStopping, adapter.ErrFenced} {
+	for _, left := range []error{ports.ErrGateShut, ports.ErrNotLeading, ports.ErrStopping, ports.ErrFenced} {
 		if errors.Is(failure, left) {
 			return &alsoError{failure, component.ErrHandover}
 		}
 	}
-	if adapter.IsContent(failure) {
+	if ports.IsContent(failure) {
 		return component.Content(failure)
 	}
 	return failure

@@ -3,13 +3,13 @@ package bridge
 import (
 	"context"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // The public formats are the engine's. This does not compile if only one side gets a new one.
-var _ = [1]struct{}{}[component.FormatNewest-component.Format(adapter.NewestForms)]
+var _ = [1]struct{}{}[component.FormatNewest-component.Format(ports.NewestForms)]
 
 // host answers a component from the values that the engine puts into contexts.
 type host struct {
@@ -24,44 +24,44 @@ func (p port) withHost(ctx context.Context) context.Context {
 }
 
 func (h *host) Leads() error {
-	if err := adapter.StillLeads(h.call); err != nil {
+	if err := ports.StillLeads(h.call); err != nil {
 		return &alsoError{err, component.ErrNotLeading}
 	}
 	return nil
 }
 
-func (h *host) Stopping() context.Context { return adapter.Stopping(h.call) }
+func (h *host) Stopping() context.Context { return ports.Stopping(h.call) }
 
-func (h *host) Draining() bool { return adapter.IsLast(h.call) }
+func (h *host) Draining() bool { return ports.IsLast(h.call) }
 
 func (h *host) Reserve(ctx context.Context, bytes int64) (component.Reservation, error) {
 	return h.memory.Reserve(ctx, bytes)
 }
 
-func (h *host) Format() component.Format { return component.Format(adapter.FormsIn(h.opened)()) }
+func (h *host) Format() component.Format { return component.Format(ports.FormsIn(h.opened)()) }
 
 func (h *host) InFlight(id string) bool {
-	return adapter.HistoryIn(h.opened).Undelivered(h.in.messageID(id))
+	return ports.HistoryIn(h.opened).Undelivered(h.in.messageID(id))
 }
 
 func (h *host) Finished(ctx context.Context, id string) (bool, error) {
-	return adapter.HistoryIn(h.opened).Finished(ctx, h.in.messageID(id)) //nolint:contextcheck // opened only holds the history
+	return ports.HistoryIn(h.opened).Finished(ctx, h.in.messageID(id)) //nolint:contextcheck // opened only holds the history
 }
 
 func (h *host) Takeover() component.Takeover {
-	vacancy := adapter.VacancyIn(h.opened)
+	vacancy := ports.VacancyIn(h.opened)
 	return component.Takeover{Since: vacancy.Since, Mirrored: vacancy.Mirrored}
 }
 
 func (h *host) LoadState(context.Context) (string, error) {
-	if memory := adapter.MemoryIn(h.opened); memory != nil { //nolint:contextcheck // opened only holds the memory
+	if memory := ports.MemoryIn(h.opened); memory != nil { //nolint:contextcheck // opened only holds the memory
 		return memory.Recall(h.in.env.Path), nil
 	}
 	return "", nil
 }
 
 func (h *host) SaveState(ctx context.Context, state string) error {
-	if memory := adapter.MemoryIn(h.opened); memory != nil { //nolint:contextcheck // opened only holds the memory
+	if memory := ports.MemoryIn(h.opened); memory != nil { //nolint:contextcheck // opened only holds the memory
 		return memory.Remember(ctx, h.in.env.Path, state)
 	}
 	return nil

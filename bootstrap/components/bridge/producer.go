@@ -6,7 +6,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -16,8 +16,8 @@ type producer struct {
 	receiver component.Producer
 }
 
-// Produce implements adapter.Producer.
-func (p *producer) Produce(ctx context.Context, batch adapter.Batch) error {
+// Produce implements ports.Producer.
+func (p *producer) Produce(ctx context.Context, batch ports.Batch) error {
 	// Copies, because an expression may write to what it reads, and encoding the content changes a message.
 	writes := message.WritesNowhere
 	if len(p.in.expressions) > 0 {
@@ -33,13 +33,13 @@ func (p *producer) Produce(ctx context.Context, batch adapter.Batch) error {
 		if metadata == nil || !hasMetadata(m, metadata) { // the parts of a large split have the same, and a producer only reads it
 			metadata = metadataOf(m)
 		}
-		part, key := p.in.export(m, i, metadata), message.PartID(messages, i, adapter.NewestForms)
+		part, key := p.in.export(m, i, metadata), message.PartID(messages, i, ports.NewestForms)
 		if name := p.in.Spec.KeyMetadata; name != "" {
 			m.MetaSetMut(name, key)
 		}
-		part.Key, part.PossibleDuplicate = key, message.MetaText(m, adapter.MetaPossibleDuplicate) == "true"
+		part.Key, part.PossibleDuplicate = key, message.MetaText(m, ports.MetaPossibleDuplicate) == "true"
 		part.Index, part.Total = message.PlaceOf(messages, i)
-		if part.Term, err = parseTerm(message.MetaText(m, adapter.MetaTerm)); err != nil {
+		if part.Term, err = parseTerm(message.MetaText(m, ports.MetaTerm)); err != nil {
 			return p.failure(err)
 		}
 		parts[i] = part
@@ -48,12 +48,12 @@ func (p *producer) Produce(ctx context.Context, batch adapter.Batch) error {
 	return p.produceFailure(p.receiver.Produce(p.withHost(ctx), parts), len(parts))
 }
 
-// Idempotent implements adapter.Producer.
+// Idempotent implements ports.Producer.
 func (p *producer) Idempotent() bool { return p.capabilities().RemovesDuplicates }
 
 // export converts part i of a batch. The content is shared, not copied.
 func (in *Instance) export(m *service.Message, i int, metadata map[string]any) *component.Message {
-	part := &component.Message{ID: message.MetaText(m, adapter.MetaMessageID), Origin: i, Metadata: metadata}
+	part := &component.Message{ID: message.MetaText(m, ports.MetaMessageID), Origin: i, Metadata: metadata}
 	if !in.Spec.IgnoresContent {
 		part.Content, _ = m.AsBytes() // Benthos never returns an error
 	}
@@ -91,6 +91,6 @@ func parseTerm(text string) (component.Term, error) {
 	if text == "" {
 		return component.Term{}, nil
 	}
-	term, err := adapter.ParseTerm(text)
+	term, err := ports.ParseTerm(text)
 	return component.Term(term), err
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -27,10 +27,10 @@ type Service struct {
 	open    atomic.Bool
 }
 
-// Pure implements adapter.PureService.
+// Pure implements ports.PureService.
 func (s *Service) Pure() bool { return s.capabilities().Pure }
 
-// Merges implements adapter.MergingService.
+// Merges implements ports.MergingService.
 func (s *Service) Merges() bool { return s.in.Spec.Merges }
 
 func (s *Service) ensureOpen(ctx context.Context) error {
@@ -51,14 +51,14 @@ func (s *Service) ensureOpen(ctx context.Context) error {
 	return err
 }
 
-// Close implements adapter.Service.
+// Close implements ports.Service.
 func (s *Service) Close(ctx context.Context) error {
 	s.open.Store(false)
 	return s.port.Close(ctx)
 }
 
-// Process implements adapter.Service.
-func (s *Service) Process(ctx context.Context, batch adapter.Batch) ([]adapter.Batch, error) {
+// Process implements ports.Service.
+func (s *Service) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch, error) {
 	own, err := message.Own(batch)
 	if err != nil {
 		return nil, s.failure(err)
@@ -89,7 +89,7 @@ func (s *Service) Run(
 	if err := s.ensureOpen(ctx); err != nil {
 		return nil, err
 	}
-	parts, err := s.exportAll(adapter.AttemptOf(ctx), given, indexes, total)
+	parts, err := s.exportAll(ports.AttemptOf(ctx), given, indexes, total)
 	if err != nil {
 		return nil, s.failure(err)
 	}
@@ -100,7 +100,7 @@ func (s *Service) Run(
 	return s.importAll(ctx, given, results, convert)
 }
 
-func (s *Service) exportAll(attempt adapter.Attempt, given service.MessageBatch, indexes []int, total int) ([]*component.Message, error) {
+func (s *Service) exportAll(attempt ports.Attempt, given service.MessageBatch, indexes []int, total int) ([]*component.Message, error) {
 	term, err := parseTerm(attempt.Term)
 	if err != nil {
 		return nil, err

@@ -15,7 +15,7 @@ import (
 	"github.com/xeipuuv/gojsonschema"
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/catalog"
 )
@@ -184,7 +184,7 @@ func TestSchemaHasTheKeysOfTheEngine(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "adapter.yaml")
 	must(t, os.WriteFile(file, []byte(`adapter: {zzzzzz: 1, failed: {zzzzzz: 1}, channels: [{zzzzzz: 1, workflows: [
   {zzzzzz: 1, retry: {zzzzzz: 1}, restart: {zzzzzz: 1}, throttle: {zzzzzz: 1}, metrics: {zzzzzz: 1}}]}]}`), 0o600))
-	_, err := adapter.Load(file)
+	_, err := adapterfile.Load(file)
 	lists := regexp.MustCompile(`(\w+?)(?:s\[0\])?\.zzzzzz: unknown key; want (.*)`).FindAllStringSubmatch(fmt.Sprint(err), -1)
 	if len(lists) != 8 {
 		t.Fatal(err)

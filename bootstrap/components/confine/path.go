@@ -13,7 +13,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/redact"
 )
 
@@ -97,7 +97,7 @@ func (p *Path) Static() bool {
 	return static
 }
 
-// For returns the path for part i of a batch. The error is an adapter.ContentError.
+// For returns the path for part i of a batch. The error is an ports.ContentError.
 func (p *Path) For(batch service.MessageBatch, i int) (string, error) {
 	name, err := batch.TryInterpolatedString(i, p.whole)
 	if err == nil && !p.unchecked {
@@ -106,7 +106,7 @@ func (p *Path) For(batch service.MessageBatch, i int) (string, error) {
 		}
 	}
 	if err != nil {
-		return "", &adapter.ContentError{Err: fmt.Errorf("path: %w", err)}
+		return "", &ports.ContentError{Err: fmt.Errorf("path: %w", err)}
 	}
 	return name, nil
 }

@@ -14,7 +14,7 @@ import (
 
 	robfig "github.com/robfig/cron/v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/cron"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
@@ -33,13 +33,13 @@ func config(t *testing.T, text string) cron.Config {
 	return cron.Config{Text: text, Path: "orders/files/w/consumer", Schedule: s, MissedWithin: time.Hour, Logger: slog.New(slog.DiscardHandler)}
 }
 
-func newConsumer(t *testing.T, c cron.Config) adapter.Consumer {
+func newConsumer(t *testing.T, c cron.Config) ports.Consumer {
 	t.Helper()
 	made := bridgetest.Of(cron.Components()[0], cron.NewConsumer(c))
 	return bridgetest.Build(t, made, component.Env{Path: c.Path}, "schedule: unused").Consumer(nil)
 }
 
-func open(t *testing.T, c cron.Config) adapter.Consumer {
+func open(t *testing.T, c cron.Config) ports.Consumer {
 	t.Helper()
 	consumer := newConsumer(t, c)
 	if err := consumer.Open(t.Context()); err != nil {
@@ -48,7 +48,7 @@ func open(t *testing.T, c cron.Config) adapter.Consumer {
 	return consumer
 }
 
-func receive(t *testing.T, c adapter.Consumer) *adapter.Delivery {
+func receive(t *testing.T, c ports.Consumer) *ports.Delivery {
 	t.Helper()
 	d, err := c.Receive(t.Context())
 	if err != nil {
@@ -64,7 +64,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func settle(t *testing.T, d *adapter.Delivery) {
+func settle(t *testing.T, d *ports.Delivery) {
 	t.Helper()
 	if err := d.Settle(t.Context(), nil); err != nil {
 		t.Error(err)
@@ -338,9 +338,9 @@ func FuzzParse(f *testing.F) {
 func TestTickInATakeover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(10*time.Minute + 3*time.Second) // The tick of 00:10:00 fell into the takeover.
-		vacancy := adapter.Vacancy{Since: time.Now().Add(-4 * time.Second), Mirrored: true}
-		taken := func(c adapter.Consumer, v adapter.Vacancy) string {
-			must(t, c.Open(adapter.WithVacancy(t.Context(), v)))
+		vacancy := ports.Vacancy{Since: time.Now().Add(-4 * time.Second), Mirrored: true}
+		taken := func(c ports.Consumer, v ports.Vacancy) string {
+			must(t, c.Open(ports.WithVacancy(t.Context(), v)))
 			id := receive(t, c).MessageID
 			must(t, c.Close(t.Context()))
 			return strings.TrimPrefix(id, "orders/files/w/consumer@2000-01-01T")
@@ -358,7 +358,7 @@ func TestTickInATakeover(t *testing.T) {
 			t.Errorf("without a mirror the next tick is %s", got)
 		}
 		time.Sleep(2 * time.Second)
-		if got := taken(newConsumer(t, config(t, "*/5 * * * *")), adapter.Vacancy{}); got != "00:25:00Z" {
+		if got := taken(newConsumer(t, config(t, "*/5 * * * *")), ports.Vacancy{}); got != "00:25:00Z" {
 			t.Errorf("after a planned stop the next tick is %s", got)
 		}
 	})

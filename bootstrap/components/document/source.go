@@ -6,7 +6,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/internal/yamltree"
 )
 
@@ -120,7 +120,7 @@ func (r *resolver) scalar(node *yaml.Node) *yaml.Node {
 	if !strings.Contains(node.Value, "${") {
 		return result
 	}
-	value, faults := adapter.ReplaceVariables(node.Value, r.source.Lookup)
+	value, faults := adapterfile.ReplaceVariables(node.Value, r.source.Lookup)
 	for _, fault := range faults {
 		r.fault(node.Line, "%v", fault)
 	}

@@ -6,7 +6,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 )
 
 // Text is a resolved node as YAML text of its own, for readers that take only text, and replace variables.
@@ -74,7 +74,7 @@ func (t *Text) Line(line int) int {
 // escape makes ${NAME} in values safe from a second replacement.
 func escape(node *yaml.Node) *yaml.Node {
 	result := *node
-	result.Value = adapter.KeepVariables(node.Value)
+	result.Value = adapterfile.KeepVariables(node.Value)
 	result.Content = make([]*yaml.Node, len(node.Content))
 	for i, child := range node.Content {
 		result.Content[i] = escape(child)

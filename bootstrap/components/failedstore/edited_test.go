@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
@@ -35,7 +35,7 @@ func TestFilesAsEditorsSaveThem(t *testing.T) {
 				continue
 			}
 			s := open(t, t.TempDir(), generous)
-			f := adapter.Failed{MessageID: "a", Workflow: "w", Attempts: 1, Payload: payload(t, []*mirrorv1.PayloadPart{
+			f := ports.Failed{MessageID: "a", Workflow: "w", Attempts: 1, Payload: payload(t, []*mirrorv1.PayloadPart{
 				part(original, text("fs_path", "/in/order-17.json"), text("town", "Koln")),
 			})}
 			if err := s.Put(t.Context(), f); err != nil {

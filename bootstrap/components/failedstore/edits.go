@@ -8,13 +8,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // The record of a message is written after its payload and metadata, and keeps its modification time when the message fails again. So a
 // file with a later time has been edited.
 
-var _ adapter.EditableStore = (*Store)(nil)
+var _ ports.EditableStore = (*Store)(nil)
 
 // editedAt returns when the payload or the metadata in the folder of a message was last edited; zero if neither was.
 func editedAt(dir string) (last time.Time) {
@@ -34,7 +34,7 @@ func editedAt(dir string) (last time.Time) {
 	return last
 }
 
-// Edits implements adapter.EditableStore. It does not delay the other methods.
+// Edits implements ports.EditableStore. It does not delay the other methods.
 func (s *Store) Edits(ctx context.Context) map[string]time.Time {
 	s.mu.Lock()
 	names := slices.Collect(maps.Keys(s.sizes))

@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
@@ -26,7 +26,7 @@ func storeWithOrder(t *testing.T) (s *Store, folder string) {
 	t.Helper()
 	s, err := Open(t.TempDir(), Limits{MaxMessages: 1, MaxBytes: 1 << 20})
 	if err == nil {
-		err = s.Put(t.Context(), adapter.Failed{MessageID: "order", Workflow: "w", Attempts: 1, Payload: withContent(t, "wrong")})
+		err = s.Put(t.Context(), ports.Failed{MessageID: "order", Workflow: "w", Attempts: 1, Payload: withContent(t, "wrong")})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +47,7 @@ func TestEdits(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := s.Put(t.Context(), adapter.Failed{MessageID: "order", Workflow: "w", Attempts: 2, Payload: withContent(t, "other")}); err != nil {
+	if err := s.Put(t.Context(), ports.Failed{MessageID: "order", Workflow: "w", Attempts: 2, Payload: withContent(t, "other")}); err != nil {
 		t.Fatal(err)
 	}
 	f, err := s.Get(t.Context(), "order")
@@ -59,7 +59,7 @@ func TestEdits(t *testing.T) {
 // A full store replaces a payload too, and a crash in the middle leaves the old one.
 func TestReplace(t *testing.T) {
 	s, folder := storeWithOrder(t)
-	if err := s.Put(t.Context(), adapter.Failed{MessageID: "order", Workflow: "w", Step: "s", Payload: withContent(t, "right"), Replace: true}); err != nil {
+	if err := s.Put(t.Context(), ports.Failed{MessageID: "order", Workflow: "w", Step: "s", Payload: withContent(t, "right"), Replace: true}); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Rename(folder, filepath.Join(s.Dir(), replacedPrefix+filepath.Base(folder))); err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/magiconair/properties"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/charset"
 	"github.com/understudy-ha/understudy/internal/redact"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
@@ -52,7 +52,7 @@ type record struct {
 	PossibleDuplicate bool      `json:"possible_duplicate"`
 	// Source is the file that the message came from, if it was one.
 	Source string `json:"source,omitempty"`
-	// Receipt is that of adapter.Failed.
+	// Receipt is that of ports.Failed.
 	Receipt string `json:"receipt,omitempty"`
 	// Batches has the number of parts of each batch.
 	Batches []int `json:"batches"`
@@ -87,7 +87,7 @@ type file struct {
 	content []byte
 }
 
-func newRecord(f adapter.Failed) record {
+func newRecord(f ports.Failed) record {
 	r := record{
 		Version: version, MessageID: f.MessageID, Channel: f.Channel, Workflow: f.Workflow, Step: f.Step, ErrorStep: f.ErrorStep,
 		Error: f.Error, Received: f.Received, Failed: f.Failed, Attempts: f.Attempts, Term: f.Term, PossibleDuplicate: f.PossibleDuplicate,
@@ -128,8 +128,8 @@ func parseRecord(data []byte) (record, error) {
 }
 
 // failed is the record as the engine knows it, without payload.
-func (r *record) failed(size int64) adapter.Failed {
-	return adapter.Failed{
+func (r *record) failed(size int64) ports.Failed {
+	return ports.Failed{
 		MessageID: r.MessageID, Channel: r.Channel, Workflow: r.Workflow, Step: r.Step, ErrorStep: r.ErrorStep, Error: r.Error,
 		Received: r.Received, Failed: r.Failed, Attempts: r.Attempts, Term: r.Term, PossibleDuplicate: r.PossibleDuplicate, Bytes: size,
 		Source: r.Source, Receipt: r.Receipt,
@@ -148,7 +148,7 @@ func (r *record) status() ([]file, error) {
 }
 
 // files takes a message apart.
-func files(f adapter.Failed) ([]file, error) {
+func files(f ports.Failed) ([]file, error) {
 	var payload mirrorv1.Payload
 	if err := proto.Unmarshal(f.Payload, &payload); err != nil {
 		return nil, fmt.Errorf("payload: %w", err)
@@ -313,6 +313,6 @@ func Parts(payload []byte) ([]Part, error) {
 	return parts, nil
 }
 
-func byFailed(a, b adapter.Failed) int {
+func byFailed(a, b ports.Failed) int {
 	return cmp.Or(a.Failed.Compare(b.Failed), cmp.Compare(a.MessageID, b.MessageID))
 }

@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // replacedPrefix is on the name of a message's folder while a new one is written in its place. Readers skip it like any temporary folder.
@@ -14,7 +14,7 @@ const replacedPrefix = temporaryPrefix + "old-"
 
 // replaceLocked replaces a message with its payload. The limits do not apply: the message has its place already. After a crash, Open finds
 // the old folder or the new one.
-func (s *Store) replaceLocked(name string, f adapter.Failed) error {
+func (s *Store) replaceLocked(name string, f ports.Failed) error {
 	content, err := files(f)
 	if err == nil {
 		err = os.Rename(filepath.Join(s.dir, name), filepath.Join(s.dir, replacedPrefix+name))

@@ -18,7 +18,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/filename"
 	"github.com/understudy-ha/understudy/internal/cluster"
 	"github.com/understudy-ha/understudy/internal/durable"
@@ -31,7 +31,7 @@ type Limits struct {
 	MaxBytes    int64
 }
 
-// Store is an adapter.FailedStore in a folder. Only one process may have it open. It is safe for concurrent use.
+// Store is an ports.FailedStore in a folder. Only one process may have it open. It is safe for concurrent use.
 //
 // A message is written into a folder with a temporary name, each file made durable, and then given its name; so it is
 // there whole, or not at all. What lies in the folder is the truth: a message that is removed by hand is gone.
@@ -57,7 +57,7 @@ type Store struct {
 
 // knownRecord is a record, and how its file looked when it was read.
 type knownRecord struct {
-	failed   adapter.Failed
+	failed   ports.Failed
 	size     int64
 	modified time.Time
 }
@@ -69,7 +69,7 @@ type writer interface {
 	Close() error
 }
 
-var _ adapter.FailedStore = (*Store)(nil)
+var _ ports.FailedStore = (*Store)(nil)
 
 // temporaryPrefix is on the names of folders that are not whole yet.
 const temporaryPrefix = ".new-"
@@ -112,16 +112,16 @@ func open(dir string, limits Limits, create func(string) (writer, error)) (*Stor
 }
 
 // listedLocked is a message as a list has it.
-func (s *Store) listedLocked(name string) (adapter.Failed, error) {
+func (s *Store) listedLocked(name string) (ports.Failed, error) {
 	info, err := os.Stat(filepath.Join(s.dir, name, recordFile))
 	if err != nil {
-		return adapter.Failed{}, err
+		return ports.Failed{}, err
 	}
 	known, found := s.known[name]
 	if !found || known.size != info.Size() || !known.modified.Equal(info.ModTime()) {
 		r, err := s.record(name)
 		if err != nil {
-			return adapter.Failed{}, err
+			return ports.Failed{}, err
 		}
 		known = knownRecord{failed: r.failed(0), size: info.Size(), modified: info.ModTime()}
 		s.known[name] = known
@@ -189,8 +189,8 @@ func (s *Store) Folder(id string) (path string, found bool) {
 	return filepath.Join(s.dir, name), found && err == nil
 }
 
-// Put implements adapter.FailedStore.
-func (s *Store) Put(ctx context.Context, f adapter.Failed) error {
+// Put implements ports.FailedStore.
+func (s *Store) Put(ctx context.Context, f ports.Failed) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	name, found, err := s.findLocked(f.MessageID)
@@ -220,10 +220,10 @@ func (s *Store) Put(ctx context.Context, f adapter.Failed) error {
 	switch {
 	case len(s.sizes) >= s.limits.MaxMessages:
 		return fmt.Errorf("%w: it has %d messages, failed.max-messages is %d: retry or drop some, or raise the limit (%s)",
-			adapter.ErrStoreFull, len(s.sizes), s.limits.MaxMessages, s.dir)
+			ports.ErrStoreFull, len(s.sizes), s.limits.MaxMessages, s.dir)
 	case s.total+size > s.limits.MaxBytes:
 		return fmt.Errorf("%w: it has %d bytes, this message %d, failed.max-size is %d: retry or drop some, or raise the limit (%s)",
-			adapter.ErrStoreFull, s.total, size, s.limits.MaxBytes, s.dir)
+			ports.ErrStoreFull, s.total, size, s.limits.MaxBytes, s.dir)
 	}
 	if err := ctx.Err(); err != nil {
 		return err
@@ -291,7 +291,7 @@ func (s *Store) writeNew(name string, content []file) error {
 }
 
 // updateLocked notes that a message has failed again.
-func (s *Store) updateLocked(name string, f adapter.Failed) error {
+func (s *Store) updateLocked(name string, f ports.Failed) error {
 	old, err := s.record(name)
 	if err != nil {
 		return fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)
@@ -355,16 +355,16 @@ func (s *Store) write(path string, content []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// Get implements adapter.FailedStore.
-func (s *Store) Get(_ context.Context, id string) (adapter.Failed, error) {
+// Get implements ports.FailedStore.
+func (s *Store) Get(_ context.Context, id string) (ports.Failed, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	name, found, err := s.findLocked(id)
 	if err != nil {
-		return adapter.Failed{}, err
+		return ports.Failed{}, err
 	}
 	if !found {
-		return adapter.Failed{}, fmt.Errorf("%w: %q", adapter.ErrNoSuchFailed, id)
+		return ports.Failed{}, fmt.Errorf("%w: %q", ports.ErrNoSuchFailed, id)
 	}
 	f, err := s.read(name)
 	if err != nil {
@@ -374,11 +374,11 @@ func (s *Store) Get(_ context.Context, id string) (adapter.Failed, error) {
 }
 
 // read puts a message together from its files.
-func (s *Store) read(name string) (adapter.Failed, error) {
+func (s *Store) read(name string) (ports.Failed, error) {
 	dir := filepath.Join(s.dir, name)
 	r, err := s.record(name)
 	if err != nil {
-		return adapter.Failed{}, err
+		return ports.Failed{}, err
 	}
 	edited := editedAt(dir) // before the files are read, so that a later edit has a later time
 	payload := mirrorv1.Payload{Forms: r.Forms}
@@ -388,7 +388,7 @@ func (s *Store) read(name string) (adapter.Failed, error) {
 		for range n {
 			part, err := readPart(dir, i, &r.Parts[i])
 			if err != nil {
-				return adapter.Failed{}, err
+				return ports.Failed{}, err
 			}
 			batch.Parts = append(batch.Parts, part)
 			i++
@@ -418,15 +418,15 @@ func readPart(dir string, i int, r *partRecord) (*mirrorv1.PayloadPart, error) {
 	return part, nil
 }
 
-// List implements adapter.FailedStore.
-func (s *Store) List(ctx context.Context) ([]adapter.Failed, error) {
+// List implements ports.FailedStore.
+func (s *Store) List(ctx context.Context) ([]ports.Failed, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
 		return nil, fmt.Errorf("failed-message store: %w", err)
 	}
-	var list []adapter.Failed
+	var list []ports.Failed
 	var faults []error
 	for _, e := range entries {
 		if !e.IsDir() || strings.HasPrefix(e.Name(), temporaryPrefix) {
@@ -447,7 +447,7 @@ func (s *Store) List(ctx context.Context) ([]adapter.Failed, error) {
 	return list, errors.Join(faults...)
 }
 
-// Remove implements adapter.FailedStore.
+// Remove implements ports.FailedStore.
 func (s *Store) Remove(_ context.Context, id string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

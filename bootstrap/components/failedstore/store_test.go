@@ -16,7 +16,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
@@ -54,9 +54,9 @@ func payload(t testing.TB, batches ...[]*mirrorv1.PayloadPart) []byte {
 	return data
 }
 
-func failed(t testing.TB, id, content string) adapter.Failed {
+func failed(t testing.TB, id, content string) ports.Failed {
 	t.Helper()
-	return adapter.Failed{
+	return ports.Failed{
 		MessageID: id, Channel: "files", Workflow: "w", ErrorStep: "stamp", Error: "no field \"id\"", Attempts: 1, Term: "7:n1",
 		Received: time.Unix(1, 2).UTC(), Failed: time.Unix(3, 4).UTC(),
 		Payload: payload(t, []*mirrorv1.PayloadPart{part(content, text("colour", "red"))}),
@@ -115,7 +115,7 @@ func TestRoundTrip(t *testing.T) {
 		if err := errors.Join(store.Remove(t.Context(), id), store.Remove(t.Context(), id)); err != nil {
 			t.Error(err)
 		}
-		if _, err := store.Get(t.Context(), id); !errors.Is(err, adapter.ErrNoSuchFailed) {
+		if _, err := store.Get(t.Context(), id); !errors.Is(err, ports.ErrNoSuchFailed) {
 			t.Errorf("%q: %v", id, err)
 		}
 	}
@@ -194,7 +194,7 @@ func TestLimits(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := store.Put(t.Context(), failed(t, "c", "x"))
-	if !errors.Is(err, adapter.ErrStoreFull) || err.Error() != "the failed-message store is full: it has 2 messages, failed.max-messages is 2: "+
+	if !errors.Is(err, ports.ErrStoreFull) || err.Error() != "the failed-message store is full: it has 2 messages, failed.max-messages is 2: "+
 		"retry or drop some, or raise the limit ("+dir+")" {
 		t.Error(err)
 	}
@@ -204,7 +204,7 @@ func TestLimits(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(dir, "b")); err != nil { // by hand
 		t.Fatal(err)
 	}
-	if err := store.Put(t.Context(), failed(t, "c", strings.Repeat("x", 20_000))); !errors.Is(err, adapter.ErrStoreFull) ||
+	if err := store.Put(t.Context(), failed(t, "c", strings.Repeat("x", 20_000))); !errors.Is(err, ports.ErrStoreFull) ||
 		!strings.Contains(err.Error(), "failed.max-size is 10000") {
 		t.Error(err)
 	}
@@ -212,7 +212,7 @@ func TestLimits(t *testing.T) {
 		t.Error(err)
 	}
 	again := open(t, dir, failedstore.Limits{MaxMessages: 2, MaxBytes: 10_000})
-	if err := again.Put(t.Context(), failed(t, "d", "x")); !errors.Is(err, adapter.ErrStoreFull) {
+	if err := again.Put(t.Context(), failed(t, "d", "x")); !errors.Is(err, ports.ErrStoreFull) {
 		t.Errorf("opened again: %v", err)
 	}
 	again.SetLimits(generous)
@@ -271,7 +271,7 @@ func TestFullDisk(t *testing.T) {
 				t.Fatalf("room %d: %v", full, err)
 			}
 			got, gone := store.Get(t.Context(), id)
-			if id == "new" && !errors.Is(gone, adapter.ErrNoSuchFailed) {
+			if id == "new" && !errors.Is(gone, ports.ErrNoSuchFailed) {
 				t.Fatalf("room %d: %v", full, gone)
 			}
 			if id == "old" && (gone != nil || err != nil && got.Attempts == 2 || err == nil && got.Attempts != 2) {
@@ -392,7 +392,7 @@ func TestConcurrentUse(t *testing.T) {
 	}
 	workers.Wait()
 	list, err := store.List(t.Context())
-	if err != nil || len(list) != 20 || !slices.IsSortedFunc(list, func(a, b adapter.Failed) int { return a.Failed.Compare(b.Failed) }) {
+	if err != nil || len(list) != 20 || !slices.IsSortedFunc(list, func(a, b ports.Failed) int { return a.Failed.Compare(b.Failed) }) {
 		t.Errorf("%d, %v", len(list), err)
 	}
 }

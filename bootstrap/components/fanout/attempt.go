@@ -7,14 +7,14 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
 // attempt is one call of Produce.
 type attempt struct {
 	*Producer
-	batch   adapter.Batch
+	batch   ports.Batch
 	records []*progress
 	// failed has the failures by index in batch.
 	failed map[int]error
@@ -28,7 +28,7 @@ func (a *attempt) produceTo(ctx context.Context, index int) (stuck error) {
 	if len(due) == 0 {
 		return nil
 	}
-	if err := cmp.Or(ctx.Err(), adapter.StillLeads(ctx)); err != nil {
+	if err := cmp.Or(ctx.Err(), ports.StillLeads(ctx)); err != nil {
 		return err
 	}
 	member := a.members[index]
@@ -38,10 +38,10 @@ func (a *attempt) produceTo(ctx context.Context, index int) (stuck error) {
 		a.records[i].uncertain = before[at] || !member.Idempotent()
 	}
 	err := member.Produce(ctx, batch)
-	if errors.Is(err, adapter.ErrNobodyWaits) {
+	if errors.Is(err, ports.ErrNobodyWaits) {
 		a.unanswered, err = err, nil
 	}
-	parts, named := errors.AsType[*adapter.PartErrors](err)
+	parts, named := errors.AsType[*ports.PartErrors](err)
 	for at, i := range due {
 		reason, record := err, a.records[i]
 		if named {
@@ -50,13 +50,13 @@ func (a *attempt) produceTo(ctx context.Context, index int) (stuck error) {
 		switch {
 		case reason == nil:
 			record.next, record.uncertain = index+1, false
-		case adapter.IsContent(reason):
+		case ports.IsContent(reason):
 			record.uncertain = before[at]
 			if a.failed[i] = reason; index > 0 {
 				a.failed[i] = &partlyDeliveredError{reason}
 			}
 		default:
-			if errors.Is(reason, adapter.ErrNotSent) {
+			if errors.Is(reason, ports.ErrNotSent) {
 				record.uncertain = before[at]
 			}
 			stuck = cmp.Or(stuck, reason)
@@ -66,8 +66,8 @@ func (a *attempt) produceTo(ctx context.Context, index int) (stuck error) {
 }
 
 // batchFor returns the batch for a member, and the indexes that its parts have in the whole batch.
-func (a *attempt) batchFor(index int) (batch adapter.Batch, due []int) {
-	removed, marked := map[int][]adapter.Batch{}, false
+func (a *attempt) batchFor(index int) (batch ports.Batch, due []int) {
+	removed, marked := map[int][]ports.Batch{}, false
 	for i, record := range a.records {
 		if record.next != index {
 			removed[i] = nil
@@ -83,9 +83,9 @@ func (a *attempt) batchFor(index int) (batch adapter.Batch, due []int) {
 		own.Replace(removed)
 	}
 	if marked {
-		own.SetMeta(adapter.MetaPossibleDuplicate, "true")
-	} else if own.Meta(adapter.MetaPossibleDuplicate) != "" {
-		own.RemoveMeta(adapter.MetaPossibleDuplicate)
+		own.SetMeta(ports.MetaPossibleDuplicate, "true")
+	} else if own.Meta(ports.MetaPossibleDuplicate) != "" {
+		own.RemoveMeta(ports.MetaPossibleDuplicate)
 	}
 	// Two members of one type may write to one database or stream, which would drop the second write as a repeat of the first.
 	if twins := a.twins[index]; twins > 0 {
@@ -96,7 +96,7 @@ func (a *attempt) batchFor(index int) (batch adapter.Batch, due []int) {
 
 // failRest ends the attempt: each part that is neither delivered nor refused fails with stuck.
 func (a *attempt) failRest(stuck error) error {
-	if errors.Is(stuck, adapter.ErrNotSent) {
+	if errors.Is(stuck, ports.ErrNotSent) {
 		if !slices.ContainsFunc(a.records, func(r *progress) bool { return !idempotent(a.members[:r.next]) }) {
 			return stuck
 		}
@@ -114,7 +114,7 @@ func (a *attempt) failRest(stuck error) error {
 func (a *attempt) result() error {
 	for i := range a.records {
 		if a.failed[i] == nil || a.failed[i].Error() != a.failed[0].Error() {
-			return &adapter.PartErrors{Failed: a.failed}
+			return &ports.PartErrors{Failed: a.failed}
 		}
 	}
 	return a.failed[0]

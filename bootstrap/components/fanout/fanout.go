@@ -10,13 +10,13 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
 // Member is one of the producers.
 type Member struct {
-	adapter.Producer
+	ports.Producer
 	// Type is the type of the component.
 	Type string
 }
@@ -29,8 +29,8 @@ type Producer struct {
 }
 
 var (
-	_ adapter.Producer  = (*Producer)(nil)
-	_ adapter.Connector = (*Producer)(nil)
+	_ ports.Producer  = (*Producer)(nil)
+	_ ports.Connector = (*Producer)(nil)
 )
 
 // New takes over the members.
@@ -75,7 +75,7 @@ func idempotent(members []Member) bool {
 func (p *Producer) Unconnected() error {
 	var errs []error
 	for _, member := range p.members {
-		errs = append(errs, adapter.MissingConnection(member.Producer))
+		errs = append(errs, ports.MissingConnection(member.Producer))
 	}
 	return errors.Join(errs...)
 }
@@ -92,8 +92,8 @@ type progress struct {
 
 // Produce gives each member the parts that it still lacks. A part that a member refuses goes no further. Any other failure ends the
 // attempt for all parts, so that none overtakes another.
-func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
-	marked := batch.Meta(adapter.MetaPossibleDuplicate) == "true"
+func (p *Producer) Produce(ctx context.Context, batch ports.Batch) error {
+	marked := batch.Meta(ports.MetaPossibleDuplicate) == "true"
 	records, err := message.Records(p, batch, func() *progress { return &progress{marked: marked} })
 	if err != nil {
 		return err
@@ -101,7 +101,7 @@ func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
 	a := attempt{Producer: p, batch: batch, records: records, failed: map[int]error{}}
 	for index := range p.members {
 		stuck := a.produceTo(ctx, index)
-		if errors.Is(stuck, adapter.ErrFenced) || errors.Is(stuck, adapter.ErrGateShut) {
+		if errors.Is(stuck, ports.ErrFenced) || errors.Is(stuck, ports.ErrGateShut) {
 			return stuck
 		}
 		if stuck != nil {

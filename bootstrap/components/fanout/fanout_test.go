@@ -10,7 +10,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/fanout"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
@@ -28,18 +28,18 @@ func (*receiver) Open(context.Context) error  { return nil }
 func (*receiver) Close(context.Context) error { return nil }
 func (r *receiver) Idempotent() bool          { return r.idempotent }
 
-func (r *receiver) Produce(_ context.Context, batch adapter.Batch) error {
+func (r *receiver) Produce(_ context.Context, batch ports.Batch) error {
 	messages, err := message.Lend(batch, message.WritesNowhere)
 	if err != nil {
 		return err
 	}
-	return adapter.InTurn(len(messages), func(i int) error {
+	return ports.InTurn(len(messages), func(i int) error {
 		content, _ := messages[i].AsBytes()
 		text := string(content)
-		if message.MetaText(messages[i], adapter.MetaPossibleDuplicate) == "true" {
+		if message.MetaText(messages[i], ports.MetaPossibleDuplicate) == "true" {
 			text += "*"
 		}
-		r.got, r.keys = append(r.got, text), append(r.keys, message.PartID(messages, i, adapter.NewestForms))
+		r.got, r.keys = append(r.got, text), append(r.keys, message.PartID(messages, i, ports.NewestForms))
 		if r.answer == nil {
 			return nil
 		}
@@ -72,7 +72,7 @@ func batchOf(contents ...string) *message.Batch {
 		messages = append(messages, service.NewMessage([]byte(content)))
 	}
 	batch := message.NewBatch(messages)
-	batch.SetMeta(adapter.MetaMessageID, "7")
+	batch.SetMeta(ports.MetaMessageID, "7")
 	return batch
 }
 
@@ -96,7 +96,7 @@ func TestRetryResumesAtTheProducerThatFailed(t *testing.T) {
 		if err := producer.Produce(t.Context(), batch); !errors.Is(err, errDown) {
 			t.Fatal(err)
 		}
-		batch.SetMeta(adapter.MetaPossibleDuplicate, "true") // as the engine does after a failure
+		batch.SetMeta(ports.MetaPossibleDuplicate, "true") // as the engine does after a failure
 		if err := producer.Produce(t.Context(), batch); err != nil {
 			t.Fatal(err)
 		}
@@ -109,7 +109,7 @@ func TestRetryResumesAtTheProducerThatFailed(t *testing.T) {
 
 func TestMarkOfATakeoverReachesAll(t *testing.T) {
 	first, second, batch := &receiver{}, &receiver{}, batchOf("a")
-	batch.SetMeta(adapter.MetaPossibleDuplicate, "true")
+	batch.SetMeta(ports.MetaPossibleDuplicate, "true")
 	if err := all(first, second).Produce(t.Context(), batch); err != nil {
 		t.Fatal(err)
 	}
@@ -117,11 +117,11 @@ func TestMarkOfATakeoverReachesAll(t *testing.T) {
 }
 
 func TestRefusedPartGoesNoFurther(t *testing.T) {
-	bad := &adapter.ContentError{Err: errors.New("bad")}
+	bad := &ports.ContentError{Err: errors.New("bad")}
 	first, second, third := &receiver{answer: once("a", bad)}, &receiver{answer: once("b", bad)}, &receiver{}
 	err := all(first, second, third).Produce(t.Context(), batchOf("a", "b", "c"))
 	expect(t, "a b c | b c | c", first, second, third)
-	parts, named := errors.AsType[*adapter.PartErrors](err)
+	parts, named := errors.AsType[*ports.PartErrors](err)
 	if !named || len(parts.Failed) != 2 {
 		t.Fatal(err)
 	}
@@ -130,24 +130,24 @@ func TestRefusedPartGoesNoFurther(t *testing.T) {
 			error
 			PartlyDelivered() bool
 		}](parts.Failed[i])
-		if partly != want || !adapter.IsContent(parts.Failed[i]) {
+		if partly != want || !ports.IsContent(parts.Failed[i]) {
 			t.Errorf("part %d: partly delivered %t, %v", i, partly, parts.Failed[i])
 		}
 	}
 }
 
 func TestAnswerWithoutASenderDoesNotSkipTheOthers(t *testing.T) {
-	first, second := &receiver{answer: once("a", adapter.ErrNobodyWaits)}, &receiver{answer: once("a", errDown)}
+	first, second := &receiver{answer: once("a", ports.ErrNobodyWaits)}, &receiver{answer: once("a", errDown)}
 	producer, batch := all(first, second), batchOf("a")
-	if err := producer.Produce(t.Context(), batch); !errors.Is(err, errDown) || errors.Is(err, adapter.ErrNobodyWaits) {
+	if err := producer.Produce(t.Context(), batch); !errors.Is(err, errDown) || errors.Is(err, ports.ErrNobodyWaits) {
 		t.Fatal(err)
 	}
 }
 
 func TestNotSentOnlyIfARepeatIsHarmless(t *testing.T) {
 	for _, idempotent := range []bool{false, true} {
-		err := all(&receiver{idempotent: idempotent}, &receiver{answer: once("a", adapter.ErrNotSent)}).Produce(t.Context(), batchOf("a"))
-		if err == nil || errors.Is(err, adapter.ErrNotSent) != idempotent {
+		err := all(&receiver{idempotent: idempotent}, &receiver{answer: once("a", ports.ErrNotSent)}).Produce(t.Context(), batchOf("a"))
+		if err == nil || errors.Is(err, ports.ErrNotSent) != idempotent {
 			t.Errorf("the first is idempotent: %t; %v", idempotent, err)
 		}
 	}
@@ -181,7 +181,7 @@ func TestRandomFailures(t *testing.T) {
 		producer, batch := all(receivers...), batchOf("a", "b", "c", "d")
 		for err := errDown; err != nil; {
 			err = producer.Produce(t.Context(), batch)
-			batch.SetMeta(adapter.MetaPossibleDuplicate, "true")
+			batch.SetMeta(ports.MetaPossibleDuplicate, "true")
 		}
 		for i, r := range receivers {
 			if accepted[i] != "abcd" || r.got[0] != "a" {

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 )
 
@@ -59,7 +59,7 @@ func TestConsumerDeliversAndDeletes(t *testing.T) {
 	if first.MessageID == second.MessageID || len(first.MessageID) != 32 {
 		t.Errorf("ids %q, %q", first.MessageID, second.MessageID)
 	}
-	<-consumer.(adapter.Rescanner).Rescanned()
+	<-consumer.(ports.Rescanner).Rescanned()
 }
 
 func TestConsumerByTime(t *testing.T) {
@@ -101,7 +101,7 @@ func TestConsumerTakesUpFilesOfADeadNode(t *testing.T) {
 	var order []string
 	for i := range 6 {
 		select {
-		case <-next.(adapter.Rescanner).Rescanned():
+		case <-next.(ports.Rescanner).Rescanned():
 			if i < 3 {
 				t.Fatal("rescanned before the claimed files were delivered")
 			}
@@ -115,7 +115,7 @@ func TestConsumerTakesUpFilesOfADeadNode(t *testing.T) {
 		}
 		must(t, delivery.Settle(t.Context(), nil))
 	}
-	<-next.(adapter.Rescanner).Rescanned()
+	<-next.(ports.Rescanner).Rescanned()
 	if want := []string{"file0", "file1", "file2", "aaa", "file3", "file4"}; !slices.Equal(order, want) {
 		t.Errorf("order %q, want %q", order, want)
 	}
@@ -149,7 +149,7 @@ func TestTheSameFileAgainIsANewMessage(t *testing.T) {
 func TestTwoConsumersShareAFolder(t *testing.T) {
 	const files = 2000
 	dir := t.TempDir()
-	consumers := []adapter.Consumer{openConsumer(t, consumerConfig(dir)), openConsumer(t, consumerConfig(dir))}
+	consumers := []ports.Consumer{openConsumer(t, consumerConfig(dir)), openConsumer(t, consumerConfig(dir))}
 	for i := range files {
 		write(t, join(dir, fmt.Sprintf("f%05d", i)), fmt.Sprint(i))
 	}
@@ -268,7 +268,7 @@ func TestConsumerLifecycle(t *testing.T) {
 	}
 	must(t, consumer.Close(t.Context()))
 	must(t, consumer.Open(t.Context()))
-	<-consumer.(adapter.Rescanner).Rescanned() // nothing is there
+	<-consumer.(ports.Rescanner).Rescanned() // nothing is there
 	if _, err := consumer.Receive(ended()); !errors.Is(err, context.Canceled) {
 		t.Errorf("receive with a context that has ended: %v", err)
 	}
@@ -284,7 +284,7 @@ func TestConsumerLifecycle(t *testing.T) {
 	if again.MessageID != late.MessageID {
 		t.Error("another id after it was opened again")
 	}
-	<-consumer.(adapter.Rescanner).Rescanned()
+	<-consumer.(ports.Rescanner).Rescanned()
 	must(t, late.Settle(t.Context(), nil))
 	must(t, again.Settle(t.Context(), nil))
 	must(t, consumer.Close(t.Context()))
@@ -311,7 +311,7 @@ func TestConsumerFolder(t *testing.T) {
 		consumer := openConsumer(t, missing)
 		// The folder goes, say with its network, and comes back.
 		must(t, os.Remove(missing.Directory))
-		received := make(chan *adapter.Delivery, 1)
+		received := make(chan *ports.Delivery, 1)
 		failed := make(chan error, 1)
 		go func() {
 			delivery, err := consumer.Receive(within(t))
@@ -320,7 +320,7 @@ func TestConsumerFolder(t *testing.T) {
 		}()
 		time.Sleep(10 * missing.Poll)
 		synctest.Wait()
-		if adapter.MissingConnection(consumer) == nil {
+		if ports.MissingConnection(consumer) == nil {
 			t.Error("the folder is gone, and the consumer does not say so")
 		}
 		must(t, os.MkdirAll(join(dir, "elsewhere"), 0o755))
@@ -331,7 +331,7 @@ func TestConsumerFolder(t *testing.T) {
 		if got := content(t, delivery); got != "back" {
 			t.Errorf("delivered %q", got)
 		}
-		if err := adapter.MissingConnection(consumer); err != nil {
+		if err := ports.MissingConnection(consumer); err != nil {
 			t.Error("the folder is back, but:", err)
 		}
 		if n := out.count("folder cannot be listed"); n != 1 {

@@ -5,12 +5,12 @@ import (
 	"os"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // lateGate is the gate of a master that has stood still: no context ends before Check has found it shut.
 type lateGate struct {
-	adapter.Gate
+	ports.Gate
 	shut   func() bool
 	cancel context.CancelFunc
 }
@@ -18,7 +18,7 @@ type lateGate struct {
 func (g lateGate) Check() error {
 	if g.shut() {
 		g.cancel()
-		return adapter.ErrGateShut
+		return ports.ErrGateShut
 	}
 	return nil
 }
@@ -28,7 +28,7 @@ func receiveDeposed(t *testing.T, dir string, shut func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(within(t))
 	defer cancel()
-	ctx = adapter.WithGate(ctx, lateGate{shut: shut, cancel: cancel})
+	ctx = ports.WithGate(ctx, lateGate{shut: shut, cancel: cancel})
 	if _, err := openConsumer(t, consumerConfig(dir)).Receive(ctx); err == nil {
 		t.Error("a file is delivered although the gate is shut")
 	}

@@ -10,12 +10,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 )
 
 // delivered receives and acknowledges what is there, and returns the paths below the folder in their order.
-func delivered(t *testing.T, consumer adapter.Consumer, n int) []string {
+func delivered(t *testing.T, consumer ports.Consumer, n int) []string {
 	t.Helper()
 	var got []string
 	for range n {
@@ -57,7 +57,7 @@ func TestFilter(t *testing.T) {
 			if got := delivered(t, consumer, len(test.want)); !slices.Equal(got, test.want) {
 				t.Errorf("got %q, want %q", got, test.want)
 			}
-			<-consumer.(adapter.Rescanner).Rescanned()
+			<-consumer.(ports.Rescanner).Rescanned()
 		})
 	}
 	for _, bad := range []string{"", "[", "{a", "regexp:("} {
@@ -133,7 +133,7 @@ func TestSubfolders(t *testing.T) {
 }
 
 // receiveLate has all the time of a bubble.
-func receiveLate(t *testing.T, consumer adapter.Consumer) *adapter.Delivery {
+func receiveLate(t *testing.T, consumer ports.Consumer) *ports.Delivery {
 	t.Helper()
 	d, err := consumer.Receive(t.Context())
 	must(t, err)
@@ -204,7 +204,7 @@ func TestWatch(t *testing.T) {
 	config := consumerConfig(dir)
 	config.Poll, config.Watch, config.Recursive = time.Hour, true, true
 	consumer := openConsumer(t, config)
-	received := make(chan *adapter.Delivery)
+	received := make(chan *ports.Delivery)
 	failed := make(chan error, 1)
 	ctx := within(t)
 	go func() {
@@ -258,7 +258,7 @@ func TestTooLargeIsMovedAway(t *testing.T) {
 	if got := content(t, receive(t, consumer)); got != "small" {
 		t.Errorf("got %q", got)
 	}
-	<-consumer.(adapter.Rescanner).Rescanned()
+	<-consumer.(ports.Rescanner).Rescanned()
 	expectNames(t, join(dir, "large"), "a", "b")
 	write(t, join(dir, "in", "a"), "large again, other")
 	write(t, join(dir, "in", "d"), "next")

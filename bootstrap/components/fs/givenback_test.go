@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // history knows one message in flight and one that is done. Its first answers about the latter are the failures.
@@ -42,10 +42,10 @@ func giveBack(t *testing.T, dir string) {
 }
 
 // succeed opens the consumer of the next master.
-func succeed(t *testing.T, dir string, forms adapter.Forms, known *history) adapter.Consumer {
+func succeed(t *testing.T, dir string, forms ports.Forms, known *history) ports.Consumer {
 	t.Helper()
 	consumer := newConsumer(t, consumerConfig(dir))
-	must(t, consumer.Open(adapter.WithHistory(adapter.WithForms(t.Context(), func() adapter.Forms { return forms }), known)))
+	must(t, consumer.Open(ports.WithHistory(ports.WithForms(t.Context(), func() ports.Forms { return forms }), known)))
 	t.Cleanup(func() { must(t, consumer.Close(context.Background())) })
 	return consumer
 }
@@ -55,7 +55,7 @@ func TestGivenBackInFlight(t *testing.T) {
 	dir := t.TempDir()
 	id := claimedByReleased(t, dir)
 	write(t, join(dir, "a"), "new")
-	next := succeed(t, dir, adapter.NewestForms, &history{undelivered: id})
+	next := succeed(t, dir, ports.NewestForms, &history{undelivered: id})
 	giveBack(t, dir)
 	if again := receive(t, next); again.MessageID != id {
 		t.Errorf("%q comes before what was in flight", content(t, again))
@@ -85,7 +85,7 @@ func TestGivenBackDone(t *testing.T) {
 			if !test.afterListing {
 				giveBack(t, dir)
 			}
-			next := succeed(t, dir, adapter.ReleasedForms, &history{finished: id, failures: test.failures})
+			next := succeed(t, dir, ports.ReleasedForms, &history{finished: id, failures: test.failures})
 			if test.afterListing {
 				giveBack(t, dir)
 			}
@@ -102,7 +102,7 @@ func TestSentAgainIsNotGivenBack(t *testing.T) {
 		dir := t.TempDir()
 		id := claimedByReleased(t, dir)
 		giveBack(t, dir)
-		if receive(t, succeed(t, dir, adapter.NewestForms, &history{finished: id})).MessageID == id {
+		if receive(t, succeed(t, dir, ports.NewestForms, &history{finished: id})).MessageID == id {
 			t.Error("it is taken for the message that is done")
 		}
 	})
@@ -110,7 +110,7 @@ func TestSentAgainIsNotGivenBack(t *testing.T) {
 		dir := t.TempDir()
 		id := claimedByReleased(t, dir)
 		must(t, os.Rename(join(dir, "b.wip"), join(dir, ".kept")))
-		next := succeed(t, dir, adapter.ReleasedForms, &history{finished: id})
+		next := succeed(t, dir, ports.ReleasedForms, &history{finished: id})
 		for _, name := range []string{"first pass", "second pass"} {
 			write(t, join(dir, name), "other")
 			must(t, receive(t, next).Settle(t.Context(), nil))

@@ -15,7 +15,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
@@ -142,7 +142,7 @@ func filter(t testing.TB, patterns ...string) (f fs.Filter) {
 	return f
 }
 
-func openConsumer(t testing.TB, config fs.ConsumerConfig) adapter.Consumer {
+func openConsumer(t testing.TB, config fs.ConsumerConfig) ports.Consumer {
 	t.Helper()
 	consumer := newConsumer(t, config)
 	must(t, consumer.Open(t.Context()))
@@ -150,14 +150,14 @@ func openConsumer(t testing.TB, config fs.ConsumerConfig) adapter.Consumer {
 	return consumer
 }
 
-func receive(t testing.TB, consumer adapter.Consumer) *adapter.Delivery {
+func receive(t testing.TB, consumer ports.Consumer) *ports.Delivery {
 	t.Helper()
 	delivery, err := consumer.Receive(within(t))
 	must(t, err)
 	return delivery
 }
 
-func content(t testing.TB, delivery *adapter.Delivery) string {
+func content(t testing.TB, delivery *ports.Delivery) string {
 	t.Helper()
 	messages, err := message.From(delivery.Batch)
 	must(t, err)
@@ -185,12 +185,12 @@ func bridgeConsumer(t testing.TB, config fs.ConsumerConfig) *bridge.Instance {
 	return bridgetest.Build(t, bridgetest.Of(consumerType, fs.NewConsumer(config)), component.Env{Path: config.Path}, "directory: unused")
 }
 
-func newConsumer(t testing.TB, config fs.ConsumerConfig) adapter.Consumer {
+func newConsumer(t testing.TB, config fs.ConsumerConfig) ports.Consumer {
 	t.Helper()
 	return bridgeConsumer(t, config).Consumer(nil)
 }
 
-func newProducer(t testing.TB, config producerSetup) adapter.Producer {
+func newProducer(t testing.TB, config producerSetup) ports.Producer {
 	t.Helper()
 	config.Named = config.Name != ""
 	made := bridgetest.Of(producerType, fs.NewProducer(config.ProducerConfig))
@@ -205,7 +205,7 @@ func parse(t testing.TB, of component.Definition, text string) *component.Config
 	return component.Parse(of.Spec.Options, node, "")
 }
 
-func openProducer(t testing.TB, config producerSetup) adapter.Producer {
+func openProducer(t testing.TB, config producerSetup) ports.Producer {
 	t.Helper()
 	producer := newProducer(t, config)
 	must(t, producer.Open(t.Context()))

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 )
 
@@ -113,7 +113,7 @@ func TestProducerSplitMessages(t *testing.T) {
 	expectNames(t, dir, "id!%2F1-a.txt", "id!%2F2-a.txt", "id#2!%2F1-a.txt", "id#2!%2F2-a.txt")
 }
 
-func named(t *testing.T, dir, name string, idempotent bool) adapter.Producer {
+func named(t *testing.T, dir, name string, idempotent bool) ports.Producer {
 	t.Helper()
 	config := producerConfig(dir)
 	config.Name, config.Idempotent = name, idempotent
@@ -155,13 +155,13 @@ func TestProducerSaysWhichPartsAreMissing(t *testing.T) {
 	must(t, os.WriteFile(join(dir, "c"), nil, 0o600)) // where a folder is to be
 	batch := outgoing("id", "7:a", "a", "..", "b", "c", "d")
 	err := producer.Produce(t.Context(), batch)
-	parts, named := errors.AsType[*adapter.PartErrors](err)
-	if !named || !slices.Equal(slices.Sorted(maps.Keys(parts.Failed)), []int{1, 3, 4}) || !adapter.IsContent(parts.Failed[1]) || adapter.IsContent(parts.Failed[3]) {
+	parts, named := errors.AsType[*ports.PartErrors](err)
+	if !named || !slices.Equal(slices.Sorted(maps.Keys(parts.Failed)), []int{1, 3, 4}) || !ports.IsContent(parts.Failed[1]) || ports.IsContent(parts.Failed[3]) {
 		t.Fatal(err)
 	}
 	must(t, os.Remove(join(dir, "c")))
 	for _, i := range []int{2, 1, 0} {
-		batch.Replace(map[int][]adapter.Batch{i: nil})
+		batch.Replace(map[int][]ports.Batch{i: nil})
 	}
 	must(t, producer.Produce(t.Context(), batch))
 	expectNames(t, dir, "a", "b", "c", "d")
@@ -366,7 +366,7 @@ func TestNamesOfPartsMeetNoOtherMessage(t *testing.T) {
 	producer := openProducer(t, producerConfig(dir))
 	must(t, producer.Produce(t.Context(), outgoing("1001", "1:a", "first", "second")))
 	must(t, producer.Produce(t.Context(), outgoing("1001-2", "1:a", "another order")))
-	released := adapter.WithForms(t.Context(), func() adapter.Forms { return adapter.ReleasedForms })
+	released := ports.WithForms(t.Context(), func() ports.Forms { return ports.ReleasedForms })
 	must(t, producer.Produce(released, outgoing("1000", "1:a", "first", "second")))
 	expectNames(t, dir, "1000-1", "1000-2", "1001!%2F1", "1001!%2F2", "1001-2")
 }

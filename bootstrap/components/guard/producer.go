@@ -8,34 +8,34 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
 // Producer returns a producer that refuses the parts that the one with this configuration would misread, and those that their source could
 // not read. catches says that the producer handles failed parts itself.
-func Producer(to adapter.Producer, node *yaml.Node, files fs.FS, catches bool) adapter.Producer {
+func Producer(to ports.Producer, node *yaml.Node, files fs.FS, catches bool) ports.Producer {
 	p := &producer{Producer: to, guard: Guard{files: files}, catches: catches}
 	p.guard.addOutput("", node, catches)
-	if connector, ok := to.(adapter.Connector); ok {
+	if connector, ok := to.(ports.Connector); ok {
 		return connectedProducer{p, connector}
 	}
 	return p
 }
 
 type producer struct {
-	adapter.Producer
+	ports.Producer
 	guard   Guard
 	catches bool
 }
 
 type connectedProducer struct {
 	*producer
-	adapter.Connector
+	ports.Connector
 }
 
-// Produce implements adapter.Producer.
-func (p *producer) Produce(ctx context.Context, batch adapter.Batch) error {
+// Produce implements ports.Producer.
+func (p *producer) Produce(ctx context.Context, batch ports.Batch) error {
 	own, err := message.Own(batch)
 	if err != nil {
 		return p.Producer.Produce(ctx, batch)
@@ -68,7 +68,7 @@ func (p *producer) refusal(m *service.Message) error {
 // produceRest produces the parts that have not failed, and adds their failures to those of the others.
 func (p *producer) produceRest(ctx context.Context, batch *message.Batch, failed map[int]error) error {
 	var indexes []int // those that the parts of rest have in batch
-	removed := map[int][]adapter.Batch{}
+	removed := map[int][]ports.Batch{}
 	for i := range batch.Parts() {
 		if failed[i] == nil {
 			indexes = append(indexes, i)
@@ -77,13 +77,13 @@ func (p *producer) produceRest(ctx context.Context, batch *message.Batch, failed
 		}
 	}
 	if len(indexes) == 0 {
-		return &adapter.PartErrors{Failed: failed}
+		return &ports.PartErrors{Failed: failed}
 	}
 	rest := batch.Copy()
 	rest.Replace(removed)
 	err := p.Producer.Produce(ctx, rest)
-	parts, named := errors.AsType[*adapter.PartErrors](err)
-	if err != nil && !named && !adapter.IsContent(err) {
+	parts, named := errors.AsType[*ports.PartErrors](err)
+	if err != nil && !named && !ports.IsContent(err) {
 		return err
 	}
 	for at, i := range indexes {
@@ -95,7 +95,7 @@ func (p *producer) produceRest(ctx context.Context, batch *message.Batch, failed
 			failed[i] = reason
 		}
 	}
-	return &adapter.PartErrors{Failed: failed}
+	return &ports.PartErrors{Failed: failed}
 }
 
 // Received fails the parts from an input that JSON cannot hold, such as a NaN from the mapping of generate.

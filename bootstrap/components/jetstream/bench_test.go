@@ -7,7 +7,7 @@ import (
 	"github.com/nats-io/nats.go"
 	natsjs "github.com/nats-io/nats.go/jetstream"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // BenchmarkProduce: one message of 256 bytes at a time, acknowledged by a stream in memory; bare is the client alone.
@@ -29,7 +29,7 @@ func BenchmarkProduce(b *testing.B) {
 			open(b, p)
 			for i := range b.N {
 				id := name + "-" + strconv.Itoa(b.N) + "-" + strconv.Itoa(i)
-				if err := p.Produce(b.Context(), batch(content, adapter.MetaMessageID, id, adapter.MetaTerm, "1:a")); err != nil {
+				if err := p.Produce(b.Context(), batch(content, ports.MetaMessageID, id, ports.MetaTerm, "1:a")); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -11,7 +11,7 @@ import (
 
 	natsjs "github.com/nats-io/nats.go/jetstream"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 func TestConsume(t *testing.T) {
@@ -64,7 +64,7 @@ func TestGivenBack(t *testing.T) {
 	open(t, c)
 	id := ""
 	for i, failure := range []error{
-		errors.New("no"), errors.New("no again"), fmt.Errorf("left: %w", adapter.ErrGateShut), adapter.ErrStopping, nil,
+		errors.New("no"), errors.New("no again"), fmt.Errorf("left: %w", ports.ErrGateShut), ports.ErrStopping, nil,
 	} {
 		d := receive(t, c)
 		if id == "" {
@@ -148,7 +148,7 @@ func TestPrefetch(t *testing.T) {
 	var log logBuffer
 	c := newConsumer(t, &log, "url: "+b.ClientURL(), "stream: ORDERS", "durable: work", "prefetch: 3", "ack-wait: 1m")
 	open(t, c)
-	var all []*adapter.Delivery
+	var all []*ports.Delivery
 	for len(all) < 10 {
 		all = append(all, receive(t, c))
 	}
@@ -208,7 +208,7 @@ func TestStreamMadeAgain(t *testing.T) {
 		return err
 	})
 	b.publish("ORDERS.a", "one")
-	var again *adapter.Delivery
+	var again *ports.Delivery
 	eventually(t, "its message comes", func() (err error) {
 		again, err = c.Receive(within(t))
 		return err
@@ -236,7 +236,7 @@ func TestServerComesAndGoes(t *testing.T) {
 		t.Errorf("while there is no server: %v", err)
 	}
 	b.start()
-	next := func() (d *adapter.Delivery) {
+	next := func() (d *ports.Delivery) {
 		eventually(t, "a message comes", func() (err error) {
 			d, err = c.Receive(within(t))
 			return err

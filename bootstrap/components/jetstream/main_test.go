@@ -18,7 +18,7 @@ import (
 	natsjs "github.com/nats-io/nats.go/jetstream"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/jetstream"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
@@ -198,12 +198,12 @@ func place(log *logBuffer) component.Env {
 	return component.Env{Path: path, Dir: "/nowhere", Logger: slog.New(slog.NewTextHandler(log, nil))}
 }
 
-func newConsumer(t testing.TB, log *logBuffer, options ...string) adapter.Consumer {
+func newConsumer(t testing.TB, log *logBuffer, options ...string) ports.Consumer {
 	t.Helper()
 	return bridgetest.Build(t, consumerType, place(log), options...).Consumer(nil)
 }
 
-func newProducer(t testing.TB, log *logBuffer, options ...string) adapter.Producer {
+func newProducer(t testing.TB, log *logBuffer, options ...string) ports.Producer {
 	t.Helper()
 	return bridgetest.Build(t, producerType, place(log), options...).Producer()
 }
@@ -229,7 +229,7 @@ func closeIt(t testing.TB, c opener) {
 	}
 }
 
-func receive(t testing.TB, c adapter.Consumer) *adapter.Delivery {
+func receive(t testing.TB, c ports.Consumer) *ports.Delivery {
 	t.Helper()
 	d, err := c.Receive(within(t))
 	if err != nil {
@@ -238,14 +238,14 @@ func receive(t testing.TB, c adapter.Consumer) *adapter.Delivery {
 	return d
 }
 
-func settle(t testing.TB, d *adapter.Delivery, failure error) {
+func settle(t testing.TB, d *ports.Delivery, failure error) {
 	t.Helper()
 	if err := d.Settle(within(t), failure); err != nil {
 		t.Error(err)
 	}
 }
 
-func content(t testing.TB, batch adapter.Batch) string {
+func content(t testing.TB, batch ports.Batch) string {
 	t.Helper()
 	messages, err := message.From(batch)
 	if err != nil {

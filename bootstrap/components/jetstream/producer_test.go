@@ -17,7 +17,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/internal/cluster"
@@ -32,7 +32,7 @@ func TestProduce(t *testing.T) {
 	if !p.Idempotent() {
 		t.Error("the stream recognises repeats")
 	}
-	one := batch("one", "kind", "x", adapter.MetaMessageID, "id-1", adapter.MetaTerm, "7:a", adapter.MetaPossibleDuplicate, "true",
+	one := batch("one", "kind", "x", ports.MetaMessageID, "id-1", ports.MetaTerm, "7:a", ports.MetaPossibleDuplicate, "true",
 		"fs_name", "a.txt", "Nats-Rollup", "all", "Understudy-Term", "1:forged", "bad name", "v", "lines", "a\r\nb: c")
 	part, err := message.From(one)
 	if err != nil {
@@ -78,8 +78,8 @@ func TestPartsAreNoRepeats(t *testing.T) {
 	p := newProducer(t, &log, "url: "+b.ClientURL(), "stream: DONE", "subject: DONE.x", `metadata: ""`)
 	open(t, p)
 	two := message.NewBatch(service.MessageBatch{service.NewMessage([]byte("one")), service.NewMessage([]byte("two"))})
-	two.SetMeta(adapter.MetaMessageID, "id-1")
-	failed := batch("one", adapter.MetaMessageID, "id-1", adapter.MetaErrorStep, "producer")
+	two.SetMeta(ports.MetaMessageID, "id-1")
+	failed := batch("one", ports.MetaMessageID, "id-1", ports.MetaErrorStep, "producer")
 	for range 2 {
 		if err := errors.Join(p.Produce(within(t), two), p.Produce(within(t), failed)); err != nil {
 			t.Fatal(err)
@@ -107,7 +107,7 @@ func TestWithoutWindow(t *testing.T) {
 		t.Error("idempotent without a window")
 	}
 	open(t, p)
-	if err := p.Produce(within(t), batch("one", adapter.MetaMessageID, "id-1")); err != nil {
+	if err := p.Produce(within(t), batch("one", ports.MetaMessageID, "id-1")); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -181,7 +181,7 @@ func TestProduceAcrossRestart(t *testing.T) {
 	given, cancel := context.WithCancel(within(t))
 	var gone sync.WaitGroup
 	gone.Go(func() {
-		if err := p.Produce(given, batch("given up", adapter.MetaMessageID, "id-0")); err == nil {
+		if err := p.Produce(given, batch("given up", ports.MetaMessageID, "id-0")); err == nil {
 			t.Error("produced without a server")
 		}
 	})
@@ -197,7 +197,7 @@ func TestProduceAcrossRestart(t *testing.T) {
 	var waiting sync.WaitGroup
 	for i := range 5 {
 		waiting.Go(func() {
-			if err := p.Produce(within(t), batch("kept", adapter.MetaMessageID, fmt.Sprint("kept-", i))); err != nil {
+			if err := p.Produce(within(t), batch("kept", ports.MetaMessageID, fmt.Sprint("kept-", i))); err != nil {
 				t.Error(err)
 			}
 		})
@@ -224,26 +224,26 @@ func TestFence(t *testing.T) {
 	older, newer := newProducer(t, &log, options...), newProducer(t, &log, options...)
 	open(t, older)
 	open(t, newer)
-	say := func(p adapter.Producer, id, term string) error {
-		return p.Produce(within(t), batch(id, adapter.MetaMessageID, id, adapter.MetaTerm, term))
+	say := func(p ports.Producer, id, term string) error {
+		return p.Produce(within(t), batch(id, ports.MetaMessageID, id, ports.MetaTerm, term))
 	}
 	if err := errors.Join(say(older, "1", "7:a"), say(older, "2", "7:a"), say(newer, "3", "7:b"), say(newer, "4", "7:b")); err != nil {
 		t.Fatal(err)
 	}
 	err := say(older, "5", "7:a")
-	var fenced *adapter.FencedError
-	if !errors.Is(err, adapter.ErrFenced) || !errors.As(err, &fenced) || fenced.By != (cluster.Term{Number: 7, Node: "b"}) {
+	var fenced *ports.FencedError
+	if !errors.Is(err, ports.ErrFenced) || !errors.As(err, &fenced) || fenced.By != (cluster.Term{Number: 7, Node: "b"}) {
 		t.Errorf("the older master: %v, want ErrFenced by 7:b", err)
 	}
 	// The older node leads again, in a newer term, and a third is told by a number that is smaller as text.
 	if err := errors.Join(say(older, "6", "10:a"), say(older, "7", "10:a")); err != nil {
 		t.Error(err)
 	}
-	if err := say(newer, "8", "9:c"); !errors.Is(err, adapter.ErrFenced) {
+	if err := say(newer, "8", "9:c"); !errors.Is(err, ports.ErrFenced) {
 		t.Errorf("term 9 after term 10: %v", err)
 	}
 	// Without an election there is no term, and no fence.
-	if err := newer.Produce(within(t), batch("9", adapter.MetaMessageID, "9")); err != nil {
+	if err := newer.Produce(within(t), batch("9", ports.MetaMessageID, "9")); err != nil {
 		t.Error(err)
 	}
 	var got []string
@@ -269,7 +269,7 @@ func TestFenceAtWork(t *testing.T) {
 		work.Go(func() {
 			for i := range 25 {
 				id := fmt.Sprintf("%d-%d", worker, i)
-				if err := producer.Produce(within(t), batch(id, adapter.MetaMessageID, id, adapter.MetaTerm, "3:a")); err != nil {
+				if err := producer.Produce(within(t), batch(id, ports.MetaMessageID, id, ports.MetaTerm, "3:a")); err != nil {
 					t.Error(err)
 				}
 				if worker == 0 && i%10 == 5 {
@@ -309,12 +309,12 @@ func TestKeyValue(t *testing.T) {
 	open(t, older)
 	open(t, newer)
 	put := func(value, id, term string) *message.Batch {
-		return batch(value, "fs_name", "order-1", adapter.MetaMessageID, id, adapter.MetaTerm, term)
+		return batch(value, "fs_name", "order-1", ports.MetaMessageID, id, ports.MetaTerm, term)
 	}
 	if err := errors.Join(older.Produce(within(t), put("open", "m1", "1:a")), newer.Produce(within(t), put("paid", "m2", "2:b"))); err != nil {
 		t.Fatal(err)
 	}
-	if err := older.Produce(within(t), put("open again", "m3", "1:a")); !errors.Is(err, adapter.ErrFenced) {
+	if err := older.Produce(within(t), put("open again", "m3", "1:a")); !errors.Is(err, ports.ErrFenced) {
 		t.Errorf("the older term: %v", err)
 	}
 	for key, want := range map[string]string{"order-1": "paid", "understudy-term": "2:b"} {
@@ -326,7 +326,7 @@ func TestKeyValue(t *testing.T) {
 }
 
 // documented is the producer of fencing/nats-kv.yaml.
-func documented(t *testing.T, url string) adapter.Producer {
+func documented(t *testing.T, url string) ports.Producer {
 	t.Helper()
 	content, err := os.ReadFile(filepath.Join("..", "fencing", "nats-kv.yaml"))
 	if err != nil {
@@ -361,14 +361,14 @@ func TestFenceOccupied(t *testing.T) {
 	var log logBuffer
 	producer := newProducer(t, &log, "url: "+b.ClientURL(), "stream: DONE", `subject: 'DONE.${! meta("to") }'`, "fence: DONE.term")
 	open(t, producer)
-	err := producer.Produce(within(t), batch("one", "to", "x", adapter.MetaTerm, "3:a"))
+	err := producer.Produce(within(t), batch("one", "to", "x", ports.MetaTerm, "3:a"))
 	if err == nil || !strings.Contains(err.Error(), "no term") || !strings.Contains(err.Error(), "DONE.term") {
 		t.Errorf("%v", err)
 	}
-	if err := producer.Produce(within(t), batch("one", "to", "term", adapter.MetaTerm, "3:a")); err == nil || !strings.Contains(err.Error(), "fence") {
+	if err := producer.Produce(within(t), batch("one", "to", "term", ports.MetaTerm, "3:a")); err == nil || !strings.Contains(err.Error(), "fence") {
 		t.Errorf("a message on the fence itself: %v", err)
 	}
-	if err := producer.Produce(within(t), batch("one", "to", "x", adapter.MetaTerm, "three")); err == nil || !strings.Contains(err.Error(), "number:node") {
+	if err := producer.Produce(within(t), batch("one", "to", "x", ports.MetaTerm, "three")); err == nil || !strings.Contains(err.Error(), "number:node") {
 		t.Errorf("a term that is none: %v", err)
 	}
 }
@@ -383,7 +383,7 @@ func TestProduceToAStreamThatIsLost(t *testing.T) {
 	if err := js.DeleteStream(within(t), "DONE"); err != nil {
 		t.Fatal(err)
 	}
-	if err := p.Produce(within(t), batch("one", adapter.MetaMessageID, "id-1")); err != nil {
+	if err := p.Produce(within(t), batch("one", ports.MetaMessageID, "id-1")); err != nil {
 		t.Fatal(err)
 	}
 	if n := len(b.stored("DONE")); n != 1 {

@@ -12,7 +12,7 @@ import (
 	natsjs "github.com/nats-io/nats.go/jetstream"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
@@ -53,8 +53,8 @@ func TestFenceOutlivesTheLimits(t *testing.T) {
 	older, newer := newProducer(t, &log, options...), newProducer(t, &log, options...)
 	open(t, older)
 	open(t, newer)
-	say := func(p adapter.Producer, id, term string) error {
-		return p.Produce(within(t), batch(id, adapter.MetaMessageID, id, adapter.MetaTerm, term))
+	say := func(p ports.Producer, id, term string) error {
+		return p.Produce(within(t), batch(id, ports.MetaMessageID, id, ports.MetaTerm, term))
 	}
 	if err := say(older, "first", "7:a"); err != nil {
 		t.Fatal(err)
@@ -63,7 +63,7 @@ func TestFenceOutlivesTheLimits(t *testing.T) {
 		if err := say(newer, fmt.Sprint(i), "8:b"); err != nil {
 			t.Fatal(err)
 		}
-		if err := say(older, fmt.Sprint("late ", i), "7:a"); !errors.Is(err, adapter.ErrFenced) {
+		if err := say(older, fmt.Sprint("late ", i), "7:a"); !errors.Is(err, ports.ErrFenced) {
 			t.Fatalf("after %d messages: %v", i+1, err)
 		}
 	}
@@ -88,26 +88,26 @@ func TestFenceAfterARest(t *testing.T) {
 	older, newer := newProducer(t, &log, options...), newProducer(t, &log, options...)
 	open(t, older)
 	open(t, newer)
-	say := func(p adapter.Producer, g gate, id, term string) error {
-		return p.Produce(adapter.WithGate(within(t), g), batch(id, adapter.MetaMessageID, id, adapter.MetaTerm, term))
+	say := func(p ports.Producer, g gate, id, term string) error {
+		return p.Produce(ports.WithGate(within(t), g), batch(id, ports.MetaMessageID, id, ports.MetaTerm, term))
 	}
 	rest := func() {
 		for range 10 {
 			b.publish("DONE.others", "x")
 		}
 	}
-	leads, led := gate{}, gate{fmt.Errorf("%w for a while", adapter.ErrGateShut)}
+	leads, led := gate{}, gate{fmt.Errorf("%w for a while", ports.ErrGateShut)}
 	if err := errors.Join(say(older, leads, "1", "7:a"), say(newer, leads, "2", "8:b")); err != nil {
 		t.Fatal(err)
 	}
 	rest()
-	if err := say(older, led, "late", "7:a"); !errors.Is(err, adapter.ErrGateShut) {
+	if err := say(older, led, "late", "7:a"); !errors.Is(err, ports.ErrGateShut) {
 		t.Errorf("the older master: %v", err)
 	}
 	if err := say(newer, leads, "3", "8:b"); err != nil {
 		t.Errorf("the newer master: %v", err)
 	}
-	if err := say(older, leads, "later", "7:a"); !errors.Is(err, adapter.ErrFenced) {
+	if err := say(older, leads, "later", "7:a"); !errors.Is(err, ports.ErrFenced) {
 		t.Errorf("the older master, when the newer one has written again: %v", err)
 	}
 	for _, message := range b.stored("DONE") {
@@ -125,7 +125,7 @@ func TestContentThatNoStreamTakes(t *testing.T) {
 	p := newProducer(t, &log, "url: "+b.ClientURL(), "stream: DONE", "subject: 'DONE.${! content() }'")
 	open(t, p)
 	for _, content := range []string{"a b", "", strings.Repeat("x", 2000)} {
-		if err := p.Produce(within(t), batch(content, adapter.MetaMessageID, "1")); !adapter.IsContent(err) {
+		if err := p.Produce(within(t), batch(content, ports.MetaMessageID, "1")); !ports.IsContent(err) {
 			t.Errorf("%.10q: %v", content, err)
 		}
 	}
@@ -133,7 +133,7 @@ func TestContentThatNoStreamTakes(t *testing.T) {
 	err := p.Produce(within(t), message.NewBatch(service.MessageBatch{
 		service.NewMessage([]byte("a")), service.NewMessage([]byte("a b")), service.NewMessage([]byte("c")),
 	}))
-	if some, named := errors.AsType[*adapter.PartErrors](err); !named || len(some.Failed) != 1 || !adapter.IsContent(some.Failed[1]) || len(b.stored("DONE")) != 2 {
+	if some, named := errors.AsType[*ports.PartErrors](err); !named || len(some.Failed) != 1 || !ports.IsContent(some.Failed[1]) || len(b.stored("DONE")) != 2 {
 		t.Errorf("%v", err)
 	}
 }
@@ -159,7 +159,7 @@ func TestIDsThatAHeaderCannotHold(t *testing.T) {
 	ids := []string{"A", "A ", " A", "A\n", "A\r\nNats-Rollup: all", "Ä"}
 	for range 2 {
 		for _, id := range ids {
-			if err := p.Produce(within(t), batch("x", adapter.MetaMessageID, id)); err != nil {
+			if err := p.Produce(within(t), batch("x", ports.MetaMessageID, id)); err != nil {
 				t.Fatal(err)
 			}
 		}

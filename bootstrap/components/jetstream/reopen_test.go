@@ -7,7 +7,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	natsjs "github.com/nats-io/nats.go/jetstream"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // TestMaxPayloadLowered: the server does not announce a lower max_payload, and its error makes the library close the connection. The producer opens
@@ -18,21 +18,21 @@ func TestMaxPayloadLowered(t *testing.T) {
 	var log logBuffer
 	p := newProducer(t, &log, "url: "+b.ClientURL(), "stream: DONE", "subject: DONE.x")
 	open(t, p)
-	if err := p.Produce(within(t), batch("before", adapter.MetaMessageID, "1")); err != nil {
+	if err := p.Produce(within(t), batch("before", ports.MetaMessageID, "1")); err != nil {
 		t.Fatal(err)
 	}
 	b.reload(func(o *server.Options) { o.MaxPayload = 4 << 10 })
 	eventually(t, "the large message is refused", func() error {
-		err := p.Produce(within(t), batch(strings.Repeat("x", 8<<10), adapter.MetaMessageID, "2"))
+		err := p.Produce(within(t), batch(strings.Repeat("x", 8<<10), ports.MetaMessageID, "2"))
 		if err == nil {
 			t.Fatal("the large message was accepted")
 		}
-		if adapter.IsContent(err) {
+		if ports.IsContent(err) {
 			return nil
 		}
 		return err
 	})
-	if err := p.Produce(within(t), batch("after", adapter.MetaMessageID, "3")); err != nil {
+	if err := p.Produce(within(t), batch("after", ports.MetaMessageID, "3")); err != nil {
 		t.Fatal(err)
 	}
 	if stored := b.stored("DONE"); len(stored) != 2 || !strings.Contains(log.String(), "opening a new one") {

@@ -7,10 +7,10 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
-// Batch is an adapter.Batch around Benthos messages: content that a service has parsed stays parsed for the
+// Batch is an ports.Batch around Benthos messages: content that a service has parsed stays parsed for the
 // next one. It is used by one goroutine at a time.
 type Batch struct {
 	messages service.MessageBatch
@@ -18,10 +18,10 @@ type Batch struct {
 	// are this batch's own, but their parsed content is still shared.
 	shared, sharesParsed bool
 	// single is the backing array of the list that Become returns.
-	single [1]adapter.Batch
+	single [1]ports.Batch
 }
 
-var _ adapter.Batch = (*Batch)(nil)
+var _ ports.Batch = (*Batch)(nil)
 
 // NewBatch takes the messages over.
 func NewBatch(messages service.MessageBatch) *Batch { return &Batch{messages: messages} }
@@ -87,7 +87,7 @@ func (b *Batch) unshare() {
 
 // Become replaces the messages by a service's result, and returns a list with only this batch. The new messages may share parsed
 // content with the old ones.
-func (b *Batch) Become(messages service.MessageBatch) []adapter.Batch {
+func (b *Batch) Become(messages service.MessageBatch) []ports.Batch {
 	b.messages = messages
 	b.single[0] = b
 	return b.single[:]
@@ -155,13 +155,13 @@ func (b *Batch) ClearErr() {
 }
 
 // Copy returns a batch that shares the messages until either batch is changed. So both must stay with one goroutine.
-func (b *Batch) Copy() adapter.Batch {
+func (b *Batch) Copy() ports.Batch {
 	b.shared = true
 	return &Batch{messages: b.messages, shared: true}
 }
 
-// Own returns an adapter.Batch as a *Batch, or an error if another package has made it.
-func Own(batch adapter.Batch) (*Batch, error) {
+// Own returns an ports.Batch as a *Batch, or an error if another package has made it.
+func Own(batch ports.Batch) (*Batch, error) {
 	own, ok := batch.(*Batch)
 	if !ok {
 		return nil, errForeign
@@ -170,7 +170,7 @@ func Own(batch adapter.Batch) (*Batch, error) {
 }
 
 // From returns the messages of such a batch. They may be changed, and the batch with them.
-func From(batch adapter.Batch) (service.MessageBatch, error) {
+func From(batch ports.Batch) (service.MessageBatch, error) {
 	own, err := Own(batch)
 	if err != nil {
 		return nil, err
@@ -180,7 +180,7 @@ func From(batch adapter.Batch) (service.MessageBatch, error) {
 
 // Lend returns copies of the messages for a component that writes as w says. Later changes of the batch do not show in the copies, nor
 // the other way round.
-func Lend(batch adapter.Batch, w Writes) (service.MessageBatch, error) {
+func Lend(batch ports.Batch, w Writes) (service.MessageBatch, error) {
 	own, err := Own(batch)
 	if err != nil {
 		return nil, err

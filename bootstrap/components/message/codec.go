@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/redact"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
@@ -22,7 +22,7 @@ import (
 // response, is lost. It is safe for concurrent use.
 type Codec struct{}
 
-var _ adapter.Codec = Codec{}
+var _ ports.Codec = Codec{}
 
 // The numbers of the fields of understudy.mirror.v1.Payload and PayloadBatch that are read and written without package proto.
 const (
@@ -31,7 +31,7 @@ const (
 	fieldParts   = 1
 )
 
-func marshalPart(message *service.Message, forms adapter.Forms) (*mirrorv1.PayloadPart, error) {
+func marshalPart(message *service.Message, forms ports.Forms) (*mirrorv1.PayloadPart, error) {
 	content, err := message.AsBytes()
 	if err == nil && len(content) == 0 && message.HasStructured() { // Benthos returns no bytes for a value that JSON cannot hold
 		value, _ := message.AsStructured()
@@ -78,8 +78,8 @@ func marshalMeta(message *service.Message, key string, value any) *mirrorv1.Payl
 }
 
 // Unmarshal gives the batches of a payload, which may come from another version of this program.
-func (Codec) Unmarshal(data []byte) ([]adapter.Batch, error) {
-	batches := []adapter.Batch{}
+func (Codec) Unmarshal(data []byte) ([]ports.Batch, error) {
+	batches := []ports.Batch{}
 	err := fields(data, fieldBatches, func(batch []byte) error {
 		messages, err := unmarshalBatch(batch)
 		batches = append(batches, NewBatch(messages))
@@ -111,7 +111,7 @@ func unmarshalBatch(data []byte) (service.MessageBatch, error) {
 }
 
 // Forms returns the forms that the payload was written with. They stand at its end.
-func (Codec) Forms(data []byte) (forms adapter.Forms) {
+func (Codec) Forms(data []byte) (forms ports.Forms) {
 	for len(data) > 0 {
 		number, kind, n := protowire.ConsumeTag(data)
 		if n < 0 {
@@ -120,7 +120,7 @@ func (Codec) Forms(data []byte) (forms adapter.Forms) {
 		data = data[n:]
 		if number == fieldForms && kind == protowire.VarintType {
 			value, _ := protowire.ConsumeVarint(data)
-			forms = adapter.Forms(value)
+			forms = ports.Forms(value)
 		}
 		if n = protowire.ConsumeFieldValue(number, kind, data); n < 0 {
 			return forms

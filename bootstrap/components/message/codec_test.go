@@ -6,7 +6,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
@@ -15,9 +15,9 @@ import (
 func TestUnmarshalOfTruncatedPayloads(t *testing.T) {
 	part := service.NewMessage([]byte("content"))
 	part.MetaSetMut("key", "value")
-	payload, err := message.Codec{}.Marshal([]adapter.Batch{
+	payload, err := message.Codec{}.Marshal([]ports.Batch{
 		message.NewBatch(service.MessageBatch{part, part}), message.NewBatch(nil), message.NewBatch(service.MessageBatch{part}),
-	}, adapter.NewestForms)
+	}, ports.NewestForms)
 	must(t, err)
 	for end := range len(payload) + 1 {
 		var want mirrorv1.Payload

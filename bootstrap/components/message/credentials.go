@@ -10,7 +10,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // metaCredentials is the metadata that lists which other metadata are credentials of the sender. It has the form of a URL's query: each
@@ -18,8 +18,8 @@ import (
 const metaCredentials = "http_server_credentials"
 
 var (
-	_ adapter.CredentialCarrier = (*Batch)(nil)
-	_ adapter.CredentialCodec   = Codec{}
+	_ ports.CredentialCarrier = (*Batch)(nil)
+	_ ports.CredentialCodec   = Codec{}
 )
 
 // credentialEndings end the names of headers and parameters that carry a credential, in lower case and without - and _.
@@ -58,7 +58,7 @@ func checksum(value string) string {
 	return strconv.FormatUint(uint64(crc32.ChecksumIEEE([]byte(value))), 36)
 }
 
-// DropCredentials implements adapter.CredentialCarrier.
+// DropCredentials implements ports.CredentialCarrier.
 func (b *Batch) DropCredentials(except map[string]bool) (dropped bool) {
 	for i := range b.messages {
 		marked := MetaText(b.messages[i], metaCredentials)
@@ -82,7 +82,7 @@ func (b *Batch) DropCredentials(except map[string]bool) (dropped bool) {
 	return dropped
 }
 
-// WithoutCredentials implements adapter.CredentialCodec.
+// WithoutCredentials implements ports.CredentialCodec.
 func (c Codec) WithoutCredentials(payload []byte) ([]byte, error) {
 	if !bytes.Contains(payload, []byte(metaCredentials)) {
 		return payload, nil

@@ -8,7 +8,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/filename"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -17,8 +17,8 @@ import (
 // of its batch are done: the id of the message, the number of the part from the second one on, and "!error" if it goes to an on-error,
 // which may be the same receiver. It is empty if the message has no id. i counts from 0.
 // forms are those of the message for a receiver that version 0.1.0 can write to, and else the newest.
-func PartID(messages service.MessageBatch, i int, forms adapter.Forms) string {
-	id := MetaText(messages[i], adapter.MetaMessageID)
+func PartID(messages service.MessageBatch, i int, forms ports.Forms) string {
+	id := MetaText(messages[i], ports.MetaMessageID)
 	if id == "" {
 		return ""
 	}
@@ -31,7 +31,7 @@ func PartID(messages service.MessageBatch, i int, forms adapter.Forms) string {
 	if extension, extended := messages[i].Context().Value(extensionKey{}).(string); extended {
 		id += extension
 	}
-	if MetaText(messages[i], adapter.MetaErrorStep) != "" {
+	if MetaText(messages[i], ports.MetaErrorStep) != "" {
 		id += "!error"
 	}
 	return id
@@ -70,7 +70,7 @@ func Repacked(messages service.MessageBatch) service.MessageBatch {
 func Keys(messages service.MessageBatch) []string {
 	keys, seen := make([]string, len(messages)), map[string]int{}
 	for i, m := range messages {
-		key := PartID(messages, i, adapter.NewestForms)
+		key := PartID(messages, i, ports.NewestForms)
 		if key == "" {
 			continue
 		}
@@ -95,14 +95,14 @@ func hashSuffix(data []byte) string {
 // several messages needs it behind the id of the first: after a takeover that message may be in a batch with others.
 func Members(parts service.MessageBatch) string {
 	several := slices.ContainsFunc(parts, func(part *service.Message) bool {
-		return MetaText(part, adapter.MetaMessageID) != MetaText(parts[0], adapter.MetaMessageID)
+		return MetaText(part, ports.MetaMessageID) != MetaText(parts[0], ports.MetaMessageID)
 	})
 	if !several {
 		return ""
 	}
 	var ids []byte
 	for i := range parts {
-		ids = strconv.AppendQuote(ids, PartID(parts, i, adapter.NewestForms))
+		ids = strconv.AppendQuote(ids, PartID(parts, i, ports.NewestForms))
 	}
 	return hashSuffix(ids)
 }

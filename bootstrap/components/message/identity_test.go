@@ -5,7 +5,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -32,11 +32,11 @@ func TestPartID(t *testing.T) {
 	const made = "01234567-89ab-cdef-0123-456789abcdef"
 	for _, test := range []struct {
 		id    string
-		forms adapter.Forms
+		forms ports.Forms
 		want  string
-	}{{"1001", adapter.NewestForms, "1001!/2"}, {"1001", adapter.ReleasedForms, "1001/2"}, {made, adapter.NewestForms, made + "/2"}} {
+	}{{"1001", ports.NewestForms, "1001!/2"}, {"1001", ports.ReleasedForms, "1001/2"}, {made, ports.NewestForms, made + "/2"}} {
 		batch := message.NewBatch(service.MessageBatch{service.NewMessage(nil), service.NewMessage(nil)})
-		batch.SetMeta(adapter.MetaMessageID, test.id)
+		batch.SetMeta(ports.MetaMessageID, test.id)
 		first, second := message.PartID(batch.Messages(), 0, test.forms), message.PartID(batch.Messages(), 1, test.forms)
 		if first != test.id || second != test.want {
 			t.Errorf("%+v: %s and %s", test, first, second)

@@ -7,23 +7,23 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
-var _ adapter.BoundedCodec = Codec{}
+var _ ports.BoundedCodec = Codec{}
 
 // keptParts is how many parts MarshalUpTo keeps between its two passes. It converts the others twice: a converted part needs about a
 // kilobyte, which for a large split would be many times the payload.
 const keptParts = 1024
 
 // Marshal gives the payload of a message.
-func (c Codec) Marshal(batches []adapter.Batch, forms adapter.Forms) ([]byte, error) {
+func (c Codec) Marshal(batches []ports.Batch, forms ports.Forms) ([]byte, error) {
 	return c.MarshalUpTo(batches, forms, math.MaxInt64)
 }
 
-// MarshalUpTo implements adapter.BoundedCodec. It measures the payload first, and then writes it into a buffer of that size.
-func (Codec) MarshalUpTo(batches []adapter.Batch, forms adapter.Forms, limit int64) ([]byte, error) {
+// MarshalUpTo implements ports.BoundedCodec. It measures the payload first, and then writes it into a buffer of that size.
+func (Codec) MarshalUpTo(batches []ports.Batch, forms ports.Forms, limit int64) ([]byte, error) {
 	type measured struct {
 		*Batch
 		size int
@@ -42,7 +42,7 @@ func (Codec) MarshalUpTo(batches []adapter.Batch, forms adapter.Forms, limit int
 			return nil, fmt.Errorf("marshal: %w", err)
 		}
 		if own.Parts() > keptParts && int64(total)+own.leastPayloadSize() > limit {
-			return nil, adapter.ErrPayloadTooLarge
+			return nil, ports.ErrPayloadTooLarge
 		}
 		size := 0
 		for _, message := range own.messages {
@@ -54,14 +54,14 @@ func (Codec) MarshalUpTo(batches []adapter.Batch, forms adapter.Forms, limit int
 				kept = append(kept, part)
 			}
 			if size += protowire.SizeTag(fieldParts) + protowire.SizeBytes(proto.Size(part)); int64(total+size) > limit {
-				return nil, adapter.ErrPayloadTooLarge
+				return nil, ports.ErrPayloadTooLarge
 			}
 		}
 		all = append(all, measured{own, size})
 		total += protowire.SizeTag(fieldBatches) + protowire.SizeBytes(size)
 	}
 	if int64(total) > limit {
-		return nil, adapter.ErrPayloadTooLarge
+		return nil, ports.ErrPayloadTooLarge
 	}
 
 	payload := make([]byte, 0, total)

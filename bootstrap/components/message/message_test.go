@@ -12,7 +12,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
@@ -37,15 +37,15 @@ func TestCodecKeepsEverything(t *testing.T) {
 	}
 	failed := service.NewMessage([]byte("\x00\xff"))
 	failed.SetError(errors.New("no good"))
-	before := []adapter.Batch{
+	before := []ports.Batch{
 		message.NewBatch(service.MessageBatch{first, failed}),
 		message.NewBatch(service.MessageBatch{service.NewMessage([]byte{})}),
 		message.NewBatch(nil),
 	}
 	codec := message.Codec{}
-	payload, err := codec.Marshal(before, adapter.NewestForms)
+	payload, err := codec.Marshal(before, ports.NewestForms)
 	must(t, err)
-	again, err := codec.Marshal(before, adapter.NewestForms)
+	again, err := codec.Marshal(before, ports.NewestForms)
 	must(t, err)
 	if !slices.Equal(payload, again) {
 		t.Error("the same batches gave other bytes")
@@ -71,7 +71,7 @@ func TestCodecKeepsEverything(t *testing.T) {
 	if err := after[0].Err(); err == nil || err.Error() != "no good" || after[1].Err() != nil {
 		t.Errorf("failure %v", err)
 	}
-	third, err := codec.Marshal(after, adapter.NewestForms)
+	third, err := codec.Marshal(after, ports.NewestForms)
 	must(t, err)
 	if !slices.Equal(payload, third) {
 		t.Error("what came back gives other bytes")
@@ -82,7 +82,7 @@ func TestCodecWritesWhatJSONCannotHoldAsText(t *testing.T) {
 	part := service.NewMessage(nil)
 	part.MetaSetMut("nan", math.NaN())
 	part.MetaSetMut("time", time.Unix(0, 1).UTC())
-	payload, err := message.Codec{}.Marshal([]adapter.Batch{message.NewBatch(service.MessageBatch{part})}, adapter.NewestForms)
+	payload, err := message.Codec{}.Marshal([]ports.Batch{message.NewBatch(service.MessageBatch{part})}, ports.NewestForms)
 	must(t, err)
 	after, err := message.Codec{}.Unmarshal(payload)
 	must(t, err)
@@ -95,7 +95,7 @@ func TestCodecWritesWhatJSONCannotHoldAsText(t *testing.T) {
 }
 
 func TestCodecRefuses(t *testing.T) {
-	if _, err := (message.Codec{}).Marshal([]adapter.Batch{nil}, adapter.NewestForms); err == nil {
+	if _, err := (message.Codec{}).Marshal([]ports.Batch{nil}, ports.NewestForms); err == nil {
 		t.Error("a foreign batch was marshalled")
 	}
 	for name, meta := range map[string]*mirrorv1.PayloadMeta{
@@ -121,7 +121,7 @@ func TestCopyIsIndependentBothWays(t *testing.T) {
 	copied := original.Copy()
 	copied.SetMeta("k", "copy")
 	original.SetMeta("l", "original")
-	change := func(batch adapter.Batch, value string) {
+	change := func(batch ports.Batch, value string) {
 		parts, err := message.From(batch)
 		must(t, err)
 		content, err := parts[0].AsStructuredMut()
@@ -131,7 +131,7 @@ func TestCopyIsIndependentBothWays(t *testing.T) {
 	}
 	change(original, "o")
 	change(copied, "c")
-	for batch, want := range map[adapter.Batch][3]string{
+	for batch, want := range map[ports.Batch][3]string{
 		original: {"original", "original", `{"a":"o"}`}, copied: {"copy", "", `{"a":"c"}`},
 	} {
 		parts, err := message.From(batch)
@@ -188,8 +188,8 @@ func TestCodecKeepsTypesInContent(t *testing.T) {
 	} {
 		part := service.NewMessage(nil)
 		part.SetStructuredMut(content)
-		batches := []adapter.Batch{message.NewBatch(service.MessageBatch{part})}
-		payload, err := message.Codec{}.Marshal(batches, adapter.NewestForms)
+		batches := []ports.Batch{message.NewBatch(service.MessageBatch{part})}
+		payload, err := message.Codec{}.Marshal(batches, ports.NewestForms)
 		must(t, err)
 		back, err := message.Codec{}.Unmarshal(payload)
 		must(t, err)
@@ -200,7 +200,7 @@ func TestCodecKeepsTypesInContent(t *testing.T) {
 		if !reflect.DeepEqual(got, content) {
 			t.Errorf("%s: got %#v, want %#v", name, got, content)
 		}
-		again, err := message.Codec{}.Marshal(back, adapter.NewestForms)
+		again, err := message.Codec{}.Marshal(back, ports.NewestForms)
 		must(t, err)
 		if !slices.Equal(again, payload) {
 			t.Errorf("%s: %q became %q", name, payload, again)
@@ -230,12 +230,12 @@ func FuzzUnmarshal(f *testing.F) {
 	part.MetaSetMut("a", "b")
 	part.MetaSetMut("n", int64(1))
 	part.SetError(errors.New("no"))
-	payload, err := message.Codec{}.Marshal([]adapter.Batch{message.NewBatch(service.MessageBatch{part})}, adapter.NewestForms)
+	payload, err := message.Codec{}.Marshal([]ports.Batch{message.NewBatch(service.MessageBatch{part})}, ports.NewestForms)
 	must(f, err)
 	f.Add(payload)
 	typed := service.NewMessage(nil)
 	typed.SetStructuredMut(map[string]any{"a": []any{[]byte("x"), time.Unix(1, 0)}})
-	payload, err = message.Codec{}.Marshal([]adapter.Batch{message.NewBatch(service.MessageBatch{typed})}, adapter.NewestForms)
+	payload, err = message.Codec{}.Marshal([]ports.Batch{message.NewBatch(service.MessageBatch{typed})}, ports.NewestForms)
 	must(f, err)
 	f.Add(payload)
 	f.Add([]byte{})
@@ -245,11 +245,11 @@ func FuzzUnmarshal(f *testing.F) {
 		if err != nil {
 			return
 		}
-		first, err := message.Codec{}.Marshal(batches, adapter.NewestForms)
+		first, err := message.Codec{}.Marshal(batches, ports.NewestForms)
 		must(t, err)
 		batches, err = message.Codec{}.Unmarshal(first)
 		must(t, err)
-		second, err := message.Codec{}.Marshal(batches, adapter.NewestForms)
+		second, err := message.Codec{}.Marshal(batches, ports.NewestForms)
 		must(t, err)
 		if !slices.Equal(first, second) {
 			t.Errorf("%x became %x", first, second)
@@ -262,10 +262,10 @@ func BenchmarkCodec(b *testing.B) {
 	for _, key := range []string{"fs_name", "fs_path", "fs_dir", "fs_size", "fs_mod_time", "message-id", "term"} {
 		part.MetaSetMut(key, "some value of usual length")
 	}
-	batches := []adapter.Batch{message.NewBatch(service.MessageBatch{part})}
+	batches := []ports.Batch{message.NewBatch(service.MessageBatch{part})}
 	b.ReportAllocs()
 	for b.Loop() {
-		payload, err := message.Codec{}.Marshal(batches, adapter.NewestForms)
+		payload, err := message.Codec{}.Marshal(batches, ports.NewestForms)
 		must(b, err)
 		_, err = message.Codec{}.Unmarshal(payload)
 		must(b, err)

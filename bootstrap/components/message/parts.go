@@ -5,7 +5,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // What the engine has to know about single parts is kept in their contexts, which Benthos passes on to everything that it makes of a
@@ -133,28 +133,28 @@ func IndexOf(m *service.Message) int {
 }
 
 // Failures are those that services have left on the parts.
-func (b *Batch) Failures() (all []adapter.PartFailure) {
+func (b *Batch) Failures() (all []ports.PartFailure) {
 	for i, m := range b.messages {
 		if err := failureOf(m); err != nil {
 			from, traced := m.Context().Value(originKey{}).(int)
 			if !traced {
 				from = -1
 			}
-			all = append(all, adapter.PartFailure{Part: i, From: from, Err: err})
+			all = append(all, ports.PartFailure{Part: i, From: from, Err: err})
 		}
 	}
 	return all
 }
 
 // Part returns a part as a batch of its own, which can be changed without changing this one.
-func (b *Batch) Part(i int) adapter.Batch {
+func (b *Batch) Part(i int) ports.Batch {
 	b.shared = true
 	return &Batch{messages: service.MessageBatch{withValue(b.messages[i], placeKey{}, nil)}, shared: true}
 }
 
-// Replace implements adapter.Batch. The other parts keep their places for PlaceOf, and a single new part gets that of the old one. If one
+// Replace implements ports.Batch. The other parts keep their places for PlaceOf, and a single new part gets that of the old one. If one
 // part has become several, all are counted anew.
-func (b *Batch) Replace(with map[int][]adapter.Batch) {
+func (b *Batch) Replace(with map[int][]ports.Batch) {
 	parts, removes, splits := map[int]service.MessageBatch{}, false, false
 	for i, others := range with {
 		for _, other := range others {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
@@ -17,8 +17,8 @@ func TestPlacesOutliveTheMirror(t *testing.T) {
 		messages = append(messages, service.NewMessage([]byte(content)))
 	}
 	batch := message.NewBatch(messages)
-	batch.Replace(map[int][]adapter.Batch{1: nil})
-	data, err := message.Codec{}.Marshal([]adapter.Batch{batch}, adapter.NewestForms)
+	batch.Replace(map[int][]ports.Batch{1: nil})
+	data, err := message.Codec{}.Marshal([]ports.Batch{batch}, ports.NewestForms)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +26,7 @@ func TestPlacesOutliveTheMirror(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, batch := range map[string]adapter.Batch{"before": batch, "after": back[0]} {
+	for name, batch := range map[string]ports.Batch{"before": batch, "after": back[0]} {
 		messages, err := message.From(batch)
 		if err != nil {
 			t.Fatal(err)
@@ -52,12 +52,12 @@ func TestPlacesOfPartsThatCameBack(t *testing.T) {
 			batch := message.NewBatch(service.MessageBatch{
 				service.NewMessage([]byte("a")), service.NewMessage([]byte("b")), service.NewMessage([]byte("c")), service.NewMessage([]byte("d")),
 			})
-			batch.Replace(map[int][]adapter.Batch{3: nil})
+			batch.Replace(map[int][]ports.Batch{3: nil})
 			var back service.MessageBatch
 			for _, text := range test.back {
 				back = append(back, service.NewMessage([]byte(text)))
 			}
-			batch.Replace(map[int][]adapter.Batch{1: {message.NewBatch(back)}})
+			batch.Replace(map[int][]ports.Batch{1: {message.NewBatch(back)}})
 			var got []int
 			for i := range batch.Messages() {
 				index, of := message.PlaceOf(batch.Messages(), i)
@@ -78,7 +78,7 @@ func TestPlacesThatAServiceForgets(t *testing.T) {
 	batch := message.NewBatch(service.MessageBatch{
 		service.NewMessage([]byte("a")), service.NewMessage([]byte("b")), service.NewMessage([]byte("c")), service.NewMessage([]byte("d")),
 	})
-	batch.Replace(map[int][]adapter.Batch{1: nil})
+	batch.Replace(map[int][]ports.Batch{1: nil})
 	made := batch.Messages()
 	made[2] = service.NewMessage([]byte("D"))
 	message.Trace([]service.MessageBatch{made}, 3, func(err error) error { return err })

@@ -6,7 +6,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // When one of several outputs fails, Benthos gives the whole batch to that output again, and the workflow gives it to all of them again.
@@ -53,7 +53,7 @@ const (
 type Receipts []*receipts
 
 // Records returns the record that a producer keeps with each part of a batch, and attaches a new one to a part that has none.
-func Records[T any](producer any, batch adapter.Batch, create func() *T) ([]*T, error) {
+func Records[T any](producer any, batch ports.Batch, create func() *T) ([]*T, error) {
 	own, err := Own(batch)
 	if err != nil {
 		return nil, err
@@ -70,7 +70,7 @@ func Records[T any](producer any, batch adapter.Batch, create func() *T) ([]*T, 
 }
 
 // LendWithReceipts is Lend for a producer that has several outputs, or repeats its writes.
-func LendWithReceipts(producer any, batch adapter.Batch, w Writes, use ReceiptUse) (service.MessageBatch, Receipts, error) {
+func LendWithReceipts(producer any, batch ports.Batch, w Writes, use ReceiptUse) (service.MessageBatch, Receipts, error) {
 	all, err := Records(producer, batch, func() *receipts { return &receipts{byOutput: map[any]error{}, tried: map[any]bool{}} })
 	if err != nil {
 		return nil, nil, err
@@ -99,7 +99,7 @@ func IsRepeat(request any, part *service.Message) bool {
 // that stands for it.
 func WriteOnce(output any, part *service.Message, do func() error) error {
 	if refusal := Refusal(part); refusal != nil {
-		do = func() error { return &adapter.ContentError{Err: refusal} }
+		do = func() error { return &ports.ContentError{Err: refusal} }
 	}
 	w, found := part.Context().Value(writeKey{}).(write)
 	if !found || w.use < SkipWritten {
@@ -112,7 +112,7 @@ func WriteOnce(output any, part *service.Message, do func() error) error {
 		return nil
 	}
 	err := do()
-	if err != nil && (w.use < HideRefusals || !adapter.IsContent(err)) {
+	if err != nil && (w.use < HideRefusals || !ports.IsContent(err)) {
 		return err
 	}
 	w.receipts.mu.Lock()

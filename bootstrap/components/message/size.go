@@ -7,12 +7,12 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/charset"
 )
 
-var _ adapter.Sized = (*Batch)(nil)
+var _ ports.Sized = (*Batch)(nil)
 
 // Size returns about how many bytes of content the parts have. It does not serialize structured content.
 func (b *Batch) Size() (size int64) {

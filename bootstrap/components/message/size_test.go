@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
@@ -101,7 +101,7 @@ func TestSizesOfValues(t *testing.T) {
 
 // The payload is byte for byte what package proto writes, and the limit is exact.
 func TestMarshalUpTo(t *testing.T) {
-	var batches []adapter.Batch
+	var batches []ports.Batch
 	for _, parts := range []int{1, 0, 1500, 2} {
 		var messages service.MessageBatch
 		for i := range parts {
@@ -110,7 +110,7 @@ func TestMarshalUpTo(t *testing.T) {
 		}
 		batches = append(batches, message.NewBatch(messages))
 	}
-	for _, forms := range []adapter.Forms{0, adapter.NewestForms} {
+	for _, forms := range []ports.Forms{0, ports.NewestForms} {
 		payload, err := message.Codec{}.Marshal(batches, forms)
 		must(t, err)
 		var parsed mirrorv1.Payload
@@ -122,7 +122,7 @@ func TestMarshalUpTo(t *testing.T) {
 		}
 		_, err = message.Codec{}.MarshalUpTo(batches, forms, int64(len(payload)))
 		must(t, err)
-		if _, err := (message.Codec{}).MarshalUpTo(batches, forms, int64(len(payload)-1)); !errors.Is(err, adapter.ErrPayloadTooLarge) {
+		if _, err := (message.Codec{}).MarshalUpTo(batches, forms, int64(len(payload)-1)); !errors.Is(err, ports.ErrPayloadTooLarge) {
 			t.Errorf("one byte above the limit: %v", err)
 		}
 	}

@@ -1,8 +1,8 @@
 package message
 
-import "github.com/understudy-ha/understudy/bootstrap/adapter"
+import "github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 
-var _ adapter.Readable = (*Batch)(nil)
+var _ ports.Readable = (*Batch)(nil)
 
 // Metadata returns a copy of the first part's metadata as text.
 func (b *Batch) Metadata() map[string]string {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -83,7 +83,7 @@ func (s *Service) Process(ctx context.Context, parts []*component.Message) (resu
 // classify decides as the engine does for a processor: a pure service can fail only because of the content or an interruption.
 func (s *Service) classify(err error) error {
 	interrupted := errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
-	if adapter.IsContent(err) || s.pure && !interrupted {
+	if ports.IsContent(err) || s.pure && !interrupted {
 		return component.Content(err)
 	}
 	return err

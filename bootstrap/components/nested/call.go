@@ -8,7 +8,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
@@ -64,7 +64,7 @@ type visit struct{ site, index int }
 func (c *call) run(ctx context.Context, site int, given service.MessageBatch) (made service.MessageBatch, err error) {
 	defer func() { // parallel and workflow call from goroutines in which the engine cannot recover
 		if r := recover(); r != nil {
-			made, err = nil, &adapter.ContentError{Err: fmt.Errorf("panicked: %v", r)}
+			made, err = nil, &ports.ContentError{Err: fmt.Errorf("panicked: %v", r)}
 		}
 	}()
 	c.step.inUse.RLock()
@@ -78,10 +78,10 @@ func (c *call) run(ctx context.Context, site int, given service.MessageBatch) (m
 	}
 	if !target.Pure() {
 		if !c.firstVisit(site, indexes) {
-			return nil, &adapter.ContentError{Err: fmt.Errorf("%s: the part was split or added inside this step, so it has no key of its own; "+
+			return nil, &ports.ContentError{Err: fmt.Errorf("%s: the part was split or added inside this step, so it has no key of its own; "+
 				"make the processor that does so a separate service before this one", target.Path())}
 		}
-		if err := adapter.StillLeads(ctx); err != nil { // the processors before it may have taken long
+		if err := ports.StillLeads(ctx); err != nil { // the processors before it may have taken long
 			return nil, err
 		}
 	}
@@ -108,7 +108,7 @@ func (c *call) failure(err error) error {
 	if err = c.step.hide(err); endsTerm(err) {
 		c.abort(err)
 	}
-	if adapter.IsContent(err) {
+	if ports.IsContent(err) {
 		return err
 	}
 	return &message.ExternalError{Err: err}

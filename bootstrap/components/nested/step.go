@@ -6,13 +6,13 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
 )
 
 // Outer is the processor around the services, built from Layout.Running.
 type Outer interface {
-	adapter.Service
+	ports.Service
 	Merges() bool
 }
 
@@ -25,16 +25,16 @@ type Step struct {
 	inUse sync.RWMutex
 }
 
-var _ adapter.MergingService = (*Step)(nil)
+var _ ports.MergingService = (*Step)(nil)
 
 // NewStep takes over a processor and the service of each of its sites. hide removes secrets from an error before a catch can read it.
 func NewStep(outer Outer, services []*bridge.Service, hide func(error) error) *Step {
 	return &Step{Outer: outer, services: services, hide: hide}
 }
 
-// Process implements adapter.Service. If a service is fenced or the node has lost its role, the whole step ends with that error, which no
+// Process implements ports.Service. If a service is fenced or the node has lost its role, the whole step ends with that error, which no
 // catch can remove.
-func (s *Step) Process(ctx context.Context, batch adapter.Batch) ([]adapter.Batch, error) {
+func (s *Step) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch, error) {
 	running, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	c := &call{step: s, parts: batch.Parts(), abort: abort}
@@ -48,13 +48,13 @@ func (s *Step) Process(ctx context.Context, batch adapter.Batch) ([]adapter.Batc
 	return batches, err
 }
 
-// Merges implements adapter.MergingService.
+// Merges implements ports.MergingService.
 func (s *Step) Merges() bool {
 	return s.Outer.Merges() || slices.ContainsFunc(s.services, (*bridge.Service).Merges)
 }
 
 func endsTerm(err error) bool {
-	return errors.Is(err, adapter.ErrFenced) || errors.Is(err, adapter.ErrGateShut)
+	return errors.Is(err, ports.ErrFenced) || errors.Is(err, ports.ErrGateShut)
 }
 
 // Close closes the processor and the services.

@@ -11,7 +11,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 )
 
 // definitionSuffix is how the name of a file ends that has the tests for another one: orders.yaml has them in orders_benthos_test.yaml.
@@ -72,7 +72,7 @@ func filesOfBenthos(file string) (files []string) {
 	for _, channel := range items(valueOf(valueOf(root.Content[0], "adapter"), "channels")) {
 		for _, workflow := range items(valueOf(channel, "workflows")) {
 			if name := valueOf(workflow, "benthos"); name != nil && name.Value != "" {
-				path, _ := adapter.ReplaceVariables(name.Value, os.LookupEnv)
+				path, _ := adapterfile.ReplaceVariables(name.Value, os.LookupEnv)
 				files = append(files, within(filepath.Dir(file), path))
 			}
 		}

@@ -11,7 +11,8 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/internal/spelling"
@@ -45,7 +46,7 @@ func readPipeline(file string, lookup func(string) (string, bool)) (*pipeline, e
 	var root yaml.Node
 	if err := yaml.Unmarshal(text, &root); err != nil || !isAdapterFile(&root) {
 		// Benthos replaces variables before it reads the YAML. What looks like a variable afterwards is meant so.
-		replaced, faults := adapter.ReplaceVariables(string(text), lookup)
+		replaced, faults := adapterfile.ReplaceVariables(string(text), lookup)
 		if len(faults) > 0 {
 			return nil, fmt.Errorf("%s: %w", file, faults[0])
 		}
@@ -55,11 +56,11 @@ func readPipeline(file string, lookup func(string) (string, bool)) (*pipeline, e
 			secrets.Add(redact.InYAML(replaced)...)
 			return nil, fmt.Errorf("%s: %w", file, secrets.Error(err))
 		}
-		replace(&root, adapter.KeepVariables)
+		replace(&root, adapterfile.KeepVariables)
 	}
 	p := &pipeline{
 		file: file, isAdapter: isAdapterFile(&root), names: map[string][]*yaml.Node{}, workflows: map[*yaml.Node][]*yaml.Node{},
-		secrets: adapter.SecretVariables(string(text), lookup),
+		secrets: adapterfile.SecretVariables(string(text), lookup),
 	}
 	if p.root, err = expand(file, &root); err != nil {
 		return nil, err
@@ -201,7 +202,7 @@ func (p *pipeline) standard() (*yaml.Node, error) {
 
 // passesFailures reports whether a part that a service has failed goes on to the next one: it does in Benthos, and in a workflow that
 // does something with such parts.
-func (p *pipeline) passesFailures(services *yaml.Node, catches func(adapter.Spec) bool) (bool, error) {
+func (p *pipeline) passesFailures(services *yaml.Node, catches func(ports.Spec) bool) (bool, error) {
 	levels := p.workflows[services]
 	if levels == nil {
 		return true, nil
@@ -213,7 +214,7 @@ func (p *pipeline) passesFailures(services *yaml.Node, catches func(adapter.Spec
 	}
 	specs, err := p.specs(services)
 	if producer := valueOf(levels[0], "producer"); producer != nil && err == nil {
-		var to []adapter.Spec
+		var to []ports.Spec
 		to, err = p.specs(producer)
 		specs = append(specs, to...)
 	}
@@ -260,14 +261,14 @@ func (p *pipeline) resources(others []*pipeline) *yaml.Node {
 }
 
 // specs are the processors at a node: one, or a list.
-func (p *pipeline) specs(at *yaml.Node) ([]adapter.Spec, error) {
+func (p *pipeline) specs(at *yaml.Node) ([]ports.Spec, error) {
 	nodes := []*yaml.Node{at}
 	if at.Kind == yaml.SequenceNode {
 		nodes = at.Content
 	}
-	specs := make([]adapter.Spec, 0, len(nodes))
+	specs := make([]ports.Spec, 0, len(nodes))
 	for i, node := range nodes {
-		spec := adapter.Spec{Kind: profiler.KindService, ID: idOf(node, "service", i+1), File: p.file}
+		spec := ports.Spec{Kind: profiler.KindService, ID: idOf(node, "service", i+1), File: p.file}
 		spec.Path = filepath.Base(p.file) + "/" + spec.ID
 		own := &yaml.Node{Kind: yaml.MappingNode, Line: node.Line}
 		for key, value := range document.Pairs(node) {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -84,12 +84,12 @@ func runCase(ctx context.Context, target Target, c *testCase, options Options) (
 }
 
 // batches are the messages that a test begins with.
-func (c *testCase) batches(dir string) ([]adapter.Batch, error) {
+func (c *testCase) batches(dir string) ([]ports.Batch, error) {
 	inputs := c.InputBatches
 	if len(c.InputBatch) > 0 {
 		inputs = append(inputs, c.InputBatch)
 	}
-	batches := make([]adapter.Batch, 0, len(inputs))
+	batches := make([]ports.Batch, 0, len(inputs))
 	for _, parts := range inputs {
 		var messages service.MessageBatch
 		for i := range parts {
@@ -105,7 +105,7 @@ func (c *testCase) batches(dir string) ([]adapter.Batch, error) {
 }
 
 // compare returns what is wrong with the batches that have come out.
-func (c *testCase) compare(dir string, batches []adapter.Batch) (failures []string, err error) {
+func (c *testCase) compare(dir string, batches []ports.Batch) (failures []string, err error) {
 	fail := func(format string, args ...any) { failures = append(failures, fmt.Sprintf(format, args...)) }
 	if len(batches) != len(c.OutputBatches) {
 		fail("%d batches have come out, want %d", len(batches), len(c.OutputBatches))
@@ -143,17 +143,17 @@ func (c *testCase) compare(dir string, batches []adapter.Batch) (failures []stri
 // steps are the processors of a test, and what they are made with.
 type steps struct {
 	made     *components.Factory
-	services []adapter.Service
+	services []ports.Service
 	// passes: a part that one has failed goes on to the next.
 	passes bool
 }
 
 // run puts the batches through all processors. Parts that have failed and go no further come at the end, each by itself, as they leave a
 // workflow.
-func (s *steps) run(ctx context.Context, batches []adapter.Batch) ([]adapter.Batch, error) {
-	var failed []adapter.Batch
+func (s *steps) run(ctx context.Context, batches []ports.Batch) ([]ports.Batch, error) {
+	var failed []ports.Batch
 	for _, step := range s.services {
-		var next []adapter.Batch
+		var next []ports.Batch
 		for _, batch := range batches {
 			out, err := step.Process(ctx, batch)
 			if err != nil {
@@ -174,8 +174,8 @@ func (s *steps) run(ctx context.Context, batches []adapter.Batch) ([]adapter.Bat
 }
 
 // takeFailed takes the failed parts out of a batch.
-func takeFailed(batch adapter.Batch) (failed []adapter.Batch) {
-	removed := map[int][]adapter.Batch{}
+func takeFailed(batch ports.Batch) (failed []ports.Batch) {
+	removed := map[int][]ports.Batch{}
 	for _, failure := range batch.Failures() {
 		failed, removed[failure.Part] = append(failed, batch.Part(failure.Part)), nil
 	}
@@ -232,13 +232,13 @@ func build(target Target, c *testCase, dir string, options Options) (*steps, err
 		if err != nil {
 			break
 		}
-		var step adapter.Service
+		var step ports.Service
 		if step, err = made.Service(spec); err == nil {
 			s.services = append(s.services, step)
 		}
 	}
 	if err == nil {
-		s.passes, err = p.passesFailures(at, func(spec adapter.Spec) bool { return made.Traits(spec).Catches })
+		s.passes, err = p.passesFailures(at, func(spec ports.Spec) bool { return made.Traits(spec).Catches })
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.close(context.Background()))

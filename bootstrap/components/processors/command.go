@@ -11,7 +11,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/child"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
@@ -79,7 +79,7 @@ func temporaryCodes(parsed *service.ParsedConfig) (func(int) bool, error) {
 func (c *command) Process(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
 	run, err := c.commandFor(m)
 	if err != nil {
-		return nil, &adapter.ContentError{Err: err}
+		return nil, &ports.ContentError{Err: err}
 	}
 	result, err := run.Run(ctx)
 	if err != nil {
@@ -156,10 +156,10 @@ func (c *command) failure(ctx context.Context, result child.Result, err error) e
 	case c.temporary != nil:
 		content = !c.temporary(exit.Code)
 	default:
-		content = !adapter.RetriesServices(ctx)
+		content = !ports.RetriesServices(ctx)
 	}
 	if content {
-		return &adapter.ContentError{Err: err}
+		return &ports.ContentError{Err: err}
 	}
 	return &message.ExternalError{Err: err}
 }

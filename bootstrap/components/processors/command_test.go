@@ -8,7 +8,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 
 	_ "github.com/redpanda-data/benthos/v4/public/components/io" // the original command
@@ -51,7 +51,7 @@ func TestCommandOutputIsLimited(t *testing.T) {
 		switch err := result.GetError(); {
 		case (err != nil) != exceeds:
 			t.Errorf("%s: %v", script, err)
-		case exceeds && (!adapter.IsContent(err) || !strings.Contains(err.Error(), "memory.max.result.size") || string(must(result.AsBytes())) != script):
+		case exceeds && (!ports.IsContent(err) || !strings.Contains(err.Error(), "memory.max.result.size") || string(must(result.AsBytes())) != script):
 			t.Errorf("%s: want an unchanged message with a content fault that names the limit: %v", script, err)
 		}
 	}

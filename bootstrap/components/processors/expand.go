@@ -6,7 +6,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/compression"
 )
@@ -44,7 +44,7 @@ func (expand expander) ProcessBatch(ctx context.Context, batch service.MessageBa
 		case ctx.Err() != nil, errors.As(err, new(*budget.LimitError)):
 			return nil, err
 		default:
-			m.SetError(&adapter.ContentError{Err: err})
+			m.SetError(&ports.ContentError{Err: err})
 			result.parts = append(result.parts[:before], m)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/internal/redact"
 )
@@ -58,7 +58,7 @@ func (s *Secrets) LearnVariables(node *yaml.Node, lookup func(name string) (stri
 	var found []string
 	walk(node, "", "", func(_, key string, node *yaml.Node) {
 		if node.Kind == yaml.ScalarNode {
-			found = append(found, adapter.SecretVariables(key+": "+node.Value, lookup)...)
+			found = append(found, adapterfile.SecretVariables(key+": "+node.Value, lookup)...)
 		}
 	})
 	s.Add(found...)

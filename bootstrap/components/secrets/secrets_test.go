@@ -10,7 +10,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/secrets"
 )
 
@@ -49,12 +49,12 @@ third: {url: "http://u:b@there", headers: {Authorization: '${! meta("Authorizati
 			t.Error(shown)
 		}
 	}
-	wrapped := known.Error(fmt.Errorf("SECRET-2: %w", &adapter.ContentError{Err: errors.New("no")}))
-	if !adapter.IsContent(wrapped) {
+	wrapped := known.Error(fmt.Errorf("SECRET-2: %w", &ports.ContentError{Err: errors.New("no")}))
+	if !ports.IsContent(wrapped) {
 		t.Error("the kind of an error is lost")
 	}
-	parts := known.Error(&adapter.PartErrors{Failed: map[int]error{1: errors.New("SECRET-2")}})
-	if some, is := errors.AsType[*adapter.PartErrors](parts); !is || some.Failed[1].Error() != "***" {
+	parts := known.Error(&ports.PartErrors{Failed: map[int]error{1: errors.New("SECRET-2")}})
+	if some, is := errors.AsType[*ports.PartErrors](parts); !is || some.Failed[1].Error() != "***" {
 		t.Errorf("%v", parts)
 	}
 }

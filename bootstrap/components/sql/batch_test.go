@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 )
 
@@ -39,7 +39,7 @@ func TestPartsAreBatched(t *testing.T) {
 		for _, bad := range []int{1, 17, 1333, n} {
 			parts := numberedParts(n)
 			parts[bad-1] = `{"id":0,"name":"longer than the column allows"}`
-			if err := insert.Produce(t.Context(), batch("load", "7:a", parts...)); !adapter.IsContent(err) || !strings.Contains(err.Error(), fmt.Sprintf("part %d:", bad)) {
+			if err := insert.Produce(t.Context(), batch("load", "7:a", parts...)); !ports.IsContent(err) || !strings.Contains(err.Error(), fmt.Sprintf("part %d:", bad)) {
 				t.Errorf("part %d is bad: %v", bad, err)
 			}
 		}
@@ -71,7 +71,7 @@ func TestBatchesOfMySQL(t *testing.T) {
 		p := producer(t, "url: "+link.url, "statement: insert into items values (?, ?)", "values: [this.id, this.name]", "timeout: 10m")
 		parts := numberedParts(n)
 		parts[29] = parts[20]
-		if err := p.Produce(t.Context(), batch("m", "7:a", parts...)); !adapter.IsContent(err) || !strings.Contains(err.Error(), "part 30:") {
+		if err := p.Produce(t.Context(), batch("m", "7:a", parts...)); !ports.IsContent(err) || !strings.Contains(err.Error(), "part 30:") {
 			t.Errorf("a duplicate key in part 30: %v", err)
 		}
 		must(t, p.Produce(t.Context(), batch("m", "7:a", numberedParts(n)...)))
@@ -119,7 +119,7 @@ func TestOneConnection(t *testing.T) {
 		for i := range 4 {
 			workers.Go(func() {
 				id := fmt.Sprint(i)
-				_, err := writing.Process(adapter.Attempt{MessageID: id, Term: "7:a"}.In(t.Context()), batch(id, "", "-1"+id))
+				_, err := writing.Process(ports.Attempt{MessageID: id, Term: "7:a"}.In(t.Context()), batch(id, "", "-1"+id))
 				if err = errors.Join(err, p.Produce(t.Context(), batch(id, "7:a", id))); err != nil {
 					t.Error(err)
 				}
@@ -147,7 +147,7 @@ func TestIDsOfEarlierVersions(t *testing.T) {
 			query(fmt.Sprintf("insert into understudy_done (id, result) values ('%x', %s)", sha256.Sum256([]byte("shop\x00"+name)), result))
 		}
 		must(t, p.Produce(t.Context(), batch("m", "7:a", "1", "2", "3")))
-		out, err := lookup(t, options...).Process(adapter.Attempt{MessageID: "m", Step: "step"}.In(t.Context()), batch("m", "", "4", "5", "6"))
+		out, err := lookup(t, options...).Process(ports.Attempt{MessageID: "m", Step: "step"}.In(t.Context()), batch("m", "", "4", "5", "6"))
 		must(t, err)
 		if got := fmt.Sprint(contents(t, out[0]), strings.Fields(query("select id from earlier order by id"))); got != `[[{"id":7}] 5 [{"id":6}]] [2 6]` {
 			t.Error(got)
@@ -165,7 +165,7 @@ func TestResultsAreBounded(t *testing.T) {
 			endless = "select generate_series(1, 1000000000000) limit $1"
 		}
 		find := lookup(t, "url: "+s.url, "statement: "+endless, "values: [this.int64()]", "timeout: 1m")
-		if _, err := find.Process(t.Context(), batch("m", "", "1000000000000")); !adapter.IsContent(err) || !strings.Contains(err.Error(), "larger than") {
+		if _, err := find.Process(t.Context(), batch("m", "", "1000000000000")); !ports.IsContent(err) || !strings.Contains(err.Error(), "larger than") {
 			t.Errorf("an endless result: %v", err)
 		}
 		if got := process(t, find, "1"); !strings.HasSuffix(got[0], ":1}]") {
@@ -179,8 +179,8 @@ func TestResultsAreBounded(t *testing.T) {
 		query("create table large (id int primary key, a text, b text, done_at timestamp null)")
 		query("insert into large (id, a, b) values (1, repeat('x', 60000), repeat('y', 60000)), (2, 'x', 'y')")
 		c := consumer(t.Context(), t, "url: "+s.url, "table: large")
-		if d := receive(t, c); !strings.Contains(d.MessageID, "@2-") || !strings.Contains(fmt.Sprint(adapter.MissingConnection(c)), "larger than") {
-			t.Errorf("%s, %v", d.MessageID, adapter.MissingConnection(c))
+		if d := receive(t, c); !strings.Contains(d.MessageID, "@2-") || !strings.Contains(fmt.Sprint(ports.MissingConnection(c)), "larger than") {
+			t.Errorf("%s, %v", d.MessageID, ports.MissingConnection(c))
 		}
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
@@ -21,14 +21,14 @@ func TestRowsAreMessages(t *testing.T) {
 		c := bridgetest.Build(t, consumerType, env, "url: "+s.url, "table: inbox", "poll: 10ms").Consumer(nil)
 		must(t, c.Open(t.Context()))
 		defer func() { must(t, c.Close(context.Background())) }()
-		next := func() *adapter.Delivery {
+		next := func() *ports.Delivery {
 			t.Helper()
 			d, err := c.Receive(t.Context())
 			must(t, err)
 			return d
 		}
 		first, second, third := next(), next(), next()
-		for i, d := range []*adapter.Delivery{first, second, third} {
+		for i, d := range []*ports.Delivery{first, second, third} {
 			if want := "shop/files/work/it@" + string(rune('1'+i)) + "-"; !strings.HasPrefix(d.MessageID, want) {
 				t.Errorf("%s, want %s", d.MessageID, want)
 			}
@@ -47,7 +47,7 @@ func TestRowsAreMessages(t *testing.T) {
 			must(t, again.Settle(t.Context(), nil))
 		}
 		select {
-		case <-c.(adapter.Rescanner).Rescanned():
+		case <-c.(ports.Rescanner).Rescanned():
 		default:
 			t.Error("it does not say that all rows were offered")
 		}
@@ -136,7 +136,7 @@ func TestLookup(t *testing.T) {
 			out, err := lookup.Process(t.Context(), batch("m", "", test.content))
 			must(t, errors.Join(err, lookup.Close(t.Context())))
 			if failure := out[0].Err(); test.failure != "" {
-				if !adapter.IsContent(failure) || !strings.Contains(failure.Error(), test.failure) {
+				if !ports.IsContent(failure) || !strings.Contains(failure.Error(), test.failure) {
 					t.Errorf("%s %s: %v", test.options, test.content, failure)
 				}
 				continue

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 )
 
@@ -72,7 +72,7 @@ func TestContentFaults(t *testing.T) {
 					test.statement = "insert into f values ($1)"
 				}
 				p := producer(t, "url: "+url, s.statement(test.statement), "values: [this]")
-				if err := p.Produce(t.Context(), batch("bad", "7:a", "2")); !adapter.IsContent(err) {
+				if err := p.Produce(t.Context(), batch("bad", "7:a", "2")); !ports.IsContent(err) {
 					t.Errorf("want a content fault: %v", err)
 				}
 				must(t, p.Produce(t.Context(), batch("good", "7:a", "1")))
@@ -86,7 +86,7 @@ func TestContentFaults(t *testing.T) {
 		}
 		for _, statement := range wrong {
 			p := producer(t, "url: "+url, s.statement(statement), "values: [this]")
-			if err := p.Produce(t.Context(), batch("any", "7:a", "1", "1")); err == nil || adapter.IsContent(err) {
+			if err := p.Produce(t.Context(), batch("any", "7:a", "1", "1")); err == nil || ports.IsContent(err) {
 				t.Errorf("%s: %v", statement, err)
 			}
 		}

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/internal/freeport"
@@ -166,7 +166,7 @@ func (n noting) Write(data []byte) (int, error) {
 	return n.to.Write(data)
 }
 
-func consumer(ctx context.Context, t *testing.T, options ...string) adapter.Consumer {
+func consumer(ctx context.Context, t *testing.T, options ...string) ports.Consumer {
 	t.Helper()
 	c := bridgetest.Build(t, consumerType, env, append(options, "poll: 10ms")...).Consumer(nil)
 	must(t, c.Open(ctx))
@@ -174,7 +174,7 @@ func consumer(ctx context.Context, t *testing.T, options ...string) adapter.Cons
 	return c
 }
 
-func receive(t *testing.T, c adapter.Consumer) *adapter.Delivery {
+func receive(t *testing.T, c ports.Consumer) *ports.Delivery {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -184,7 +184,7 @@ func receive(t *testing.T, c adapter.Consumer) *adapter.Delivery {
 }
 
 // contents returns the content of each part, or its error.
-func contents(t *testing.T, b adapter.Batch) (texts []string) {
+func contents(t *testing.T, b ports.Batch) (texts []string) {
 	t.Helper()
 	parts, err := message.From(b)
 	must(t, err)
@@ -192,14 +192,14 @@ func contents(t *testing.T, b adapter.Batch) (texts []string) {
 		content, err := part.AsBytes()
 		must(t, err)
 		if failure := part.GetError(); failure != nil {
-			content = fmt.Appendf(nil, "error (content: %t): %v", adapter.IsContent(failure), failure)
+			content = fmt.Appendf(nil, "error (content: %t): %v", ports.IsContent(failure), failure)
 		}
 		texts = append(texts, string(content))
 	}
 	return texts
 }
 
-func process(t *testing.T, s adapter.Service, parts ...string) []string {
+func process(t *testing.T, s ports.Service, parts ...string) []string {
 	t.Helper()
 	out, err := s.Process(t.Context(), batch("m", "", parts...))
 	must(t, err)

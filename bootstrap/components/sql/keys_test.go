@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 func newOutbox(query func(string) string) {
@@ -57,7 +57,7 @@ func TestRowChangesInFlight(t *testing.T) {
 			must(t, first.Settle(t.Context(), nil))
 			if test.fails {
 				second := receive(t, c)
-				if !adapter.IsContent(second.Fault) || second.MessageID == first.MessageID {
+				if !ports.IsContent(second.Fault) || second.MessageID == first.MessageID {
 					t.Errorf("%v: %s, %v", test, second.MessageID, second.Fault)
 				}
 				must(t, second.Settle(t.Context(), nil))
@@ -81,7 +81,7 @@ func TestRowChangesInFlight(t *testing.T) {
 		newOutbox(query)
 		query("insert into outbox (id, item) values (1, 'one'), (1, 'another')")
 		c = consumer(t.Context(), t, "url: "+s.url, "table: outbox", "when-done: delete")
-		if err := receive(t, c).Settle(t.Context(), nil); !strings.Contains(fmt.Sprint(err), "unique") || adapter.MissingConnection(c) == nil || query("select count(*) from outbox") != "2" {
+		if err := receive(t, c).Settle(t.Context(), nil); !strings.Contains(fmt.Sprint(err), "unique") || ports.MissingConnection(c) == nil || query("select count(*) from outbox") != "2" {
 			t.Errorf("a key that is not unique: %v", err)
 		}
 	})
@@ -98,13 +98,13 @@ func (history) Finished(_ context.Context, id string) (bool, error) {
 // A message keeps the id that it began with, and beside version 0.2.0 a new one gets the id that it has there.
 func TestIDsAcrossUpgrade(t *testing.T) {
 	each(t, func(t *testing.T, s *server, query func(string) string) {
-		for forms, want := range map[adapter.Forms]string{
-			adapter.PartForms: "1 2 3 4 5+digest",
-			adapter.RowForms:  "1 2+digest(fails) 3+digest 4+digest 5+digest",
+		for forms, want := range map[ports.Forms]string{
+			ports.PartForms: "1 2 3 4 5+digest",
+			ports.RowForms:  "1 2+digest(fails) 3+digest 4+digest 5+digest",
 		} {
 			newOutbox(query)
 			query("insert into outbox (id) values (1), (2), (3)")
-			ctx := adapter.WithHistory(adapter.WithForms(t.Context(), func() adapter.Forms { return forms }), history{})
+			ctx := ports.WithHistory(ports.WithForms(t.Context(), func() ports.Forms { return forms }), history{})
 			c := consumer(ctx, t, "url: "+s.url, "table: outbox")
 			var ids []string
 			for i := range 5 {
@@ -119,10 +119,10 @@ func TestIDsAcrossUpgrade(t *testing.T) {
 				ids = append(ids, id)
 				must(t, d.Settle(t.Context(), nil))
 			}
-			if forms == adapter.PartForms { // the mirror has another digest for the short id
+			if forms == ports.PartForms { // the mirror has another digest for the short id
 				query("insert into outbox (id) values (6)")
 				first := receive(t, c)
-				must(t, first.Settle(t.Context(), adapter.ErrIDReused))
+				must(t, first.Settle(t.Context(), ports.ErrIDReused))
 				if second := receive(t, c); second.MessageID != first.MessageID+"-"+first.Digest {
 					t.Errorf("%s, then %s", first.MessageID, second.MessageID)
 				}

@@ -18,7 +18,7 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/bootstrap/components/sql"
@@ -180,7 +180,7 @@ var (
 	env = component.Env{Path: "shop/files/work/it", Step: "step"}
 )
 
-func producer(t testing.TB, options ...string) adapter.Producer {
+func producer(t testing.TB, options ...string) ports.Producer {
 	t.Helper()
 	p := bridgetest.Build(t, producerType, env, options...).Producer()
 	must(t, p.Open(t.Context()))
@@ -195,7 +195,7 @@ func batch(id, term string, parts ...string) *message.Batch {
 		messages = append(messages, service.NewMessage([]byte(part)))
 	}
 	b := message.NewBatch(messages)
-	b.SetMeta(adapter.MetaMessageID, id)
-	b.SetMeta(adapter.MetaTerm, term)
+	b.SetMeta(ports.MetaMessageID, id)
+	b.SetMeta(ports.MetaTerm, term)
 	return b
 }

@@ -6,7 +6,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/profiler"
@@ -24,9 +24,9 @@ func TestServicesInsideSwitchAndBranch(t *testing.T) {
 		for range 2 {
 			factory, err := components.New(components.Options{})
 			must(t, err)
-			step, err := factory.Service(adapter.Spec{Kind: profiler.KindService, ID: "it", Path: "a/c/w/it", Type: "switch", Node: document.Content[0]})
+			step, err := factory.Service(ports.Spec{Kind: profiler.KindService, ID: "it", Path: "a/c/w/it", Type: "switch", Node: document.Content[0]})
 			must(t, err)
-			made, err := step.Process(adapter.Attempt{MessageID: "nested", Step: "it"}.In(t.Context()), batch("nested", "", `{"n":0}`, `{"n":1}`, `{"n":1}`))
+			made, err := step.Process(ports.Attempt{MessageID: "nested", Step: "it"}.In(t.Context()), batch("nested", "", `{"n":0}`, `{"n":1}`, `{"n":1}`))
 			must(t, err)
 			must(t, made[0].Err())
 			own, err := message.Own(made[0])

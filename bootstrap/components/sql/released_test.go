@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -53,7 +53,7 @@ func TestWorkflowUpdatesItsRow(t *testing.T) {
 		const update = "UPDATE outbox set item = concat(item, 'x')"
 		c := bridgetest.Build(t, consumerType, shared, "url: "+s.url, "table: outbox", "poll: 10ms").Consumer(nil)
 		bridgetest.Build(t, serviceType, shared, "url: "+s.url, s.statement(update))
-		must(t, c.Open(adapter.WithHistory(t.Context(), history{})))
+		must(t, c.Open(ports.WithHistory(t.Context(), history{})))
 		defer func() { must(t, c.Close(t.Context())) }()
 
 		// An earlier master has begun the first row and finished the second. The first one then fails once.

@@ -11,18 +11,18 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-func lookup(t *testing.T, options ...string) adapter.Service {
+func lookup(t *testing.T, options ...string) ports.Service {
 	t.Helper()
 	return lookupAt(t, env, options...)
 }
 
-func lookupAt(t *testing.T, env component.Env, options ...string) adapter.Service {
+func lookupAt(t *testing.T, env component.Env, options ...string) ports.Service {
 	t.Helper()
 	made := bridgetest.Build(t, serviceType, env, options...).Service()
 	t.Cleanup(func() { must(t, made.Close(t.Context())) })
@@ -41,7 +41,7 @@ func TestServiceThatWrites(t *testing.T) {
 		query("create table numbered (id " + serial + " primary key, customer varchar(10) not null)")
 		number := lookup(t, "url: "+s.url, "statement: insert into numbered (customer) values ("+mark+") returning id", "values: [content().string()]")
 		process := func(id, term string, parts ...string) (string, error) {
-			attempt := adapter.Attempt{MessageID: id, Term: term}
+			attempt := ports.Attempt{MessageID: id, Term: term}
 			out, err := number.Process(attempt.In(t.Context()), batch(id, "", parts...))
 			if err != nil {
 				return "", err
@@ -63,10 +63,10 @@ func TestServiceThatWrites(t *testing.T) {
 		if one, two, _ := strings.Cut(first, " "); again != first || one == two || !strings.HasPrefix(one, `[{"id":`) {
 			t.Errorf("%s, then %s", first, again)
 		}
-		if _, err := process("late", "7:a", "x"); !errors.Is(err, adapter.ErrFenced) {
+		if _, err := process("late", "7:a", "x"); !errors.Is(err, ports.ErrFenced) {
 			t.Errorf("an older master: %v", err)
 		}
-		if _, err := process("long", "8:b", "x", "longer than it may be"); !adapter.IsContent(err) {
+		if _, err := process("long", "8:b", "x", "longer than it may be"); !ports.IsContent(err) {
 			t.Errorf("a value that does not fit: %v", err)
 		}
 		if got := query("select count(*) from numbered"); got != "2" {

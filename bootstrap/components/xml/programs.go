@@ -8,7 +8,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/child"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
@@ -160,7 +160,7 @@ func parseForProgram(m *service.Message) (*dom.Document, error) {
 func classify(step string, err error) error {
 	err = fmt.Errorf("%s: %w", step, err)
 	if _, is := errors.AsType[*program.DocumentError](err); is {
-		return &adapter.ContentError{Err: err}
+		return &ports.ContentError{Err: err}
 	}
 	return &message.ExternalError{Err: err}
 }

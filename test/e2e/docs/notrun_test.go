@@ -24,7 +24,7 @@ var notRun = []excuse{
 	{"go test ./test/e2e/compat/... -run", "it takes minutes", ".ci/run", "make compat"},
 	{"memory budget limit-bytes=", "a log line", "", ""},
 	{"flowchart LR", "a picture", "", ""},
-	{"received + added =", "a formula", "bootstrap/components/workflow_test.go", "adapter.Account{"},
+	{"received + added =", "a formula", "bootstrap/components/workflow_test.go", "stats.Account{"},
 	{"workload.stop.timeout  ≤", "a formula", "bootstrap/supervisor/config_test.go", "func TestFit("},
 	{"1|<protocol version>|", "the form of a line", "plugins/contract/example/node_test.go", "func TestNodeConformance("},
 	{`"Account:";"12345"`, "an input file", "bootstrap/components/csv/table_test.go", `{"", bank, rent}`},

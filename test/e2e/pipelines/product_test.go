@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
 )
@@ -158,12 +160,12 @@ func (p *pipeline) startWork(t testing.TB, text string) (worker, error) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "adapter.yaml")
 	must(t, os.WriteFile(file, []byte(text), 0o600))
-	cfg, err := adapter.Load(file)
+	cfg, err := spec.Load(file)
 	if err != nil {
 		return nil, err
 	}
 	w.made, err = components.New(components.Options{File: file, Resources: cfg.Resources, Logger: logger})
-	if err = errors.Join(err, adapter.Check(cfg, w.made)); err != nil {
+	if err = errors.Join(err, spec.Check(cfg, w.made)); err != nil {
 		return nil, errors.Join(err, w.made.Close(t.Context()))
 	}
 	must(t, errors.Join(w.made.Build(t.Context(), cfg.Specs)...)) // as -configcheck does: it refuses no pipeline that runs, and changes no result
@@ -173,7 +175,7 @@ func (p *pipeline) startWork(t testing.TB, text string) (worker, error) {
 	must(t, err)
 	must(t, w.adapter.Init(t.Context()))
 	node := &leader{finished: map[string]bool{}}
-	must(t, w.adapter.Start(t.Context(), adapter.Run{Gate: node, Mirror: node, Shared: func() bool { return p.Standby }}))
+	must(t, w.adapter.Start(t.Context(), ports.Run{Gate: node, Mirror: node, Shared: func() bool { return p.Standby }}))
 	return w, nil
 }
 
@@ -206,7 +208,7 @@ func (o outcome) addFailed(t testing.TB, store *failedstore.Store) (parts int) {
 	var stored strings.Builder
 	for _, entry := range list {
 		failed, err := store.Get(t.Context(), entry.MessageID)
-		if errors.Is(err, adapter.ErrNoSuchFailed) {
+		if errors.Is(err, ports.ErrNoSuchFailed) {
 			continue // It has been tried again since.
 		}
 		must(t, err)
@@ -238,7 +240,7 @@ func (*leader) Check() error             { return nil }
 func (*leader) Context() context.Context { return context.Background() }
 func (*leader) Term() string             { return "1:test" }
 
-func (l *leader) Receive(_ context.Context, entry adapter.Entry) (done bool, err error) {
+func (l *leader) Receive(_ context.Context, entry ports.Entry) (done bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.finished[entry.MessageID], nil

@@ -18,7 +18,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/confine"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/internal/durable"
@@ -116,7 +116,7 @@ func (o *output) Write(ctx context.Context, m *service.Message) error {
 	}
 	content, err := m.AsBytes()
 	if err != nil {
-		return &adapter.ContentError{Err: err}
+		return &ports.ContentError{Err: err}
 	}
 	if len(o.separator) > 0 && !bytes.HasSuffix(content, o.separator) {
 		content = append(content[:len(content):len(content)], o.separator...)
@@ -125,7 +125,7 @@ func (o *output) Write(ctx context.Context, m *service.Message) error {
 	defer o.mu.Unlock()
 	writer, err := o.fileLocked(filepath.Clean(name))
 	if !o.path.Static() && (errors.Is(err, syscall.EISDIR) || errors.Is(err, syscall.ENAMETOOLONG)) {
-		return &adapter.ContentError{Err: err} // the message names a file that cannot exist
+		return &ports.ContentError{Err: err} // the message names a file that cannot exist
 	}
 	if err != nil {
 		return err

@@ -7,7 +7,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
@@ -18,7 +18,7 @@ type Producer struct {
 	*output
 }
 
-var _ adapter.Producer = (*Producer)(nil)
+var _ ports.Producer = (*Producer)(nil)
 
 // NewProducer takes the options as YAML.
 func NewProducer(path, options string, files fs.FS) (*Producer, error) {
@@ -34,12 +34,12 @@ func NewProducer(path, options string, files fs.FS) (*Producer, error) {
 func (*Producer) Open(context.Context) error { return nil }
 
 // Produce returns when the file has all parts, each behind the other.
-func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
+func (p *Producer) Produce(ctx context.Context, batch ports.Batch) error {
 	own, err := message.Own(batch)
 	if err != nil {
 		return fmt.Errorf("%s: %w", p.path, err)
 	}
-	return adapter.InTurn(own.Parts(), func(i int) error {
+	return ports.InTurn(own.Parts(), func(i int) error {
 		err := ctx.Err()
 		if err == nil {
 			err = p.Write(ctx, own.LendRange(i, i+1, p.writes)[0])

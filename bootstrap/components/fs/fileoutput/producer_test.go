@@ -10,13 +10,13 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs/fileoutput"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
-func batch(parts ...string) adapter.Batch {
+func batch(parts ...string) ports.Batch {
 	var messages service.MessageBatch
 	for _, part := range parts {
 		messages = append(messages, service.NewMessage([]byte(part)))
@@ -32,8 +32,8 @@ func TestProducer(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = p.Produce(t.Context(), batch(`{"to":"a"}`, `{"to":""}`, `{"to":"b"}`, `{"to":"a","n":2}`))
-	parts, named := err.(*adapter.PartErrors) //nolint:errorlint // the engine gets it as it is
-	if !named || len(parts.Failed) != 1 || !adapter.IsContent(parts.Failed[1]) {
+	parts, named := err.(*ports.PartErrors) //nolint:errorlint // the engine gets it as it is
+	if !named || len(parts.Failed) != 1 || !ports.IsContent(parts.Failed[1]) {
 		t.Errorf("%v; want the second part to fail for its content", err)
 	}
 	if err := p.Close(t.Context()); err != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
@@ -101,15 +102,15 @@ func (c *Client) send(ctx context.Context, messages service.MessageBatch, d deli
 	for attempt := 0; ; attempt++ {
 		got, err := c.attempt(ctx, messages, d)
 		err = c.shared.hide(err)
-		if err == nil || adapter.IsContent(err) || errors.Is(err, adapter.ErrNotSent) {
+		if err == nil || ports.IsContent(err) || errors.Is(err, ports.ErrNotSent) {
 			return got, err
 		}
 		if attempt >= c.retries || ctx.Err() != nil {
 			return nil, &message.ExternalError{Err: err}
 		}
 		d.repeated = true
-		pause := max(min(pauses.NextBackOff(), c.maxPause), adapter.RetryAfter(err))
-		adapter.TriesAgain(ctx, err, pause)
+		pause := max(min(pauses.NextBackOff(), c.maxPause), ports.RetryAfter(err))
+		ports.TriesAgain(ctx, err, pause)
 		c.log.Debug("the request failed, trying again", "error", err, "pause", pause)
 		if stopped := wait(ctx, d.leave, pause); stopped != nil {
 			return nil, fmt.Errorf("%w, after: %w", stopped, err)
@@ -128,7 +129,7 @@ func wait(ctx, leave context.Context, pause time.Duration) error {
 	case <-timer.C:
 		return nil
 	case <-left:
-		return adapter.ErrNotSent
+		return ports.ErrNotSent
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -138,15 +139,15 @@ func wait(ctx, leave context.Context, pause time.Duration) error {
 func (c *Client) attempt(ctx context.Context, messages service.MessageBatch, d delivery) (*answer, error) {
 	address, err := c.address.expand(messages)
 	if err != nil {
-		return nil, &adapter.ContentError{Err: err}
+		return nil, &ports.ContentError{Err: err}
 	}
 	for held := c.shared.holds.postpone(address, errHeld); held != nil; held = c.shared.holds.postpone(address, errHeld) {
 		held = c.shared.hide(fmt.Errorf("%s %s: %w", c.verb, plainURL(address), held))
 		if c.failsOver {
 			return nil, held
 		}
-		pause := adapter.RetryAfter(held)
-		adapter.TriesAgain(ctx, held, pause)
+		pause := ports.RetryAfter(held)
+		ports.TriesAgain(ctx, held, pause)
 		if stopped := wait(ctx, d.leave, pause); stopped != nil {
 			return nil, fmt.Errorf("%w, after: %w", stopped, held)
 		}

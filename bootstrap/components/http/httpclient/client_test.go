@@ -18,7 +18,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
@@ -85,7 +85,7 @@ func produce(t *testing.T, to http.RoundTripper, options string, parts ...string
 		messages = append(messages, service.NewMessage([]byte(part)))
 	}
 	batch := message.NewBatch(messages)
-	batch.SetMeta(adapter.MetaMessageID, "m1")
+	batch.SetMeta(ports.MetaMessageID, "m1")
 	return (&Producer{path: "here", open: made}).Produce(t.Context(), batch)
 }
 
@@ -135,7 +135,7 @@ func TestDelivery(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				err := produce(t, test.receiver, strings.Trim(strings.ReplaceAll(test.options, ", ", "\n"), "{}"), "order 1")
-				if (err == nil) != (test.failure == "") || err != nil && !strings.Contains(err.Error(), test.failure) || adapter.IsContent(err) != test.content {
+				if (err == nil) != (test.failure == "") || err != nil && !strings.Contains(err.Error(), test.failure) || ports.IsContent(err) != test.content {
 					t.Errorf("error: %v", err)
 				}
 				if err != nil && (strings.Contains(err.Error(), "SECRET") || strings.Contains(err.Error(), "HIDDEN")) {
@@ -185,8 +185,8 @@ func TestRetryAfter(t *testing.T) {
 // Each part has a request and a key of its own. The error names those that were refused.
 func TestParts(t *testing.T) {
 	to := &receiver{answer: func(_ *http.Request, attempt int) (int, http.Header) { return []int{200, 400, 200}[attempt-1], nil }}
-	some, is := errors.AsType[*adapter.PartErrors](produce(t, to, "", "a", "b", "c"))
-	if !is || len(some.Failed) != 1 || !adapter.IsContent(some.Failed[1]) {
+	some, is := errors.AsType[*ports.PartErrors](produce(t, to, "", "a", "b", "c"))
+	if !is || len(some.Failed) != 1 || !ports.IsContent(some.Failed[1]) {
 		t.Errorf("%v", some)
 	}
 	if len(to.seen) != 3 || to.seen[0].key != "m1" || to.seen[1].key != "m1!/2" || to.seen[2].key != "m1!/3" {
@@ -194,8 +194,8 @@ func TestParts(t *testing.T) {
 	}
 	// If nothing was taken, each part has its own reason all the same: one can be repeated, the other cannot.
 	to = &receiver{answer: func(_ *http.Request, attempt int) (int, http.Header) { return []int{500, 400}[attempt-1], nil }}
-	some, is = errors.AsType[*adapter.PartErrors](produce(t, to, "retries: 0", "a", "b"))
-	if !is || len(some.Failed) != 2 || adapter.IsContent(some.Failed[0]) || !adapter.IsContent(some.Failed[1]) {
+	some, is = errors.AsType[*ports.PartErrors](produce(t, to, "retries: 0", "a", "b"))
+	if !is || len(some.Failed) != 2 || ports.IsContent(some.Failed[0]) || !ports.IsContent(some.Failed[1]) {
 		t.Errorf("%v", some)
 	}
 	whole := statuses([2]string{}, 200)
@@ -360,7 +360,7 @@ func lostAnswerIsMarked(t *testing.T, options string) {
 	defer made.close()
 	for _, id := range []string{"a", "b"} {
 		part := service.NewMessage([]byte("x"))
-		part.MetaSetMut(adapter.MetaMessageID, id)
+		part.MetaSetMut(ports.MetaMessageID, id)
 		if err := made.deliver(t.Context(), service.MessageBatch{part}); err != nil {
 			t.Error(err)
 		}

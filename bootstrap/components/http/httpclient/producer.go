@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
@@ -54,14 +54,14 @@ func (s *sender) enter(ctx context.Context) error {
 	select {
 	case s.room <- struct{}{}:
 		return nil
-	case <-adapter.Stopping(ctx).Done():
-		return adapter.ErrNotSent
+	case <-ports.Stopping(ctx).Done():
+		return ports.ErrNotSent
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// deliver returns nil when the receiver has all parts, an adapter.PartErrors if it has some of them.
+// deliver returns nil when the receiver has all parts, an ports.PartErrors if it has some of them.
 func (s *sender) deliver(ctx context.Context, messages service.MessageBatch) error {
 	keys := message.Keys(messages)
 	if s.multipart {
@@ -90,20 +90,20 @@ func (s *sender) deliver(ctx context.Context, messages service.MessageBatch) err
 	if len(failed) == 0 {
 		return nil
 	}
-	return &adapter.PartErrors{Failed: failed}
+	return &ports.PartErrors{Failed: failed}
 }
 
 // deliverOne sends one request. whole: it has all parts of the message, so that the next master may as well send it if the
 // workflow stops between two attempts.
 func (s *sender) deliverOne(ctx context.Context, messages service.MessageBatch, d delivery, whole bool) error {
 	if whole {
-		d.leave = adapter.Stopping(ctx)
+		d.leave = ports.Stopping(ctx)
 	}
 	type request struct {
 		by  *sender
 		key string
 	}
-	d.repeated = message.IsRepeat(request{s, d.key}, messages[0]) || message.MetaText(messages[0], adapter.MetaPossibleDuplicate) == "true"
+	d.repeated = message.IsRepeat(request{s, d.key}, messages[0]) || message.MetaText(messages[0], ports.MetaPossibleDuplicate) == "true"
 	if d.key == "" {
 		d.key = uuid.NewString()
 	}
@@ -130,7 +130,7 @@ type Producer struct {
 	open *sender      // guarded by mu; nil when not open
 }
 
-var _ adapter.Producer = (*Producer)(nil)
+var _ ports.Producer = (*Producer)(nil)
 
 // NewProducer takes the options as YAML. They are parsed once, so that a takeover need not, but each Open finds renewed certificates.
 func NewProducer(path, options string, files fs.FS, shared *Shared, log *slog.Logger) (*Producer, error) {
@@ -159,7 +159,7 @@ func (p *Producer) Open(context.Context) error {
 }
 
 // Produce returns when the receiver has the message.
-func (p *Producer) Produce(ctx context.Context, batch adapter.Batch) error {
+func (p *Producer) Produce(ctx context.Context, batch ports.Batch) error {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	if p.open == nil {

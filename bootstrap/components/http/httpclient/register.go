@@ -10,7 +10,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
@@ -64,7 +64,7 @@ func (o output) WriteBatch(ctx context.Context, messages service.MessageBatch) e
 	ctx, done := message.WhileAwaited(ctx, messages)
 	defer done()
 	err := o.deliver(ctx, messages)
-	if some, is := errors.AsType[*adapter.PartErrors](err); is {
+	if some, is := errors.AsType[*ports.PartErrors](err); is {
 		refused := service.NewBatchError(messages, err)
 		for i, failure := range some.Failed {
 			refused = refused.Failed(i, failure)

@@ -14,7 +14,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -39,7 +39,7 @@ var connectionHeaders = map[string]bool{
 
 // contentFault is for what a message gives no request for, however often it is tried.
 func contentFault(format string, args ...any) error {
-	return &adapter.ContentError{Err: fmt.Errorf(format, args...)}
+	return &ports.ContentError{Err: fmt.Errorf(format, args...)}
 }
 
 // request makes a request of a message; body is what it sends.

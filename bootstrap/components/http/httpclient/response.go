@@ -14,7 +14,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpbody"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
@@ -118,7 +118,7 @@ func (c *Client) refusal(address *url.URL, request *http.Request, response *http
 	var refused error = &statusError{status: status, text: text}
 	temporary := status == http.StatusRequestEntityTooLarge && retryAfter(response.Header, c.maxPause) > 0 // RFC 9110, 15.5.14
 	if slices.Contains(c.dropOn, status) || slices.Contains(contentStatuses, status) && !slices.Contains(c.backoffOn, status) && !temporary {
-		return &adapter.ContentError{Err: refused}
+		return &ports.ContentError{Err: refused}
 	}
 	c.shared.holds.note(address, response.Header, c.maxPause)
 	return cmp.Or(c.shared.holds.postpone(address, refused), refused)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 func gzipped(t *testing.T, text string) string {
@@ -47,7 +47,7 @@ func TestAnswersAreDecodedOrRefused(t *testing.T) {
 			return 200, http.Header{"Content-Encoding": {test.coding}, "Content-Type": {test.contentType}}, test.body
 		})
 		got, err := firstContent(t, inputOn(t, to, "url: http://there\ntimeout: 1m"))
-		if got != test.want && (err == nil || !strings.Contains(err.Error(), test.want) || test.coding != "" && !adapter.IsContent(err)) {
+		if got != test.want && (err == nil || !strings.Contains(err.Error(), test.want) || test.coding != "" && !ports.IsContent(err)) {
 			t.Errorf("%s: %.20q, %v", name, got, err)
 		}
 		if err := deliver(t, senderOn(t, &Shared{}, to, "")); err != nil {

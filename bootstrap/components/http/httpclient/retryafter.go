@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // retryAfter returns the pause that a response asks for, at most limit; 0 if it asks for none. A date is measured from the Date of the
@@ -50,12 +50,12 @@ type postponedError struct {
 	until time.Time
 }
 
-var _ adapter.Postponing = (*postponedError)(nil)
+var _ ports.Postponing = (*postponedError)(nil)
 
 func (e *postponedError) Error() string { return e.err.Error() }
 func (e *postponedError) Unwrap() error { return e.err }
 
-// RetryAfter implements adapter.Postponing.
+// RetryAfter implements ports.Postponing.
 func (e *postponedError) RetryAfter() time.Duration { return max(time.Until(e.until), 0) }
 
 var errHeld = errors.New("the server has asked for a pause (Retry-After)")

@@ -12,7 +12,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // senderOn returns a sender that has its state in shared, and sends all requests to a transport.
@@ -58,8 +58,8 @@ func TestRetryAfterOutlivesTheClient(t *testing.T) {
 	for _, status := range []int{413, 429, 503} {
 		synctest.Test(t, func(t *testing.T) {
 			shared, to := &Shared{}, statuses([2]string{"Retry-After", "40"}, status, 200)
-			if err := deliver(t, senderOn(t, shared, to, "")); adapter.RetryAfter(err) != 40*time.Second || adapter.IsContent(err) {
-				t.Errorf("%d: %v, to be repeated after %s", status, err, adapter.RetryAfter(err))
+			if err := deliver(t, senderOn(t, shared, to, "")); ports.RetryAfter(err) != 40*time.Second || ports.IsContent(err) {
+				t.Errorf("%d: %v, to be repeated after %s", status, err, ports.RetryAfter(err))
 			}
 			nested := senderOn(t, shared, to, "")
 			nested.failsOver = true
@@ -78,7 +78,7 @@ func TestRetryAfterOfTheTokenEndpoint(t *testing.T) {
 		to := statuses([2]string{"Retry-After", "40"}, 429)
 		s := senderOn(t, &Shared{}, to, "oauth2: {enabled: true, client_key: k, client_secret: s, token_url: 'http://login/token'}")
 		s.retries = 1
-		if err := deliver(t, s); adapter.RetryAfter(err) != 40*time.Second || len(to.seen) != 2 || to.seen[1].after != 40*time.Second {
+		if err := deliver(t, s); ports.RetryAfter(err) != 40*time.Second || len(to.seen) != 2 || to.seen[1].after != 40*time.Second {
 			t.Errorf("%v, %+v", err, to.seen)
 		}
 	})

@@ -13,7 +13,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
@@ -82,7 +82,7 @@ func (p *processor) ask(ctx context.Context, messages service.MessageBatch) serv
 // delivery names a request by the message, the step, the number of the part if it is not the first, and what is sent where: a step may
 // have several requests, and a message several parts that say the same.
 func (p *processor) delivery(ctx context.Context, messages service.MessageBatch) delivery {
-	attempt := adapter.AttemptOf(ctx)
+	attempt := ports.AttemptOf(ctx)
 	if attempt.MessageID == "" {
 		return delivery{key: uuid.NewString()}
 	}

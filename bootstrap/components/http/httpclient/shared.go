@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // Shared is the state that the clients of a node have in common. It outlives restarts of workflows and reloads. The zero value keeps
@@ -23,11 +23,11 @@ type Shared struct {
 	mirror Mirror
 }
 
-// Mirror keeps texts for the next master. *adapter.Memory is one.
+// Mirror keeps texts for the next master. *ports.Memory is one.
 type Mirror interface {
 	Recall(path string) string
 	Remember(ctx context.Context, path, text string) error
-	Forms() adapter.Forms
+	Forms() ports.Forms
 }
 
 func (s *Shared) hide(err error) error {

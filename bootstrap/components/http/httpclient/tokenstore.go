@@ -15,7 +15,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/durable"
 )
 
@@ -109,7 +109,7 @@ func (s *tokenStore) saveFile() error {
 
 func (s *tokenStore) saveMirror(ctx context.Context) error {
 	mirror := s.shared.currentMirror()
-	if mirror == nil || mirror.Forms() < adapter.PartForms || s.open(mirror.Recall(s.mirrorPath())).Serial >= s.newest.Serial {
+	if mirror == nil || mirror.Forms() < ports.PartForms || s.open(mirror.Recall(s.mirrorPath())).Serial >= s.newest.Serial {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), mirrorTimeout)

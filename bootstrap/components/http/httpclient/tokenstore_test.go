@@ -9,17 +9,17 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // testMirror is the mirror of a cluster that understands these forms.
 type testMirror struct {
 	texts map[string]string
-	forms adapter.Forms
+	forms ports.Forms
 }
 
 func (m *testMirror) Recall(path string) string { return m.texts[path] }
-func (m *testMirror) Forms() adapter.Forms      { return m.forms }
+func (m *testMirror) Forms() ports.Forms        { return m.forms }
 func (m *testMirror) Remember(_ context.Context, path, text string) error {
 	m.texts[path] = text
 	return nil
@@ -51,7 +51,7 @@ func loginWith(token string) string {
 }
 
 func TestRotatedRefreshTokenSurvives(t *testing.T) {
-	to, mirror := rotating("first"), &testMirror{texts: map[string]string{}, forms: adapter.NewestForms}
+	to, mirror := rotating("first"), &testMirror{texts: map[string]string{}, forms: ports.NewestForms}
 	a, b := &Shared{TokenDir: t.TempDir(), mirror: mirror}, &Shared{TokenDir: t.TempDir(), mirror: mirror}
 	for _, step := range []struct {
 		event string
@@ -86,7 +86,7 @@ func TestRotatedRefreshTokenSurvives(t *testing.T) {
 func TestRefreshTokenIsNotMirroredToOldNodes(t *testing.T) {
 	to, mirror := rotating("first"), &testMirror{texts: map[string]string{}}
 	s := senderOn(t, &Shared{mirror: mirror}, to, loginWith("first"))
-	for want, forms := range []adapter.Forms{adapter.ReleasedForms, adapter.PartForms} {
+	for want, forms := range []ports.Forms{ports.ReleasedForms, ports.PartForms} {
 		if mirror.forms = forms; deliver(t, s) != nil || len(mirror.texts) != want {
 			t.Errorf("forms %d: %q", forms, mirror.texts)
 		}

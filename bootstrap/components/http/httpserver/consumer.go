@@ -13,7 +13,7 @@ import (
 	"github.com/gorilla/mux"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
@@ -94,7 +94,7 @@ type Consumer struct {
 	open *place // guarded by mu; nil when not open
 }
 
-var _ adapter.Consumer = (*Consumer)(nil)
+var _ ports.Consumer = (*Consumer)(nil)
 
 // NewConsumer takes the options as YAML. Its messages have no ids: see Named.
 func NewConsumer(path, options string, shared Router, memory *budget.Budget, log *slog.Logger) (*Consumer, error) {
@@ -126,7 +126,7 @@ func (c *Consumer) Open(ctx context.Context) error {
 }
 
 // Receive waits for the next request.
-func (c *Consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
+func (c *Consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 	c.mu.Lock()
 	open := c.open
 	c.mu.Unlock()
@@ -137,7 +137,7 @@ func (c *Consumer) Receive(ctx context.Context) (*adapter.Delivery, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: receive: %w", c.path, err)
 	}
-	return &adapter.Delivery{
+	return &ports.Delivery{
 		Batch:  message.NewBatch(x.messages),
 		Memory: x.memory.Move(),
 		Settle: func(_ context.Context, failure error) error {

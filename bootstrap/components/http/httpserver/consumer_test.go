@@ -16,7 +16,7 @@ import (
 	"github.com/gorilla/websocket"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/internal/freeport"
@@ -51,7 +51,7 @@ func open(t *testing.T, options string) (*httpserver.Consumer, string) {
 }
 
 // work settles the next messages with what judge says of their content.
-func work(t *testing.T, consumer *httpserver.Consumer, judge func(d *adapter.Delivery, content string) error) {
+func work(t *testing.T, consumer *httpserver.Consumer, judge func(d *ports.Delivery, content string) error) {
 	t.Helper()
 	ctx := t.Context()
 	go func() { // until the consumer closes
@@ -101,18 +101,18 @@ func exchange(t *testing.T, address, text string) (status int, answer string) {
 // Each answer says what has become of the message.
 func TestAnswers(t *testing.T) {
 	consumer, address := open(t, "max_size: 20\nread_timeout: 50ms\nallowed_verbs: [POST, PUT]\nlogin: {bearer_token: abc}")
-	work(t, consumer, func(d *adapter.Delivery, content string) error {
+	work(t, consumer, func(d *ports.Delivery, content string) error {
 		switch {
 		case d.Batch.Meta("kind") != "orders":
 			t.Errorf("kind %q", d.Batch.Meta("kind"))
 		case d.MessageID != "here@k1":
 			t.Errorf("message id %q", d.MessageID)
 		case content == "refused":
-			return &adapter.ContentError{Err: errors.New("no such customer")}
+			return &ports.ContentError{Err: errors.New("no such customer")}
 		case content == "failed":
 			return errors.New("the database is away")
 		case content == "goes on":
-			return fmt.Errorf("%w: the workflow is stopping", adapter.ErrMirrored)
+			return fmt.Errorf("%w: the workflow is stopping", ports.ErrMirrored)
 		}
 		return nil
 	})
@@ -159,7 +159,7 @@ func TestTimeout(t *testing.T) {
 	if status, answer := exchange(t, address, request); status != 503 || !strings.Contains(answer, "nothing was done") {
 		t.Errorf("no worker: %d %q", status, answer)
 	}
-	taken := make(chan *adapter.Delivery, 1)
+	taken := make(chan *ports.Delivery, 1)
 	go func() {
 		delivery, err := consumer.Receive(t.Context())
 		if err != nil {
@@ -208,7 +208,7 @@ func TestUnfinishedRequestsDoNotHoldUpTheClose(t *testing.T) {
 // either.
 func TestRefusedRequestsDoNotHoldUpTheClose(t *testing.T) {
 	consumer, address := open(t, "max_size: 20")
-	work(t, consumer, func(d *adapter.Delivery, _ string) error {
+	work(t, consumer, func(d *ports.Delivery, _ string) error {
 		messages, err := message.From(d.Batch)
 		if err != nil {
 			return err
@@ -240,7 +240,7 @@ func TestWebsocket(t *testing.T) {
 	consumer, address := open(t, "ws_welcome_message: hello")
 	failed := false
 	got := make(chan string, 2)
-	work(t, consumer, func(_ *adapter.Delivery, content string) error {
+	work(t, consumer, func(_ *ports.Delivery, content string) error {
 		if !failed {
 			failed = true
 			return errors.New("once")

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // What senders are told. Each answer says whether the message may have had an effect.
@@ -32,18 +32,18 @@ func comeAgain(w http.ResponseWriter, why string) {
 func (e *Endpoint) fail(w http.ResponseWriter, request identity, failure error) {
 	status, text := http.StatusBadGateway, sayFailed
 	switch {
-	case errors.Is(failure, adapter.ErrMirrored): // the node or the workflow stops, and the message does not
+	case errors.Is(failure, ports.ErrMirrored): // the node or the workflow stops, and the message does not
 		http.Error(w, sayUnknown, http.StatusGatewayTimeout)
 		return
-	case errors.Is(failure, adapter.ErrIDReused):
+	case errors.Is(failure, ports.ErrIDReused):
 		http.Error(w, sayReused, http.StatusUnprocessableEntity)
 		return
-	case adapter.IsContent(failure):
+	case ports.IsContent(failure):
 		status, text = http.StatusUnprocessableEntity, sayRefused
-		if reason := adapter.ReasonForSender(failure); reason != "" {
+		if reason := ports.ReasonForSender(failure); reason != "" {
 			text += ": " + reason
 		}
-	case errors.Is(failure, errNotOpen), errors.Is(failure, adapter.ErrNotTaken):
+	case errors.Is(failure, errNotOpen), errors.Is(failure, ports.ErrNotTaken):
 		comeAgain(w, sayClosing)
 		return
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpbody"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -55,7 +55,7 @@ func (i identity) attachTo(part *service.Message) *service.Message {
 }
 
 // identityOf returns the identity of the request that a batch was made of; false if it has another source.
-func identityOf(batch adapter.Batch) (identity, bool) {
+func identityOf(batch ports.Batch) (identity, bool) {
 	own, err := message.Own(batch)
 	if err != nil || own.Parts() == 0 {
 		return identity{}, false
@@ -64,27 +64,27 @@ func identityOf(batch adapter.Batch) (identity, bool) {
 	return found, is
 }
 
-// Digest returns the adapter.Delivery.Digest for a batch that a workflow's message-id has given this id. Only the Idempotency-Key promises
+// Digest returns the ports.Delivery.Digest for a batch that a workflow's message-id has given this id. Only the Idempotency-Key promises
 // the same content: a webhook may well redeliver an event with a new time in it.
-func Digest(batch adapter.Batch, id string) string {
+func Digest(batch ports.Batch, id string) string {
 	switch request, is := identityOf(batch); {
 	case !is:
 		return ""
 	case request.key == id:
 		return request.digest
 	}
-	return adapter.AnyContent
+	return ports.AnyContent
 }
 
 // Named is a consumer of requests whose Idempotency-Key is the id of their message.
 type Named struct {
-	adapter.Consumer
+	ports.Consumer
 	// Path is the consumer's place in the adapter, with which the ids begin.
 	Path string
 }
 
 // Receive waits for the next request.
-func (n Named) Receive(ctx context.Context) (*adapter.Delivery, error) {
+func (n Named) Receive(ctx context.Context) (*ports.Delivery, error) {
 	delivery, err := n.Consumer.Receive(ctx)
 	if err != nil {
 		return nil, err
@@ -96,4 +96,4 @@ func (n Named) Receive(ctx context.Context) (*adapter.Delivery, error) {
 }
 
 // Unconnected returns why the consumer does not listen, nil if it does.
-func (n Named) Unconnected() error { return adapter.MissingConnection(n.Consumer) }
+func (n Named) Unconnected() error { return ports.MissingConnection(n.Consumer) }
