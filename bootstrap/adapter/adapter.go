@@ -170,7 +170,7 @@ func (a *Adapter) Start(ctx context.Context, with ports.Run) error {
 	a.current.Store(r)
 	for _, u := range units {
 		if u.loop != nil {
-			r.launch(u)
+			r.launch(u) //nolint:contextcheck // a loop has the contexts of its term
 		}
 	}
 	r.afterStart(func() { r.Background.Go(r.watchCorrections) }) // after the store has been compared with the mirror

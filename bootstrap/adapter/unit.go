@@ -159,7 +159,7 @@ func (a *Adapter) startBuilt(ctx context.Context, r *run, u *unit) error {
 	r.prepare(u)
 	u.state.Store(uint32(StateClosed))
 	r.decideUndecided(u)
-	r.launch(u)
+	r.launch(u) //nolint:contextcheck // a loop has the contexts of its term
 	return nil
 }
 

@@ -46,7 +46,7 @@ type Process struct {
 // Main runs the command line until it is done or ctx ends, which is a clean stop, and returns the exit code.
 func Main(ctx context.Context, p Process) int {
 	if len(p.Args) > 0 && p.Args[0] == supervisor.ShimArgument {
-		return supervisor.ShimMain()
+		return supervisor.ShimMain() //nolint:contextcheck // a shim ends with its host, not with a signal
 	}
 	p.Name = cmp.Or(p.Name, programName)
 	err := p.dispatch(ctx)

@@ -262,6 +262,8 @@ type passage struct {
 	produced int
 	diverted bool
 	stored   []byte
+	// storedAfter is the last service that stored has passed.
+	storedAfter string
 }
 
 // toSource lets a message that fails be tried until it works, as its source has lost it.
@@ -395,8 +397,12 @@ func (p *passage) run(t *testing.T, file string) {
 			must(t, err)
 			messages, err := message.From(batches[0])
 			must(t, err)
-			if got := seen(t, messages); !slices.Equal(got, p.received) {
-				t.Errorf("stored\n%s, want\n%s", got, p.received)
+			want := p.received
+			if p.storedAfter != "" { // the receiver may have its parts, whose numbers must not change
+				want = p.producer.want[:1]
+			}
+			if got := seen(t, messages); !slices.Equal(got, want) {
+				t.Errorf("stored\n%s, want\n%s", got, want)
 			}
 		}
 	} else if p.onError.next != len(p.onError.want) {
@@ -450,6 +456,6 @@ type passageStore struct {
 
 func (passageStore) List(context.Context) ([]ports.Failed, error) { return nil, nil }
 func (s passageStore) Put(_ context.Context, failed ports.Failed) error {
-	s.passage.stored = failed.Payload
+	s.passage.stored, s.passage.storedAfter = failed.Payload, failed.Step
 	return nil
 }

@@ -58,11 +58,11 @@ func (s *publicStep) Open(ctx context.Context) (err error) {
 			err = s.consumer.Open(ctx)
 		}
 	case component.KindProducer:
-		if s.producer, err = s.factory.Producer(specOf(profiler.KindProducer, node)); err == nil {
+		if s.producer, err = s.factory.Producer(specOf(profiler.KindProducer, node)); err == nil { //nolint:contextcheck // building takes no context
 			err = s.producer.Open(ctx)
 		}
 	case component.KindService:
-		s.service, err = s.factory.Service(specOf(profiler.KindService, node))
+		s.service, err = s.factory.Service(specOf(profiler.KindService, node)) //nolint:contextcheck // building takes no context
 		pure, declares := s.service.(ports.PureService)
 		s.mu.Lock()
 		s.pure = declares && pure.Pure()

@@ -87,7 +87,7 @@ func (s *Service) offer(ctx context.Context, master string, ids []string, compar
 	case errors.Is(err, host.ErrNoMirror):
 		return ids, err
 	case err != nil, !table.State.InSync:
-		return nil, nil //nolint:nilerr // only a mirror in sync shows what the master lacks, and the status reports a mirror that is not
+		return nil, nil // only a mirror in sync shows what the master lacks, and the status reports a mirror that is not
 	}
 	o := &s.offers
 	if term := table.State.Position.Term; term != o.term || o.accepted == nil {

@@ -143,7 +143,7 @@ func (n *Node) openLiveness(ctx context.Context) (*liveness, error) {
 	switch {
 	case err == nil:
 		n.election.liveness = l.at
-		n.running.Go(func() { n.followAddress(n.life, l) }) //nolint:contextcheck // it lasts as long as the socket
+		n.running.Go(func() { n.followAddress(n.life, l) }) // it lasts as long as the socket
 		return l, nil
 	case n.opt.Election.Liveness.Listen != "":
 		return nil, err

@@ -46,7 +46,7 @@ func WithComponents(ctx context.Context, options Options, use func(*component.Re
 	s.cfg, _, _ = config.Load(options.Config) // errors in other properties do not matter here
 	reattach, _ := options.Env(contract.EnvReattach)
 	s.reattach, _ = contract.ParseReattach(reattach)
-	return s.withComponents(ctx, func() error {
+	return s.withComponents(ctx, func() error { //nolint:contextcheck // a check in a plugin has a timeout of its own
 		registry, err := s.components.registry()
 		if err != nil {
 			return err

@@ -308,7 +308,7 @@ func (s *setup) factory(cfg *spec.Config, log *slog.Logger, jobs supervisor.Laun
 
 func (s *setup) checkComponents(ctx context.Context) error {
 	// A factory with broken resources can check the rest all the same.
-	factory, err := s.factory(s.adapter, slog.New(slog.DiscardHandler), nil, nil)
+	factory, err := s.factory(s.adapter, slog.New(slog.DiscardHandler), nil, nil) //nolint:contextcheck // a check in a plugin has a timeout of its own
 	if err = errors.Join(err, spec.Check(s.adapter, factory)); err == nil {
 		s.surveySources(s.adapter, factory)
 		err = s.survey(factory) //nolint:contextcheck // what it builds ends with the factory

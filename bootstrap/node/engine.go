@@ -251,7 +251,7 @@ func (e *engine) readAdapter(ctx context.Context, file string, before *component
 	if cfg == nil {
 		return nil, nil, err
 	}
-	factory, broken := e.setup.factory(cfg, e.log, e.jobs, before)
+	factory, broken := e.setup.factory(cfg, e.log, e.jobs, before) //nolint:contextcheck // a check in a plugin has a timeout of its own
 	if err = errors.Join(err, broken, spec.Check(cfg, factory)); err != nil {
 		return nil, nil, errors.Join(err, factory.Close(ctx))
 	}

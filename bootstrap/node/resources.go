@@ -36,7 +36,7 @@ func (r *runner) openResources(ctx context.Context, node *host.Node) {
 		res.options.Lease = cfg.FailoverLease()
 	}
 	res.options.Config, _ = r.setup.programConfig()
-	res.jobs = supervisor.NewJobs(res.options) //nolint:contextcheck // it lives until Close
+	res.jobs = supervisor.NewJobs(res.options) // it lives until Close
 	if res.options.Config.Warm.Enabled() {
 		res.warm = supervisor.NewWarm(res.options, node.SetUnready)
 	}

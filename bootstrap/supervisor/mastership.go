@@ -47,7 +47,7 @@ func (m Mastership) awaitLease(ctx context.Context, clock func() time.Duration, 
 			return 0, context.Cause(ctx)
 		}
 	}
-	return 0, context.Cause(m.Context)
+	return 0, context.Cause(m.Context) //nolint:contextcheck // the context of the term
 }
 
 // token returns the term as messages carry it, "number:node"; empty without an election.

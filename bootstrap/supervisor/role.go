@@ -123,7 +123,7 @@ func (r *Role) resolve() ([]floating.Address, error) {
 }
 
 // Start assigns and announces the addresses.
-func (r *Role) Start(ctx context.Context, m Mastership) (err error) {
+func (r *Role) Start(ctx context.Context, m Mastership) (err error) { //nolint:contextcheck // the term outlasts its start; Stop waits for it
 	if r.plan.Addresses, err = r.resolve(); err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func (r *Role) Start(ctx context.Context, m Mastership) (err error) {
 	r.stop, r.done = stop, make(chan error, 1)
 	holder := floating.NewHolder(r.plan.Addresses, r.opt.Log)
 	next, renewed, err := r.renew(ctx, m, holder)
-	go func() { //nolint:contextcheck // the term outlasts its start; Stop waits for it
+	go func() {
 		if err == nil {
 			r.hold(term, m, holder, next, renewed)
 		}

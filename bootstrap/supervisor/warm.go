@@ -123,7 +123,7 @@ func (w *Warm) runOnce(ctx context.Context) (how string, killed bool) {
 	var following sync.WaitGroup
 	defer following.Wait()
 	following.Go(func() { run.follow(w) })
-	following.Go(func() { w.probe(run) })
+	following.Go(func() { w.probe(run) }) //nolint:contextcheck // it ends with the program
 	select {
 	case <-run.ctx.Done():
 		w.setReady(nil, StateStopping, "it has exited")
@@ -133,7 +133,7 @@ func (w *Warm) runOnce(ctx context.Context) (how string, killed bool) {
 		run.order(order{Op: opStop, Deadline: w.closing, Why: "the node stops it"})
 		run.awaitEnd(timeTo(w.closing))
 	}
-	return context.Cause(run.ctx).Error(), run.killed.Load()
+	return context.Cause(run.ctx).Error(), run.killed.Load() //nolint:contextcheck // the context of the program
 }
 
 func (w *Warm) launch(ctx context.Context) (*warmRun, error) {
@@ -153,7 +153,7 @@ func (w *Warm) launch(ctx context.Context) (*warmRun, error) {
 		w.shim = shim
 		w.change(func(s *Status) { s.Shim, s.Contained = shim.pid, shim.contained() })
 	}
-	run := newWarmRun(w.shim) //nolint:contextcheck // it ends with the program
+	run := newWarmRun(w.shim)
 	run.order(order{Op: opRun, Run: &runOrder{
 		Command: append([]string{w.path}, w.opt.Config.Command[1:]...), Dir: w.opt.Config.Dir, Env: w.environment(w.shim.mark), Until: forever,
 	}})

@@ -37,7 +37,7 @@ func (w *Warm) Start(ctx context.Context, m Mastership) error {
 	t.ctx, t.stop = context.WithCancelCause(m.Context)
 	t.overdue, t.expire = context.WithCancelCause(context.WithoutCancel(ctx))
 	w.term = t
-	go t.run() // Stop waits for it
+	go t.run() //nolint:contextcheck // the term outlasts its start; Stop waits for it
 	select {
 	case err := <-t.promoted:
 		return err

@@ -54,7 +54,7 @@ func newClientSession(ctx context.Context, plugin *Plugin, conn *connection, onN
 		return nil, explain(err)
 	}
 	s.link = newLink(ctx, stream, s)
-	go func() {
+	go func() { //nolint:contextcheck // the session has the context of its stream
 		defer close(s.finished)
 		s.link.run(explain)
 		for _, reservation := range s.reservations.takeAll() {

@@ -158,7 +158,7 @@ func (l *link) call(ctx context.Context, id uint64, call *componentv1.Call, stop
 			_ = l.send(&componentv1.Frame{Id: id, Body: &componentv1.Frame_Stopping{Stopping: &componentv1.Empty{}}})
 		case <-l.ended.Done():
 			if len(waiting) == 0 {
-				return nil, context.Cause(l.ended)
+				return nil, context.Cause(l.ended) //nolint:contextcheck // the context of the link
 			}
 		}
 	}

@@ -156,7 +156,7 @@ func newRig[T component.Component](ctx context.Context, t *testing.T, definition
 	r := &rig[T]{Plugin: NewPlugin("fakes", testPatience), definition: definition}
 	t.Cleanup(r.Wait)
 	r.restart(ctx, t)
-	instance, err := r.Definitions()[0].Build(component.Node{Shape: component.ShapeMapping}, env)
+	instance, err := r.Definitions()[0].Build(component.Node{Shape: component.ShapeMapping}, env) //nolint:contextcheck // building takes no context
 	must(t, err)
 	r.instance, _ = instance.(T)
 	must(t, instance.Open(ctx))

@@ -55,7 +55,7 @@ func serveSession(ctx context.Context, server *Server, stream stream) {
 	s.log = slog.New(&logHandler{link: s.link, level: &s.level})
 	var polling sync.WaitGroup
 	polling.Go(s.pollStatus)
-	s.link.run(func(error) error { return errSessionEnded })
+	s.link.run(func(error) error { return errSessionEnded }) //nolint:contextcheck // the link has the context of its stream
 	polling.Wait()
 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)

@@ -50,7 +50,7 @@ func TestPartsArriveUnchanged(t *testing.T) {
 		parts := []*component.Message{full, component.NewMessage(nil), component.NewMessage([]byte{})}
 		r := newRig[component.Service](t.Context(), t, echo().define(component.KindService), component.Env{})
 		got, err := r.instance.Process(t.Context(), parts)
-		if must(t, err); !reflect.DeepEqual(got, parts) {
+		if must(t, err); !reflect.DeepEqual(got, parts) { //nolint:govet // no part has an error
 			t.Errorf("got %+v %+v %+v, want %+v", got[0], got[1], got[2], full)
 		}
 

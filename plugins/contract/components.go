@@ -13,11 +13,11 @@ import (
 // ServiceComponents is the name under which the consumers, services and producers of a plugin are dispensed.
 const ServiceComponents = "components"
 
-// ComponentsServer and ComponentsClient are the two ends of that service. Package componentplugin makes the server from definitions.
-type (
-	ComponentsServer = componentv1.ComponentServiceServer
-	ComponentsClient = componentv1.ComponentServiceClient
-)
+// ComponentsServer is the plugin's end of that service. Package componentplugin makes it from definitions.
+type ComponentsServer = componentv1.ComponentServiceServer
+
+// ComponentsClient is the node's end of that service.
+type ComponentsClient = componentv1.ComponentServiceClient
 
 var componentsServiceName = componentv1.ComponentService_ServiceDesc.ServiceName
 

@@ -140,8 +140,9 @@ func (m *Message) store(f *Failure, untaken func(error)) {
 	if m.order != nil {
 		failed.Attempts += m.order.Attempts
 	}
-	// A receiver knows parts by their numbers, and services may fail other parts next time. So the retry of such a message skips them.
-	keepsKeys := m.multipart && m.exposure == MaybeSent && m.next == len(m.policy.Services) && m.next > 0
+	// A receiver knows parts by their numbers, and a service with an effect may fail other parts next time. So such a retry skips the services.
+	keepsKeys := m.multipart && m.exposure == MaybeSent && m.next == len(m.policy.Services) &&
+		slices.ContainsFunc(m.policy.Services, func(s Service) bool { return !s.Pure })
 	m.await(Store{Failed: failed, AfterServices: keepsKeys}, func(e Event) {
 		switch {
 		case e.Result == OK:

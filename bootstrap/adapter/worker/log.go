@@ -1,9 +1,6 @@
 package worker
 
 import (
-	"context"
-	"log/slog"
-
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/redact"
@@ -28,50 +25,51 @@ func (t *task) note(n *flow.Note) {
 }
 
 func (t *task) log(n *flow.Note) {
-	line := func(level slog.Level, text string, attrs ...any) {
-		t.loop.Workflow.Log.Log(context.Background(), level, text, append([]any{"message-id", t.id}, attrs...)...)
+	log := t.loop.Workflow.Log
+	line := func(write func(string, ...any), text string, attrs ...any) {
+		write(text, append([]any{"message-id", t.id}, attrs...)...)
 	}
 	switch n.Kind {
 	case flow.NoteIllegal:
-		line(slog.LevelError, "the engine has made an illegal transition; please report this", "error", n.Err)
+		line(log.Error, "the engine has made an illegal transition; please report this", "error", n.Err)
 	case flow.NoteRepeat:
-		line(slog.LevelDebug, "a message was delivered again that is done")
+		line(log.Debug, "a message was delivered again that is done")
 	case flow.NoteAlreadyStored:
-		line(slog.LevelInfo, "a message was delivered again that is in the failed-message store")
+		line(log.Info, "a message was delivered again that is in the failed-message store")
 	case flow.NoteAlreadyHeld:
-		line(slog.LevelInfo, "a message was delivered that the mirror holds for an operator")
+		line(log.Info, "a message was delivered that the mirror holds for an operator")
 	case flow.NoteOtherWorkflow:
-		line(slog.LevelInfo, "a message was delivered that another workflow has begun with, and is given back for it")
+		line(log.Info, "a message was delivered that another workflow has begun with, and is given back for it")
 	case flow.NoteReused:
-		line(slog.LevelWarn, "a message is refused because its id belongs to a message with different content")
+		line(log.Warn, "a message is refused because its id belongs to a message with different content")
 	case flow.NoteTakenUp:
-		line(slog.LevelInfo, "a message in flight is taken up", "step", n.Step, "possible-duplicate", n.Duplicate)
+		line(log.Info, "a message in flight is taken up", "step", n.Step, "possible-duplicate", n.Duplicate)
 	case flow.NoteRetried:
-		line(slog.LevelInfo, "a message is tried again, as somebody has asked for", "step", n.Step)
+		line(log.Info, "a message is tried again, as somebody has asked for", "step", n.Step)
 	case flow.NoteReleased:
-		line(slog.LevelWarn, "a message on hold goes on, as somebody has asked for", "step", n.Step, "reason", n.Text, "by", t.retry.Who)
+		line(log.Warn, "a message on hold goes on, as somebody has asked for", "step", n.Step, "reason", n.Text, "by", t.retry.Who)
 	case flow.NoteNobodyWaits:
-		line(slog.LevelWarn, "a request was replayed, and its answer has nobody to go to", "step", n.Step)
+		line(log.Warn, "a request was replayed, and its answer has nobody to go to", "step", n.Step)
 	case flow.NoteFenced:
-		line(slog.LevelError, "another node leads, as the receiver knows", "step", n.Step, "error", n.Err)
+		line(log.Error, "another node leads, as the receiver knows", "step", n.Step, "error", n.Err)
 	case flow.NoteOnError:
-		line(slog.LevelWarn, "a message failed and is with on-error", "step", n.Step, "error", n.Err, "on-error", n.Text)
+		line(log.Warn, "a message failed and is with on-error", "step", n.Step, "error", n.Err, "on-error", n.Text)
 	case flow.NoteOnErrorFailed:
-		line(slog.LevelError, "an on-error has failed", "on-error", n.Text, "error", n.Err)
+		line(log.Error, "an on-error has failed", "on-error", n.Text, "error", n.Err)
 	case flow.NoteStored:
-		line(slog.LevelWarn, "a message failed and is in the failed-message store", "step", n.Step, "error", n.Err, "attempts", n.Attempts)
+		line(log.Warn, "a message failed and is in the failed-message store", "step", n.Step, "error", n.Err, "attempts", n.Attempts)
 	case flow.NoteNotUpdated:
-		line(slog.LevelError, "the new failure of a stored message could not be noted", "error", n.Err)
+		line(log.Error, "the new failure of a stored message could not be noted", "error", n.Err)
 	case flow.NoteHeld:
-		line(slog.LevelError, "a message is held for an operator", "reason", n.Text)
+		line(log.Error, "a message is held for an operator", "reason", n.Text)
 	case flow.NoteReturned:
-		line(slog.LevelWarn, "a message failed and is given back to its source", "error", n.Err)
+		line(log.Warn, "a message failed and is given back to its source", "error", n.Err)
 	case flow.NoteLeft:
-		line(slog.LevelInfo, "a message is left as it is", "reason", n.Err)
+		line(log.Info, "a message is left as it is", "reason", n.Err)
 	case flow.NoteLost:
-		line(slog.LevelError, LostText, "reason", n.Err)
+		line(log.Error, LostText, "reason", n.Err)
 	case flow.NoteStopped:
-		line(slog.LevelInfo, "a message is given back, as its workflow stops")
+		line(log.Info, "a message is given back, as its workflow stops")
 	}
 }
 

@@ -64,7 +64,7 @@ func (w *window) admit(ctx context.Context, t *task) bool {
 		claimed, released := t.tryClaim()
 		if claimed {
 			t.inWindow = true
-			t.receiveAhead(w.mirror.SendReceived)
+			t.receiveAhead(w.mirror.SendReceived) //nolint:contextcheck // ctx only bounds the wait for a place
 			return true
 		}
 		if released != nil {

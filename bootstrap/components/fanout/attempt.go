@@ -24,7 +24,7 @@ type attempt struct {
 
 // produceTo gives a member the parts whose turn it is. It returns the first failure that is not a refusal of content.
 func (a *attempt) produceTo(ctx context.Context, index int) (stuck error) {
-	batch, due := a.batchFor(index)
+	batch, due := a.batchFor(index) //nolint:contextcheck // parts have contexts of their own
 	if len(due) == 0 {
 		return nil
 	}

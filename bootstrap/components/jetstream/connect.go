@@ -176,7 +176,7 @@ var errDisconnected = errors.New("the connection was lost")
 const firstPatience = time.Second
 
 // dial begins to connect, and waits for a moment; no connection by then is no error, unless the server has turned us away.
-func dial(ctx context.Context, config ConnectionConfig) (*connection, error) {
+func dial(ctx context.Context, config ConnectionConfig) (*connection, error) { //nolint:contextcheck // the connection outlives ctx
 	c := &connection{config: config, log: config.Logger, changed: make(chan struct{})}
 	c.up, c.drop = context.WithCancel(context.Background())
 	first, cancel := context.WithTimeout(ctx, min(config.Timeout, firstPatience))

@@ -293,7 +293,7 @@ func (p *publisher) pause(ctx context.Context, d time.Duration, harmful bool) er
 	waiting, leave := context.WithCancel(ctx)
 	defer leave()
 	if !harmful {
-		defer context.AfterFunc(component.HostFrom(ctx).Stopping(), leave)()
+		defer context.AfterFunc(component.HostFrom(ctx).Stopping(), leave)() //nolint:contextcheck // the host has this context in ctx
 	}
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -29,7 +29,7 @@ func (m *Mirror) Check(ctx context.Context, from contract.MirrorConfig) error {
 	if err != nil {
 		return err
 	}
-	s, err := newServer(c, fmt.Sprintf("understudy check %s %s", from.Cluster, from.NodeID), slog.New(slog.DiscardHandler))
+	s, err := newServer(c, fmt.Sprintf("understudy check %s %s", from.Cluster, from.NodeID), slog.New(slog.DiscardHandler)) //nolint:contextcheck // the connection lasts until it is closed
 	if err != nil {
 		return err
 	}

@@ -95,7 +95,7 @@ func (r *replica) claim(ctx context.Context, term cluster.Term, fenced *bool) (c
 		defer cancel()
 		if err := r.stream.store(storing, fence); err != nil {
 			if errors.Is(err, errFull) {
-				r.makeRoomForFence(found, err)
+				r.makeRoomForFence(found, err) //nolint:contextcheck // it ends with the replica
 			}
 			return cluster.Lead{}, err // It may be there all the same; the next attempt finds it then.
 		}
