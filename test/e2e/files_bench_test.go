@@ -19,9 +19,11 @@ const benchFiles = 1000
 // BenchmarkFiles is what the mirror costs a whole workflow: folder to folder, 8 in flight, files of 1 KiB, real nodes, one standby. The
 // same files go through a cluster with a mirror and one without, in turns. It wants the machine for itself.
 func BenchmarkFiles(b *testing.B) {
-	b.Run("names=id", func(b *testing.B) { benchmarkFiles(b, "") })
+	b.Run("names=id", func(b *testing.B) { benchmarkFiles(b, "pool: 8", "") })
+	b.Run("ordered", func(b *testing.B) { benchmarkFiles(b, "pool: 1", "") })
+	b.Run("window=64", func(b *testing.B) { benchmarkFiles(b, "window: 64", "") })
 	// The producer cannot tell a repeat by such a name, so the mirror has to know of each produce before.
-	b.Run("names=own", func(b *testing.B) { benchmarkFiles(b, `name: '${! meta("fs_name") }', `) })
+	b.Run("names=own", func(b *testing.B) { benchmarkFiles(b, "pool: 8", `name: '${! meta("fs_name") }', `) })
 }
 
 // BenchmarkFilesOnNATS sends the same files through a cluster whose mirror is a stream on three NATS servers, and through one with the
@@ -29,8 +31,8 @@ func BenchmarkFiles(b *testing.B) {
 func BenchmarkFilesOnNATS(b *testing.B) {
 	dist := b.TempDir()
 	options := cluster.Options{Binaries: binaries(b), Properties: map[string]string{"nats.mirror": "true"}}
-	onNATS := fileCluster(b, "", engines.Start(b, "nats", dist, engines.Loopback).Cluster(b, dist, options))
-	onStandby := fileCluster(b, "", cluster.Options{})
+	onNATS := fileCluster(b, "pool: 8", "", engines.Start(b, "nats", dist, engines.Loopback).Cluster(b, dist, options))
+	onStandby := fileCluster(b, "pool: 8", "", cluster.Options{})
 	if err := onNATS.Start(); err != nil {
 		b.Fatal(err)
 	}
@@ -53,9 +55,9 @@ func BenchmarkFilesOnNATS(b *testing.B) {
 	stop(b, onStandby)
 }
 
-func benchmarkFiles(b *testing.B, naming string) {
-	mirrored := fileCluster(b, naming, cluster.Options{Properties: map[string]string{"cachesync.enabled": "true"}})
-	bare := fileCluster(b, naming, cluster.Options{Properties: map[string]string{"cachesync.enabled": "false"}})
+func benchmarkFiles(b *testing.B, setting, naming string) {
+	mirrored := fileCluster(b, setting, naming, cluster.Options{Properties: map[string]string{"cachesync.enabled": "true"}})
+	bare := fileCluster(b, setting, naming, cluster.Options{Properties: map[string]string{"cachesync.enabled": "false"}})
 	up(b, mirrored)
 	if err := bare.Start(); err != nil {
 		b.Fatal(err)
@@ -82,7 +84,7 @@ func benchmarkFiles(b *testing.B, naming string) {
 	stop(b, bare)
 }
 
-func fileCluster(b *testing.B, naming string, options cluster.Options) *cluster.Cluster {
+func fileCluster(b *testing.B, setting, naming string, options cluster.Options) *cluster.Cluster {
 	b.Helper()
 	dir := b.TempDir()
 	options.Dir, options.Nodes = dir, 2
@@ -92,10 +94,10 @@ func fileCluster(b *testing.B, naming string, options cluster.Options) *cluster.
     - id: files
       workflows:
         - id: in-to-out
-          pool: 8
+          %[3]s
           consumer: {fs: {directory: %[1]s/in, poll: 20ms, quiet: 0}}
           producer: {fs: {directory: %[1]s/out, %[2]sjournal: data/journal.log}}
-`, filepath.ToSlash(dir), naming)
+`, filepath.ToSlash(dir), naming, setting)
 	return newCluster(b, options)
 }
 

@@ -25,12 +25,38 @@ const (
 func BenchmarkToFile(b *testing.B) {
 	for _, workers := range []int{1, 2, 16} {
 		b.Run(fmt.Sprint("lines/in-flight=", workers), func(b *testing.B) {
-			compareToFile(b, benchLines, nativeLines(b, workers), nodeLines(b, workers, false), nodeLines(b, workers, true))
+			pool := fmt.Sprint("pool: ", workers)
+			compareToFile(b, benchLines, nativeLines(b, workers), nodeLines(b, pool, false), nodeLines(b, pool, true))
 		})
 	}
+	b.Run("lines/window=256", func(b *testing.B) {
+		compareToFile(b, benchLines, nativeLines(b, 1), nodeLines(b, "window: 256", false), nodeLines(b, "window: 256", true))
+	})
 	for _, workers := range []int{1, 16} {
 		b.Run(fmt.Sprint("posts/in-flight=", workers), func(b *testing.B) {
 			compareToFile(b, benchPosts, nativePosts(b, workers), nodePosts(b, workers, false), nodePosts(b, workers, true))
+		})
+	}
+}
+
+// BenchmarkDiskMirror has 16 senders post to a cluster with the mirror on disk, and to one with the mirror in memory, in turns.
+func BenchmarkDiskMirror(b *testing.B) {
+	for _, setting := range []string{"pool: 16", "window: 64"} {
+		b.Run(strings.ReplaceAll(setting, ": ", "="), func(b *testing.B) {
+			var sides []func() time.Duration
+			for _, store := range []string{"memory", "disk"} {
+				output, _ := appending(b)
+				address := fmt.Sprint("127.0.0.1:", freeport.For(b))
+				workflowWith(b, true, store, fmt.Sprintf("%s, acknowledge: late, consumer: {http_server: {address: %q, path: /}}, producer: %s", setting, address, output))
+				sides = append(sides, posting(b, address, 16))
+			}
+			var memory, disk time.Duration
+			for b.Loop() {
+				memory, disk = memory+sides[0](), disk+sides[1]()
+			}
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(float64(b.N*benchPosts)/disk.Seconds(), "disk-msgs/s")
+			b.ReportMetric(memory.Seconds()/disk.Seconds(), "disk/memory")
 		})
 	}
 }
@@ -71,8 +97,13 @@ func readingLines(b *testing.B) string {
 
 // workflowOn runs a workflow with these settings, and returns the master.
 func workflowOn(b *testing.B, mirrored bool, settings string) *cluster.Node {
+	return workflowWith(b, mirrored, "memory", settings)
+}
+
+// workflowWith is workflowOn with this cachesync.store.
+func workflowWith(b *testing.B, mirrored bool, store, settings string) *cluster.Node {
 	options := cluster.Options{
-		Nodes: 1, Properties: map[string]string{"cachesync.enabled": fmt.Sprint(mirrored)},
+		Nodes: 1, Properties: map[string]string{"cachesync.enabled": fmt.Sprint(mirrored), "cachesync.store": store},
 		Adapter: "adapter:\n  id: bench\n  channels:\n    - workflows:\n        - {id: w, " + settings + "}\n" +
 			"        - {consumer: {generate: {interval: 1h, mapping: root = 1}}, producer: {drop: {}}}\n", // or the node would end with its input
 	}
@@ -102,10 +133,10 @@ func nativeLines(b *testing.B, workers int) func() time.Duration {
 	}
 }
 
-func nodeLines(b *testing.B, workers int, mirrored bool) func() time.Duration {
+func nodeLines(b *testing.B, setting string, mirrored bool) func() time.Duration {
 	output, file := appending(b)
 	input := readingLines(b)
-	master := workflowOn(b, mirrored, fmt.Sprintf("pool: %d, consumer: %s, services: [{mapping: root = this}], producer: %s", workers, input, output))
+	master := workflowOn(b, mirrored, fmt.Sprintf("%s, consumer: %s, services: [{mapping: root = this}], producer: %s", setting, input, output))
 	workflow := func(command string) {
 		if _, err := master.Command(within(b), "workflow", command, "w"); err != nil {
 			b.Fatal(err)
