@@ -33,6 +33,8 @@ type correction struct {
 	Edited  int64  `json:"edited"`
 	Step    string `json:"step"`
 	payload []byte
+	// inStore is the time of the edit that this node's store had at the last comparison; 0 if it had none.
+	inStore int64
 }
 
 // corrections are those of one term, by the ids of their messages. It is safe for concurrent use.
@@ -90,19 +92,19 @@ func (r *run) syncCorrection(ctx context.Context, w *inflight.Waiting) (ports.Fa
 	if err != nil {
 		return f, err
 	}
-	var edited int64
-	if !f.Edited.IsZero() {
-		edited = f.Edited.UnixNano()
-	}
-	known := r.corrections.get(id)
+	edited, known := unixNano(f.Edited), r.corrections.get(id)
 	if known.payload != nil && known.Edited > edited {
 		f.Payload, f.Step, f.Replace = known.payload, known.Step, true
 		if err := r.StoreFailed(ctx, f); err != nil {
 			w.Payload, w.Step = f.Payload, f.Step
 			return f, fmt.Errorf("store the correction of message %s: %w", id, err)
 		}
+		edited = 0
 	}
-	c := correction{Edited: max(edited, known.Edited), Step: f.Step}
+	c := correction{Edited: max(edited, known.Edited), Step: f.Step, inStore: edited}
+	if known.payload == nil && edited != known.inStore {
+		c.Edited = max(edited, known.Edited+1) // a file that was restored from a backup has an earlier time
+	}
 	r.corrections.set(id, c)
 	if c.Edited == w.Correction || w.StoreOnly || r.Unmirrored || r.Understood() < ports.PartForms { // 0.1.0 takes a mark for a message
 		return f, nil
@@ -120,10 +122,18 @@ func (r *run) syncCorrection(ctx context.Context, w *inflight.Waiting) (ports.Fa
 	}
 	if w.Correction = c.Edited; refused != nil {
 		r.Log.Warn("the correction of a failed message is on this node only; retry it before the role moves", "message-id", id, "error", refused)
-	} else if edited == c.Edited {
+	} else if c.Edited != known.Edited {
 		r.Log.Info("the correction of a failed message is in the mirror", "message-id", id)
 	}
 	return f, nil
+}
+
+// unixNano returns 0 for the zero time.
+func unixNano(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return t.UnixNano()
 }
 
 // watchCorrections mirrors the edits in the store until receiving ends, and once more then.
@@ -145,8 +155,8 @@ func (r *run) watchCorrections() {
 func (r *run) syncCorrections(ctx context.Context, store ports.EditableStore) {
 	edits := store.Edits(ctx)
 	for _, id := range slices.AppendSeq(r.corrections.ids(), maps.Keys(edits)) {
-		if w := r.Table.Get(id); w.Status == flow.InStore && w.Correction != 0 && r.corrections.get(id).payload == nil &&
-			!edits[id].After(time.Unix(0, w.Correction)) {
+		if w, c := r.Table.Get(id), r.corrections.get(id); w.Status == flow.InStore && w.Correction != 0 && w.Correction == c.Edited &&
+			c.payload == nil && c.inStore == unixNano(edits[id]) {
 			continue
 		}
 		claim, _ := r.Table.TryClaim(id)

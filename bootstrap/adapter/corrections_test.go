@@ -1,0 +1,100 @@
+package adapter_test
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+// editableStore is a failedStore whose messages an operator can edit.
+type editableStore struct{ *failedStore }
+
+func (s editableStore) Put(ctx context.Context, f ports.Failed) error {
+	if f.Replace {
+		s.edit(f.MessageID, f.Payload, time.Time{})
+	}
+	return s.failedStore.Put(ctx, f)
+}
+
+func (s editableStore) Edits(context.Context) map[string]time.Time {
+	s.world.mu.Lock()
+	defer s.world.mu.Unlock()
+	edits := map[string]time.Time{}
+	for id, f := range s.items {
+		if !f.Edited.IsZero() {
+			edits[id] = f.Edited
+		}
+	}
+	return edits
+}
+
+func (s editableStore) edit(id string, payload []byte, at time.Time) {
+	s.world.mu.Lock()
+	defer s.world.mu.Unlock()
+	f := s.items[id]
+	f.Payload, f.Edited = payload, at
+	s.items[id] = f
+}
+
+// startEditable starts a master with an empty store of its own, which takes over what the mirror has.
+func (w *world) startEditable(t *testing.T) (*adapter.Adapter, editableStore) {
+	t.Helper()
+	cfg, err := load(t, workflowText())
+	if err != nil {
+		t.Fatal(err)
+	}
+	store := editableStore{newFailedStore(w)}
+	a, err := adapter.New(cfg, w.factory, nil, slog.New(slog.DiscardHandler), adapter.Options{Failed: store})
+	if err == nil {
+		err = a.Init(t.Context())
+	}
+	if err == nil {
+		err = a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}, InFlight: slices.Collect(maps.Values(w.entries))})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Wait()
+	return a, store
+}
+
+func failedEntry(id, text string) ports.Entry {
+	e := entry(id, cluster.EntryHeld, "", text)
+	e.Reason = "failed: producer: no"
+	return e
+}
+
+// The next master uses the files as the operator has left them, also if the last edit gave them an earlier time.
+func TestCorrectionWithAnEarlierTime(t *testing.T) {
+	for name, earlier := range map[string]func(time.Time) time.Time{
+		"the original is restored": func(time.Time) time.Time { return time.Time{} },
+		"an earlier edit":          func(first time.Time) time.Time { return first.Add(-time.Minute) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(t *testing.T, w *world) {
+				w.entries["m"] = failedEntry("m", "wanted")
+				first, store := w.startEditable(t)
+				at := time.Now()
+				store.edit("m", encode("withdrawn"), at)
+				time.Sleep(time.Minute)
+				store.edit("m", encode("wanted"), earlier(at))
+				time.Sleep(time.Minute)
+				stop(t, first)
+
+				second, _ := w.startEditable(t)
+				if _, err := second.RetryFailed(t.Context(), "m"); err != nil || !w.has("produce files/w/producer wanted as m") {
+					t.Error(err, w.calls())
+				}
+				stop(t, second)
+			})
+		})
+	}
+}
