@@ -65,7 +65,7 @@ func (c *corrections) ids() []string {
 	return slices.Collect(maps.Keys(c.all))
 }
 
-// inheritCorrection notes a mark that was in the mirror when the term began.
+// inheritCorrection notes a mark that another master has written, unless a later correction is known.
 func (r *run) inheritCorrection(id string, mark []byte) {
 	var c correction
 	header, payload, _ := bytes.Cut(mark, []byte("\n"))
@@ -73,8 +73,9 @@ func (r *run) inheritCorrection(id string, mark []byte) {
 		r.Log.Error("the correction of a failed message cannot be read; edit the message again", "message-id", id, "error", err)
 		return
 	}
-	c.payload = payload
-	r.corrections.set(id, c)
+	if c.payload = payload; c.Edited > r.corrections.get(id).Edited {
+		r.corrections.set(id, c)
+	}
 }
 
 // applyCorrection gives a record of an earlier term the payload of its correction, if it has one.

@@ -98,3 +98,40 @@ func TestCorrectionWithAnEarlierTime(t *testing.T) {
 		})
 	}
 }
+
+// A node that led alone returns with a failed message and its correction. They may be taken up together or one after the other.
+func TestCorrectionOfAReturningNode(t *testing.T) {
+	mark := ports.Entry{Entry: cluster.Entry{
+		MessageID: ports.CorrectionPrefix + "m", State: cluster.EntryReceived, Payload: append([]byte(`{"edited":1}`+"\n"), encode("corrected")...),
+	}}
+	for name, calls := range map[string][][]ports.Entry{
+		"together":       {{failedEntry("m", "wrong"), mark}},
+		"the mark later": {{failedEntry("m", "wrong")}, {mark}},
+		"during a retry": {{entry("m", cluster.EntryReceived, "", "wrong"), mark}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(t *testing.T, w *world) {
+				a, _ := w.startEditable(t)
+				for _, entries := range calls {
+					for _, e := range entries {
+						w.entries[e.MessageID] = e
+					}
+					if err := a.TakeUp(t.Context(), entries); err != nil {
+						t.Error(err)
+					}
+					synctest.Wait()
+				}
+				if !w.done["m"] {
+					if _, err := a.RetryFailed(t.Context(), "m"); err != nil {
+						t.Error(err)
+					}
+				}
+				synctest.Wait()
+				stop(t, a)
+				if _, stays := w.entries[mark.MessageID]; stays || !w.has("produce files/w/producer corrected as m") {
+					t.Error(w.calls())
+				}
+			})
+		})
+	}
+}

@@ -25,6 +25,11 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []ports.Entry) error {
 	if r == nil || r.Receiving.Err() != nil {
 		return ErrNotRunning
 	}
+	for _, e := range entries {
+		if id, is := strings.CutPrefix(e.MessageID, ports.CorrectionPrefix); is {
+			r.inheritCorrection(id, e.Payload) // before its message is replayed
+		}
+	}
 	var faults []error
 	awaiting := map[*worker.Loop]bool{}
 	for _, e := range entries {
@@ -48,7 +53,7 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []ports.Entry) error {
 	return errors.Join(faults...)
 }
 
-// takeUpMark removes the mark of a trial or of a stop on a node that led alone: neither counts here. Of other marks this node's is newer.
+// takeUpMark removes the mark of a trial or of a stop on a node that led alone: neither counts here.
 func (r *run) takeUpMark(ctx context.Context, mark string) {
 	if id, is := strings.CutPrefix(mark, ports.TrialPrefix); is {
 		r.EndTrial(ctx, id)
@@ -77,6 +82,7 @@ func (r *run) takeUp(ctx context.Context, e ports.Entry) error {
 		return nil
 	}
 	record := flow.Record{Entry: e}
+	r.applyCorrection(&record)
 	if known, found := claim.Take(flow.Awaited, flow.OnHold, flow.InStore, flow.Leftover, flow.Undecided); found {
 		record.Parts, record.PossibleDuplicate = known.Parts, flow.MayBeSent(&known.Entry.Entry)
 	}
