@@ -78,6 +78,8 @@ func (r *run) storeAdopted(channel string, record flow.Record) {
 	adopted := failedMessage(inflight.Waiting{Record: record, Status: flow.InStore}).Failed
 	adopted.Channel = channel
 	if known, err := r.Store.Get(r.Receiving, record.MessageID); err != nil || known.Attempts < adopted.Attempts {
+		// This node's copy is from an earlier attempt. If a receiver may have parts since, they must keep their numbers.
+		adopted.Replace = known.Step != adopted.Step && known.Edited.IsZero() && adopted.PossibleDuplicate && r.Codec.Parts(adopted.Payload) > 1
 		if err := r.StoreFailed(r.Receiving, adopted); err != nil {
 			r.Log.Error("a failed message of another node could not be stored here, the mirror alone has it",
 				"workflow", record.WorkflowID, "message-id", record.MessageID, "error", err)

@@ -25,9 +25,12 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []ports.Entry) error {
 	if r == nil || r.Receiving.Err() != nil {
 		return ErrNotRunning
 	}
-	for _, e := range entries {
+	for _, e := range entries { // these marks count before their messages are replayed
 		if id, is := strings.CutPrefix(e.MessageID, ports.CorrectionPrefix); is {
-			r.inheritCorrection(id, e.Payload) // before its message is replayed
+			r.inheritCorrection(id, e.Payload)
+		} else if id, is := strings.CutPrefix(e.MessageID, ports.SplitPrefix); is {
+			r.Table.AddPart(id)
+			r.Table.AddSplitMark(id)
 		}
 	}
 	var faults []error
