@@ -24,10 +24,11 @@ func TestPoisonMessage(t *testing.T) {
 func poison(t *testing.T, nodes int, properties map[string]string) {
 	t.Helper()
 	dir := t.TempDir()
+	// The parent of the command is the shim, and the parent of that is the node.
 	text := strings.Replace(cluster.Adapter(dir, cluster.AdapterOptions{}), "          producer:\n", `            - id: deadly
               switch:
                 - check: this.name == "poison"
-                  processors: [{command: {name: sh, args_mapping: 'root = ["-c", "kill -9 $PPID"]'}}]
+                  processors: [{command: {name: sh, args_mapping: 'root = ["-c", "kill -9 $(cut -d\" \" -f4 /proc/$PPID/stat || ps -o ppid= -p $PPID)"]'}}]
           producer:
 `, 1)
 	c := newCluster(t, cluster.Options{Nodes: nodes, Dir: dir, Adapter: text, Properties: properties})

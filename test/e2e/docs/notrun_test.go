@@ -20,6 +20,8 @@ var notRun = []excuse{
 	{"$ podman load", "it needs an engine for containers and a registry; only the image itself is tested", "packaging/check-image", "bwrap"},
 	{"#!/bin/sh\ncase", "ip and arping need root and a real network; only the script's syntax is checked", "", ""},
 	{"[Service]\nAmbientCapabilities=CAP_NET_ADMIN", "it needs root and systemd", "", ""},
+	{"failover.floating.address=192.0.2.10\n", "it needs root and an interface in that network", "test/e2e/netns/floating_linux_test.go", "failover.floating.address"},
+	{"failover.floating.address=192.0.2.10, ", "it needs root and interfaces in these networks", "test/e2e/netns/floating_linux_test.go", "failover.floating.address"},
 	{"        node-1 (master)", "a picture", "", ""},
 	{"go test ./test/e2e/compat/... -run", "it takes minutes", ".ci/run", "make compat"},
 	{"memory budget limit-bytes=", "a log line", "", ""},
