@@ -128,9 +128,10 @@ func TestServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	shut("without rights")
-	const missing = `User \"node\" cannot patch resource \"leases\" in API group \"coordination.k8s.io\" in the namespace \"default\"`
-	if said := logA.String() + logB.String(); !strings.Contains(said, missing) {
-		t.Errorf("no log says %s", missing)
+	// The first call that is refused may be a get or a patch.
+	const missing = ` resource \"leases\" in API group \"coordination.k8s.io\" in the namespace \"default\"`
+	if said := logA.String() + logB.String(); !strings.Contains(said, `User \"node\" cannot `) || !strings.Contains(said, missing) {
+		t.Errorf("no log says that the user cannot use the%s", missing)
 	}
 	if err := admin.Do(t.Context(), http.MethodPatch, rbac+"roles/orders", role, new(any)); err != nil {
 		t.Fatal(err)
