@@ -129,7 +129,7 @@ func (s *stage) rested() *cluster.Node {
 				return err
 			}
 			e := status.GetElection()
-			if since := time.Duration(status.GetRoleSinceNanos()); since < 2*time.Second || e.GetQuorum() == nil && !e.GetWatched().GetConnected() {
+			if since := time.Duration(status.GetRoleSinceNanos()); since < 6*time.Second || e.GetQuorum() == nil && !e.GetWatched().GetConnected() {
 				return fmt.Errorf("%s stands by for %s and watches %v", node.ID, since, e.GetWatched())
 			}
 		}
