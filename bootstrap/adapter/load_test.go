@@ -14,6 +14,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 const full = `
@@ -266,7 +267,7 @@ func TestParseSize(t *testing.T) {
 		"1KiB": 1 << 10, "64MiB": 64 << 20, "1GiB": 1 << 30, "8TiB": 8 << 40,
 		"": 0, "0": 0, "-1": 0, "MiB": 0, "1.5MiB": 0, "1 mob": 0, "1e3": 0, "9999999999GiB": 0, "8388608TiB": 0,
 	} {
-		if got, ok := spec.ParseSize(text); got != want || ok != (want > 0) {
+		if got, ok := component.ParseSize(text); got != want || ok != (want > 0) {
 			t.Errorf("%q: %d, %t, want %d", text, got, ok, want)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	adapterfile "github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -64,7 +63,7 @@ type statedSize struct {
 // statedSizes finds sizeOptions at any depth of a component.
 func statedSizes(node *yaml.Node) (found []statedSize) {
 	for key, value := range document.Pairs(node) {
-		if bytes, valid := adapterfile.ParseSize(value.Value); valid && slices.Contains(sizeOptions, key.Value) {
+		if bytes, valid := component.ParseSize(value.Value); valid && slices.Contains(sizeOptions, key.Value) {
 			found = append(found, statedSize{key.Value, bytes, key.Line})
 		}
 	}

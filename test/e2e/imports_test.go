@@ -310,7 +310,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/adapter/..."},
-		ours:     []string{"bootstrap/adapter/...", "bootstrap/budget", "profiler", "internal/textfile", "internal/yamltree"},
+		ours:     []string{"bootstrap/adapter/...", "bootstrap/budget", "profiler", "internal/textfile", "internal/yamltree", "plugins/component"},
 		third:    []string{"gopkg.in/yaml.v3", "github.com/agnivade/levenshtein", "github.com/google/uuid", "github.com/cenkalti/backoff/v5", "golang.org/x/time/rate", "golang.org/x/sync/errgroup"},
 		why:      "the engine does no I/O: components, gate and mirror come in through its ports",
 	},

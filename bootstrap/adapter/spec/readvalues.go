@@ -1,12 +1,12 @@
 package spec
 
 import (
-	"math"
 	"strconv"
-	"strings"
 	"time"
 
 	"gopkg.in/yaml.v3"
+
+	api "github.com/understudy-ha/understudy/plugins/component"
 )
 
 // The defaults of retry and of the failed-message store.
@@ -154,33 +154,10 @@ func (r *reader) size(v values, path, key string, standard int64) int64 {
 		return standard
 	}
 	if n.Kind == yaml.ScalarNode {
-		if size, ok := ParseSize(n.Value); ok {
+		if size, ok := api.ParseSize(n.Value); ok {
 			return size
 		}
 	}
 	r.fault(n, path+"."+key, "%s is not allowed; want a size above 0, say 4096, 64MiB or 1GiB", show(n))
 	return standard
-}
-
-// ParseSize reads a number of bytes above 0, with or without a unit: 4096, 10kB, 64MiB.
-func ParseSize(text string) (size int64, ok bool) {
-	units := []struct {
-		suffix string
-		factor int64
-	}{
-		{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40},
-		{"kB", 1e3}, {"KB", 1e3}, {"MB", 1e6}, {"GB", 1e9}, {"TB", 1e12}, {"B", 1},
-	}
-	factor := int64(1)
-	for _, unit := range units {
-		if number, found := strings.CutSuffix(text, unit.suffix); found {
-			text, factor = strings.TrimSpace(number), unit.factor
-			break
-		}
-	}
-	size, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || size <= 0 || size > math.MaxInt64/factor {
-		return 0, false
-	}
-	return size * factor, true
 }

@@ -117,8 +117,8 @@ func (s *stage) makeRoom(b *testing.B) {
 	spread(b, took, "-to-master")
 }
 
-// rested returns the master when every standby has met its process, which counts for nothing with a quorum of our own, and is old enough to stand
-// for election.
+// rested returns the master when every standby has run for longer than the detection time, and so may vote. Without a quorum, every standby
+// must also be connected to the master's process.
 func (s *stage) rested() *cluster.Node {
 	s.t.Helper()
 	master := s.settled()
