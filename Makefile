@@ -127,6 +127,20 @@ servers: $(ETCD) $(KUBE_APISERVER) ## install etcd, kube-apiserver and kubectl f
 engines: servers $(TEST_TOOLS) ## the elections on NATS, etcd and so on, whose servers are killed, frozen and started again
 	$(call go-test,-count=1 -vet=off -timeout=10m,$(ENGINES))
 
+# Each file installs the test servers of one connector, and adds to these lists.
+CONNECTOR_SERVERS :=
+CONNECTOR_DEBS    :=
+CONNECTOR_TESTS   :=
+-include .ci/servers/*.mk
+
+.PHONY: connectors
+connectors: $(CONNECTOR_SERVERS) $(TEST_TOOLS) ## SFTP, FTP, S3, Kafka and AMQP on real servers; needs Java, Maven, micromamba and the packages of make debs
+	CGO_ENABLED=1 UNDERSTUDY_CONNECTORS=1 $(call go-test,-race -count=1 -vet=off -p=1 -timeout=15m,$(sort $(CONNECTOR_TESTS)))
+
+.PHONY: debs
+debs: ## list the Debian packages that make connectors needs
+	@echo $(sort $(CONNECTOR_DEBS))
+
 .PHONY: compat
 compat: $(TEST_TOOLS) ## compare this tree with each release, by running the binaries of both
 	$(call go-test,-count=1 -vet=off -parallel=4 -timeout=20m,./test/e2e/compat/...)

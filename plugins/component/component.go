@@ -9,6 +9,7 @@ package component
 
 import (
 	"context"
+	"time"
 )
 
 // Component is what consumers, services and producers have in common.
@@ -77,6 +78,26 @@ type Producer interface {
 type Connector interface {
 	// Unconnected returns why there is no connection, or nil. It may be called at any time, and must not block.
 	Unconnected() error
+}
+
+// ConnectionTester is a component that can try its server without moving a message. Every node calls it, also a standby.
+type ConnectionTester interface {
+	// TestConnection connects, logs in, checks that the folder, topic or queue exists, and disconnects. It is called on an instance that
+	// is not open, and must not disturb the master: it takes no lock, joins no group and writes nothing.
+	TestConnection(ctx context.Context) error
+}
+
+// Backlogger is a consumer that reports how many messages wait in its source.
+type Backlogger interface {
+	// Backlog returns the latest measurement, or false if there is none. It may be called at any time, and must not block.
+	Backlog() (Backlog, bool)
+}
+
+// Backlog is what waits in a source and has not been delivered yet.
+type Backlog struct {
+	Messages int64
+	// Oldest is when the oldest of them arrived in the source, or zero if that is unknown.
+	Oldest time.Time
 }
 
 // Rescanner is a consumer that detects when it has delivered everything that was in the source at Open. A new master then stops

@@ -19,6 +19,9 @@ type Env struct {
 	StateDir string `json:"stateDir,omitempty"`
 	// MaxContent is the size of the largest content that the mirror accepts, or 0 for no limit.
 	MaxContent int64 `json:"maxContent,omitempty"`
+	// AllNodes is set if the workflow runs on every node at once. It then has no term and no mirror: Message.Term is zero, and
+	// [Host.SaveState] does nothing. A constructor must refuse options that rely on either.
+	AllNodes bool `json:"allNodes,omitempty"`
 	// Logger is not nil. The node removes secret options from its output.
 	Logger *slog.Logger `json:"-"`
 	// Process is shared by all components of the process, and Adapter by those of one version of the adapter file. Both may be nil.

@@ -46,6 +46,9 @@ type Capabilities struct {
 	Redelivers bool `json:"redelivers,omitempty"`
 	// Requeues: the source delivers a message again that was settled with a failure. Otherwise the node keeps the message and retries it.
 	Requeues bool `json:"requeues,omitempty"`
+	// SharesWork: the source distributes its messages among consumers on several nodes, and delivers those of a failed node to the
+	// others. Only such a consumer may be in a workflow with "nodes: all"; see [Env.AllNodes].
+	SharesWork bool `json:"sharesWork,omitempty"`
 	// RemovesDuplicates: a second write with the same Message.Key has no effect.
 	RemovesDuplicates bool `json:"removesDuplicates,omitempty"`
 	// Fences: after a write with one Message.Term, a write with an older term fails as fenced and has no effect.
