@@ -101,6 +101,20 @@ type mirrorHealth struct {
 	fault string
 	// last is the latest state that the current plugin process reported; nil before its first report.
 	last *contract.MirrorState
+	// synced is set once the current plugin process has been in sync.
+	synced bool
+}
+
+// record takes a state that the mirror has reported.
+func (m *mirrorHealth) record(s contract.MirrorState) {
+	m.last, m.synced = &s, m.synced || s.InSync
+}
+
+// behind reports whether the mirror may lack committed messages. A member of the in-sync set does not while its master is silent. An
+// asynchronous mirror is expected to lag.
+func (m mirrorHealth) behind() bool {
+	s := m.state()
+	return !m.absent && !s.Async && !s.InSync && (!m.synced || !s.Recorded)
 }
 
 // state returns the mirror's latest reported state, or the zero value if there is none.
@@ -225,6 +239,12 @@ func (e *election) setback() (reason string, age time.Duration) {
 		return s.last, e.clock() - s.at
 	}
 	return "", 0
+}
+
+func (e *election) mirrorBehind() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.health.mirror.behind()
 }
 
 func (e *election) mirrorAnswers() bool {

@@ -93,7 +93,7 @@ func (l *MirrorLink) watch(ctx context.Context) {
 			g := l.gate.State()
 			refused := g.Opened && g.Term.Less(s.RefusedBy)
 			current := l.updateHealth(replaced, func(h *health) {
-				h.mirror.last = &s
+				h.mirror.record(s)
 				if refused { // The mirror needs a moment to start following that master.
 					l.noteStranger(h, s.RefusedBy, 2*l.strangerLasts())
 				}

@@ -27,6 +27,8 @@ type Status struct {
 	// CanLead: this node stands for election; CannotLead says why not.
 	CanLead    bool
 	CannotLead string
+	// Syncing is set while another node leads and this node's mirror has not caught up with it. The election would not promote this node.
+	Syncing bool
 	// Setback is the failure that made this node step down, and SetbackAge its age; empty if there was none.
 	Setback    string
 	SetbackAge time.Duration
@@ -49,6 +51,7 @@ func (n *Node) Status() Status {
 		s.GateOpen, s.GateLapsed, s.GateValid, s.Stalls = g.Open, g.Opened && !g.Open, g.Valid, g.Stalls
 		s.Mute = n.election.isMute()
 		s.CanLead, s.CannotLead = n.election.stand()
+		s.Syncing = s.Role.Role == contract.RoleStandby && s.Role.MasterID != "" && !n.opt.Election.Unnamed && n.election.mirrorBehind()
 		s.Setback, s.SetbackAge = n.election.setback()
 	} else {
 		s.GateOpen = s.Phase == PhaseRunning

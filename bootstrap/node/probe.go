@@ -62,7 +62,7 @@ func probe(s host.Status, alone bool) management.Probe {
 	if !s.Role.Term.IsZero() {
 		p.Term = s.Role.Term.String()
 	}
-	standsBy := !s.Mute && s.Role.Role == contract.RoleStandby && (s.CanLead || s.Phase == host.PhaseWitness)
+	standsBy := !s.Mute && s.Role.Role == contract.RoleStandby && (s.CanLead && !s.Syncing || s.Phase == host.PhaseWitness)
 	p.Ready = p.Active || standsBy
 	if !p.Ready {
 		p.Reason = notReady(s, alone)
@@ -82,6 +82,8 @@ func notReady(s host.Status, alone bool) string {
 		return "the workload does not run"
 	case s.Role.Role == contract.RoleMaster:
 		return "it has been promoted, and the workload does not run"
+	case s.CanLead && s.Syncing:
+		return "its mirror is not in sync with the master"
 	case s.Role.Role == contract.RoleStandby:
 		return cmp.Or(s.CannotLead, "it does not stand for election")
 	}

@@ -53,6 +53,10 @@ func TestProbe(t *testing.T) {
 			host.Status{Phase: host.PhaseStandby, CanLead: true, Role: role(contract.RoleStandby)}, false,
 			management.Probe{Role: "standby", Ready: true},
 		},
+		"a standby that has not caught up": {
+			host.Status{Phase: host.PhaseStandby, CanLead: true, Syncing: true, Role: role(contract.RoleStandby)}, false,
+			management.Probe{Role: "standby", Reason: "its mirror is not in sync with the master"},
+		},
 		"a standby that must not lead": {
 			host.Status{Phase: host.PhaseStandby, CannotLead: "its check fails", Role: role(contract.RoleStandby)}, false,
 			management.Probe{Role: "standby", Reason: "its check fails"},

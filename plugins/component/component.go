@@ -45,6 +45,9 @@ type Delivery struct {
 	// Digest optionally stands for the content, as one short line. A delivery with a known ID and another Digest is settled with
 	// [ErrIDReused].
 	Digest string
+	// Redelivered is set if the source may have delivered the message before, to this node or another. In a workflow on all nodes it
+	// decides Message.PossibleDuplicate, so a consumer that declares SharesWork must set it whenever it cannot rule that out.
+	Redelivered bool
 	// Fault, if not nil, makes the message fail before its first step, for example because the consumer could not decode it.
 	Fault error
 	// Settle is called once, from any goroutine. A nil failure acknowledges the message: remove it from the source. Any other returns
