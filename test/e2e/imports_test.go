@@ -321,7 +321,7 @@ var importRules = []importRule{
 			"github.com/redpanda-data/benthos/v4/...", "google.golang.org/protobuf/...", "gopkg.in/yaml.v3", "golang.org/x/sys/...",
 			"golang.org/x/text/encoding/...", "golang.org/x/text/cases", "golang.org/x/text/language", "golang.org/x/text/transform",
 			"github.com/bmatcuk/doublestar/v4", "github.com/fsnotify/fsnotify", "github.com/magiconair/properties", "github.com/robfig/cron/v3",
-			"github.com/nats-io/nats.go/...", "github.com/cenkalti/backoff/v5",
+			"github.com/nats-io/nats.go/...", "github.com/cenkalti/backoff/v5", "github.com/twmb/franz-go/...",
 			"github.com/nsf/jsondiff", "github.com/google/uuid", "github.com/gorilla/handlers", "github.com/gorilla/websocket",
 			"golang.org/x/net/http/httpguts", "golang.org/x/oauth2/...", "github.com/jackc/pgx/v5/...", "github.com/go-sql-driver/mysql",
 			"github.com/klauspost/compress/...", "github.com/pierrec/lz4/v4", "github.com/itchyny/timefmt-go",
@@ -348,6 +348,12 @@ var importRules = []importRule{
 		ours:     []string{"bootstrap/adapter/...", "bootstrap/components/..."},
 		third:    []string{"github.com/redpanda-data/benthos/v4/public/...", "gopkg.in/yaml.v3"},
 		why:      "it runs pipelines in Benthos and in the engine side by side, in one process, so that hundreds take seconds",
+	},
+	{
+		packages: []string{"test/e2e/connectors"},
+		ours:     []string{"test/e2e/cluster", "proto/gen/...", "internal/freeport", "internal/testserver"},
+		anyThird: true,
+		why:      "it drives the binary from outside, and counts with the client library of each server",
 	},
 	{
 		packages: []string{"test/e2e/..."},

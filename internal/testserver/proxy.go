@@ -1,0 +1,151 @@
+package testserver
+
+import (
+	"net"
+	"sync"
+	"testing"
+)
+
+// Proxy forwards TCP connections to a server, and injects the faults of a network. One fault may be active at a time.
+type Proxy struct {
+	listener net.Listener
+	server   string
+	running  sync.WaitGroup
+
+	mu          sync.Mutex // guards the rest
+	changed     sync.Cond
+	mode        proxyMode
+	connections map[net.Conn]bool
+}
+
+type proxyMode int
+
+const (
+	forwarding proxyMode = iota
+	refusing
+	holding
+	droppingAnswers
+)
+
+// NewProxy starts a proxy on loopback for the server at host:port, which need not run yet. It stops with the test.
+func NewProxy(t testing.TB, server string) *Proxy {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatalf("start a proxy: %v", err)
+	}
+	p := &Proxy{listener: listener, server: server, connections: map[net.Conn]bool{}}
+	p.changed.L = &p.mu
+	p.running.Go(func() {
+		for {
+			client, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			p.running.Go(func() { p.forward(client) })
+		}
+	})
+	t.Cleanup(func() {
+		_ = listener.Close()
+		p.set(refusing, true)
+		p.running.Wait()
+	})
+	return p
+}
+
+// Address returns host:port of the proxy.
+func (p *Proxy) Address() string { return p.listener.Addr().String() }
+
+// Outage closes all connections, and closes new ones at once until end is called.
+func (p *Proxy) Outage() (end func()) {
+	p.set(refusing, true)
+	return func() { p.set(forwarding, false) }
+}
+
+// Partition lets nothing pass in either direction, and closes nothing. After end, what was sent meanwhile arrives late, even if its sender
+// has closed the connection by then.
+func (p *Proxy) Partition() (end func()) {
+	p.set(holding, false)
+	return func() { p.set(forwarding, false) }
+}
+
+// DropAnswers lets requests pass and discards what the server sends. end closes all connections, and lets new ones work.
+func (p *Proxy) DropAnswers() (end func()) {
+	p.set(droppingAnswers, false)
+	return func() { p.set(forwarding, true) }
+}
+
+func (p *Proxy) set(mode proxyMode, cut bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mode = mode
+	p.changed.Broadcast()
+	if cut {
+		for connection := range p.connections {
+			_ = connection.Close()
+		}
+		clear(p.connections)
+	}
+}
+
+// admit registers a connection, unless there is an outage.
+func (p *Proxy) admit(connection net.Conn) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.mode != refusing {
+		p.connections[connection] = true
+	}
+	return p.mode != refusing
+}
+
+func (p *Proxy) release(connection net.Conn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.connections, connection)
+	_ = connection.Close()
+}
+
+// await returns the mode as soon as there is no partition.
+func (p *Proxy) await() proxyMode {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.mode == holding {
+		p.changed.Wait()
+	}
+	return p.mode
+}
+
+func (p *Proxy) forward(client net.Conn) {
+	defer p.release(client)
+	if !p.admit(client) {
+		return
+	}
+	server, err := net.Dial("tcp", p.server)
+	if err != nil {
+		return
+	}
+	if !p.admit(server) {
+		p.release(server)
+		return
+	}
+	p.running.Go(func() {
+		defer p.release(server)
+		p.copy(server, client, false)
+	})
+	p.copy(client, server, true)
+}
+
+func (p *Proxy) copy(to, from net.Conn, answers bool) {
+	buffer := make([]byte, 64<<10)
+	for {
+		n, err := from.Read(buffer)
+		if mode := p.await(); !answers || mode != droppingAnswers {
+			if _, err := to.Write(buffer[:n]); err != nil {
+				return
+			}
+		}
+		if err != nil {
+			return
+		}
+	}
+}
