@@ -39,6 +39,9 @@ func (c *discreetConsumer) Unconnected() error {
 	return c.secrets.Error(ports.MissingConnection(c.Consumer))
 }
 
+// Backlog implements ports.Backlogger.
+func (c *discreetConsumer) Backlog() (ports.Backlog, bool) { return ports.BacklogOf(c.Consumer) }
+
 // discreetRescanner is a discreet consumer that can tell when it has offered everything.
 type discreetRescanner struct {
 	*discreetConsumer

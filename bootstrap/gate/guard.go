@@ -132,6 +132,9 @@ func (c *guardedConsumer) Receive(ctx context.Context) (*ports.Delivery, error) 
 // Unconnected implements ports.Connector.
 func (c *guardedConsumer) Unconnected() error { return ports.MissingConnection(c.Consumer) }
 
+// Backlog implements ports.Backlogger.
+func (c *guardedConsumer) Backlog() (ports.Backlog, bool) { return ports.BacklogOf(c.Consumer) }
+
 type guardedProducer struct {
 	ports.Producer
 	factory guardedFactory

@@ -11,13 +11,14 @@ import (
 
 // conditions are the error values that errors.Is still finds on the other side.
 var conditions = map[componentv1.Condition]error{
-	componentv1.Condition_CONDITION_CANCELED:          context.Canceled,
-	componentv1.Condition_CONDITION_DEADLINE_EXCEEDED: context.DeadlineExceeded,
-	componentv1.Condition_CONDITION_END_OF_INPUT:      component.ErrEndOfInput,
-	componentv1.Condition_CONDITION_NOT_SENT:          component.ErrNotSent,
-	componentv1.Condition_CONDITION_HANDOVER:          component.ErrHandover,
-	componentv1.Condition_CONDITION_ID_REUSED:         component.ErrIDReused,
-	componentv1.Condition_CONDITION_NOT_LEADING:       component.ErrNotLeading,
+	componentv1.Condition_CONDITION_CANCELED:           context.Canceled,
+	componentv1.Condition_CONDITION_DEADLINE_EXCEEDED:  context.DeadlineExceeded,
+	componentv1.Condition_CONDITION_END_OF_INPUT:       component.ErrEndOfInput,
+	componentv1.Condition_CONDITION_NOT_SENT:           component.ErrNotSent,
+	componentv1.Condition_CONDITION_HANDOVER:           component.ErrHandover,
+	componentv1.Condition_CONDITION_ID_REUSED:          component.ErrIDReused,
+	componentv1.Condition_CONDITION_NOT_LEADING:        component.ErrNotLeading,
+	componentv1.Condition_CONDITION_NO_CONNECTION_TEST: component.ErrNoConnectionTest,
 }
 
 func encodeFailure(err error) *componentv1.Failure {

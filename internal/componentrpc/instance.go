@@ -13,7 +13,7 @@ func encodeInstance(spec component.Spec, options component.Node, env component.E
 	return &componentv1.Instance{
 		Kind: string(spec.Kind), Name: spec.Name, Options: encodeNode(options),
 		Path: []byte(env.Path), Dir: []byte(env.Dir), StateDir: []byte(env.StateDir), MaxContent: env.MaxContent,
-		ProcessScope: idOf(env.Process), AdapterScope: idOf(env.Adapter), Step: []byte(env.Step),
+		ProcessScope: idOf(env.Process), AdapterScope: idOf(env.Adapter), Step: []byte(env.Step), AllNodes: env.AllNodes,
 	}
 }
 
@@ -22,6 +22,7 @@ func decodeEnv(instance *componentv1.Instance, scopes *scopes) component.Env {
 	return component.Env{
 		Path: string(instance.GetPath()), Dir: string(instance.GetDir()), StateDir: string(instance.GetStateDir()), MaxContent: instance.GetMaxContent(),
 		Process: scopes.get(instance.GetProcessScope()), Adapter: scopes.get(instance.GetAdapterScope()), Step: string(instance.GetStep()),
+		AllNodes: instance.GetAllNodes(),
 	}
 }
 

@@ -18,6 +18,8 @@ type proxy struct {
 	instance *componentv1.Instance
 	log      *slog.Logger
 	status   atomic.Pointer[status]
+	// testable is set if the instance is a component.ConnectionTester.
+	testable bool
 
 	// opening holds a token while a session is started or ended. It guards host.
 	opening chan struct{}
@@ -32,6 +34,7 @@ type proxy struct {
 type status struct {
 	capabilities component.Capabilities
 	unconnected  error
+	backlog      *componentv1.Backlog
 }
 
 // signal is a channel that is closed once.
@@ -48,6 +51,7 @@ func newProxy(plugin *Plugin, spec component.Spec, config *component.Config, env
 	}
 	p.rescan.Store(&signal{done: make(chan struct{})})
 	p.setStatus(checked.GetStatus())
+	p.testable = checked.GetTestsConnection()
 	switch {
 	case spec.Kind == component.KindService:
 		return serviceProxy{p}, nil
@@ -60,7 +64,7 @@ func newProxy(plugin *Plugin, spec component.Spec, config *component.Config, env
 }
 
 func (p *proxy) setStatus(reported *componentv1.Status) {
-	next := &status{unconnected: decodeFailure(reported.GetUnconnected())}
+	next := &status{unconnected: decodeFailure(reported.GetUnconnected()), backlog: reported.GetBacklog()}
 	if json.Unmarshal([]byte(reported.GetCapabilities()), &next.capabilities) != nil {
 		next.capabilities = component.Capabilities{}
 	}
@@ -85,6 +89,7 @@ func (p *proxy) Restrict(declared component.Capabilities) component.Capabilities
 	return component.Capabilities{
 		Redelivers:        declared.Redelivers && now.Redelivers,
 		Requeues:          declared.Requeues && now.Requeues && now.Redelivers, // see decodeSpecs
+		SharesWork:        declared.SharesWork && now.SharesWork,
 		RemovesDuplicates: declared.RemovesDuplicates && now.RemovesDuplicates,
 		Fences:            declared.Fences && now.Fences,
 		Pure:              declared.Pure && now.Pure,
@@ -113,6 +118,25 @@ func (p *proxy) Unconnected() error {
 		return nil // the next call opens a new instance
 	}
 	return p.status.Load().unconnected
+}
+
+// TestConnection implements component.ConnectionTester, in a session of its own.
+func (p *proxy) TestConnection(ctx context.Context) error {
+	if !p.testable {
+		return component.ErrNoConnectionTest
+	}
+	conn, err := p.plugin.connect(ctx)
+	if err != nil {
+		return err
+	}
+	session, err := newClientSession(ctx, p.plugin, conn, p.notice)
+	if err != nil {
+		return err
+	}
+	defer session.end()
+	test := &componentv1.Open{Instance: p.instance, LogLevel: int32(lowestLevel(ctx, p.log))}
+	_, err = session.call(ctx, &componentv1.Call{Method: &componentv1.Call_TestConnection{TestConnection: test}})
+	return err
 }
 
 // Open implements component.Component.

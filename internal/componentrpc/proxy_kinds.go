@@ -51,6 +51,15 @@ func (c consumerProxy) receive(ctx context.Context) (*component.Delivery, error)
 	return delivery, nil
 }
 
+// Backlog implements component.Backlogger. The measurement of an instance that has ended is not reported.
+func (c consumerProxy) Backlog() (component.Backlog, bool) {
+	backlog := c.status.Load().backlog
+	if backlog == nil || c.usableSession() == nil {
+		return component.Backlog{}, false
+	}
+	return component.Backlog{Messages: backlog.GetMessages(), Oldest: decodeTime(backlog.GetOldest())}, true
+}
+
 type rescannerProxy struct{ consumerProxy }
 
 // Rescanned implements component.Rescanner.

@@ -55,6 +55,7 @@ func (s *Server) Check(_ context.Context, request *componentv1.CheckRequest) (*c
 		}
 		response.Status = made.status(false)
 		_, response.Rescans = made.Component.(component.Rescanner)
+		_, response.TestsConnection = made.Component.(component.ConnectionTester)
 		if surveyor, is := made.Component.(component.Surveyor); is && request.GetSurvey() {
 			for _, f := range surveyor.Survey() {
 				response.Findings = append(response.Findings, &componentv1.Finding{Option: []byte(f.Option), Message: []byte(f.Message), Warning: f.Warning})
@@ -99,6 +100,14 @@ func (i *instance) status(rescanned bool) *componentv1.Status {
 	status := &componentv1.Status{Capabilities: string(capabilities), Rescanned: rescanned}
 	if connector, is := i.Component.(component.Connector); is {
 		status.Unconnected = encodeFailure(connector.Unconnected())
+	}
+	if backlogger, is := i.Component.(component.Backlogger); is {
+		if backlog, measured := backlogger.Backlog(); measured {
+			status.Backlog = &componentv1.Backlog{Messages: backlog.Messages}
+			if !backlog.Oldest.IsZero() {
+				status.Backlog.Oldest = encodeTime(backlog.Oldest)
+			}
+		}
 	}
 	return status
 }

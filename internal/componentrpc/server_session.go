@@ -105,6 +105,9 @@ func (s *serverSession) dispatch(ctx context.Context, call *componentv1.Call, an
 	if settle := call.GetSettle(); settle != nil {
 		return s.settle(ctx, settle.GetHandle(), decodeFailure(settle.GetFailure()))
 	}
+	if test := call.GetTestConnection(); test != nil { // a standby tests too
+		return s.testConnection(ctx, test)
+	}
 	if time.Since(time.Unix(0, call.GetSentUnixNanos())).Abs() > staleAfter {
 		if err := component.HostFrom(ctx).Leads(); err != nil {
 			return err
@@ -151,6 +154,15 @@ func (s *serverSession) open(ctx context.Context, open *componentv1.Open) error 
 	}
 	s.opened.Store(opened)
 	return nil
+}
+
+func (s *serverSession) testConnection(ctx context.Context, test *componentv1.Open) error {
+	s.level.Set(slog.Level(test.GetLogLevel()))
+	made, err := s.server.build(test.GetInstance(), s.log)
+	if err != nil {
+		return err
+	}
+	return component.TestConnection(component.WithHost(ctx, component.Standalone{}), made.Component)
 }
 
 // close returns the deliveries that the node has not settled, and closes the instance.

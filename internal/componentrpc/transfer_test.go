@@ -71,7 +71,7 @@ func TestEnvAndLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		env := component.Env{
-			Path: "a/b", Step: "b", Dir: "d\xff", StateDir: "s", MaxContent: 5, Process: &component.Scope{}, Adapter: &component.Scope{},
+			Path: "a/b", Step: "b", Dir: "d\xff", StateDir: "s", MaxContent: 5, AllNodes: true, Process: &component.Scope{}, Adapter: &component.Scope{},
 			Logger: slog.New(slog.NewTextHandler(&log, nil)),
 		}
 		allSet(t, env)
@@ -139,7 +139,7 @@ func TestFailuresKeepTheirClass(t *testing.T) {
 }
 
 func TestCapabilitiesAreThoseOfTheInstance(t *testing.T) {
-	all := component.Capabilities{Redelivers: true, Requeues: true, RemovesDuplicates: true, Fences: true, Pure: true}
+	all := component.Capabilities{Redelivers: true, Requeues: true, SharesWork: true, RemovesDuplicates: true, Fences: true, Pure: true}
 	allSet(t, all)
 	p := &proxy{}
 	p.setStatus((&instance{Component: &fake{}, spec: component.Spec{Capabilities: all}}).status(false))

@@ -86,8 +86,17 @@ type Connector interface {
 // ConnectionTester is a component that can try its server without moving a message. Every node calls it, also a standby.
 type ConnectionTester interface {
 	// TestConnection connects, logs in, checks that the folder, topic or queue exists, and disconnects. It is called on an instance that
-	// is not open, and must not disturb the master: it takes no lock, joins no group and writes nothing.
+	// is not open, and must not disturb the master: it takes no lock, joins no group and writes nothing. See also
+	// [ErrNoConnectionTest].
 	TestConnection(ctx context.Context) error
+}
+
+// TestConnection tests the connection of an instance that is not open. It returns [ErrNoConnectionTest] if that is no [ConnectionTester].
+func TestConnection(ctx context.Context, instance Component) error {
+	if tester, is := instance.(ConnectionTester); is {
+		return tester.TestConnection(ctx)
+	}
+	return ErrNoConnectionTest
 }
 
 // Backlogger is a consumer that reports how many messages wait in its source.

@@ -42,6 +42,8 @@ var (
 	// ErrNotSent is returned by Produce if it stopped waiting because [Host.Stopping] ended, and a repeat does no harm: nothing was
 	// sent, or the receiver removes duplicates.
 	ErrNotSent = errors.New("nothing was sent before the workflow stopped")
+	// ErrNoConnectionTest is returned by TestConnection if the options allow no test. Wrap it with the reason.
+	ErrNoConnectionTest = errors.New("no connection test")
 )
 
 // Errors that a component receives. Test for them with errors.Is.

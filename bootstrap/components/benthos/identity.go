@@ -132,6 +132,9 @@ func NewIdentified(consumer ports.Consumer, identity *Identity, path string, log
 // Unconnected returns why the input has no connection, nil if it has one.
 func (c *Identified) Unconnected() error { return ports.MissingConnection(c.Consumer) }
 
+// Backlog implements ports.Backlogger.
+func (c *Identified) Backlog() (ports.Backlog, bool) { return ports.BacklogOf(c.Consumer) }
+
 // Receive gives the next message its id, with the path of this consumer in front, because no two sources may have the same id. A message that
 // has no id counts as a new message, with a warning.
 func (c *Identified) Receive(ctx context.Context) (*ports.Delivery, error) {

@@ -89,6 +89,15 @@ func (c *consumer) settler(settle func(context.Context, error) error) func(conte
 // Redelivers implements ports.Consumer.
 func (c *consumer) Redelivers() bool { return c.capabilities().Redelivers }
 
+// Backlog implements ports.Backlogger.
+func (c *consumer) Backlog() (ports.Backlog, bool) {
+	if backlogger, is := c.source.(component.Backlogger); is {
+		backlog, measured := backlogger.Backlog()
+		return ports.Backlog(backlog), measured
+	}
+	return ports.Backlog{}, false
+}
+
 // messageID returns the id under which the cluster knows a message that has this id in its source.
 func (in *Instance) messageID(id string) string {
 	if id == "" || in.Spec.QualifiedIDs {

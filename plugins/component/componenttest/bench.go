@@ -22,7 +22,10 @@ const (
 type bench struct {
 	testing.TB
 	Fixture
-	definition component.Definition
+	// definition is the one under test, and local the same in this process.
+	definition, local component.Definition
+	// allNodes is Env.AllNodes of the nodes.
+	allNodes bool
 	// patienceFor returns the bound for a wait.
 	patienceFor func(what string) time.Duration
 
@@ -39,7 +42,7 @@ func newBench(t testing.TB, definition component.Definition, fixture Fixture) *b
 	if fixture.Unwrap == nil {
 		fixture.Unwrap = func(delivered []byte) []byte { return delivered }
 	}
-	return &bench{TB: t, Fixture: fixture, definition: definition, patienceFor: func(string) time.Duration { return patience }}
+	return &bench{TB: t, Fixture: fixture, definition: definition, local: definition, patienceFor: func(string) time.Duration { return patience }}
 }
 
 func (b *bench) run(c check) {

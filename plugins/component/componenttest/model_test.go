@@ -42,7 +42,7 @@ func defineModel(kind component.Kind) component.Definition {
 		{Name: "login", Type: component.TypeString, Doc: "The login.", Secret: true},
 	}}
 	spec.Capabilities = map[component.Kind]component.Capabilities{
-		component.KindConsumer: {Redelivers: true, Requeues: true},
+		component.KindConsumer: {Redelivers: true, Requeues: true, SharesWork: true},
 		component.KindService:  {Pure: true},
 		component.KindProducer: {RemovesDuplicates: true, Fences: true},
 	}[kind]
@@ -143,6 +143,23 @@ func (m *model) connect() error {
 		return component.ErrEndOfInput
 	}
 	return err
+}
+
+func (m *model) TestConnection(context.Context) error {
+	switch m.flaw {
+	case "tests nothing":
+		return nil
+	case "tests by writing":
+		return m.store("probe", []byte("probe"))
+	}
+	return m.connect()
+}
+
+func (m *model) Backlog() (component.Backlog, bool) {
+	if m.flaw == "constant backlog" {
+		return component.Backlog{Messages: 3}, true
+	}
+	return component.Backlog{Messages: int64(len(m.files())), Oldest: time.Unix(1000, 0)}, true
 }
 
 func (m *model) Receive(ctx context.Context) (*component.Delivery, error) {

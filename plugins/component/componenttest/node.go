@@ -44,12 +44,15 @@ func (b *bench) build(definition component.Definition, options string) (*node, e
 	number := len(b.nodes) + 1
 	// The second term has more digits and a lesser name than the first, so that comparing them as text is wrong.
 	n := &node{bench: b, spec: definition.Spec, term: component.Term{Number: uint64(8 + number), Node: fmt.Sprint("node-", 9-number)}}
-	if number > 1 {
+	if b.allNodes {
+		n.term = component.Term{}
+	} else if number > 1 {
 		n.takeover = component.Takeover{Since: time.Now(), Mirrored: true}
 	}
 	env := component.Env{
 		Path: "suite/channel/workflow/step", Step: "step", Dir: b.Dir, StateDir: b.TempDir(), Process: &component.Scope{}, Adapter: &component.Scope{},
-		Logger: slog.New(slog.NewTextHandler(&b.shown, &slog.HandlerOptions{Level: slog.LevelDebug})),
+		AllNodes: b.allNodes,
+		Logger:   slog.New(slog.NewTextHandler(&b.shown, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}
 	if n.instance, err = definition.Build(parsed, env); err != nil {
 		return nil, b.show(err)
@@ -130,18 +133,21 @@ func (n *node) askStatus() {
 	if connector, is := n.instance.(component.Connector); is {
 		_ = n.show(connector.Unconnected())
 	}
+	if backlogger, is := n.instance.(component.Backlogger); is {
+		backlogger.Backlog()
+	}
 }
 
 func (n *node) Takeover() component.Takeover { return n.takeover }
 
 func (n *node) InFlight(id string) bool {
 	holder, found := n.mirror.inFlight.Load(id)
-	return found && holder != n
+	return found && holder != n && !n.allNodes
 }
 
 func (n *node) Finished(_ context.Context, id string) (bool, error) {
 	_, found := n.mirror.finished.Load(id)
-	return found, nil
+	return found && !n.allNodes, nil
 }
 
 func (n *node) LoadState(context.Context) (string, error) {
@@ -152,6 +158,8 @@ func (n *node) LoadState(context.Context) (string, error) {
 }
 
 func (n *node) SaveState(_ context.Context, state string) error {
-	n.mirror.state.Store(&state)
+	if !n.allNodes {
+		n.mirror.state.Store(&state)
+	}
 	return nil
 }

@@ -29,6 +29,8 @@ import (
 type Fixture struct {
 	// Options are the component's options, as YAML. Choose short intervals for polling and reconnecting.
 	Options string
+	// Shared replaces Options where a consumer that declares SharesWork runs on all nodes. Optional.
+	Shared string
 	// Dir is Env.Dir. Optional.
 	Dir string
 
@@ -79,6 +81,7 @@ func checks() []check {
 		{"description", all, checkDescription},
 		{"lifecycle", all, checkLifecycle},
 		{"secrets", all, checkSecrets},
+		{"connection test", all, checkConnectionTest},
 
 		{"delivery", consumers, checkReceiving},
 		{"crash", consumers, checkRedelivery},
@@ -87,6 +90,8 @@ func checks() []check {
 		{"bad content", consumers, checkBadSource},
 		{"cancellation", consumers, checkCancelledReceive},
 		{"concurrency", consumers, checkConcurrentSettling},
+		{"backlog", consumers, checkBacklog},
+		{"shared work", consumers, checkSharedWork},
 
 		{"delivery", writers, checkWriting},
 		{"crash", writers, checkRepeatAfterCrash},
@@ -112,7 +117,11 @@ func Run(t *testing.T, definition component.Definition, setUp func(t *testing.T)
 			}
 			for _, c := range checks() {
 				if slices.Contains(c.kinds, definition.Spec.Kind) {
-					t.Run(c.name, func(t *testing.T) { newBench(t, tested, setUp(t)).run(c) })
+					t.Run(c.name, func(t *testing.T) {
+						b := newBench(t, tested, setUp(t))
+						b.local = definition
+						b.run(c)
+					})
 				}
 			}
 		})

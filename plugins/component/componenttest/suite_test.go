@@ -62,6 +62,10 @@ var wrongComponents = []struct {
 	{producer, "undeclared secret", "secrets", `"wrong-password" is visible in an error or the log`},
 	{consumer, "login in metadata", "secrets", "is visible in an id or metadata"},
 	{producer, "blames the content", "secrets", "with a wrong login the result must be a temporary failure"},
+	{consumer, "tests nothing", "connection test", "TestConnection succeeded with a wrong login"},
+	{producer, "tests by writing", "connection test", "TestConnection must write nothing"},
+	{consumer, "constant backlog", "backlog", "until the backlog of an empty source is 0"},
+	{consumer, "removes early", "shared work", "until the other nodes get all messages, also that of a node that has crashed"},
 
 	{consumer, "ids from content", "delivery", "has been used for a message that was acknowledged"},
 	{consumer, "never removes", "delivery", "has been used for a message that was acknowledged"},

@@ -30,14 +30,15 @@ const (
 type Condition int32
 
 const (
-	Condition_CONDITION_UNSPECIFIED       Condition = 0
-	Condition_CONDITION_CANCELED          Condition = 1
-	Condition_CONDITION_DEADLINE_EXCEEDED Condition = 2
-	Condition_CONDITION_END_OF_INPUT      Condition = 3
-	Condition_CONDITION_NOT_SENT          Condition = 4
-	Condition_CONDITION_HANDOVER          Condition = 5
-	Condition_CONDITION_ID_REUSED         Condition = 6
-	Condition_CONDITION_NOT_LEADING       Condition = 7
+	Condition_CONDITION_UNSPECIFIED        Condition = 0
+	Condition_CONDITION_CANCELED           Condition = 1
+	Condition_CONDITION_DEADLINE_EXCEEDED  Condition = 2
+	Condition_CONDITION_END_OF_INPUT       Condition = 3
+	Condition_CONDITION_NOT_SENT           Condition = 4
+	Condition_CONDITION_HANDOVER           Condition = 5
+	Condition_CONDITION_ID_REUSED          Condition = 6
+	Condition_CONDITION_NOT_LEADING        Condition = 7
+	Condition_CONDITION_NO_CONNECTION_TEST Condition = 8
 )
 
 // Enum value maps for Condition.
@@ -51,16 +52,18 @@ var (
 		5: "CONDITION_HANDOVER",
 		6: "CONDITION_ID_REUSED",
 		7: "CONDITION_NOT_LEADING",
+		8: "CONDITION_NO_CONNECTION_TEST",
 	}
 	Condition_value = map[string]int32{
-		"CONDITION_UNSPECIFIED":       0,
-		"CONDITION_CANCELED":          1,
-		"CONDITION_DEADLINE_EXCEEDED": 2,
-		"CONDITION_END_OF_INPUT":      3,
-		"CONDITION_NOT_SENT":          4,
-		"CONDITION_HANDOVER":          5,
-		"CONDITION_ID_REUSED":         6,
-		"CONDITION_NOT_LEADING":       7,
+		"CONDITION_UNSPECIFIED":        0,
+		"CONDITION_CANCELED":           1,
+		"CONDITION_DEADLINE_EXCEEDED":  2,
+		"CONDITION_END_OF_INPUT":       3,
+		"CONDITION_NOT_SENT":           4,
+		"CONDITION_HANDOVER":           5,
+		"CONDITION_ID_REUSED":          6,
+		"CONDITION_NOT_LEADING":        7,
+		"CONDITION_NO_CONNECTION_TEST": 8,
 	}
 )
 
@@ -242,9 +245,11 @@ type CheckResponse struct {
 	// The instance is a consumer that will set Status.rescanned.
 	Rescans bool `protobuf:"varint,3,opt,name=rescans,proto3" json:"rescans,omitempty"`
 	// The result of the survey.
-	Findings      []*Finding `protobuf:"bytes,4,rep,name=findings,proto3" json:"findings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Findings []*Finding `protobuf:"bytes,4,rep,name=findings,proto3" json:"findings,omitempty"`
+	// The instance supports Call.test_connection.
+	TestsConnection bool `protobuf:"varint,5,opt,name=tests_connection,json=testsConnection,proto3" json:"tests_connection,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *CheckResponse) Reset() {
@@ -303,6 +308,13 @@ func (x *CheckResponse) GetFindings() []*Finding {
 		return x.Findings
 	}
 	return nil
+}
+
+func (x *CheckResponse) GetTestsConnection() bool {
+	if x != nil {
+		return x.TestsConnection
+	}
+	return false
 }
 
 type Finding struct {
@@ -380,6 +392,7 @@ type Instance struct {
 	ProcessScope  string `protobuf:"bytes,8,opt,name=process_scope,json=processScope,proto3" json:"process_scope,omitempty"`
 	AdapterScope  string `protobuf:"bytes,9,opt,name=adapter_scope,json=adapterScope,proto3" json:"adapter_scope,omitempty"`
 	Step          []byte `protobuf:"bytes,10,opt,name=step,proto3" json:"step,omitempty"`
+	AllNodes      bool   `protobuf:"varint,11,opt,name=all_nodes,json=allNodes,proto3" json:"all_nodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -482,6 +495,13 @@ func (x *Instance) GetStep() []byte {
 		return x.Step
 	}
 	return nil
+}
+
+func (x *Instance) GetAllNodes() bool {
+	if x != nil {
+		return x.AllNodes
+	}
+	return false
 }
 
 // Node is a value in the adapter file.
@@ -907,6 +927,7 @@ type Call struct {
 	//	*Call_Settle
 	//	*Call_Process
 	//	*Call_Produce
+	//	*Call_TestConnection
 	//	*Call_Leads
 	//	*Call_Reserve
 	//	*Call_Release
@@ -1016,6 +1037,15 @@ func (x *Call) GetProduce() *Parts {
 	if x != nil {
 		if x, ok := x.Method.(*Call_Produce); ok {
 			return x.Produce
+		}
+	}
+	return nil
+}
+
+func (x *Call) GetTestConnection() *Open {
+	if x != nil {
+		if x, ok := x.Method.(*Call_TestConnection); ok {
+			return x.TestConnection
 		}
 	}
 	return nil
@@ -1164,6 +1194,11 @@ type Call_Produce struct {
 	Produce *Parts `protobuf:"bytes,6,opt,name=produce,proto3,oneof"`
 }
 
+type Call_TestConnection struct {
+	// The only call of its session: build the instance, test its connection and discard it.
+	TestConnection *Open `protobuf:"bytes,21,opt,name=test_connection,json=testConnection,proto3,oneof"`
+}
+
 type Call_Leads struct {
 	// Calls of the plugin to the Host. The comments name the field of the answer.
 	Leads *Empty `protobuf:"bytes,7,opt,name=leads,proto3,oneof"` // failure
@@ -1208,6 +1243,8 @@ func (*Call_Settle) isCall_Method() {}
 func (*Call_Process) isCall_Method() {}
 
 func (*Call_Produce) isCall_Method() {}
+
+func (*Call_TestConnection) isCall_Method() {}
 
 func (*Call_Leads) isCall_Method() {}
 
@@ -1438,8 +1475,10 @@ type Status struct {
 	// component.Capabilities as JSON. The node ignores any that the Spec does not declare.
 	Capabilities string `protobuf:"bytes,1,opt,name=capabilities,proto3" json:"capabilities,omitempty"`
 	// Why there is no connection; absent if there is one.
-	Unconnected   *Failure `protobuf:"bytes,2,opt,name=unconnected,proto3" json:"unconnected,omitempty"`
-	Rescanned     bool     `protobuf:"varint,3,opt,name=rescanned,proto3" json:"rescanned,omitempty"`
+	Unconnected *Failure `protobuf:"bytes,2,opt,name=unconnected,proto3" json:"unconnected,omitempty"`
+	Rescanned   bool     `protobuf:"varint,3,opt,name=rescanned,proto3" json:"rescanned,omitempty"`
+	// Absent if the consumer has no measurement.
+	Backlog       *Backlog `protobuf:"bytes,4,opt,name=backlog,proto3" json:"backlog,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1495,6 +1534,66 @@ func (x *Status) GetRescanned() bool {
 	return false
 }
 
+func (x *Status) GetBacklog() *Backlog {
+	if x != nil {
+		return x.Backlog
+	}
+	return nil
+}
+
+type Backlog struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Messages int64                  `protobuf:"varint,1,opt,name=messages,proto3" json:"messages,omitempty"`
+	// Absent if it is unknown.
+	Oldest        *Time `protobuf:"bytes,2,opt,name=oldest,proto3" json:"oldest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Backlog) Reset() {
+	*x = Backlog{}
+	mi := &file_understudy_component_v1_component_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Backlog) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Backlog) ProtoMessage() {}
+
+func (x *Backlog) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_component_v1_component_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Backlog.ProtoReflect.Descriptor instead.
+func (*Backlog) Descriptor() ([]byte, []int) {
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Backlog) GetMessages() int64 {
+	if x != nil {
+		return x.Messages
+	}
+	return 0
+}
+
+func (x *Backlog) GetOldest() *Time {
+	if x != nil {
+		return x.Oldest
+	}
+	return nil
+}
+
 type LogRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Level         int32                  `protobuf:"zigzag32,1,opt,name=level,proto3" json:"level,omitempty"`
@@ -1506,7 +1605,7 @@ type LogRecord struct {
 
 func (x *LogRecord) Reset() {
 	*x = LogRecord{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[16]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1518,7 +1617,7 @@ func (x *LogRecord) String() string {
 func (*LogRecord) ProtoMessage() {}
 
 func (x *LogRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[16]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1531,7 +1630,7 @@ func (x *LogRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRecord.ProtoReflect.Descriptor instead.
 func (*LogRecord) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{16}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LogRecord) GetLevel() int32 {
@@ -1571,7 +1670,7 @@ type Delivery struct {
 
 func (x *Delivery) Reset() {
 	*x = Delivery{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[17]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1583,7 +1682,7 @@ func (x *Delivery) String() string {
 func (*Delivery) ProtoMessage() {}
 
 func (x *Delivery) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[17]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1596,7 +1695,7 @@ func (x *Delivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delivery.ProtoReflect.Descriptor instead.
 func (*Delivery) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{17}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Delivery) GetHandle() uint64 {
@@ -1650,7 +1749,7 @@ type Parts struct {
 
 func (x *Parts) Reset() {
 	*x = Parts{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[18]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1662,7 +1761,7 @@ func (x *Parts) String() string {
 func (*Parts) ProtoMessage() {}
 
 func (x *Parts) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[18]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1675,7 +1774,7 @@ func (x *Parts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parts.ProtoReflect.Descriptor instead.
 func (*Parts) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{18}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Parts) GetParts() []*Part {
@@ -1706,7 +1805,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[19]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1718,7 +1817,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[19]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1731,7 +1830,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{19}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Part) GetContent() []byte {
@@ -1828,7 +1927,7 @@ type Term struct {
 
 func (x *Term) Reset() {
 	*x = Term{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[20]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1840,7 +1939,7 @@ func (x *Term) String() string {
 func (*Term) ProtoMessage() {}
 
 func (x *Term) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[20]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1853,7 +1952,7 @@ func (x *Term) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Term.ProtoReflect.Descriptor instead.
 func (*Term) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{20}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Term) GetNumber() uint64 {
@@ -1880,7 +1979,7 @@ type Evaluation struct {
 
 func (x *Evaluation) Reset() {
 	*x = Evaluation{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[21]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1892,7 +1991,7 @@ func (x *Evaluation) String() string {
 func (*Evaluation) ProtoMessage() {}
 
 func (x *Evaluation) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[21]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1905,7 +2004,7 @@ func (x *Evaluation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evaluation.ProtoReflect.Descriptor instead.
 func (*Evaluation) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{21}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Evaluation) GetValues() []*Value {
@@ -1945,7 +2044,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[22]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1957,7 +2056,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[22]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1970,7 +2069,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{22}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Value) GetKind() isValue_Kind {
@@ -2159,7 +2258,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[23]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2171,7 +2270,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[23]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2184,7 +2283,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{23}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *List) GetValues() []*Value {
@@ -2203,7 +2302,7 @@ type Object struct {
 
 func (x *Object) Reset() {
 	*x = Object{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[24]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2215,7 +2314,7 @@ func (x *Object) String() string {
 func (*Object) ProtoMessage() {}
 
 func (x *Object) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[24]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2228,7 +2327,7 @@ func (x *Object) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Object.ProtoReflect.Descriptor instead.
 func (*Object) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{24}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Object) GetFields() []*Field {
@@ -2248,7 +2347,7 @@ type Field struct {
 
 func (x *Field) Reset() {
 	*x = Field{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[25]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2260,7 +2359,7 @@ func (x *Field) String() string {
 func (*Field) ProtoMessage() {}
 
 func (x *Field) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[25]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2273,7 +2372,7 @@ func (x *Field) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Field.ProtoReflect.Descriptor instead.
 func (*Field) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{25}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Field) GetName() []byte {
@@ -2303,7 +2402,7 @@ type Time struct {
 
 func (x *Time) Reset() {
 	*x = Time{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[26]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2315,7 +2414,7 @@ func (x *Time) String() string {
 func (*Time) ProtoMessage() {}
 
 func (x *Time) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[26]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2328,7 +2427,7 @@ func (x *Time) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Time.ProtoReflect.Descriptor instead.
 func (*Time) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{26}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Time) GetUnixSeconds() int64 {
@@ -2376,7 +2475,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[27]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2388,7 +2487,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[27]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2401,7 +2500,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{27}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Failure) GetText() []byte {
@@ -2457,16 +2556,17 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\tR\aversion\"e\n" +
 	"\fCheckRequest\x12=\n" +
 	"\binstance\x18\x01 \x01(\v2!.understudy.component.v1.InstanceR\binstance\x12\x16\n" +
-	"\x06survey\x18\x02 \x01(\bR\x06survey\"\xde\x01\n" +
+	"\x06survey\x18\x02 \x01(\bR\x06survey\"\x89\x02\n" +
 	"\rCheckResponse\x12<\n" +
 	"\x06errors\x18\x01 \x03(\v2$.understudy.component.v1.OptionErrorR\x06errors\x127\n" +
 	"\x06status\x18\x02 \x01(\v2\x1f.understudy.component.v1.StatusR\x06status\x12\x18\n" +
 	"\arescans\x18\x03 \x01(\bR\arescans\x12<\n" +
-	"\bfindings\x18\x04 \x03(\v2 .understudy.component.v1.FindingR\bfindings\"U\n" +
+	"\bfindings\x18\x04 \x03(\v2 .understudy.component.v1.FindingR\bfindings\x12)\n" +
+	"\x10tests_connection\x18\x05 \x01(\bR\x0ftestsConnection\"U\n" +
 	"\aFinding\x12\x16\n" +
 	"\x06option\x18\x01 \x01(\fR\x06option\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\fR\amessage\x12\x18\n" +
-	"\awarning\x18\x03 \x01(\bR\awarning\"\xad\x02\n" +
+	"\awarning\x18\x03 \x01(\bR\awarning\"\xca\x02\n" +
 	"\bInstance\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x127\n" +
@@ -2479,7 +2579,8 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\rprocess_scope\x18\b \x01(\tR\fprocessScope\x12#\n" +
 	"\radapter_scope\x18\t \x01(\tR\fadapterScope\x12\x12\n" +
 	"\x04step\x18\n" +
-	" \x01(\fR\x04step\"\xa6\x01\n" +
+	" \x01(\fR\x04step\x12\x1b\n" +
+	"\tall_nodes\x18\v \x01(\bR\ballNodes\"\xa6\x01\n" +
 	"\x04Node\x12\x14\n" +
 	"\x05shape\x18\x01 \x01(\tR\x05shape\x12\x12\n" +
 	"\x04line\x18\x02 \x01(\x05R\x04line\x12\x12\n" +
@@ -2504,14 +2605,15 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\x05Piece\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\bR\x04last\"\a\n" +
-	"\x05Empty\"\x9b\a\n" +
+	"\x05Empty\"\xe5\a\n" +
 	"\x04Call\x123\n" +
 	"\x04open\x18\x01 \x01(\v2\x1d.understudy.component.v1.OpenH\x00R\x04open\x126\n" +
 	"\x05close\x18\x02 \x01(\v2\x1e.understudy.component.v1.EmptyH\x00R\x05close\x12:\n" +
 	"\areceive\x18\x03 \x01(\v2\x1e.understudy.component.v1.EmptyH\x00R\areceive\x129\n" +
 	"\x06settle\x18\x04 \x01(\v2\x1f.understudy.component.v1.SettleH\x00R\x06settle\x12:\n" +
 	"\aprocess\x18\x05 \x01(\v2\x1e.understudy.component.v1.PartsH\x00R\aprocess\x12:\n" +
-	"\aproduce\x18\x06 \x01(\v2\x1e.understudy.component.v1.PartsH\x00R\aproduce\x126\n" +
+	"\aproduce\x18\x06 \x01(\v2\x1e.understudy.component.v1.PartsH\x00R\aproduce\x12H\n" +
+	"\x0ftest_connection\x18\x15 \x01(\v2\x1d.understudy.component.v1.OpenH\x00R\x0etestConnection\x126\n" +
 	"\x05leads\x18\a \x01(\v2\x1e.understudy.component.v1.EmptyH\x00R\x05leads\x12\x1a\n" +
 	"\areserve\x18\b \x01(\x03H\x00R\areserve\x12\x1a\n" +
 	"\arelease\x18\t \x01(\x04H\x00R\arelease\x128\n" +
@@ -2544,11 +2646,15 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\x05parts\x18\x03 \x01(\v2\x1e.understudy.component.v1.PartsR\x05parts\x12\x16\n" +
 	"\x06number\x18\x04 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04flag\x18\x05 \x01(\bR\x04flag\x12\x12\n" +
-	"\x04text\x18\x06 \x01(\fR\x04text\"\x8e\x01\n" +
+	"\x04text\x18\x06 \x01(\fR\x04text\"\xca\x01\n" +
 	"\x06Status\x12\"\n" +
 	"\fcapabilities\x18\x01 \x01(\tR\fcapabilities\x12B\n" +
 	"\vunconnected\x18\x02 \x01(\v2 .understudy.component.v1.FailureR\vunconnected\x12\x1c\n" +
-	"\trescanned\x18\x03 \x01(\bR\trescanned\"{\n" +
+	"\trescanned\x18\x03 \x01(\bR\trescanned\x12:\n" +
+	"\abacklog\x18\x04 \x01(\v2 .understudy.component.v1.BacklogR\abacklog\"\\\n" +
+	"\aBacklog\x12\x1a\n" +
+	"\bmessages\x18\x01 \x01(\x03R\bmessages\x125\n" +
+	"\x06oldest\x18\x02 \x01(\v2\x1d.understudy.component.v1.TimeR\x06oldest\"{\n" +
 	"\tLogRecord\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\x11R\x05level\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\fR\amessage\x12>\n" +
@@ -2628,7 +2734,7 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\n" +
 	"PartsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x03R\x03key\x126\n" +
-	"\x05value\x18\x02 \x01(\v2 .understudy.component.v1.FailureR\x05value:\x028\x01*\xdf\x01\n" +
+	"\x05value\x18\x02 \x01(\v2 .understudy.component.v1.FailureR\x05value:\x028\x01*\x81\x02\n" +
 	"\tCondition\x12\x19\n" +
 	"\x15CONDITION_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12CONDITION_CANCELED\x10\x01\x12\x1f\n" +
@@ -2637,7 +2743,8 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\x12CONDITION_NOT_SENT\x10\x04\x12\x16\n" +
 	"\x12CONDITION_HANDOVER\x10\x05\x12\x17\n" +
 	"\x13CONDITION_ID_REUSED\x10\x06\x12\x19\n" +
-	"\x15CONDITION_NOT_LEADING\x10\a2\x9a\x02\n" +
+	"\x15CONDITION_NOT_LEADING\x10\a\x12 \n" +
+	"\x1cCONDITION_NO_CONNECTION_TEST\x10\b2\x9a\x02\n" +
 	"\x10ComponentService\x12_\n" +
 	"\bDescribe\x12(.understudy.component.v1.DescribeRequest\x1a).understudy.component.v1.DescribeResponse\x12V\n" +
 	"\x05Check\x12%.understudy.component.v1.CheckRequest\x1a&.understudy.component.v1.CheckResponse\x12M\n" +
@@ -2657,7 +2764,7 @@ func file_understudy_component_v1_component_proto_rawDescGZIP() []byte {
 }
 
 var file_understudy_component_v1_component_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_understudy_component_v1_component_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_understudy_component_v1_component_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_understudy_component_v1_component_proto_goTypes = []any{
 	(Condition)(0),           // 0: understudy.component.v1.Condition
 	(*DescribeRequest)(nil),  // 1: understudy.component.v1.DescribeRequest
@@ -2676,20 +2783,21 @@ var file_understudy_component_v1_component_proto_goTypes = []any{
 	(*Settle)(nil),           // 14: understudy.component.v1.Settle
 	(*Answer)(nil),           // 15: understudy.component.v1.Answer
 	(*Status)(nil),           // 16: understudy.component.v1.Status
-	(*LogRecord)(nil),        // 17: understudy.component.v1.LogRecord
-	(*Delivery)(nil),         // 18: understudy.component.v1.Delivery
-	(*Parts)(nil),            // 19: understudy.component.v1.Parts
-	(*Part)(nil),             // 20: understudy.component.v1.Part
-	(*Term)(nil),             // 21: understudy.component.v1.Term
-	(*Evaluation)(nil),       // 22: understudy.component.v1.Evaluation
-	(*Value)(nil),            // 23: understudy.component.v1.Value
-	(*List)(nil),             // 24: understudy.component.v1.List
-	(*Object)(nil),           // 25: understudy.component.v1.Object
-	(*Field)(nil),            // 26: understudy.component.v1.Field
-	(*Time)(nil),             // 27: understudy.component.v1.Time
-	(*Failure)(nil),          // 28: understudy.component.v1.Failure
-	nil,                      // 29: understudy.component.v1.Part.EvaluatedEntry
-	nil,                      // 30: understudy.component.v1.Failure.PartsEntry
+	(*Backlog)(nil),          // 17: understudy.component.v1.Backlog
+	(*LogRecord)(nil),        // 18: understudy.component.v1.LogRecord
+	(*Delivery)(nil),         // 19: understudy.component.v1.Delivery
+	(*Parts)(nil),            // 20: understudy.component.v1.Parts
+	(*Part)(nil),             // 21: understudy.component.v1.Part
+	(*Term)(nil),             // 22: understudy.component.v1.Term
+	(*Evaluation)(nil),       // 23: understudy.component.v1.Evaluation
+	(*Value)(nil),            // 24: understudy.component.v1.Value
+	(*List)(nil),             // 25: understudy.component.v1.List
+	(*Object)(nil),           // 26: understudy.component.v1.Object
+	(*Field)(nil),            // 27: understudy.component.v1.Field
+	(*Time)(nil),             // 28: understudy.component.v1.Time
+	(*Failure)(nil),          // 29: understudy.component.v1.Failure
+	nil,                      // 30: understudy.component.v1.Part.EvaluatedEntry
+	nil,                      // 31: understudy.component.v1.Failure.PartsEntry
 }
 var file_understudy_component_v1_component_proto_depIdxs = []int32{
 	6,  // 0: understudy.component.v1.CheckRequest.instance:type_name -> understudy.component.v1.Instance
@@ -2700,60 +2808,63 @@ var file_understudy_component_v1_component_proto_depIdxs = []int32{
 	7,  // 5: understudy.component.v1.Node.items:type_name -> understudy.component.v1.Node
 	12, // 6: understudy.component.v1.Frame.call:type_name -> understudy.component.v1.Call
 	15, // 7: understudy.component.v1.Frame.answer:type_name -> understudy.component.v1.Answer
-	28, // 8: understudy.component.v1.Frame.cancel:type_name -> understudy.component.v1.Failure
+	29, // 8: understudy.component.v1.Frame.cancel:type_name -> understudy.component.v1.Failure
 	11, // 9: understudy.component.v1.Frame.stopping:type_name -> understudy.component.v1.Empty
 	16, // 10: understudy.component.v1.Frame.status:type_name -> understudy.component.v1.Status
-	17, // 11: understudy.component.v1.Frame.log:type_name -> understudy.component.v1.LogRecord
+	18, // 11: understudy.component.v1.Frame.log:type_name -> understudy.component.v1.LogRecord
 	10, // 12: understudy.component.v1.Frame.piece:type_name -> understudy.component.v1.Piece
 	13, // 13: understudy.component.v1.Call.open:type_name -> understudy.component.v1.Open
 	11, // 14: understudy.component.v1.Call.close:type_name -> understudy.component.v1.Empty
 	11, // 15: understudy.component.v1.Call.receive:type_name -> understudy.component.v1.Empty
 	14, // 16: understudy.component.v1.Call.settle:type_name -> understudy.component.v1.Settle
-	19, // 17: understudy.component.v1.Call.process:type_name -> understudy.component.v1.Parts
-	19, // 18: understudy.component.v1.Call.produce:type_name -> understudy.component.v1.Parts
-	11, // 19: understudy.component.v1.Call.leads:type_name -> understudy.component.v1.Empty
-	11, // 20: understudy.component.v1.Call.format:type_name -> understudy.component.v1.Empty
-	11, // 21: understudy.component.v1.Call.load_state:type_name -> understudy.component.v1.Empty
-	28, // 22: understudy.component.v1.Call.canceled:type_name -> understudy.component.v1.Failure
-	6,  // 23: understudy.component.v1.Open.instance:type_name -> understudy.component.v1.Instance
-	27, // 24: understudy.component.v1.Open.takeover_since:type_name -> understudy.component.v1.Time
-	28, // 25: understudy.component.v1.Settle.failure:type_name -> understudy.component.v1.Failure
-	28, // 26: understudy.component.v1.Answer.failure:type_name -> understudy.component.v1.Failure
-	18, // 27: understudy.component.v1.Answer.delivery:type_name -> understudy.component.v1.Delivery
-	19, // 28: understudy.component.v1.Answer.parts:type_name -> understudy.component.v1.Parts
-	28, // 29: understudy.component.v1.Status.unconnected:type_name -> understudy.component.v1.Failure
-	26, // 30: understudy.component.v1.LogRecord.attributes:type_name -> understudy.component.v1.Field
-	19, // 31: understudy.component.v1.Delivery.parts:type_name -> understudy.component.v1.Parts
-	28, // 32: understudy.component.v1.Delivery.fault:type_name -> understudy.component.v1.Failure
-	20, // 33: understudy.component.v1.Parts.parts:type_name -> understudy.component.v1.Part
-	26, // 34: understudy.component.v1.Part.metadata:type_name -> understudy.component.v1.Field
-	21, // 35: understudy.component.v1.Part.term:type_name -> understudy.component.v1.Term
-	29, // 36: understudy.component.v1.Part.evaluated:type_name -> understudy.component.v1.Part.EvaluatedEntry
-	28, // 37: understudy.component.v1.Part.failure:type_name -> understudy.component.v1.Failure
-	23, // 38: understudy.component.v1.Evaluation.values:type_name -> understudy.component.v1.Value
-	28, // 39: understudy.component.v1.Evaluation.failure:type_name -> understudy.component.v1.Failure
-	27, // 40: understudy.component.v1.Value.time:type_name -> understudy.component.v1.Time
-	24, // 41: understudy.component.v1.Value.list:type_name -> understudy.component.v1.List
-	25, // 42: understudy.component.v1.Value.object:type_name -> understudy.component.v1.Object
-	23, // 43: understudy.component.v1.List.values:type_name -> understudy.component.v1.Value
-	26, // 44: understudy.component.v1.Object.fields:type_name -> understudy.component.v1.Field
-	23, // 45: understudy.component.v1.Field.value:type_name -> understudy.component.v1.Value
-	21, // 46: understudy.component.v1.Failure.fenced:type_name -> understudy.component.v1.Term
-	0,  // 47: understudy.component.v1.Failure.conditions:type_name -> understudy.component.v1.Condition
-	30, // 48: understudy.component.v1.Failure.parts:type_name -> understudy.component.v1.Failure.PartsEntry
-	22, // 49: understudy.component.v1.Part.EvaluatedEntry.value:type_name -> understudy.component.v1.Evaluation
-	28, // 50: understudy.component.v1.Failure.PartsEntry.value:type_name -> understudy.component.v1.Failure
-	1,  // 51: understudy.component.v1.ComponentService.Describe:input_type -> understudy.component.v1.DescribeRequest
-	3,  // 52: understudy.component.v1.ComponentService.Check:input_type -> understudy.component.v1.CheckRequest
-	9,  // 53: understudy.component.v1.ComponentService.Session:input_type -> understudy.component.v1.Frame
-	2,  // 54: understudy.component.v1.ComponentService.Describe:output_type -> understudy.component.v1.DescribeResponse
-	4,  // 55: understudy.component.v1.ComponentService.Check:output_type -> understudy.component.v1.CheckResponse
-	9,  // 56: understudy.component.v1.ComponentService.Session:output_type -> understudy.component.v1.Frame
-	54, // [54:57] is the sub-list for method output_type
-	51, // [51:54] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	20, // 17: understudy.component.v1.Call.process:type_name -> understudy.component.v1.Parts
+	20, // 18: understudy.component.v1.Call.produce:type_name -> understudy.component.v1.Parts
+	13, // 19: understudy.component.v1.Call.test_connection:type_name -> understudy.component.v1.Open
+	11, // 20: understudy.component.v1.Call.leads:type_name -> understudy.component.v1.Empty
+	11, // 21: understudy.component.v1.Call.format:type_name -> understudy.component.v1.Empty
+	11, // 22: understudy.component.v1.Call.load_state:type_name -> understudy.component.v1.Empty
+	29, // 23: understudy.component.v1.Call.canceled:type_name -> understudy.component.v1.Failure
+	6,  // 24: understudy.component.v1.Open.instance:type_name -> understudy.component.v1.Instance
+	28, // 25: understudy.component.v1.Open.takeover_since:type_name -> understudy.component.v1.Time
+	29, // 26: understudy.component.v1.Settle.failure:type_name -> understudy.component.v1.Failure
+	29, // 27: understudy.component.v1.Answer.failure:type_name -> understudy.component.v1.Failure
+	19, // 28: understudy.component.v1.Answer.delivery:type_name -> understudy.component.v1.Delivery
+	20, // 29: understudy.component.v1.Answer.parts:type_name -> understudy.component.v1.Parts
+	29, // 30: understudy.component.v1.Status.unconnected:type_name -> understudy.component.v1.Failure
+	17, // 31: understudy.component.v1.Status.backlog:type_name -> understudy.component.v1.Backlog
+	28, // 32: understudy.component.v1.Backlog.oldest:type_name -> understudy.component.v1.Time
+	27, // 33: understudy.component.v1.LogRecord.attributes:type_name -> understudy.component.v1.Field
+	20, // 34: understudy.component.v1.Delivery.parts:type_name -> understudy.component.v1.Parts
+	29, // 35: understudy.component.v1.Delivery.fault:type_name -> understudy.component.v1.Failure
+	21, // 36: understudy.component.v1.Parts.parts:type_name -> understudy.component.v1.Part
+	27, // 37: understudy.component.v1.Part.metadata:type_name -> understudy.component.v1.Field
+	22, // 38: understudy.component.v1.Part.term:type_name -> understudy.component.v1.Term
+	30, // 39: understudy.component.v1.Part.evaluated:type_name -> understudy.component.v1.Part.EvaluatedEntry
+	29, // 40: understudy.component.v1.Part.failure:type_name -> understudy.component.v1.Failure
+	24, // 41: understudy.component.v1.Evaluation.values:type_name -> understudy.component.v1.Value
+	29, // 42: understudy.component.v1.Evaluation.failure:type_name -> understudy.component.v1.Failure
+	28, // 43: understudy.component.v1.Value.time:type_name -> understudy.component.v1.Time
+	25, // 44: understudy.component.v1.Value.list:type_name -> understudy.component.v1.List
+	26, // 45: understudy.component.v1.Value.object:type_name -> understudy.component.v1.Object
+	24, // 46: understudy.component.v1.List.values:type_name -> understudy.component.v1.Value
+	27, // 47: understudy.component.v1.Object.fields:type_name -> understudy.component.v1.Field
+	24, // 48: understudy.component.v1.Field.value:type_name -> understudy.component.v1.Value
+	22, // 49: understudy.component.v1.Failure.fenced:type_name -> understudy.component.v1.Term
+	0,  // 50: understudy.component.v1.Failure.conditions:type_name -> understudy.component.v1.Condition
+	31, // 51: understudy.component.v1.Failure.parts:type_name -> understudy.component.v1.Failure.PartsEntry
+	23, // 52: understudy.component.v1.Part.EvaluatedEntry.value:type_name -> understudy.component.v1.Evaluation
+	29, // 53: understudy.component.v1.Failure.PartsEntry.value:type_name -> understudy.component.v1.Failure
+	1,  // 54: understudy.component.v1.ComponentService.Describe:input_type -> understudy.component.v1.DescribeRequest
+	3,  // 55: understudy.component.v1.ComponentService.Check:input_type -> understudy.component.v1.CheckRequest
+	9,  // 56: understudy.component.v1.ComponentService.Session:input_type -> understudy.component.v1.Frame
+	2,  // 57: understudy.component.v1.ComponentService.Describe:output_type -> understudy.component.v1.DescribeResponse
+	4,  // 58: understudy.component.v1.ComponentService.Check:output_type -> understudy.component.v1.CheckResponse
+	9,  // 59: understudy.component.v1.ComponentService.Session:output_type -> understudy.component.v1.Frame
+	57, // [57:60] is the sub-list for method output_type
+	54, // [54:57] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_understudy_component_v1_component_proto_init() }
@@ -2777,6 +2888,7 @@ func file_understudy_component_v1_component_proto_init() {
 		(*Call_Settle)(nil),
 		(*Call_Process)(nil),
 		(*Call_Produce)(nil),
+		(*Call_TestConnection)(nil),
 		(*Call_Leads)(nil),
 		(*Call_Reserve)(nil),
 		(*Call_Release)(nil),
@@ -2786,8 +2898,8 @@ func file_understudy_component_v1_component_proto_init() {
 		(*Call_LoadState)(nil),
 		(*Call_SaveState)(nil),
 	}
-	file_understudy_component_v1_component_proto_msgTypes[19].OneofWrappers = []any{}
-	file_understudy_component_v1_component_proto_msgTypes[22].OneofWrappers = []any{
+	file_understudy_component_v1_component_proto_msgTypes[20].OneofWrappers = []any{}
+	file_understudy_component_v1_component_proto_msgTypes[23].OneofWrappers = []any{
 		(*Value_Text)(nil),
 		(*Value_Binary)(nil),
 		(*Value_Flag)(nil),
@@ -2806,7 +2918,7 @@ func file_understudy_component_v1_component_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_component_v1_component_proto_rawDesc), len(file_understudy_component_v1_component_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   30,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -516,7 +516,7 @@ type About struct {
 	// by it.
 	LacksTerm    *v1.Term `protobuf:"bytes,32,opt,name=lacks_term,json=lacksTerm,proto3" json:"lacks_term,omitempty"`
 	LacksVersion uint64   `protobuf:"varint,33,opt,name=lacks_version,json=lacksVersion,proto3" json:"lacks_version,omitempty"`
-	// The newest forms of data that the sender's host understands (bootstrap/adapter/forms.go). Version 0.1.0 says nothing.
+	// The newest forms of data that the sender's host understands (bootstrap/adapter/ports/forms.go). Version 0.1.0 says nothing.
 	Forms uint32 `protobuf:"varint,34,opt,name=forms,proto3" json:"forms,omitempty"`
 	// How long the sender's process has been running. Of two processes with one node id the older one keeps the id. 0 before version 0.3.0.
 	UptimeNanos int64 `protobuf:"varint,35,opt,name=uptime_nanos,json=uptimeNanos,proto3" json:"uptime_nanos,omitempty"`

@@ -112,7 +112,7 @@ type SessionRequest struct {
 	// The last term of which the host has heard in this session that it is master, zero if none. A report that does not know the last one has
 	// crossed that word, and the work may have begun since. Absent: the host does not say.
 	HeardTerm *v1.Term `protobuf:"bytes,16,opt,name=heard_term,json=heardTerm,proto3" json:"heard_term,omitempty"`
-	// The newest forms of data that the host understands (bootstrap/adapter/forms.go). Version 0.1.0 says nothing.
+	// The newest forms of data that the host understands (bootstrap/adapter/ports/forms.go). Version 0.1.0 says nothing.
 	Forms         uint32 `protobuf:"varint,17,opt,name=forms,proto3" json:"forms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

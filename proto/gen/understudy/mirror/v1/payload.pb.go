@@ -80,7 +80,7 @@ func (PayloadMetaKind) EnumDescriptor() ([]byte, []int) {
 type Payload struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Batches []*PayloadBatch        `protobuf:"bytes,1,rep,name=batches,proto3" json:"batches,omitempty"`
-	// The forms (bootstrap/adapter/forms.go) with which the message began: it keeps its ids. Absent for those of version 0.1.0.
+	// The forms (bootstrap/adapter/ports/forms.go) with which the message began: it keeps its ids. Absent for those of version 0.1.0.
 	Forms         uint32 `protobuf:"varint,2,opt,name=forms,proto3" json:"forms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
