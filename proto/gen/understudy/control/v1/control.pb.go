@@ -4159,8 +4159,10 @@ type StatusResponse struct {
 	Figures []*Figure `protobuf:"bytes,44,rep,name=figures,proto3" json:"figures,omitempty"`
 	// The warning about failed messages on this node's disk that the master lacks; empty if there are none. It is also in warnings.
 	StrandedFailed string `protobuf:"bytes,50,opt,name=stranded_failed,json=strandedFailed,proto3" json:"stranded_failed,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The verdict on the whole cluster; missing while the node starts, and from older nodes.
+	Health        *Health `protobuf:"bytes,60,opt,name=health,proto3" json:"health,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -4443,6 +4445,13 @@ func (x *StatusResponse) GetStrandedFailed() string {
 		return x.StrandedFailed
 	}
 	return ""
+}
+
+func (x *StatusResponse) GetHealth() *Health {
+	if x != nil {
+		return x.Health
+	}
+	return nil
 }
 
 type AspectsRequest struct {
@@ -4755,7 +4764,7 @@ var File_understudy_control_v1_control_proto protoreflect.FileDescriptor
 
 const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
-	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a%understudy/failover/v1/failover.proto\"\xa7\b\n" +
+	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a%understudy/failover/v1/failover.proto\"\xa7\b\n" +
 	"\x10ForwardedRequest\x12Z\n" +
 	"\x10release_inflight\x18\x01 \x01(\v2-.understudy.control.v1.ReleaseInflightRequestH\x00R\x0freleaseInflight\x12Q\n" +
 	"\rdrop_inflight\x18\x02 \x01(\v2*.understudy.control.v1.DropInflightRequestH\x00R\fdropInflight\x12N\n" +
@@ -5101,7 +5110,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x05count\x18\x05 \x01(\x04R\x05count\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa9\v\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe0\v\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x18\n" +
@@ -5144,7 +5153,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x05steps\x18* \x03(\v2!.understudy.control.v1.StepTotalsR\x05steps\x129\n" +
 	"\x06others\x18+ \x03(\v2!.understudy.control.v1.NodeStatusR\x06others\x127\n" +
 	"\afigures\x18, \x03(\v2\x1d.understudy.control.v1.FigureR\afigures\x12'\n" +
-	"\x0fstranded_failed\x182 \x01(\tR\x0estrandedFailed\"\x10\n" +
+	"\x0fstranded_failed\x182 \x01(\tR\x0estrandedFailed\x125\n" +
+	"\x06health\x18< \x01(\v2\x1d.understudy.control.v1.HealthR\x06health\"\x10\n" +
 	"\x0eAspectsRequest\"\x85\x02\n" +
 	"\x0fAspectsResponse\x12\x1d\n" +
 	"\n" +
@@ -5269,6 +5279,7 @@ var file_understudy_control_v1_control_proto_goTypes = []any{
 	(v11.Role)(0),                    // 59: understudy.failover.v1.Role
 	(*v11.StatusResponse)(nil),       // 60: understudy.failover.v1.StatusResponse
 	(*v12.StatusResponse)(nil),       // 61: understudy.cachesync.v1.StatusResponse
+	(*Health)(nil),                   // 62: understudy.control.v1.Health
 }
 var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	20, // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
@@ -5329,45 +5340,46 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	40, // 55: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
 	35, // 56: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
 	48, // 57: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	52, // 58: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	53, // 59: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	34, // 60: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	28, // 61: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	30, // 62: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	32, // 63: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,  // 64: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	5,  // 65: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	8,  // 66: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	10, // 67: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	15, // 68: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	17, // 69: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	20, // 70: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	22, // 71: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	24, // 72: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	45, // 73: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	26, // 74: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	50, // 75: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	49, // 76: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	29, // 77: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	31, // 78: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	33, // 79: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	4,  // 80: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	7,  // 81: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	9,  // 82: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	11, // 83: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	16, // 84: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	19, // 85: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	21, // 86: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	23, // 87: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	25, // 88: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	46, // 89: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	27, // 90: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	51, // 91: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	76, // [76:92] is the sub-list for method output_type
-	60, // [60:76] is the sub-list for method input_type
-	60, // [60:60] is the sub-list for extension type_name
-	60, // [60:60] is the sub-list for extension extendee
-	0,  // [0:60] is the sub-list for field type_name
+	62, // 58: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	52, // 59: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	53, // 60: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	34, // 61: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	28, // 62: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	30, // 63: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	32, // 64: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,  // 65: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	5,  // 66: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	8,  // 67: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	10, // 68: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	15, // 69: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	17, // 70: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	20, // 71: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	22, // 72: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	24, // 73: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	45, // 74: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	26, // 75: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	50, // 76: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	49, // 77: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	29, // 78: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	31, // 79: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	33, // 80: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	4,  // 81: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	7,  // 82: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	9,  // 83: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	11, // 84: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	16, // 85: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	19, // 86: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	21, // 87: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	23, // 88: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	25, // 89: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	46, // 90: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	27, // 91: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	51, // 92: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	77, // [77:93] is the sub-list for method output_type
+	61, // [61:77] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }
@@ -5375,6 +5387,7 @@ func file_understudy_control_v1_control_proto_init() {
 	if File_understudy_control_v1_control_proto != nil {
 		return
 	}
+	file_understudy_control_v1_health_proto_init()
 	file_understudy_control_v1_control_proto_msgTypes[0].OneofWrappers = []any{
 		(*ForwardedRequest_ReleaseInflight)(nil),
 		(*ForwardedRequest_DropInflight)(nil),
