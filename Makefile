@@ -204,7 +204,7 @@ proto: $(BUF) $(PROTOC_GEN_GO) $(PROTOC_GEN_GO_GRPC) $(PROTOC_GEN_VTPROTO) ## ge
 	cd proto && PATH="$(dir $(PROTOC_GEN_GO)):$(dir $(PROTOC_GEN_GO_GRPC)):$$PATH" $(BUF) generate --template buf.gen.yaml ..
 	cd proto && PATH="$(dir $(PROTOC_GEN_VTPROTO)):$$PATH" $(BUF) generate --template buf.gen.datagram.yaml \
 	  --path understudy/failover/v1/datagram.proto --path understudy/failover/v1/liveness.proto --path understudy/cluster/v1 \
-	  --path understudy/mirror/v1/mirror.proto --path understudy/mirror/v1/store.proto ..
+	  --path understudy/mirror/v1/mirror.proto --path understudy/mirror/v1/store.proto --path understudy/history/v1 ..
 
 .PHONY: check
 check: ## everything that CI runs

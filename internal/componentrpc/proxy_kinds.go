@@ -96,7 +96,12 @@ func (p producerProxy) Produce(ctx context.Context, parts []*component.Message) 
 	if err != nil {
 		return err
 	}
-	_, err = session.call(ctx, &componentv1.Call{Method: &componentv1.Call_Produce{Produce: encoded}})
+	answer, err := session.call(ctx, &componentv1.Call{Method: &componentv1.Call_Produce{Produce: encoded}})
+	for i, text := range answer.GetReceiverAnswers() {
+		if i < len(parts) {
+			parts[i].Answer = string(text)
+		}
+	}
 	return err
 }
 

@@ -125,7 +125,12 @@ func (s *serverSession) dispatch(ctx context.Context, call *componentv1.Call, an
 		return err
 	}
 	if producer, is := opened.Component.(component.Producer); is && call.GetProduce() != nil {
-		return producer.Produce(ctx, decodeParts(call.GetProduce()))
+		parts := decodeParts(call.GetProduce())
+		err := producer.Produce(ctx, parts)
+		for _, part := range parts {
+			answer.ReceiverAnswers = append(answer.ReceiverAnswers, []byte(part.Answer))
+		}
+		return err
 	}
 	if service, is := opened.Component.(component.Service); is && call.GetProcess() != nil {
 		parts, err := service.Process(ctx, decodeParts(call.GetProcess()))

@@ -47,6 +47,10 @@ type Message struct {
 	Field string
 	// Err fails this part.
 	Err error
+
+	// Answer may be set by a producer before Produce returns. It is what the receiver answered for this part, such as a status, a file
+	// name or an offset, and appears in the history of the message. Keep it short, and free of content and credentials.
+	Answer string
 }
 
 // Evaluation is the result of an option's template or expressions for one part.

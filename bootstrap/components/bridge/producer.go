@@ -45,7 +45,13 @@ func (p *producer) Produce(ctx context.Context, batch ports.Batch) error {
 		parts[i] = part
 	}
 	p.in.evaluate(messages, parts)
-	return p.produceFailure(p.receiver.Produce(p.withHost(ctx), parts), len(parts))
+	err = p.receiver.Produce(p.withHost(ctx), parts)
+	for _, part := range parts {
+		if part.Answer != "" {
+			ports.ReportAnswer(ctx, part.Answer)
+		}
+	}
+	return p.produceFailure(err, len(parts))
 }
 
 // Idempotent implements ports.Producer.

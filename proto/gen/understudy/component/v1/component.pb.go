@@ -1390,12 +1390,14 @@ type Answer struct {
 	Failure  *Failure               `protobuf:"bytes,1,opt,name=failure,proto3" json:"failure,omitempty"`
 	Delivery *Delivery              `protobuf:"bytes,2,opt,name=delivery,proto3" json:"delivery,omitempty"`
 	// The result of process.
-	Parts         *Parts `protobuf:"bytes,3,opt,name=parts,proto3" json:"parts,omitempty"`
-	Number        uint64 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`
-	Flag          bool   `protobuf:"varint,5,opt,name=flag,proto3" json:"flag,omitempty"`
-	Text          []byte `protobuf:"bytes,6,opt,name=text,proto3" json:"text,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Parts  *Parts `protobuf:"bytes,3,opt,name=parts,proto3" json:"parts,omitempty"`
+	Number uint64 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`
+	Flag   bool   `protobuf:"varint,5,opt,name=flag,proto3" json:"flag,omitempty"`
+	Text   []byte `protobuf:"bytes,6,opt,name=text,proto3" json:"text,omitempty"`
+	// The result of produce: what the receiver answered, by the index of the part. It may be shorter than the list of parts.
+	ReceiverAnswers [][]byte `protobuf:"bytes,7,rep,name=receiver_answers,json=receiverAnswers,proto3" json:"receiver_answers,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
@@ -1466,6 +1468,13 @@ func (x *Answer) GetFlag() bool {
 func (x *Answer) GetText() []byte {
 	if x != nil {
 		return x.Text
+	}
+	return nil
+}
+
+func (x *Answer) GetReceiverAnswers() [][]byte {
+	if x != nil {
+		return x.ReceiverAnswers
 	}
 	return nil
 }
@@ -2639,14 +2648,15 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\x11takeover_mirrored\x18\x04 \x01(\bR\x10takeoverMirrored\"\\\n" +
 	"\x06Settle\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\x04R\x06handle\x12:\n" +
-	"\afailure\x18\x02 \x01(\v2 .understudy.component.v1.FailureR\afailure\"\xf9\x01\n" +
+	"\afailure\x18\x02 \x01(\v2 .understudy.component.v1.FailureR\afailure\"\xa4\x02\n" +
 	"\x06Answer\x12:\n" +
 	"\afailure\x18\x01 \x01(\v2 .understudy.component.v1.FailureR\afailure\x12=\n" +
 	"\bdelivery\x18\x02 \x01(\v2!.understudy.component.v1.DeliveryR\bdelivery\x124\n" +
 	"\x05parts\x18\x03 \x01(\v2\x1e.understudy.component.v1.PartsR\x05parts\x12\x16\n" +
 	"\x06number\x18\x04 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04flag\x18\x05 \x01(\bR\x04flag\x12\x12\n" +
-	"\x04text\x18\x06 \x01(\fR\x04text\"\xca\x01\n" +
+	"\x04text\x18\x06 \x01(\fR\x04text\x12)\n" +
+	"\x10receiver_answers\x18\a \x03(\fR\x0freceiverAnswers\"\xca\x01\n" +
 	"\x06Status\x12\"\n" +
 	"\fcapabilities\x18\x01 \x01(\tR\fcapabilities\x12B\n" +
 	"\vunconnected\x18\x02 \x01(\v2 .understudy.component.v1.FailureR\vunconnected\x12\x1c\n" +

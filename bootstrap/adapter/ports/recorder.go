@@ -1,0 +1,137 @@
+package ports
+
+import (
+	"context"
+	"time"
+)
+
+// Recorder keeps the history of messages. No method of it or of its trails waits for a disk or a network, or fails.
+type Recorder interface {
+	// Open begins the trail of one period of work on a message. A trail that gets no more events needs no closing.
+	Open(Subject) Trail
+}
+
+// Subject is the message that a trail is about.
+type Subject struct {
+	MessageID, Workflow, Term string
+	// Received is when the message arrived; zero means now.
+	Received time.Time
+	// Parent is the message that this one was split off, and Original the one that it is a copy of. Both may be empty.
+	Parent, Original string
+}
+
+// Trail takes what happens to one message. It is safe for concurrent use.
+type Trail interface {
+	// Add records an event at the current time.
+	Add(Event)
+	// Describe records where the message came from, or business keys.
+	Describe(Description)
+	// Answer adds a receiver's answer to the step that has started.
+	Answer(text string)
+	// Keep records the encoded message, which must not be changed afterwards.
+	Keep(payload []byte)
+}
+
+// Event is one entry of a trail. Step, Parts and Err have the meanings that proto/understudy/history/v1/history.proto documents.
+type Event struct {
+	Kind    EventKind
+	Outcome Outcome
+	Step    string
+	Parts   int
+	Err     error
+	// Related is the id of another message, and Detail a text for operators.
+	Related, Detail string
+	// Fates counts the parts by the indexes of FateNames. It must not be changed afterwards.
+	Fates []int32
+	// Duplicate marks a produce that may repeat an earlier one. Rebuilt marks a reception that is known from the mirror or the store.
+	Duplicate, Rebuilt bool
+}
+
+// FateNames are the names of the values of flow.Fate.
+func FateNames() []string {
+	return []string{"received", "added", "produced", "filtered", "merged", "repeated", "on-error", "failed", "dropped", "returned"}
+}
+
+// EventKind is the kind of an Event. The values are stored.
+type EventKind string
+
+// The kinds of events.
+const (
+	EventReceived EventKind = "received"
+	EventResumed  EventKind = "resumed"
+	// EventStarted is followed by an EventService or an EventProduce, which replaces it.
+	EventStarted  EventKind = "started"
+	EventService  EventKind = "service"
+	EventProduce  EventKind = "produce"
+	EventSplit    EventKind = "split"
+	EventNote     EventKind = "note"
+	EventOperator EventKind = "operator"
+	EventEnd      EventKind = "end"
+)
+
+// Outcome is how a period of work on a message has ended. The values are stored.
+type Outcome string
+
+// The outcomes.
+const (
+	OutcomeInFlight  Outcome = "in-flight"
+	OutcomeDelivered Outcome = "delivered"
+	// OutcomePartial: the message is done, but parts of it have failed and are separate messages.
+	OutcomePartial  Outcome = "partial"
+	OutcomeFiltered Outcome = "filtered"
+	OutcomeFailed   Outcome = "failed"
+	OutcomeOnError  Outcome = "on-error"
+	OutcomeHeld     Outcome = "held"
+	OutcomeDropped  Outcome = "dropped"
+	OutcomeReturned Outcome = "returned"
+	// OutcomeRefused: the id of the delivery belongs to a message with other content.
+	OutcomeRefused Outcome = "refused"
+	OutcomeRepeat  Outcome = "repeat"
+)
+
+// Description is what a message can be found by. All fields may be empty.
+type Description struct {
+	// File is the name of a file without its folder. Source is a path, a topic or a sender.
+	File, Source string
+	Keys         []Key
+	// Uncertain marks keys of a message that was resumed after a service, which may have changed the fields that they name.
+	Uncertain bool
+}
+
+// Key is a business key with its distinct values. Omitted is set if the message has more values than the limit.
+type Key struct {
+	Name    string
+	Values  []string
+	Omitted bool
+}
+
+// Tracker reads what the history needs from the messages of one workflow. It is safe for concurrent use, and returns no secrets.
+type Tracker interface {
+	// Origin returns the File and the Source of a Description.
+	Origin(batch Batch) (file, source string)
+	// Keys evaluates the business keys whose bits are not set in found. It returns those that have a value, and found with their bits.
+	Keys(batches []Batch, found uint64) ([]Key, uint64)
+	// Hide removes the secrets of the adapter file from a text.
+	Hide(text string) string
+}
+
+// TrackerFactory is a Factory that makes trackers. It is found by assertion.
+type TrackerFactory interface {
+	// Tracker may return nil.
+	Tracker(consumer Spec) (Tracker, error)
+}
+
+type answerKey struct{}
+
+// WithAnswers returns a context in which ReportAnswer calls report.
+func WithAnswers(ctx context.Context, report func(text string)) context.Context {
+	return context.WithValue(ctx, answerKey{}, report)
+}
+
+// ReportAnswer records a receiver's answer in the history of the message: a short text such as a status or a file name. ctx is the
+// context of the Produce or Process call, which must not have returned yet.
+func ReportAnswer(ctx context.Context, text string) {
+	if report, is := ctx.Value(answerKey{}).(func(string)); is {
+		report(text)
+	}
+}
