@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,8 @@ import (
 
 // Options are the limits that the adapter file does not set. The zero value means the defaults.
 type Options struct {
+	// AllNodes makes the adapter that each node runs regardless of its role; see allnodes.go.
+	AllNodes bool
 	// RedeliveryWait is how long messages in flight wait for a source that cannot tell when it has offered
 	// everything (Rescanner); 0 means 30 s.
 	RedeliveryWait time.Duration
@@ -147,7 +150,7 @@ func (a *Adapter) Start(ctx context.Context, with ports.Run) error {
 	}
 	units := a.units()
 	for _, u := range units {
-		if r.stopMarks[u.cfg.ID] {
+		if r.stopMarks[u.cfg.ID] || slices.Contains(with.Stopped, u.cfg.ID) {
 			a.leaveStopped(ctx, u)
 			continue
 		}

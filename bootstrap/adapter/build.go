@@ -19,6 +19,7 @@ func New(cfg *spec.Config, factory ports.Factory, weaver ports.Weaver, logger *s
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
 	}
+	cfg = options.view(cfg)
 	b := &builder{factory: factory, weaver: weaver, log: logger, options: options.withDefaults()}
 	a := &Adapter{
 		id: cfg.ID, cfg: cfg, codec: factory.Codec(), options: b.options, log: logger, builder: b, weaver: weaver, done: make(chan struct{}),
@@ -104,6 +105,9 @@ func (b *builder) traits(c ports.Spec) (traits ports.Traits) {
 
 func (b *builder) consumer(parent *node, c ports.Spec) ports.Consumer {
 	n := b.child(parent, c.Kind, c.ID, title(c), c.Type)
+	if b.options.AllNodes != c.AllNodes {
+		return noConsumer{}
+	}
 	consumer, err := build(c, b.factory.Consumer)
 	if err != nil {
 		b.errs = append(b.errs, err)

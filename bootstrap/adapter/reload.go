@@ -25,7 +25,7 @@ func (c Change) None() bool { return len(c.Changed)+len(c.Added)+len(c.Removed) 
 func (a *Adapter) Compare(cfg *spec.Config, factory ports.Factory) Change {
 	a.lock()
 	defer a.unlock()
-	change, _ := a.compare(cfg, a.builder.withFactory(factory))
+	change, _ := a.compare(a.options.view(cfg), a.builder.withFactory(factory))
 	return change
 }
 
@@ -65,7 +65,7 @@ func (a *Adapter) compare(cfg *spec.Config, b *builder) (change Change, stay map
 // fingerprint is the same for workflows that do the same, with the same resources. Where they stand in the file does not count.
 func (b *builder) fingerprint(w *spec.WorkflowConfig) string {
 	var out strings.Builder
-	fmt.Fprintln(&out, w.ID, w.Pool, w.Window, w.OnTakeover, w.MaxTakeovers, w.Acknowledge, spec.Canonical(w.Consumer.MessageID), w.Throttle, w.Metrics, w.Retry, w.Restart)
+	fmt.Fprintln(&out, w.ID, w.AllNodes, w.Pool, w.Window, w.OnTakeover, w.MaxTakeovers, w.Acknowledge, spec.Canonical(w.Consumer.MessageID), w.Throttle, w.Metrics, w.Retry, w.Restart)
 	add := func(s ports.Spec) { fmt.Fprintln(&out, s.ID, s.Type, spec.Canonical(s.Node), b.traits(s)) }
 	add(w.Consumer)
 	for _, s := range w.Services {
@@ -108,7 +108,7 @@ func (a *Adapter) Reload(ctx context.Context, cfg *spec.Config, factory ports.Fa
 		return change, nil, err
 	}
 	defer a.unlock()
-	switch {
+	switch cfg = a.options.view(cfg); {
 	case cfg.ID != a.id:
 		return change, nil, fmt.Errorf("adapter.id is %q, and was %q: it is the name that the cluster knows the adapter by; restart to change it", cfg.ID, a.id)
 	case a.stuck != nil:

@@ -2,6 +2,7 @@ package adapter
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"sync"
 
@@ -131,7 +132,7 @@ func (r *run) takeOverStored(entries map[string]ports.Entry) (settle func()) {
 		if mirrored && e.State != cluster.EntryHeld || !r.putStored(&f, mirrored) {
 			rest = append(rest, func() { r.Background.Go(func() { r.forgetUnlessStored(f.MessageID) }) })
 		} else if !mirrored && r.loops.get(f.Workflow) != nil {
-			rest = append(rest, func() { r.withStored(f.MessageID, func(claim *inflight.Claim) { r.remirror(claim, f) }) })
+			rest = append(rest, func() { r.withStored(f.MessageID, func(claim *inflight.Claim) { r.remirror(r.Work, claim, f) }) })
 		}
 	}
 	close(r.storeScan.listed)
@@ -183,15 +184,15 @@ func (r *run) forgetStored(id string) {
 }
 
 // remirror gives the mirror a message that only the store has, unless the mirror knows that it is done.
-func (r *run) remirror(claim *inflight.Claim, f ports.Failed) {
-	whole, err := r.Store.Get(r.Work, f.MessageID)
+func (r *run) remirror(ctx context.Context, claim *inflight.Claim, f ports.Failed) {
+	whole, err := r.Store.Get(ctx, f.MessageID)
 	if err != nil {
 		r.Log.Error("a message of the failed-message store cannot be read", "workflow", f.Workflow, "message-id", f.MessageID, "error", err)
 		return
 	}
 	whole.PossibleDuplicate = f.PossibleDuplicate
 	record := flow.RecordOf(&whole)
-	done, err := r.writer().Insert(r.Work, record.Entry, false)
+	done, err := r.writer().Insert(ctx, record.Entry, false)
 	switch {
 	case err != nil:
 		return // this node stops leading, and tries again in its next term
@@ -201,7 +202,7 @@ func (r *run) remirror(claim *inflight.Claim, f ports.Failed) {
 		r.forgetStored(f.MessageID)
 		return
 	}
-	if mirrored, _ := r.writer().HoldFailed(r.Work, f.MessageID, record.Reason); mirrored {
+	if mirrored, _ := r.writer().HoldFailed(ctx, f.MessageID, record.Reason); mirrored {
 		r.Table.Put(inflight.Waiting{Record: flow.RecordOf(&f), Status: flow.InStore})
 	}
 }

@@ -24,7 +24,7 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 	n := b.node(profiler.KindWorkflow, cfg.ID, c.node.at.Path+"/"+cfg.ID, name+"("+cfg.ID+")", name)
 	w := &worker.Workflow{Config: cfg, Channel: c.id, Log: b.log.With("workflow", cfg.ID), Stats: counts, Step: b.step(n, name)}
 	w.Policy = flow.Policy{
-		Consumer: cfg.Consumer.ID, Producer: cfg.Producer.ID, Windowed: cfg.Window > 1, MaxTakeovers: cfg.MaxTakeovers,
+		Consumer: cfg.Consumer.ID, Producer: cfg.Producer.ID, Windowed: cfg.Window > 1, MaxTakeovers: cfg.MaxTakeovers, AllNodes: cfg.AllNodes,
 		Retry:          flow.Retry{Max: cfg.Retry.Max, Explicit: cfg.Retry.Explicit, Services: cfg.Retry.Services},
 		HoldOnTakeover: cfg.OnTakeover == spec.TakeoverHold, DropOnTakeover: cfg.OnTakeover == spec.TakeoverDrop,
 	}
@@ -100,6 +100,7 @@ func (b *builder) source(w *worker.Workflow) flow.Source {
 	cfg, onError := w.Config, &w.Policy.Errors
 	traits, answers := b.traits(cfg.Consumer), b.anyStep(cfg, func(t ports.Traits) bool { return t.Answers })
 	s := flow.Source{Transient: traits.Transient, Redelivers: w.Consumer.Redelivers(), AlwaysEarly: cfg.Acknowledge == spec.AcknowledgeEarly}
+	s.Shared = b.options.AllNodes
 	if s.EarlyAck = s.AlwaysEarly; cfg.Acknowledge == spec.AcknowledgeByKind {
 		s.EarlyAck = traits.Forgets && !answers && !slices.ContainsFunc(onError.Handlers, func(h flow.Handler) bool { return h.Answers })
 	}

@@ -94,7 +94,7 @@ func (n *Node) work(leading, stop context.Context, m *mastership, healthy func()
 
 // start seals the mirror and starts the workload.
 func (n *Node) start(leading, starting context.Context, m *mastership, report *Change) error {
-	run := ports.Run{Gate: m.gate, Mirror: noMirror{}, Unmirrored: true}
+	run := ports.Run{Gate: m.gate, Mirror: ports.NoMirror{}, Unmirrored: true}
 	if n.opt.Part != Alone {
 		run.Forms = n.election.forms
 	}

@@ -184,17 +184,3 @@ func endedCleanly(in []contract.Entry) []string {
 	}
 	return nil
 }
-
-// noMirror stands in for the mirror on a node without a mirror plugin. It stores nothing.
-type noMirror struct{}
-
-func (noMirror) Receive(context.Context, ports.Entry) (bool, error) { return false, nil }
-func (noMirror) Step(context.Context, string, string, []byte, bool) error {
-	return nil
-}
-func (noMirror) Producing(context.Context, string) error { return nil }
-func (noMirror) Done(context.Context, string) error      { return nil }
-func (noMirror) Release(context.Context, string) error   { return nil }
-func (noMirror) Hold(_ context.Context, id, reason string) error {
-	return fmt.Errorf("hold message %s (%s): there is no mirror: %w", id, reason, ports.ErrRefused)
-}

@@ -369,7 +369,7 @@ func (n *Node) master(ctx context.Context, healthy func()) (err error) {
 		n.log.Debug("not promoted after all", "reason", err)
 		return nil
 	}
-	m := &mastership{workload: w, gate: gate, term: term, tally: newTally(noMirror{}, nil), released: make(chan struct{})}
+	m := &mastership{workload: w, gate: gate, term: term, tally: newTally(ports.NoMirror{}, nil), released: make(chan struct{})}
 	n.showMaster(m) //nolint:contextcheck // the hooks follow the gate, which is shut before the mastership ends
 	leaving, failure := n.work(gate.Context(), ctx, m, healthy)
 	return errors.Join(failure, n.standDown(ctx, m, leaving))

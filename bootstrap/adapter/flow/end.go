@@ -175,7 +175,7 @@ func (m *Message) leave(why error) {
 // has it, or if a receiver may have it.
 func (m *Message) leaveForNextStart(o Outcome) {
 	m.note(NoteStopped, nil)
-	switch exposed := m.exposure > NotSent; {
+	switch exposed := m.exposure > NotSent && !m.policy.Source.Shared; {
 	case !m.stage.isMirrored():
 		m.count(PartReturned, m.parts)
 	case m.owned, exposed && !m.policy.Source.deliversAgain():

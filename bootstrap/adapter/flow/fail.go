@@ -141,7 +141,7 @@ func (m *Message) store(f *Failure, untaken func(error)) {
 		failed.Attempts += m.order.Attempts
 	}
 	// A receiver knows parts by their numbers, and a service with an effect may fail other parts next time. So such a retry skips the services.
-	keepsKeys := m.multipart && m.exposure == MaybeSent && m.next == len(m.policy.Services) &&
+	keepsKeys := !m.policy.AllNodes && m.multipart && m.exposure == MaybeSent && m.next == len(m.policy.Services) &&
 		slices.ContainsFunc(m.policy.Services, func(s Service) bool { return !s.Pure })
 	m.await(Store{Failed: failed, AfterServices: keepsKeys}, func(e Event) {
 		switch {
@@ -161,7 +161,9 @@ func (m *Message) holdFailed(f *Failure, reason FailedReason) {
 	m.await(HoldFailed{Reason: reason.String()}, func(e Event) {
 		m.emit(Note{Kind: NoteStored, Step: f.Step, Err: f.Err, Attempts: reason.Attempts})
 		m.count(PartStored, m.parts)
-		m.emit(Rest{Status: InStore, Record: m.record(cluster.EntryHeld, reason.String()), StoreOnly: e.Result != OK})
+		if !m.policy.Source.Shared {
+			m.emit(Rest{Status: InStore, Record: m.record(cluster.EntryHeld, reason.String()), StoreOnly: e.Result != OK})
+		}
 		m.become(stageEnded)
 		m.acknowledge(Outcome{Kind: Stored, Err: f})
 	})

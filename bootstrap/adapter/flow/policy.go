@@ -19,6 +19,9 @@ type Policy struct {
 	Agents bool
 	// Windowed says that the mirror records the produce of several messages ahead.
 	Windowed bool
+	// AllNodes is set for a workflow with nodes: all, also on the master, which retries its failed messages. Such a message fails as a
+	// whole and is stored as it was received. If a part were split off, the node that gets a redelivery could not know to leave it out.
+	AllNodes bool
 	// Public has the ids of the steps whose errors a sender may see. It is nil if the workflow has no sender.
 	Public map[string]bool
 	// HoldOnTakeover and DropOnTakeover are the setting on-takeover; with neither, messages are replayed.
@@ -45,6 +48,9 @@ type Source struct {
 	Redelivers bool
 	// EarlyAck says that the source is acknowledged before the work if another node has the message; with AlwaysEarly also if none has.
 	EarlyAck, AlwaysEarly bool
+	// Shared says that other nodes consume from the source too, and any of them may get a redelivery. This node then keeps nothing of a
+	// message that it is not working on: an unfinished one goes back to the source, and a failed one to the master's store.
+	Shared bool
 }
 
 // Sender is what the sender of a message expects of the workflow. Each value includes the one before.
@@ -64,7 +70,7 @@ const (
 func (s Source) Waits() bool { return s.Sender >= SenderWaits }
 
 // deliversAgain reports whether the source redelivers what was in flight at a takeover, so that the next master waits for it.
-func (s Source) deliversAgain() bool { return s.Redelivers && !s.EarlyAck }
+func (s Source) deliversAgain() bool { return s.Redelivers && !s.EarlyAck && !s.Shared }
 
 // forgets reports whether the mirror may have the only copy of a message, even if the source has delivered it a second time.
 func (s Source) forgets() bool { return s.EarlyAck || s.Transient || s.Waits() }
@@ -152,7 +158,7 @@ func (m *Message) isPersistent() bool {
 // splits reports whether a failed part becomes a message of its own. It does not with on-error: source, which takes whole messages, nor
 // beside nodes of version 0.1.0, which would repeat the part with its parent.
 func (m *Message) splits() bool {
-	return len(m.policy.Errors.Handlers) > 0 && m.facts.Forms >= ports.PartForms
+	return len(m.policy.Errors.Handlers) > 0 && !m.policy.AllNodes && m.facts.Forms >= ports.PartForms
 }
 
 // mayLeave reports whether the message may be left to the next master while it waits. It may not if a receiver has a part of it, the

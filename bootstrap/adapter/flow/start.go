@@ -30,6 +30,8 @@ type Arrival struct {
 	Fault error
 	// Open says that the delivery has to be settled.
 	Open bool
+	// Redelivered is Delivery.Redelivered.
+	Redelivered bool
 }
 
 // Order is the order of an operator to continue with a message.
@@ -68,7 +70,7 @@ func arrived(p *Policy, a Arrival, splits Splits) *Message {
 // Delivered begins with a delivery.
 func Delivered(p *Policy, a Arrival, known *Known) *Message {
 	m := arrived(p, a, known.Splits)
-	if known.Returned {
+	if known.Returned || a.Redelivered && p.Source.Shared {
 		m.expose(MaybeSent)
 	}
 	if known.Status == NotWaiting {
@@ -313,6 +315,9 @@ func (m *Message) resume(r *Record) {
 		m.become(stageReceived)
 	}
 	m.expose(exposureOf(&r.Entry.Entry, m.facts.Idempotent))
+	if m.policy.AllNodes { // another node may have delivered it, whatever the mirror has recorded
+		m.expose(MaybeSent)
+	}
 	m.receipt, m.parts, m.sentHere = Receipt(r.Receipt), r.Parts, r.SentHere
 	m.step, m.mirrored, m.diverted = r.Step, r.mirrored, r.diverted
 	if m.correction = r.Correction; m.correction != 0 {

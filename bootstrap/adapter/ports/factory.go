@@ -25,6 +25,8 @@ type Spec struct {
 	// Marked is set for a service or a producer that can receive parts with errors, because no on-error removes the parts that failed in an
 	// earlier service.
 	Marked bool
+	// AllNodes is set if the component runs on every node at once, without a term and a mirror.
+	AllNodes bool
 }
 
 // Traits are the properties of a component that the engine needs before it is built.

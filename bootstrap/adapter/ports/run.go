@@ -19,6 +19,8 @@ type Run struct {
 	Forms func() Forms
 	// InFlight is what the mirror held when the term was sealed.
 	InFlight []Entry
+	// Stopped are workflows that must not start, in addition to those that have a mark in InFlight.
+	Stopped []string
 	// Finished reports whether the mirror remembers a message as done, and changes nothing. nil means that it remembers none.
 	Finished func(ctx context.Context, messageID string) (bool, error)
 	// Receipt returns the receipt of a message that the mirror remembers as done; "" if it has none. nil means that it keeps none.

@@ -88,7 +88,7 @@ func (w *world) checkOrder(name string, arrivals []arrival) {
 
 // checkSequence checks that a workflow with a pool of one delivers in order, except messages that have failed or have waited for an operator.
 func (w *world) checkSequence() {
-	if w.pool > 1 || w.onError == "source" || w.source == sender {
+	if w.pool > 1 || w.onError == "source" || w.source == sender || w.source == broker {
 		return
 	}
 	aside := maps.Clone(w.operated)

@@ -23,7 +23,7 @@ func (f factory) Codec() ports.Codec               { return codec{forgets: f.wor
 func (f factory) Traits(s ports.Spec) (t ports.Traits) {
 	switch {
 	case s.Type == "in":
-		t.Forgets, t.Transient = f.world.source != folder, f.world.source == socket
+		t.Forgets, t.Transient = f.world.source == sender || f.world.source == socket, f.world.source == socket
 	case s.Type == "out" && f.world.gathers:
 		t.Gathers = 3
 	}
@@ -31,6 +31,9 @@ func (f factory) Traits(s ports.Spec) (t ports.Traits) {
 }
 
 func (f factory) Consumer(ports.Spec) (ports.Consumer, error) {
+	if f.world.source == broker {
+		return &brokerConsumer{node: f.master}, nil
+	}
 	return &consumer{master: f.master}, nil
 }
 func (f factory) Service(s ports.Spec) (ports.Service, error) {

@@ -18,6 +18,9 @@ import (
 func (w *world) act(t *testing.T, cfg *spec.Config, event string) {
 	t.Helper()
 	m := w.master
+	if w.source == broker {
+		w.actOnWorkers(t, cfg, event)
+	}
 	switch event {
 	case "crash":
 		if m.ctx.Err() == nil {

@@ -15,6 +15,8 @@ const (
 	sender = "sender"
 	// socket delivers each message once.
 	socket = "socket"
+	// broker shares its messages among several nodes, and delivers again whatever was not acknowledged.
+	broker = "broker"
 )
 
 // plan is what a seed decides before the run.

@@ -15,7 +15,10 @@ var (
 	firstSeed = flag.Uint64("first", 1, "the seed of the first schedule")
 )
 
-func TestSimulation(t *testing.T) {
+func TestSimulation(t *testing.T) { runSchedules(t, newPlan) }
+
+func runSchedules(t *testing.T, newPlan func(seed uint64) *plan) {
+	t.Helper()
 	from, count := *firstSeed, cmp.Or(*schedules, map[bool]uint64{true: 200, false: 1000}[testing.Short()])
 	if *seed != 0 {
 		from, count = *seed, 1

@@ -25,6 +25,8 @@ type world struct {
 	mirror mirror
 	stores [2]map[string]ports.Failed
 	master *master
+	// sharing is the cluster around a broker.
+	sharing sharing
 	// operators counts the goroutines that act as operators, and those that stop a master which has crashed.
 	operators sync.WaitGroup
 
@@ -152,6 +154,10 @@ func simulate(t *testing.T, p *plan, file string) *world {
 			operated: map[string]bool{}, failed: map[string]bool{}, corrected: map[string]bool{},
 		}
 		w.promote(t, cfg)
+		if p.source == broker {
+			w.join(t, cfg)
+			w.join(t, cfg)
+		}
 		for rounds := 0; rounds < 3; {
 			select {
 			case event := <-w.due:
@@ -163,6 +169,7 @@ func simulate(t *testing.T, p *plan, file string) *world {
 		}
 		w.settle(t, cfg)
 		w.check()
+		w.checkWorkers()
 		w.retire(w.master)
 		w.operators.Wait()
 	})
@@ -192,7 +199,9 @@ func (w *world) promote(t *testing.T, cfg *spec.Config) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	unlock = w.lock()
 	m.adapter = a
+	unlock()
 	err = a.Start(t.Context(), ports.Run{Gate: m, Mirror: m, InFlight: entries, Succeeds: m.term.Number > 1, Shared: func() bool {
 		defer w.lock()()
 		return !w.alone

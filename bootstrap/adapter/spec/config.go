@@ -166,6 +166,8 @@ type ChannelConfig struct {
 // adapter, because the mirror and the step events know a workflow by it.
 type WorkflowConfig struct {
 	ID string
+	// AllNodes is the setting nodes: all.
+	AllNodes bool
 	// Pool is how many messages may be in flight; 1 keeps their order.
 	Pool int
 	// Window is how many messages one round of commits to the mirror may cover; 1 commits each message before the next one begins.
@@ -200,6 +202,13 @@ type ServiceConfig struct {
 func Check(cfg *Config, factory ports.Factory) error {
 	var faults []error
 	for spec := range cfg.Specs {
+		found, err := checkSpec(factory, spec)
+		faults = append(append(faults, found...), err)
+	}
+	if errors.Join(faults...) != nil {
+		return errors.Join(faults...)
+	}
+	for _, spec := range cfg.ForAllNodes().outerHandlers() {
 		found, err := checkSpec(factory, spec)
 		faults = append(append(faults, found...), err)
 	}

@@ -79,7 +79,7 @@ func (r *reader) channel(n *yaml.Node, adapter string, i int, ids *names) Channe
 }
 
 func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) WorkflowConfig {
-	v := r.mapping(n, path, "id", "pool", "window", "on-takeover", "max-takeovers", "acknowledge", "message-id", "retries", "retry", "restart", "throttle", "metrics", "benthos", "consumer", "services", "producer", "on-error")
+	v := r.mapping(n, path, "id", "nodes", "pool", "window", "on-takeover", "max-takeovers", "acknowledge", "message-id", "retries", "retry", "restart", "throttle", "metrics", "benthos", "consumer", "services", "producer", "on-error")
 	ids.count++
 	restoreFile := r.pipeline(v, n, path)
 	w := WorkflowConfig{
@@ -114,6 +114,11 @@ func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) Workflow
 	restoreFile()
 	if w.OnError = r.onError(v, path, place); w.OnError.HasProducer() {
 		r.unique(steps, w.OnError.Spec.ID, nil, v["on-error"], path+".on-error", "step")
+	}
+	if r.word(v, path, "nodes", "master", "all") == "all" {
+		r.checkAllNodes(&w, v, path)
+		w = w.withAllNodes(true)
+		w.AllNodes, w.Acknowledge = true, AcknowledgeLate
 	}
 	return w
 }

@@ -87,7 +87,7 @@ func (t *task) tryClaim() (claimed bool, released <-chan struct{}) {
 }
 
 func (t *task) arrival() flow.Arrival {
-	a := flow.Arrival{ID: t.id, Digest: t.digest, Fault: t.delivery.Fault, Open: t.settle != nil}
+	a := flow.Arrival{ID: t.id, Digest: t.digest, Fault: t.delivery.Fault, Open: t.settle != nil, Redelivered: t.delivery.Redelivered}
 	if t.delivery.Batch != nil {
 		a.Parts = t.delivery.Batch.Parts()
 	}

@@ -50,6 +50,7 @@ func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 		return nil, c.misuse("returned neither a delivery nor an error")
 	}
 	delivery := &ports.Delivery{MessageID: c.in.messageID(from.ID), Digest: from.Digest, Fault: from.Fault, Settle: c.settler(from.Settle)}
+	delivery.Redelivered = from.Redelivered
 	if component.IsContent(from.Fault) {
 		delivery.Fault = &ports.ContentError{Err: from.Fault}
 	}

@@ -1,0 +1,102 @@
+package adapter
+
+import (
+	"context"
+	"errors"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+)
+
+// A workflow with nodes: all is in two adapters.
+//
+//   - Every node runs an adapter with Options.AllNodes, which has only these workflows, and neither a term nor a mirror. The source keeps
+//     each message until it is acknowledged. The store of that adapter is HandOver: a failed message is acknowledged only when the master
+//     has it, so a node can be removed at any time together with its disk.
+//   - The master's adapter has the workflow without its consumer. It keeps the failed messages, runs their retries, and records whether
+//     an operator has stopped the workflow.
+
+// view returns the part of a file that an adapter with these options runs.
+func (o Options) view(cfg *spec.Config) *spec.Config {
+	if o.AllNodes {
+		return cfg.ForAllNodes()
+	}
+	return cfg.ForMaster()
+}
+
+// noConsumer takes the place of the consumer in the master's copy of a workflow with nodes: all.
+type noConsumer struct{}
+
+func (noConsumer) Open(context.Context) error  { return nil }
+func (noConsumer) Close(context.Context) error { return nil }
+func (noConsumer) Redelivers() bool            { return false }
+
+func (noConsumer) Receive(ctx context.Context) (*ports.Delivery, error) {
+	if ports.IsLast(ctx) {
+		return nil, ports.ErrStopping
+	}
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+// HandOver is the ports.FailedStore of an adapter with Options.AllNodes. The function passes a message to Adopt on the master.
+type HandOver func(ctx context.Context, failed ports.Failed) error
+
+// Put calls the function.
+func (h HandOver) Put(ctx context.Context, failed ports.Failed) error { return h(ctx, failed) }
+
+// Get finds nothing.
+func (HandOver) Get(context.Context, string) (ports.Failed, error) {
+	return ports.Failed{}, ports.ErrNoSuchFailed
+}
+
+// List is empty.
+func (HandOver) List(context.Context) ([]ports.Failed, error) { return nil, nil }
+
+// Remove does nothing.
+func (HandOver) Remove(context.Context, string) error { return nil }
+
+var errBeingRetried = errors.New("an operator is retrying an earlier delivery of the message")
+
+// Adopt takes a message that has failed in a workflow on all nodes. Without an error the message is in this master's store and in the
+// mirror, or an operator has finished it already, so its source may be acknowledged.
+//
+// The message is kept as a possible duplicate: if that acknowledgement is lost, another node gets the message and may deliver it.
+func (a *Adapter) Adopt(ctx context.Context, failed ports.Failed) error {
+	if err := a.lockUntil(ctx); err != nil {
+		return err
+	}
+	defer a.unlock()
+	r := a.run
+	if r == nil || r.Receiving.Err() != nil || r.Store == nil {
+		return ErrNotRunning
+	}
+	claim, _ := r.Table.TryClaim(failed.MessageID)
+	if claim == nil {
+		return errBeingRetried
+	}
+	defer claim.Release()
+	if r.Table.Get(failed.MessageID).Status != flow.NotWaiting {
+		return r.stillRunning()
+	}
+	failed.PossibleDuplicate, failed.Replace = true, false
+	r.storeScan.noteStored(failed.MessageID)
+	if err := r.StoreFailed(ctx, failed); err != nil {
+		return err
+	}
+	failed.Payload = nil
+	r.Table.Put(inflight.Waiting{Record: flow.RecordOf(&failed), Status: flow.InStore, StoreOnly: true})
+	// Only a stop interrupts the commits. If the caller could, the mirror would keep an entry that is not held.
+	r.remirror(r.Receiving, claim, failed) //nolint:contextcheck // see above
+	return r.stillRunning()
+}
+
+// stillRunning returns an error if a commit may have been interrupted.
+func (r *run) stillRunning() error {
+	if r.Receiving.Err() != nil {
+		return ErrNotRunning
+	}
+	return r.Halted()
+}

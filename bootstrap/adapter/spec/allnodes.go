@@ -1,0 +1,87 @@
+package spec
+
+import (
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// checkAllNodes reports the settings of a workflow with nodes: all that need the mirror.
+func (r *reader) checkAllNodes(w *WorkflowConfig, v values, path string) {
+	const why = "a workflow with nodes: all has no mirror, because its source keeps each message until it is done"
+	for _, key := range []string{"window", "on-takeover", "max-takeovers"} {
+		if n, set := v[key]; set {
+			r.fault(n, path+"."+key, "%s; remove this setting", why)
+		}
+	}
+	if w.Acknowledge == AcknowledgeEarly {
+		r.fault(v["acknowledge"], path+".acknowledge", "%s; remove this setting", why)
+	}
+	if i := slices.IndexFunc(w.Services, func(s ServiceConfig) bool { return s.Checkpoint }); i >= 0 {
+		r.fault(v["nodes"], path+".nodes", "%s; remove checkpoint from the service %s", why, w.Services[i].ID)
+	}
+}
+
+// ForAllNodes returns the part of the file that every node runs: the workflows with nodes: all, and the on-errors above them. It has no
+// channels if there is no such workflow.
+func (c *Config) ForAllNodes() *Config {
+	part := *c
+	part.Channels, part.OnError = nil, nil
+	for _, channel := range c.Channels {
+		channel.Workflows = slices.DeleteFunc(slices.Clone(channel.Workflows), func(w WorkflowConfig) bool { return !w.AllNodes })
+		if len(channel.Workflows) > 0 {
+			channel.OnError = channel.OnError.withAllNodes(true)
+			part.Channels, part.OnError = append(part.Channels, channel), c.OnError.withAllNodes(true)
+		}
+	}
+	return &part
+}
+
+// ForMaster returns the file as the master runs it. A workflow with nodes: all is there only for retries of its failed messages. They
+// have the master's term and mirror, so only the consumer keeps ports.Spec.AllNodes.
+func (c *Config) ForMaster() *Config {
+	whole := *c
+	whole.Channels = slices.Clone(c.Channels)
+	for i := range whole.Channels {
+		workflows := slices.Clone(whole.Channels[i].Workflows)
+		for k, w := range workflows {
+			workflows[k] = w.withAllNodes(false)
+			workflows[k].Consumer = w.Consumer
+		}
+		whole.Channels[i].Workflows = workflows
+	}
+	return &whole
+}
+
+// withAllNodes returns a copy in which each component has ports.Spec.AllNodes set or cleared.
+func (w WorkflowConfig) withAllNodes(all bool) WorkflowConfig {
+	w.Consumer.AllNodes, w.Producer.AllNodes, w.OnError = all, all, w.OnError.withAllNodes(all)
+	w.Services = slices.Clone(w.Services)
+	for i := range w.Services {
+		w.Services[i].AllNodes = all
+	}
+	return w
+}
+
+func (h *ErrorHandler) withAllNodes(all bool) *ErrorHandler {
+	if h == nil {
+		return nil
+	}
+	changed := *h
+	changed.Spec.AllNodes = all
+	return &changed
+}
+
+// outerHandlers returns the producers in the on-errors of the adapter and its channels.
+func (c *Config) outerHandlers() (specs []ports.Spec) {
+	handlers := []*ErrorHandler{c.OnError}
+	for _, channel := range c.Channels {
+		handlers = append(handlers, channel.OnError)
+	}
+	for _, h := range handlers {
+		if h.HasProducer() && h.Spec.Node != nil {
+			specs = append(specs, h.Spec)
+		}
+	}
+	return specs
+}
