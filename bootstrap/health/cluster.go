@@ -1,0 +1,88 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// forgetAfter is how long a node counts as missing in a cluster without a list of voters, where no command removes a node.
+const forgetAfter = 24 * time.Hour
+
+// leadership judges whether there is a master that works.
+func (o *Observations) leadership(v View) (reasons []Reason) {
+	const remedy = "Start the nodes that are down, and check the network between the nodes. `bootstrap status` shows what the election waits for."
+	switch {
+	case v.Lapsed:
+		reasons = append(reasons, Reason{
+			Code: NoMaster, Level: Failing, Remedy: remedy, Text: "the master " + v.Master + " has stopped working because its lease has expired",
+		})
+	case v.Master == "":
+		reasons = append(reasons, Reason{Code: NoMaster, Level: Failing, Remedy: remedy, Text: because(o.Own.Node+" finds no master", v.Vacancy)})
+	case v.Obstacle != "":
+		reasons = append(reasons, Reason{
+			Code: NotWorking, Level: Failing, Text: because("the master "+v.Master+" is not working", v.Obstacle),
+			Remedy: "Read the log of " + v.Master + ". `bootstrap handover` moves the work to another node.",
+		})
+	}
+	if v.Paused {
+		reasons = append(reasons, Reason{
+			Code: Paused, Level: Degraded, Text: "the cluster is paused, so no standby would take over",
+			Remedy: "Run `bootstrap resume` when the maintenance is over.",
+		})
+	}
+	return reasons
+}
+
+// expected reports whether the cluster is incomplete without a member.
+func (v View) expected(m Member) bool {
+	if v.Quorum {
+		return m.Voter
+	}
+	return m.Absent < forgetAfter
+}
+
+// members judges each of the other nodes.
+func (o *Observations) members(v View) (reasons []Reason) {
+	for _, m := range v.Members {
+		switch {
+		case !m.Alive && v.expected(m):
+			r := Reason{
+				Code: NodeMissing, Level: Degraded, Node: m.Node, Since: o.since(m.Absent), Text: m.Node + " is unreachable",
+				Remedy: "Start the node, or check its machine and its network.",
+			}
+			if m.Stopped {
+				r.Text = m.Node + " has been shut down"
+			} else if m.Absent > 0 {
+				r.Text = m.Node + " has been unreachable for " + age(m.Absent)
+			}
+			if m.Voter {
+				r.Remedy += " If it will not return, run `bootstrap members remove " + m.Node + "`."
+			}
+			reasons = append(reasons, r)
+		case m.Alive && m.Obstacle != "" && !m.Witness && !m.Observer && m.Node != v.Master:
+			reasons = append(reasons, Reason{
+				Code: CannotLead, Level: Degraded, Node: m.Node, Text: because(m.Node+" cannot take over", m.Obstacle),
+				Remedy: "Run `bootstrap status` on " + m.Node + ", and read its log.",
+			})
+		}
+	}
+	return reasons
+}
+
+// standbys judges whether the cluster would survive the loss of the master, whose view v is.
+func standbys(v View) []Reason {
+	r := Reason{Code: NoStandby, Level: Degraded, Remedy: "Start a standby. If one is running, `bootstrap status` shows why it is not ready."}
+	ready := func(m Member) bool { return m.Alive && !m.Witness && !m.Observer && m.Obstacle == "" }
+	switch {
+	case v.Replicas != nil && v.Replicas.InSync == 0:
+		r.Text = "no standby is in sync, so only " + v.Master + " has the messages in flight"
+	case v.Replicas != nil && v.Replicas.InSync < v.Replicas.Wanted:
+		r.Text = fmt.Sprintf("too few standbys are in sync: %d, and cachesync.min.insync is %d", v.Replicas.InSync, v.Replicas.Wanted)
+	case !slices.ContainsFunc(v.Members, ready):
+		r.Text = "no standby can take over from " + v.Master
+	default:
+		return nil
+	}
+	return []Reason{r}
+}

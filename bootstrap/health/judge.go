@@ -1,0 +1,76 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Verdict is the health of the cluster.
+type Verdict struct {
+	// Level is the highest level among the reasons.
+	Level Level
+	// Reasons are sorted by level, the worst first.
+	Reasons []Reason
+	// Partial is set if there is a master, but no report from it.
+	Partial   bool
+	Workflows []Total
+}
+
+// Judge returns the verdict at the time of o.Own.
+func Judge(o Observations) Verdict {
+	view, ofMaster := o.view()
+	v := Verdict{Partial: view.Master != "" && !ofMaster, Workflows: totals(o.reports())}
+	v.Reasons = slices.Concat(o.leadership(view), o.members(view))
+	if ofMaster && !view.Alone && !view.Lapsed {
+		v.Reasons = append(v.Reasons, standbys(view)...)
+	}
+	for i := range v.Workflows {
+		v.Reasons = append(v.Reasons, o.workflow(&v.Workflows[i])...)
+	}
+	for _, r := range o.reports() {
+		v.Reasons = append(v.Reasons, nodeReasons(&r, r.Node == view.Master)...)
+	}
+	slices.SortStableFunc(v.Reasons, func(a, b Reason) int { return cmp.Or(cmp.Compare(b.Level, a.Level), cmp.Compare(a.Key(), b.Key())) })
+	if len(v.Reasons) > 0 {
+		v.Level = v.Reasons[0].Level
+	}
+	return v
+}
+
+// age formats a duration for people.
+func age(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d >= 2*day:
+		return fmt.Sprintf("%d days", d/day)
+	case d >= 10*time.Minute:
+		d = d.Round(time.Minute)
+	}
+	text := d.Round(time.Second).String()
+	if strings.HasSuffix(text, "m0s") {
+		text = strings.TrimSuffix(text, "0s")
+	}
+	if strings.HasSuffix(text, "h0m") {
+		text = strings.TrimSuffix(text, "0m")
+	}
+	return text
+}
+
+// messages returns "1 message" or "n messages".
+func messages(n int64) string {
+	if n == 1 {
+		return "1 message"
+	}
+	return fmt.Sprintf("%d messages", n)
+}
+
+// because appends a cause to a text, if there is one.
+func because(text, cause string) string {
+	if cause == "" {
+		return text
+	}
+	return text + ": " + cause
+}

@@ -1,0 +1,192 @@
+package health
+
+import "time"
+
+// Report is what one node has observed. Nodes exchange it as JSON, so a field may be added, but not renamed. Ages are durations, so that
+// they do not depend on the clock of the node that judges them.
+type Report struct {
+	Node   string
+	Time   time.Time
+	Uptime time.Duration
+	View   View
+	// Workflows are those that this node is responsible for. A standby has none, except those that run on all nodes.
+	Workflows []Workflow
+	// PluginsDown are the names of the plugins that are not running or not responding.
+	PluginsDown  []string
+	Disks        []Disk
+	Certificates []Certificate
+	// Problems are the reasons on the node's Board.
+	Problems []Reason
+}
+
+// View is the cluster as one node sees it.
+type View struct {
+	// Alone is set if the node runs without an election. It is then its own Master.
+	Alone bool
+	// Master is the id of the master, or empty if there is none. Vacancy is the election's explanation of that.
+	Master, Vacancy string
+	// Lapsed is set on a master whose lease has expired.
+	Lapsed bool
+	// Obstacle is why this node does not work although it is the master.
+	Obstacle string
+	Paused   bool
+	// Quorum is set if the cluster has a list of voters.
+	Quorum bool
+	// Members are the other nodes.
+	Members []Member
+	// Witness is set if this node only votes.
+	Witness bool
+	// Replicas is nil unless this node is the master and replicates messages to the standbys.
+	Replicas *Replicas
+}
+
+// Member is another node.
+type Member struct {
+	Node string
+	// Alive is set if the node is in contact. Otherwise Absent is the time since the last contact, or 0 if there has been none, and
+	// Stopped is set if it has announced its shutdown.
+	Alive, Stopped bool
+	Absent         time.Duration
+	Voter, Witness bool
+	// Observer is set if the node is configured never to become master.
+	Observer bool
+	// Obstacle is why the node cannot become master now; empty if it can.
+	Obstacle string
+}
+
+// Replicas is the state of the master's replication.
+type Replicas struct {
+	// InSync standbys have every committed message. Wanted is cachesync.min.insync.
+	InSync, Wanted int
+}
+
+// State is the state of a workflow on one node.
+type State string
+
+// The states.
+const (
+	Running    State = "running"
+	Stopped    State = "stopped"
+	Restarting State = "restarting"
+	// GivenUp means that the workflow has used up its restarts.
+	GivenUp State = "given up"
+)
+
+// Workflow has the measurements of a workflow on one node.
+type Workflow struct {
+	ID, Channel string
+	State       State
+	// Observed is how long the node has been responsible for the workflow. Progressed is set if a message has finished in that time.
+	Observed   time.Duration
+	Progressed bool
+	// Stalled is the time without progress while messages wait.
+	Stalled time.Duration
+	// InFlight excludes held and failed messages. Backlog is nil if the consumer does not report one.
+	InFlight int64
+	Backlog  *int64
+	// Oldest is the age of the oldest message in flight or at the source.
+	Oldest time.Duration
+	// Failed messages are in the failed-message store, and Held ones wait for an operator.
+	Failed, Held int64
+	// Diverted messages went to an on-error producer or back to their source within FailureWindow.
+	Diverted int64
+	// LastMessage is when the newest message arrived, or zero.
+	LastMessage time.Time
+	// Steps are the consumer, the services and the producer.
+	Steps []Step
+}
+
+// FailureWindow is how long a failed message that is not stored counts as a reason.
+const FailureWindow = 5 * time.Minute
+
+// Step has the measurements of a consumer, a service or a producer.
+type Step struct {
+	ID, Kind, Type string
+	// Done counts the messages that passed the step, and Errors the attempts that failed.
+	Done, Errors               uint64
+	PerSecond, ErrorsPerSecond float64
+	// Waiting is the number of messages at the step. For the consumer it is the backlog.
+	Waiting int64
+	// Cause is the cause of the last error if it is one of a fixed list, which cannot quote a message.
+	Cause string
+	// Disconnected is how long the step has had no connection.
+	Disconnected time.Duration
+}
+
+// Disk is a file system that a node writes to.
+type Disk struct {
+	Path        string
+	Free, Total uint64
+	// MinFree is the free space below which the disk is a reason.
+	MinFree uint64
+}
+
+// Certificate is a certificate file that a node uses.
+type Certificate struct {
+	File, Subject string
+	NotAfter      time.Time
+	// Warning is how long before NotAfter the certificate becomes a reason.
+	Warning time.Duration
+}
+
+// Limits are the settings of a workflow's health. A zero limit is off.
+type Limits struct {
+	StalledAfter, MaxAge time.Duration
+	MaxBacklog           int64
+	// Expect is nil if silence is no reason.
+	Expect *Expectation
+}
+
+// DefaultLimits returns the limits of a workflow that sets none.
+func DefaultLimits() Limits {
+	return Limits{StalledAfter: time.Minute, MaxAge: 15 * time.Minute, MaxBacklog: 10_000}
+}
+
+// Observations are the input of Judge.
+type Observations struct {
+	// Own is the report of the node that judges. Its Time is the time of the verdict.
+	Own Report
+	// Others are the recent reports of other nodes.
+	Others []Report
+	// Limits and Arrivals are keyed by the id of the workflow.
+	Limits   map[string]Limits
+	Arrivals map[string]Arrival
+}
+
+func (o *Observations) reports() []Report { return append([]Report{o.Own}, o.Others...) }
+
+// report returns the report of a node, or nil.
+func (o *Observations) report(node string) *Report {
+	if node == o.Own.Node {
+		return &o.Own
+	}
+	for i := range o.Others {
+		if o.Others[i].Node == node {
+			return &o.Others[i]
+		}
+	}
+	return nil
+}
+
+// view returns the master's view if it is available, so that all nodes reach the same verdict. Otherwise it returns this node's.
+func (o *Observations) view() (v View, ofMaster bool) {
+	if r := o.report(o.Own.View.Master); r != nil && r.View.Master == r.Node {
+		return r.View, true
+	}
+	return o.Own.View, false
+}
+
+func (o *Observations) limits(workflow string) Limits {
+	if limits, ok := o.Limits[workflow]; ok {
+		return limits
+	}
+	return DefaultLimits()
+}
+
+// since returns the start of a condition of some age, or zero if the age is unknown.
+func (o *Observations) since(age time.Duration) time.Time {
+	if age <= 0 {
+		return time.Time{}
+	}
+	return o.Own.Time.Add(-age)
+}

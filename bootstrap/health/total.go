@@ -1,0 +1,92 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Total is a workflow on all nodes that run it. Counts and rates are sums. The backlog is the highest one, because the nodes share their
+// source. Stalled is the shortest time, because the workflow makes progress as long as one node does.
+type Total struct {
+	Workflow
+	// Nodes are the nodes that run it, and each has their measurements in the same order.
+	Nodes []string
+	each  []Workflow
+}
+
+func totals(reports []Report) (all []Total) {
+	slices.SortFunc(reports, func(a, b Report) int { // the master has every workflow, in the order of the file
+		return cmp.Or(cmp.Compare(len(b.Workflows), len(a.Workflows)), cmp.Compare(a.Node, b.Node))
+	})
+	index := map[string]int{}
+	for _, r := range reports {
+		for _, w := range r.Workflows {
+			i, known := index[w.ID]
+			if known {
+				all[i].add(&w)
+			} else {
+				i, index[w.ID] = len(all), len(all)
+				all = append(all, Total{Workflow: w})
+				all[i].Steps = slices.Clone(w.Steps)
+			}
+			all[i].Nodes, all[i].each = append(all[i].Nodes, r.Node), append(all[i].each, w)
+		}
+	}
+	return all
+}
+
+func (t *Total) add(w *Workflow) {
+	switch {
+	case w.State != Running:
+	case t.State != Running:
+		t.State, t.Stalled = Running, w.Stalled
+	default:
+		t.Stalled = min(t.Stalled, w.Stalled)
+	}
+	t.Observed, t.Progressed = min(t.Observed, w.Observed), t.Progressed || w.Progressed
+	t.Oldest = max(t.Oldest, w.Oldest)
+	t.InFlight, t.Failed, t.Held, t.Diverted = t.InFlight+w.InFlight, t.Failed+w.Failed, t.Held+w.Held, t.Diverted+w.Diverted
+	if w.Backlog != nil && (t.Backlog == nil || *w.Backlog > *t.Backlog) {
+		t.Backlog = w.Backlog
+	}
+	if w.LastMessage.After(t.LastMessage) {
+		t.LastMessage = w.LastMessage
+	}
+	for _, s := range w.Steps {
+		if i := slices.IndexFunc(t.Steps, func(own Step) bool { return own.ID == s.ID }); i >= 0 {
+			t.Steps[i].add(&s)
+		}
+	}
+}
+
+// consumerKind is the Kind of the first step.
+const consumerKind = "consumer"
+
+func (s *Step) add(other *Step) {
+	s.Done, s.Errors = s.Done+other.Done, s.Errors+other.Errors
+	s.PerSecond, s.ErrorsPerSecond = s.PerSecond+other.PerSecond, s.ErrorsPerSecond+other.ErrorsPerSecond
+	s.Cause, s.Disconnected = cmp.Or(s.Cause, other.Cause), max(s.Disconnected, other.Disconnected)
+	if s.Kind == consumerKind {
+		s.Waiting = max(s.Waiting, other.Waiting)
+	} else {
+		s.Waiting += other.Waiting
+	}
+}
+
+// where returns the nodes on which a condition holds.
+func (t *Total) where(condition func(*Workflow) bool) (nodes []string) {
+	for i := range t.each {
+		if condition(&t.each[i]) {
+			nodes = append(nodes, t.Nodes[i])
+		}
+	}
+	return nodes
+}
+
+// waiting returns the number of messages in flight and at the source.
+func (w *Workflow) waiting() int64 {
+	if w.Backlog == nil {
+		return w.InFlight
+	}
+	return w.InFlight + *w.Backlog
+}

@@ -1,0 +1,166 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// disconnectedAfter is how long a step may be without a connection before that is a reason.
+const disconnectedAfter = 10 * time.Second
+
+// workflow judges a workflow. A stopped or stalled workflow also has a backlog, old messages and no arrivals; these consequences are left
+// out, so that one fault is one reason.
+func (o *Observations) workflow(t *Total) []Reason {
+	limits := o.limits(t.ID)
+	reasons := slices.Concat(failures(t), stopped(t))
+	if t.State == Running {
+		stall := o.stalled(t, limits)
+		if reasons = append(reasons, stall...); len(stall) == 0 {
+			reasons = slices.Concat(reasons, o.disconnected(t), o.delays(t, limits), o.silence(t, limits.Expect))
+		}
+	}
+	for i := range reasons {
+		reasons[i].Workflow, reasons[i].Text = t.ID, "workflow "+t.ID+" "+reasons[i].Text
+	}
+	return reasons
+}
+
+func failures(t *Total) (reasons []Reason) {
+	if n := t.Failed + t.Held; n > 0 {
+		reasons = append(reasons, Reason{
+			Code: FailedMessages, Level: Degraded, Count: n,
+			Text:   fmt.Sprintf("has %s waiting for an operator (%d failed, %d held)", messages(n), t.Failed, t.Held),
+			Remedy: "`bootstrap failed list` shows why. Correct the cause, then retry, release or drop each message.",
+		})
+	}
+	if t.Diverted > 0 {
+		reasons = append(reasons, Reason{
+			Code: RecentFailures, Level: Degraded,
+			Text:   fmt.Sprintf("has passed %s to its on-error or back to the source after a failure in the last %s", messages(t.Diverted), age(FailureWindow)),
+			Remedy: "`bootstrap status` shows the last error, and the log has each one.",
+		})
+	}
+	return reasons
+}
+
+func stopped(t *Total) []Reason {
+	i := slices.IndexFunc(t.each, func(w Workflow) bool { return w.State != Running })
+	if i < 0 {
+		return nil
+	}
+	start := "`bootstrap workflow start " + t.ID + "`"
+	r := Reason{Code: WorkflowStopped, Level: Failing, Remedy: "`bootstrap status` shows the last error. Correct its cause"}
+	switch t.each[i].State {
+	case Stopped:
+		r.Level, r.Text, r.Remedy = Degraded, "is stopped", "Run "+start+"."
+	case GivenUp:
+		r.Text, r.Remedy = "has failed too often and is no longer restarted", r.Remedy+", then run "+start+"."
+	default:
+		r.Text, r.Remedy = "has failed and waits for its restart", r.Remedy+"."
+	}
+	if t.State == Running {
+		r.Level, r.Text = Degraded, r.Text+" on "+strings.Join(t.where(func(w *Workflow) bool { return w.State != Running }), ", ")
+	}
+	return []Reason{r}
+}
+
+func (o *Observations) stalled(t *Total, limits Limits) []Reason {
+	if limits.StalledAfter == 0 {
+		return nil
+	}
+	r := Reason{
+		Code: Stalled, Level: Failing, Since: o.since(t.Stalled),
+		Text:   fmt.Sprintf("has made no progress for %s with %s waiting", age(t.Stalled), messages(t.waiting())),
+		Remedy: "`bootstrap inflight list` shows what the messages wait for. They continue automatically when that is corrected.",
+	}
+	if t.Stalled < limits.StalledAfter {
+		// A node without a message in flight is not stalled: the source may have assigned the backlog to other nodes.
+		nodes := t.where(func(w *Workflow) bool { return w.State == Running && w.InFlight > 0 && w.Stalled >= limits.StalledAfter })
+		if len(nodes) == 0 {
+			return nil
+		}
+		r.Level, r.Since, r.Text = Degraded, time.Time{}, "makes no progress on "+strings.Join(nodes, ", ")
+	}
+	if s := t.bottleneck(); s != nil {
+		r.Step, r.Text = s.ID, because(r.Text+" at step "+s.ID, s.Cause)
+	}
+	return []Reason{r}
+}
+
+// bottleneck returns the step that holds messages up, or nil. Errors are better evidence than waiting messages, and a later step blocks
+// the earlier ones.
+func (w *Workflow) bottleneck() *Step {
+	for _, suspect := range []func(*Step) bool{
+		func(s *Step) bool { return s.ErrorsPerSecond > 0 || s.Disconnected > 0 },
+		func(s *Step) bool { return s.Waiting > 0 && (s.Kind != consumerKind || w.InFlight == 0) },
+	} {
+		for i := len(w.Steps) - 1; i >= 0; i-- {
+			if suspect(&w.Steps[i]) {
+				return &w.Steps[i]
+			}
+		}
+	}
+	return nil
+}
+
+func (o *Observations) disconnected(t *Total) (reasons []Reason) {
+	for _, s := range t.Steps {
+		if s.Disconnected < disconnectedAfter {
+			continue
+		}
+		r := Reason{
+			Code: Disconnected, Level: Degraded, Step: s.ID, Since: o.since(s.Disconnected),
+			Text:   because(fmt.Sprintf("has had no connection at step %s for %s", s.ID, age(s.Disconnected)), s.Cause),
+			Remedy: "Check the server, the network and the credentials. The step reconnects automatically.",
+		}
+		receiving := t.where(func(w *Workflow) bool { return len(w.Steps) > 0 && w.Steps[0].Disconnected == 0 })
+		if s.Kind == consumerKind && len(receiving) == 0 {
+			r.Level = Failing
+		}
+		reasons = append(reasons, r)
+	}
+	return reasons
+}
+
+func (o *Observations) delays(t *Total, limits Limits) (reasons []Reason) {
+	if limits.MaxAge > 0 && t.Oldest > limits.MaxAge {
+		reasons = append(reasons, Reason{
+			Code: OldMessage, Level: Degraded, Since: o.since(t.Oldest - limits.MaxAge),
+			Text:   fmt.Sprintf("has a message that has waited for %s (max-age is %s)", age(t.Oldest), age(limits.MaxAge)),
+			Remedy: "`bootstrap inflight list` shows whether one message is stuck. If none is, the workflow is slower than its source: raise its pool.",
+		})
+	}
+	if limits.MaxBacklog > 0 && t.Backlog != nil && *t.Backlog > limits.MaxBacklog {
+		reasons = append(reasons, Reason{
+			Code: Backlog, Level: Degraded,
+			Text:   fmt.Sprintf("has %s waiting at its source (max-backlog is %d)", messages(*t.Backlog), limits.MaxBacklog),
+			Remedy: "If the backlog does not shrink, find the slowest step, and raise the workflow's pool or window.",
+		})
+	}
+	return reasons
+}
+
+func (o *Observations) silence(t *Total, expect *Expectation) []Reason {
+	arrival, watched := o.Arrivals[t.ID]
+	if expect == nil || !watched {
+		return nil
+	}
+	arrival = arrival.Merge(Arrival{Since: arrival.Since, Last: t.LastMessage})
+	due, missed := expect.Missed(arrival, o.Own.Time)
+	if !missed {
+		return nil
+	}
+	const layout = "Mon 2006-01-02 15:04:05 MST"
+	zone := cmp.Or(expect.Zone, time.UTC)
+	last := "none has arrived since " + arrival.Since.In(zone).Format(layout) + ", when the expectation was set"
+	if !arrival.Last.IsZero() {
+		last = "the last one arrived on " + arrival.Last.In(zone).Format(layout)
+	}
+	return []Reason{{
+		Code: Silence, Level: Failing, Since: due, Text: "expected a message by " + due.In(zone).Format(layout) + "; " + last,
+		Remedy: "Check that the sender is running, and that it delivers to the place and under the name that the consumer expects.",
+	}}
+}
