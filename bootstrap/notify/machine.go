@@ -1,0 +1,243 @@
+package notify
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/health"
+)
+
+const (
+	// Propagation is the time in which a change of a ledger reaches the other nodes. A node waits that long before it sends an event, so
+	// that a successor has its id, and twice as long after it has received a duty, so that it has the deliveries of its predecessor.
+	Propagation = 3 * time.Second
+	// Burst is how many notifications a channel may receive in quick succession.
+	Burst = 5
+	// reminder is the shortest time between two events about further failed messages of a workflow.
+	reminder = 15 * time.Minute
+	// firstRetry doubles with each failed delivery, up to longestRetry.
+	firstRetry, longestRetry = 2 * time.Second, time.Minute
+)
+
+// ChannelDown is the code of the reason that a channel, named in Step, does not accept notifications.
+const ChannelDown = "notifications"
+
+// Config is the configuration of a Machine.
+type Config struct {
+	Node, Cluster string
+	// Channels are the names of the configured channels.
+	Channels []string
+	// Delay is how long a change must last before it is an event.
+	Delay time.Duration
+	// Interval is the time between two notifications to a channel after a Burst.
+	Interval time.Duration
+}
+
+// Input is what a node has concluded at one time.
+type Input struct {
+	Now     time.Time
+	Duty    Duty
+	Verdict health.Verdict
+	// Cleared is health.Observations.Cleared for this verdict.
+	Cleared func(former health.Reason) bool
+}
+
+// Notification is one message to one channel.
+type Notification struct {
+	Channel, Cluster, Node string
+	Time                   time.Time
+	// Verdict is the verdict at that time.
+	Verdict health.Level
+	// Events are in the order of their time.
+	Events []Event
+}
+
+// Machine is the notifier of one node. It is not safe for concurrent use.
+type Machine struct {
+	// Ledger is this node's copy. The caller merges other copies into it.
+	Ledger Ledger
+
+	config    Config
+	duty      Duty
+	dutySince time.Time
+	// changes are the incidents whose level differs from the ledger's.
+	changes map[string]change
+	// fewest is the lowest Count of each open incident since its last event.
+	fewest   map[string]int64
+	channels map[string]*delivery
+}
+
+// change is a level that an incident has had since some time.
+type change struct {
+	level health.Level
+	since time.Time
+}
+
+// delivery is the state of a channel on this node.
+type delivery struct {
+	underWay bool
+	// backoff is 0 unless the last attempt failed. The next one is due at retry.
+	backoff time.Duration
+	retry   time.Time
+}
+
+// New returns a Machine with an empty ledger.
+func New(config Config) *Machine {
+	m := &Machine{config: config, changes: map[string]change{}, fewest: map[string]int64{}, channels: map[string]*delivery{}}
+	for _, name := range config.Channels {
+		m.channels[name] = &delivery{}
+	}
+	return m
+}
+
+// TookOver records that this node has become master in place of another.
+func (m *Machine) TookOver(now time.Time, text, remedy string) {
+	m.record(now, Takeover, health.Reason{Code: string(Takeover), Text: text, Remedy: remedy})
+}
+
+// Step records what has changed, and returns the notifications to send. The caller reports the result of each with Done.
+func (m *Machine) Step(in Input) (due []Notification) {
+	if in.Duty != m.duty {
+		m.duty, m.dutySince = in.Duty, in.Now
+		clear(m.changes)
+		clear(m.fewest)
+	}
+	informed := in.Now.Sub(m.dutySince) >= 2*Propagation
+	m.compare(in, informed)
+	m.Ledger.prune(in.Now)
+	for _, channel := range m.config.Channels {
+		d := m.channels[channel]
+		if !informed || d.underWay || in.Now.Before(d.retry) || m.limited(channel, in.Now) {
+			continue
+		}
+		if events := m.ready(channel, in.Now); len(events) > 0 {
+			d.underWay = true
+			due = append(due, Notification{
+				Channel: channel, Cluster: m.config.Cluster, Node: m.config.Node, Time: in.Now, Verdict: in.Verdict.Level, Events: events,
+			})
+		}
+	}
+	return due
+}
+
+// Done reports whether a channel has accepted a notification. If it has not, a later Step returns the events again.
+func (m *Machine) Done(n Notification, accepted bool, now time.Time) {
+	d := m.channels[n.Channel]
+	if !accepted {
+		backoff := min(max(2*d.backoff, firstRetry), longestRetry)
+		*d = delivery{backoff: backoff, retry: now.Add(backoff)}
+		return
+	}
+	*d = delivery{}
+	for _, e := range n.Events {
+		m.Ledger.incident(e.Reason.Key()).accept(n.Channel, e.Seq)
+	}
+	busy := m.Ledger.Busy[n.Channel]
+	if busy.Before(now) {
+		busy = now
+	}
+	m.Ledger.occupy(n.Channel, busy.Add(m.config.Interval).Round(0))
+}
+
+// Owes reports whether the ledger has events that a channel has not accepted.
+func (m *Machine) Owes(channel string) bool {
+	for _, incident := range m.Ledger.Incidents {
+		if len(incident.pending(channel)) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// compare finds the differences between the verdict and the ledger. It records those that have lasted, if the node is informed.
+func (m *Machine) compare(in Input, informed bool) {
+	current := map[string]health.Reason{}
+	for key, incident := range m.Ledger.Incidents {
+		if last := incident.last(); last.level() != health.OK {
+			former := last.Reason
+			former.Level = health.OK
+			current[key] = former
+		}
+	}
+	for _, r := range slices.Backward(in.Verdict.Reasons) { // the worst of a key wins
+		current[r.Key()] = r
+	}
+	changes := map[string]change{}
+	for key, r := range current {
+		last := m.Ledger.Incidents[key].last()
+		switch {
+		case !m.duty.covers(m.config.Node, key, last), r.Level == health.OK && !in.Cleared(r):
+			continue
+		case r.Level == last.level():
+			if informed {
+				m.remind(in.Now, r, last)
+			}
+			continue
+		}
+		c, known := m.changes[key]
+		if !known || c.level != r.Level {
+			c = change{r.Level, in.Now}
+		}
+		switch {
+		case !informed || in.Now.Sub(c.since) < m.config.Delay:
+			changes[key] = c
+		case r.Level == health.OK:
+			m.record(in.Now, Resolved, last.Reason)
+		case last.level() == health.OK:
+			if r.Since.IsZero() {
+				r.Since = c.since
+			}
+			m.record(in.Now, Opened, r)
+		default:
+			r.Since = last.Reason.Since
+			m.record(in.Now, Updated, r)
+		}
+	}
+	m.changes = changes
+}
+
+// remind records that more messages have failed during an open incident.
+func (m *Machine) remind(now time.Time, r health.Reason, last *Event) {
+	fewest, known := m.fewest[r.Key()]
+	if !known {
+		fewest = last.Reason.Count
+	}
+	m.fewest[r.Key()] = min(fewest, r.Count)
+	if r.Count > fewest && now.Sub(last.Time) >= reminder {
+		r.Since = last.Reason.Since
+		m.record(now, Updated, r)
+	}
+}
+
+func (m *Machine) record(now time.Time, kind Kind, r health.Reason) {
+	delete(m.fewest, r.Key())
+	to := slices.DeleteFunc(slices.Clone(m.config.Channels), func(channel string) bool { return r.Code == ChannelDown && r.Step == channel })
+	r.Since = r.Since.Round(0)
+	m.Ledger.record(Event{Kind: kind, Time: now.Round(0), By: m.config.Node, To: to, Reason: r})
+}
+
+// limited reports whether a channel has used up its Burst. A wait of more than two intervals results from a wrong clock, and is ignored.
+func (m *Machine) limited(channel string, now time.Time) bool {
+	wait := m.Ledger.Busy[channel].Add(-(Burst - 1) * m.config.Interval).Sub(now)
+	return wait > 0 && wait <= 2*m.config.Interval
+}
+
+// ready returns the events that this node is to send to a channel now.
+func (m *Machine) ready(channel string, now time.Time) (events []Event) {
+	for _, key := range slices.Sorted(maps.Keys(m.Ledger.Incidents)) {
+		incident := m.Ledger.Incidents[key]
+		if !m.duty.covers(m.config.Node, key, incident.last()) {
+			continue
+		}
+		for _, e := range incident.pending(channel) {
+			if e.By == m.config.Node && now.Sub(e.Time).Abs() < Propagation {
+				break
+			}
+			events = append(events, e)
+		}
+	}
+	slices.SortStableFunc(events, func(a, b Event) int { return cmp.Compare(a.Seq, b.Seq) })
+	return events
+}
