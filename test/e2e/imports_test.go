@@ -242,7 +242,7 @@ var importRules = []importRule{
 		packages: []string{"bootstrap/node"},
 		ours: []string{
 			"bootstrap/config", "bootstrap/control", "bootstrap/host", "bootstrap/loader", "bootstrap/management", "bootstrap/adapter/...", "bootstrap/supervisor",
-			"internal/componentrpc", "plugins/component",
+			"internal/componentrpc", "plugins/component", "bootstrap/health", "bootstrap/monitor", "bootstrap/notify/...",
 			"bootstrap/budget", "bootstrap/components/...", "bootstrap/floating", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
 			"proto/gen/...", "internal/boottime", "internal/durable", "internal/property",
 		},
@@ -270,6 +270,24 @@ var importRules = []importRule{
 		},
 		third: []string{"google.golang.org/...", "golang.org/x/sync/errgroup"},
 		why:   "the commands reach the node through interfaces of their own",
+	},
+	{
+		packages: []string{"bootstrap/health", "bootstrap/notify"},
+		ours:     []string{"bootstrap/health"},
+		std:      noIO,
+		why:      "a core is pure: observations and the time in, a verdict or notifications out",
+	},
+	{
+		packages: []string{"bootstrap/notify/channel"},
+		ours:     []string{"bootstrap/health", "bootstrap/notify", "internal/textfile"},
+		third:    []string{"github.com/wneessen/go-mail"},
+		why:      "a channel formats and delivers a notification, and decides nothing",
+	},
+	{
+		packages: []string{"bootstrap/monitor"},
+		ours:     []string{"bootstrap/health", "bootstrap/notify", "proto/gen/...", "internal/durable"},
+		third:    []string{"golang.org/x/sys/..."},
+		why:      "the monitor observes its node through an interface of its own",
 	},
 	{
 		packages: []string{"bootstrap/gate"},
@@ -310,7 +328,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/adapter/..."},
-		ours:     []string{"bootstrap/adapter/...", "bootstrap/budget", "profiler", "internal/textfile", "internal/yamltree", "plugins/component"},
+		ours:     []string{"bootstrap/adapter/...", "bootstrap/budget", "bootstrap/health", "profiler", "internal/textfile", "internal/yamltree", "plugins/component"},
 		third:    []string{"gopkg.in/yaml.v3", "github.com/agnivade/levenshtein", "github.com/google/uuid", "github.com/cenkalti/backoff/v5", "golang.org/x/time/rate", "golang.org/x/sync/errgroup"},
 		why:      "the engine does no I/O: components, gate and mirror come in through its ports",
 	},
@@ -378,6 +396,8 @@ var testImports = []string{
 	"github.com/anishathalye/porcupine",
 	// Validates against a JSON Schema.
 	"github.com/xeipuuv/gojsonschema",
+	// An SMTP server in the test's own process.
+	"github.com/emersion/go-smtp", "github.com/emersion/go-sasl",
 	// Drives a browser.
 	"github.com/chromedp/chromedp",
 	// What a collector of spans is sent.
