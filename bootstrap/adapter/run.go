@@ -64,6 +64,9 @@ type history struct{ run *run }
 
 func (h history) Undelivered(messageID string) bool { return h.run.Table.Undelivered(messageID) }
 
+// Awaits implements component.Awaiter for package bridge.
+func (h history) Awaits(messageID string) bool { return h.run.Table.Awaits(messageID) }
+
 func (h history) Finished(ctx context.Context, messageID string) (bool, error) {
 	if h.run.Finished == nil {
 		return false, nil

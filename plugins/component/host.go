@@ -74,6 +74,13 @@ type Host interface {
 	SaveState(ctx context.Context, state string) error
 }
 
+// Awaiter is implemented by the Host of a consumer that runs in the node's process. It serves a source whose messages have no ids.
+type Awaiter interface {
+	// Awaits reports whether the node has an unfinished message with this ID, and waits for the source to deliver it again. Unlike
+	// [Host.InFlight] it is false for a message that is held, stored or acknowledged, so a delivery with this ID is not dropped as a repeat.
+	Awaits(id string) bool
+}
+
 // Reservation is a share of the memory budget.
 type Reservation interface {
 	// Release returns the share. Call it only if the reservation does not go into a [Delivery].

@@ -22,6 +22,12 @@ func (t *Table) Undelivered(id string) (undelivered bool) {
 	return undelivered
 }
 
+// Awaits reports whether a message waits for its source to deliver it again.
+func (t *Table) Awaits(id string) (awaits bool) {
+	t.editKnown(id, func(r *row) { awaits = r.waiting != nil && r.waiting.Status == flow.Awaited && !r.waiting.arrived })
+	return awaits
+}
+
 // Arrive notes that a source has delivered a message, so that it is not replayed from the mirror before a worker has the delivery.
 func (t *Table) Arrive(id string) {
 	t.editKnown(id, func(r *row) {

@@ -44,6 +44,12 @@ func (h *host) InFlight(id string) bool {
 	return ports.HistoryIn(h.opened).Undelivered(h.in.messageID(id))
 }
 
+// Awaits implements component.Awaiter.
+func (h *host) Awaits(id string) bool {
+	awaiter, is := ports.HistoryIn(h.opened).(component.Awaiter)
+	return is && awaiter.Awaits(h.in.messageID(id))
+}
+
 func (h *host) Finished(ctx context.Context, id string) (bool, error) {
 	return ports.HistoryIn(h.opened).Finished(ctx, h.in.messageID(id)) //nolint:contextcheck // opened only holds the history
 }
