@@ -53,9 +53,11 @@ UNIT := $$(go list ./... | grep -v /test/e2e)
 E2E  := $$(go list ./test/e2e/... | grep -v /e2e/compat)
 # Packages without goroutines, whose simulations take their time.
 CORES      := ./bootstrap/adapter/flow ./failover/election ./failover/wire ./failover/interlok/rules ./cachesync/ledger ./plugins/lease ./plugins/nats/streamlog
+# Packages with many generated cases. make race runs the short selection, and make soak all.
+GENERATED  := ./cachesync ./cachesync/store ./failover ./bootstrap/components/csv ./bootstrap/adapter/simulation
 # The elections on servers of others, and what starts those servers.
 ENGINES    := ./internal/testserver ./plugins/lease/... ./plugins/nats ./plugins/etcd ./plugins/kubernetes
-CONCURRENT := $$(go list ./... | grep -v -e /test/e2e $(CORES:.%=-e '%$$'))
+CONCURRENT := $$(go list ./... | grep -v -e /test/e2e $(patsubst .%,-e 'understudy%$$',$(CORES) $(GENERATED)))
 # The stories with real nodes that prove the main job: a master killed and one stopped under load, a handover, a mirror that survives the
 # whole cluster, failed messages, and the configuration's faults. The rules for imports are checked with them.
 STORIES := TestStory$$|TestExample$$|TestHandover$$|TestDiskSurvivesTheCluster|TestFailedMessagesOutliveTheirNode|TestWrongConfiguration|TestImports$$
@@ -155,7 +157,7 @@ breaking: $(BUF)
 race: export GORACE := atexit_sleep_ms=0
 race: $(TEST_TOOLS) ## all unit tests, and the story with real nodes, under the race detector
 	CGO_ENABLED=1 $(call go-test,-race -vet=off -shuffle=on -p=4 -timeout=30m,$(CONCURRENT))
-	CGO_ENABLED=1 $(call go-test,-race -vet=off -short -shuffle=on,$(CORES))
+	CGO_ENABLED=1 $(call go-test,-race -vet=off -short -shuffle=on,$(CORES) $(GENERATED))
 	$(call go-test,-vet=off -shuffle=on,$(CORES))
 	CGO_ENABLED=1 UNDERSTUDY_E2E_RACE=1 $(call go-test,-count=1 -vet=off -timeout=20m -run='TestStory$$|TestCleanStop|TestPluginKilled|TestStrangers',./test/e2e)
 
@@ -165,7 +167,12 @@ e2e: ## whole-system tests alone; as root with iproute2 also in network namespac
 
 .PHONY: netns
 netns: $(TEST_TOOLS) ## as root, with iproute2 and nftables: clusters in network namespaces, with lost, late and cut-off traffic
-	UNDERSTUDY_NETNS=1 $(call go-test,-count=1 -vet=off -timeout=30m,./test/e2e/netns)
+	UNDERSTUDY_NETNS=1 $(call go-test,-short -count=1 -vet=off -timeout=30m,./test/e2e/netns)
+
+.PHONY: soak
+soak: fuzz ## as root: what takes too long for make check: fuzzing, all generated cases, all cluster sizes, and random faults
+	CGO_ENABLED=1 go test -race -count=1 -vet=off -shuffle=on -timeout=30m $(GENERATED)
+	UNDERSTUDY_NETNS=1 go test -count=1 -vet=off -timeout=40m ./test/e2e/netns
 
 .PHONY: bench
 bench: ## benchmarks, in the format that benchstat reads

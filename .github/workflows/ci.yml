@@ -6,7 +6,7 @@ on:
     tags: ["v*"]
   pull_request:
   schedule:
-    # Vulnerabilities are published without a commit here.
+    # For the long tests, and because vulnerabilities are published without a commit here.
     - cron: "17 4 * * 1"
 
 permissions:
@@ -52,6 +52,21 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: make check
+
+  soak:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: apt-get update -q && apt-get install -qy iproute2 nftables
+      - run: make soak
 
   vulnerabilities:
     runs-on: ubuntu-24.04

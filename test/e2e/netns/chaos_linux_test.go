@@ -1,6 +1,7 @@
 package netns_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -51,11 +52,14 @@ func chaosKinds() map[string]chaosKind {
 func TestChaos(t *testing.T) {
 	needNetwork(t)
 	needFirewall(t)
-	seed := *chaosSeed
+	seed, clusters, duration := *chaosSeed, *chaosClusters, *chaosTime
+	if testing.Short() { // each fault once, in a fixed order
+		seed, clusters, duration = cmp.Or(seed, 1), "quorum", 0
+	}
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano()) % 1_000_000
 	}
-	for name := range strings.SplitSeq(*chaosClusters, ",") {
+	for name := range strings.SplitSeq(clusters, ",") {
 		kind, known := chaosKinds()[name]
 		if !known {
 			t.Fatalf("-chaos.clusters: %q is not open, quorum or init", name)
@@ -64,7 +68,7 @@ func TestChaos(t *testing.T) {
 			t.Logf("the same faults again: make chaos SEED=%d", seed)
 			c := newChaos(t, seed, kind)
 			// Until the time is over, and each fault has struck once, also on a slow machine.
-			for began := time.Now(); (time.Since(began) < *chaosTime || len(c.ordeals) < len(c.blows())) && !t.Failed(); {
+			for began := time.Now(); (time.Since(began) < duration || len(c.ordeals) < len(c.blows())) && !t.Failed(); {
 				c.suffer()
 			}
 			c.finish()

@@ -236,6 +236,9 @@ func TestFaults(t *testing.T) {
 		{"5quorum", 5, 5, false, slices.Concat(fiveNodes, fiveParted)},
 	} {
 		t.Run(group.name, func(t *testing.T) {
+			if testing.Short() && group.members == 0 && (group.tcp || group.nodes == 5) {
+				t.Skip("make soak runs this group")
+			}
 			start := newField
 			if group.tcp {
 				start = newCloudField
