@@ -30,30 +30,36 @@ func (a *Adapter) FailedMessages(ctx context.Context) ([]FailedMessage, error) {
 	if a.options.Failed != nil {
 		list, err = a.options.Failed.List(ctx)
 	}
-	out := make([]FailedMessage, 0, len(list))
-	waiting := map[string]inflight.Waiting{}
-	if r := a.current.Load(); r != nil {
-		r.Table.Each(func(id string, w *inflight.Waiting, _ inflight.Owner) {
-			if w != nil && w.Status.ForOperator() {
-				waiting[id] = *w
-			}
-		})
-		err = errors.Join(err, r.storeScan.unprovenWarning(waiting))
+	out := make([]FailedMessage, len(list))
+	byID := make(map[string]*FailedMessage, len(list))
+	for i := range list {
+		out[i].Failed = list[i]
+		byID[list[i].MessageID] = &out[i]
 	}
-	for _, f := range list {
-		w, found := waiting[f.MessageID]
-		out = append(out, FailedMessage{Failed: f, Mirrored: found && !w.StoreOnly})
-		delete(waiting, f.MessageID)
+	r := a.current.Load()
+	if r == nil {
+		return out, err
 	}
-	for _, w := range waiting {
-		m := failedMessage(w)
+	var notStored []FailedMessage
+	r.Table.Each(func(id string, w *inflight.Waiting, _ inflight.Owner) {
+		if w == nil || !w.Status.ForOperator() {
+			return
+		}
+		if stored := byID[id]; stored != nil {
+			stored.Mirrored = !w.StoreOnly
+			return
+		}
+		m := failedMessage(*w)
 		m.Payload = nil
-		out = append(out, m)
-	}
-	slices.SortStableFunc(out, func(x, y FailedMessage) int {
-		return cmp.Or(x.Failed.Failed.Compare(y.Failed.Failed), cmp.Compare(x.MessageID, y.MessageID))
+		notStored = append(notStored, m)
 	})
-	return out, err
+	if len(notStored) > 0 {
+		out = append(out, notStored...)
+		slices.SortFunc(out, func(x, y FailedMessage) int {
+			return cmp.Or(x.Failed.Failed.Compare(y.Failed.Failed), cmp.Compare(x.MessageID, y.MessageID))
+		})
+	}
+	return out, errors.Join(err, r.storeScan.unprovenWarning(func(id string) bool { return r.Table.Get(id).Status.ForOperator() }))
 }
 
 // failedMessage returns the message as an operator sees it.
@@ -89,4 +95,34 @@ func (a *Adapter) FailedMessage(ctx context.Context, id string) (FailedMessage, 
 		return failedMessage(w), nil
 	}
 	return FailedMessage{}, fmt.Errorf("%w: %q", ports.ErrNoSuchFailed, id)
+}
+
+// EditFailed replaces the content of a part of a stored message, and copies the correction into the mirror. check is called with the
+// payload before the edit, while nothing else can change the message; its error prevents the edit. The result is the new payload.
+func (a *Adapter) EditFailed(ctx context.Context, id string, part int, content []byte, check func(payload []byte) error) ([]byte, error) {
+	r := a.current.Load()
+	if r == nil {
+		return nil, ErrNotRunning
+	}
+	m, err := r.reserve(ctx, id)
+	if err != nil {
+		return nil, a.notFailed(id, err)
+	}
+	defer func() { r.putBack(m) }()
+	store, editable := r.Store.(ports.WritableStore)
+	if !editable || m.Status != flow.InStore {
+		return nil, fmt.Errorf("message %s is held, and only failed messages can be edited: release it or drop it", id)
+	}
+	f, err := r.syncCorrection(ctx, &m.Waiting)
+	if err == nil {
+		err = check(f.Payload)
+	}
+	if err == nil {
+		err = store.Edit(ctx, id, part, content)
+	}
+	if err != nil {
+		return nil, err
+	}
+	f, err = r.syncCorrection(ctx, &m.Waiting)
+	return f.Payload, err
 }

@@ -66,9 +66,18 @@ func (a *Adapter) RetryFailed(ctx context.Context, id string) (Outcome, error) {
 	if r == nil {
 		return Outcome{}, ErrNotRunning
 	}
-	held, err := r.reserve(ctx, id)
+	end, err := r.startRetry(ctx, id)
 	if err != nil {
 		return Outcome{}, a.notFailed(id, err)
+	}
+	return awaitOutcome(ctx, end), nil
+}
+
+// startRetry returns when a worker has taken the message. The channel gets its end.
+func (r *run) startRetry(ctx context.Context, id string) (<-chan flow.Outcome, error) {
+	held, err := r.reserve(ctx, id)
+	if err != nil {
+		return nil, err
 	}
 	l, retry, err := r.prepareRetry(ctx, held)
 	if err == nil {
@@ -76,14 +85,70 @@ func (a *Adapter) RetryFailed(ctx context.Context, id string) (Outcome, error) {
 	}
 	if err != nil {
 		r.putBack(held)
-		return Outcome{}, err
+		return nil, err
+	}
+	return retry.Outcome, nil
+}
+
+func awaitOutcome(ctx context.Context, end <-chan flow.Outcome) Outcome {
+	select {
+	case o := <-end:
+		return outcomeOf(o)
+	case <-ctx.Done():
 	}
 	select {
-	case o := <-retry.Outcome:
-		return outcomeOf(o), nil
-	case <-ctx.Done():
-		return Outcome{State: RetryUnderWay}, nil
+	case o := <-end:
+		return outcomeOf(o)
+	default:
+		return Outcome{State: RetryUnderWay}
 	}
+}
+
+// batchTime is how long RetryBatch starts messages. It bounds how long an operator is without a result while the receiver is slow.
+const batchTime = 2 * time.Second
+
+// BatchOutcome is the end of one message of a batch.
+type BatchOutcome struct {
+	Outcome
+	// Refused is why the message was not retried; nil if it was.
+	Refused error
+}
+
+// RetryBatch is RetryFailed for several messages. It hands them to the workers in their order, without waiting for the end of each, so
+// all workers of a pool are used and a pool of one keeps the order. It stops starting messages after batchTime: the result has an
+// outcome for the first ids, at least one, and the caller continues with the rest. timeout limits the wait for a worker, and the wait for
+// the ends after the last start; 0 is no limit.
+func (a *Adapter) RetryBatch(ctx context.Context, ids []string, timeout time.Duration) []BatchOutcome {
+	r := a.current.Load()
+	if r == nil {
+		return []BatchOutcome{{Refused: ErrNotRunning}}
+	}
+	limited := func() (context.Context, context.CancelFunc) {
+		if timeout <= 0 {
+			return context.WithCancel(ctx)
+		}
+		return context.WithTimeout(ctx, timeout)
+	}
+	var outcomes []BatchOutcome
+	var ends []<-chan flow.Outcome
+	began := time.Now()
+	for _, id := range ids {
+		starting, cancel := limited()
+		end, err := r.startRetry(starting, id)
+		cancel()
+		outcomes, ends = append(outcomes, BatchOutcome{Refused: err}), append(ends, end)
+		if ctx.Err() != nil || time.Since(began) >= batchTime {
+			break
+		}
+	}
+	waiting, cancel := limited()
+	defer cancel()
+	for i, end := range ends {
+		if end != nil {
+			outcomes[i].Outcome = awaitOutcome(waiting, end)
+		}
+	}
+	return outcomes
 }
 
 // notFailed explains why a message can be neither tried again nor dropped: mostly another operator has just sent it.

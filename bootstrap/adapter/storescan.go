@@ -35,12 +35,12 @@ func (s *storeScan) noteUnproven(id string) {
 }
 
 // unprovenWarning warns of waiting messages that another node may have finished; nil if there are none.
-func (s *storeScan) unprovenWarning(waiting map[string]inflight.Waiting) error {
+func (s *storeScan) unprovenWarning(waits func(id string) bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	count, first := 0, ""
 	for id := range s.unproven {
-		if _, waits := waiting[id]; waits {
+		if waits(id) {
 			if count++; first == "" || id < first {
 				first = id
 			}

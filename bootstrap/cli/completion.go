@@ -156,7 +156,7 @@ func workflowNames(ctx context.Context, dataDir func() (string, error)) ([]strin
 }
 
 func failedNames(ctx context.Context, dataDir func() (string, error)) ([]string, error) {
-	l, err := listFailed(ctx, dataDir, true)
+	l, err := listFailed(ctx, dataDir, &controlv1.ListFailedRequest{OfMaster: true, Most: defaultFailedLimit})
 	return each(l.GetMessages(), func(m *controlv1.FailedMessage) string { return safeID(m.MessageId) }), err
 }
 

@@ -1,24 +1,18 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
-
-// retryTimeout is how long a retry is waited for by default.
-const retryTimeout = 30 * time.Second
 
 func newFailedCommand(dataDir func() (string, error)) *cobra.Command {
 	failed := &cobra.Command{
@@ -37,59 +31,6 @@ func newFailedCommand(dataDir func() (string, error)) *cobra.Command {
 	failed.AddCommand(newFailedListCommand(dataDir), newFailedShowCommand(dataDir), newFailedRetryCommand(dataDir),
 		newFailedDropCommand(dataDir))
 	return failed
-}
-
-func listFailed(ctx context.Context, dataDir func() (string, error), ofMaster bool) (*controlv1.ListFailedResponse, error) {
-	return ask(ctx, dataDir, retryTimeout, func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.ListFailedResponse, error) {
-		return c.ListFailed(ctx, &controlv1.ListFailedRequest{OfMaster: ofMaster})
-	})
-}
-
-func newFailedListCommand(dataDir func() (string, error)) *cobra.Command {
-	var output outputFlag
-	cmd := &cobra.Command{
-		Use: "list", Short: "which messages wait, and why", Args: argsExactly(0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			list, err := listFailed(cmd.Context(), dataDir, !output.json()) // scripts ask each node for its own
-			if err != nil {
-				return err
-			}
-			return show(cmd.OutOrStdout(), output, list, printFailed)
-		},
-	}
-	output.add(cmd)
-	return cmd
-}
-
-func printFailed(w io.Writer, list *controlv1.ListFailedResponse) error {
-	switch {
-	case list.Master:
-		fmt.Fprintf(w, "node %s, which leads; its store is %s\n", list.NodeId, list.Store)
-	case list.MasterId == list.NodeId:
-		fmt.Fprintf(w, "node %s, which leads, and is just beginning or finishing its work: the list may not be complete; its store is %s\n", list.NodeId, list.Store)
-	case list.MasterId != "":
-		fmt.Fprintf(w, "node %s, which does not lead: the list may be out of date, ask %s; its store is %s\n", list.NodeId, list.MasterId, list.Store)
-	default:
-		fmt.Fprintf(w, "node %s, which does not work: the list may be out of date; its store is %s\n", list.NodeId, list.Store)
-	}
-	switch {
-	case len(list.Messages) == 0 && list.Master:
-		fmt.Fprintln(w, "no message waits")
-	case len(list.Messages) == 0:
-		fmt.Fprintf(w, "its store is empty, but other nodes may have messages; %s\n", whereToAsk(list.NodeId, list.MasterId, "failed list"))
-	default:
-		t := table{titles: []string{"MESSAGE", "WORKFLOW", "STATE", "SINCE", "TRIES", "KEPT IN", "FROM", "WHY"}, heads: 1}
-		for _, m := range list.Messages {
-			t.add(m.MessageId, m.Workflow, failedState(m), since(m.FailedUnixNano), m.Attempts, keptIn(m), filepath.Base(cmp.Or(m.Source, "-")), short(why(m)))
-		}
-		if err := t.print(w, screenOf(w)); err != nil {
-			return err
-		}
-	}
-	for _, fault := range list.Faults {
-		fmt.Fprintln(w, "warning:", fault)
-	}
-	return nil
 }
 
 func failedState(m *controlv1.FailedMessage) string {
@@ -192,67 +133,14 @@ func printFailedMessage(w io.Writer, r *controlv1.ShowFailedResponse) error {
 	return printParts(w, r.Parts, r.Truncated, "the folder has it", "the folder has it whole")
 }
 
-func newFailedRetryCommand(dataDir func() (string, error)) *cobra.Command {
-	var output outputFlag
-	var timeout timeoutFlag
-	var all bool
-	cmd := &cobra.Command{
-		Use: "retry ID...", Short: "send messages through their workflow again",
-		Long: "Sends each message through its workflow again, with its id and its metadata, one after the other, and waits for its end.\n" +
-			"Exit code 1 if one has not come to its end. Content and metadata may have been mended in the folder of the message before.",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			ids, err := messageIDs(cmd, args, all, failedIDs(dataDir, cmd.ErrOrStderr(), "failed retry --all"))
-			if err != nil {
-				return err
-			}
-			resolve := failedResolver(dataDir, output)
-			resolve.exact = resolve.exact || all
-			return eachMessage(cmd, ids, time.Duration(timeout)+askTimeout, resolve.wrap(cmd.Context(), func(id string) error {
-				r, err := ask(cmd.Context(), dataDir, time.Duration(timeout)+askTimeout,
-					func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.RetryFailedResponse, error) {
-						return c.RetryFailed(ctx, &controlv1.RetryFailedRequest{MessageId: id, TimeoutNanos: int64(timeout), Who: whoAmI()})
-					})
-				if err != nil {
-					return err
-				}
-				return printRetry(cmd.OutOrStdout(), output, id, r)
-			}))
-		},
-	}
-	output.add(cmd)
-	timeout.add(cmd, retryTimeout, "how long to wait for the end of each; it goes on after that")
-	cmd.Flags().BoolVar(&all, "all", false, "all that there are")
-	return cmd
-}
-
-// printRetry returns an error if the message has not come to its end.
-func printRetry(w io.Writer, output outputFlag, id string, r *controlv1.RetryFailedResponse) error {
-	state := adapter.RetryState(r.Outcome)
-	if output.json() {
-		if err := writeJSON(w, r); err != nil {
-			return err
-		}
-	}
-	if state == adapter.RetryDone || state == adapter.RetryDoneBefore {
-		if output.json() {
-			return nil
-		}
-		_, err := fmt.Fprintf(w, "message %s: %s\n", shownID(id), r.Outcome)
-		return err
-	}
-	if r.Error != "" {
-		return fmt.Errorf("message %s: %s: %s", shownID(id), r.Outcome, r.Error)
-	}
-	return fmt.Errorf("message %s: %s", shownID(id), r.Outcome)
-}
-
 func newFailedDropCommand(dataDir func() (string, error)) *cobra.Command {
 	var output outputFlag
 	var all bool
+	var filter failedFilter
 	cmd := &cobra.Command{
 		Use: "drop ID...", Short: "forget messages for good",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ids, err := messageIDs(cmd, args, all, failedIDs(dataDir, io.Discard, "failed drop --all"))
+			ids, err := filter.messageIDs(cmd, args, all, dataDir, io.Discard)
 			if err != nil {
 				return err
 			}
@@ -274,27 +162,7 @@ func newFailedDropCommand(dataDir func() (string, error)) *cobra.Command {
 		},
 	}
 	output.add(cmd)
-	cmd.Flags().BoolVar(&all, "all", false, "all that there are")
+	cmd.Flags().BoolVar(&all, "all", false, "all that there are, or all that pass the filters")
+	filter.add(cmd)
 	return cmd
-}
-
-// failedIDs are the messages that wait, on the master, where command is to be run. What the master warns of goes to warnings.
-func failedIDs(dataDir func() (string, error), warnings io.Writer, command string) func(context.Context) ([]string, error) {
-	return func(ctx context.Context) ([]string, error) {
-		list, err := listFailed(ctx, dataDir, true)
-		if err != nil {
-			return nil, err
-		}
-		if !list.Master {
-			return nil, askMaster(list.NodeId, list.MasterId, command)
-		}
-		for _, fault := range list.Faults {
-			fmt.Fprintln(warnings, "warning:", fault)
-		}
-		ids := make([]string, 0, len(list.Messages))
-		for _, m := range list.Messages {
-			ids = append(ids, m.MessageId)
-		}
-		return ids, nil
-	}
 }

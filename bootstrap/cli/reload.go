@@ -1,28 +1,31 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/understudy-ha/understudy/bootstrap/node"
+	"github.com/understudy-ha/understudy/bootstrap/control"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
 func newReloadCommand(dataDir func() (string, error)) *cobra.Command {
-	var output outputFlag
-	var dryRun bool
+	r := reloader{dataDir: dataDir}
+	var all bool
 	cmd := &cobra.Command{
 		Use:   "reload",
 		Short: "read the adapter file again, and change what differs",
-		Long: "Reads and checks the adapter file of the running node; with a fault in it nothing is changed. Workflows that differ, or use\n" +
-			"a resource that does, are stopped, built anew and started, the others go on. A standby takes the file for its next\n" +
-			"mastership: reload every node, or its next master works by the old file. The adapter's id, and everything in\n" +
+		Long: "Reads and checks the adapter file of the running node; if it has an error, nothing is changed. Workflows that differ, or use\n" +
+			"a resource that does, are stopped, rebuilt and started; the others continue. A standby uses the file when it becomes master.\n" +
+			"--all checks the file of every node, refuses if they differ, and reloads the standbys first. --previous returns to the\n" +
+			"version that was in use before; it does not write the adapter file. The adapter's id, and everything in\n" +
 			"bootstrap.properties, needs a restart.",
 		Args: argsExactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -30,46 +33,142 @@ func newReloadCommand(dataDir func() (string, error)) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			wait := node.ReloadTimeout(len(running.Workflows), time.Duration(running.StopTimeoutNanos)) + drainPatience
-			done, err := ask(cmd.Context(), dataDir, wait,
-				func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.ReloadResponse, error) {
-					return c.Reload(ctx, &controlv1.ReloadRequest{DryRun: dryRun})
-				})
-			if err != nil {
-				return err
+			r.timeout = control.ReloadTimeout(len(running.Workflows), time.Duration(running.StopTimeoutNanos)) + drainPatience
+			if all {
+				return r.cluster(cmd.Context(), cmd.OutOrStdout(), 1+len(running.GetElection().GetPeers()))
 			}
-			err = show(cmd.OutOrStdout(), output, done, func(w io.Writer, r *controlv1.ReloadResponse) error {
-				return printReload(w, r, dryRun)
-			})
-			if err == nil && len(done.Faults) > 0 {
-				err = errors.New(strings.Join(done.Faults, "\n"))
-			}
-			return err
+			return r.node(cmd.Context(), cmd.OutOrStdout())
 		},
 	}
-	output.add(cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only say what would be changed")
+	r.output.add(cmd)
+	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "only show what would be changed, with a diff")
+	cmd.Flags().BoolVar(&all, "all", false, "reload every node of the cluster, the master last")
+	cmd.Flags().BoolVar(&r.previous, "previous", false, "return to the version of the adapter file that was in use before")
 	return cmd
 }
 
-func printReload(w io.Writer, r *controlv1.ReloadResponse, dryRun bool) error {
-	if len(r.Changed)+len(r.Added)+len(r.Removed) == 0 {
-		_, err := fmt.Fprintln(w, "no workflow differs; nothing was changed")
+// reloader has the flags of reload, and how long one node may take.
+type reloader struct {
+	dataDir          func() (string, error)
+	output           outputFlag
+	dryRun, previous bool
+	timeout          time.Duration
+}
+
+func (r *reloader) node(ctx context.Context, w io.Writer) error {
+	send := func(request *controlv1.ReloadRequest) (*controlv1.ReloadResponse, error) {
+		return ask(ctx, r.dataDir, r.timeout, func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.ReloadResponse, error) {
+			return c.Reload(ctx, request)
+		})
+	}
+	request := &controlv1.ReloadRequest{DryRun: r.dryRun, Previous: r.previous, Who: whoAmI()}
+	if r.previous { // an older node would ignore the field, and reload its file
+		checked, err := send(&controlv1.ReloadRequest{DryRun: true, Previous: true})
+		if err != nil {
+			return err
+		}
+		if checked.KeptIn == "" {
+			return errors.New("nothing was changed: the running node is older than 0.3.0, and keeps no versions of the adapter file")
+		}
+		request.Digest = checked.Digest
+	}
+	done, err := send(request)
+	if err != nil {
 		return err
 	}
-	title := "changed"
-	if dryRun {
-		title = "would be changed"
+	err = show(w, r.output, done, r.print)
+	if err == nil && len(done.Faults) > 0 {
+		err = errors.New(strings.Join(done.Faults, "\n"))
 	}
-	for _, row := range []struct {
-		what string
-		ids  []string
-	}{{title, r.Changed}, {"added", r.Added}, {"removed", r.Removed}, {"as it was", r.Unchanged}} {
-		if len(row.ids) > 0 {
-			if _, err := fmt.Fprintf(w, "%s: %s\n", row.what, strings.Join(row.ids, ", ")); err != nil {
-				return err
+	return err
+}
+
+func (r *reloader) cluster(ctx context.Context, w io.Writer, nodes int) error {
+	done, err := ask(ctx, r.dataDir, time.Duration(nodes)*(2*control.ReloadCheckTimeout+r.timeout),
+		func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.ReloadClusterResponse, error) {
+			return c.ReloadCluster(ctx, &controlv1.ReloadClusterRequest{DryRun: r.dryRun, Previous: r.previous, Who: whoAmI()})
+		})
+	if err != nil {
+		return err
+	}
+	err = show(w, r.output, done, func(w io.Writer, shown *controlv1.ReloadClusterResponse) error {
+		if err := printNodeReloads(w, shown.Nodes); err != nil || done.Fault != "" {
+			return err
+		}
+		for _, node := range slices.Backward(shown.Nodes) { // the master, if there is one
+			if node.Reload != nil {
+				return r.print(w, node.Reload)
 			}
 		}
+		return nil
+	})
+	if err != nil || done.Fault == "" {
+		return err
 	}
-	return nil
+	var faults []error
+	for _, node := range done.Nodes {
+		if node.Error != "" {
+			faults = append(faults, fmt.Errorf("%s: %s", node.NodeId, strings.TrimPrefix(node.Error, "nothing was changed:\n")))
+		}
+	}
+	return errors.Join(append(faults, errors.New(done.Fault))...)
+}
+
+func printNodeReloads(w io.Writer, nodes []*controlv1.NodeReload) error {
+	t := table{titles: []string{"NODE", "ROLE", "IN USE", "NEW", "RESULT"}, heads: 1}
+	for _, node := range nodes {
+		role, inUse, result := "standby", node.Reload.GetDigestBefore(), node.State
+		switch {
+		case node.Master:
+			role = "master"
+		case node.State == control.NodeStopped, node.State == control.NodeUnreachable:
+			role = "-"
+		}
+		switch {
+		case control.ReloadApplied(node):
+			inUse = node.Reload.Digest
+		case node.State == control.NodeUnknown:
+			inUse = ""
+		case node.State == control.NodeChecked:
+			result = "checked, not reloaded"
+		case node.State == control.NodeStopped:
+			result = "stopped; it reads its own file when it starts"
+		}
+		t.add(node.NodeId, role, fmt.Sprintf("%.12s", cmp.Or(inUse, "-")), fmt.Sprintf("%.12s", cmp.Or(node.Reload.GetDigest(), "-")), result)
+	}
+	return t.print(w, screenOf(w))
+}
+
+// print prints the result of one node.
+func (r *reloader) print(w io.Writer, result *controlv1.ReloadResponse) error {
+	var out strings.Builder
+	differs := len(result.Changed)+len(result.Added)+len(result.Removed) > 0
+	switch {
+	case differs:
+		title := "changed"
+		if r.dryRun {
+			title = "would be changed"
+		}
+		for _, row := range []struct {
+			what string
+			ids  []string
+		}{{title, result.Changed}, {"added", result.Added}, {"removed", result.Removed}, {"as it was", result.Unchanged}} {
+			if len(row.ids) > 0 {
+				fmt.Fprintf(&out, "%s: %s\n", row.what, strings.Join(row.ids, ", "))
+			}
+		}
+	case r.dryRun || result.DigestBefore == "" || result.DigestBefore == result.Digest:
+		out.WriteString("no workflow differs; nothing was changed\n")
+	default:
+		out.WriteString("no workflow differs; the new file is in use\n")
+	}
+	colours := screenOf(w)
+	for _, line := range result.Diff {
+		fmt.Fprintln(&out, colours.paint(map[string]tone{"+": good, "-": bad}[line[:min(len(line), 1)]], line))
+	}
+	if result.KeptIn != "" && !r.dryRun {
+		fmt.Fprintf(&out, "the version in %s is in use, also after a restart, until the adapter file is changed or reloaded\n", result.KeptIn)
+	}
+	_, err := io.WriteString(w, out.String())
+	return err
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
 // candidate is a message that an argument may refer to.
@@ -35,7 +37,7 @@ type notFoundError struct{ error }
 
 func failedResolver(dataDir func() (string, error), output outputFlag) resolver {
 	return resolver{exact: output.json(), list: func(ctx context.Context) ([]candidate, error) {
-		list, err := listFailed(ctx, dataDir, true)
+		list, err := listFailed(ctx, dataDir, &controlv1.ListFailedRequest{OfMaster: true})
 		var all []candidate
 		for _, m := range list.GetMessages() {
 			all = append(all, candidate{id: m.MessageId, file: m.Source})

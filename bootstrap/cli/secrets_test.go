@@ -168,6 +168,9 @@ func TestRunningNodeShowsNoSecret(t *testing.T) {
 		t.Fatalf("%d messages have failed\n%s", len(failed.Messages), &log)
 	}
 	err = filepath.WalkDir("data", func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Name() == "adapter-versions" { // exact copies of the adapter file
+			return fs.SkipDir
+		}
 		if err == nil && entry.Type().IsRegular() {
 			var content []byte
 			content, err = os.ReadFile(path)

@@ -2,8 +2,10 @@ package control
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
-	"strings"
+	"fmt"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -12,80 +14,15 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
-	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/internal/redact"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
-
-// maxListedError limits the bytes of an error in a list. bootstrap failed show prints the whole error.
-const maxListedError = 1024
 
 // maxShownError bounds the errors that earlier versions have stored at any length.
 const maxShownError = 2 * redact.MaxError
 
 // maxShown is how many bytes of a failed message's content are sent over the control socket.
 const maxShown = 1 << 20
-
-// ListFailed implements management.Source.
-func (s *Service) ListFailed(ctx context.Context, request *controlv1.ListFailedRequest) (*controlv1.ListFailedResponse, error) {
-	own, err := s.listFailed(ctx, request.Most)
-	if err != nil || isForwarded(ctx) {
-		return own, err
-	}
-	if !request.OfMaster {
-		if warning := s.StrandedWarning(); warning != "" {
-			own.Faults = append(own.Faults, warning)
-		}
-		return own, nil
-	}
-	list := listOfMaster(ctx, s.nodeID, own, func(ctx context.Context, master string) (*controlv1.ListFailedResponse, error) {
-		return askNode[*controlv1.ListFailedResponse](ctx, s, master, request)
-	})
-	list.Faults = append(list.Faults, s.strandedWarnings(ctx)...)
-	return list, nil
-}
-
-// listFailed returns the failed messages of this node: the newest most, or all if most is 0.
-func (s *Service) listFailed(ctx context.Context, most uint32) (*controlv1.ListFailedResponse, error) {
-	store, err := s.engine.FailedStore()
-	if err != nil {
-		return nil, err
-	}
-	node := s.node.Host()
-	out := &controlv1.ListFailedResponse{NodeId: s.nodeID, Store: store.Dir(), Master: node.Status().Phase == host.PhaseRunning}
-	if !out.Master {
-		out.MasterId = s.masterID()
-	}
-	list, err := s.failedMessages(ctx, store)
-	if most > 0 && len(list) > int(most) {
-		out.LeftOut = uint64(len(list) - int(most))
-	}
-	for _, m := range list[out.LeftOut:] {
-		p := failedProto(m, store)
-		p.Error = redact.Shorten(p.Error, maxListedError)
-		out.Messages = append(out.Messages, p)
-	}
-	if err != nil {
-		out.Faults = strings.Split(err.Error(), "\n")
-	}
-	if warning := s.adoptions.warning(list); warning != "" {
-		out.Faults = append(out.Faults, warning)
-	}
-	return out, nil
-}
-
-// failedMessages queries the adapter, or the store if no adapter has been built.
-func (s *Service) failedMessages(ctx context.Context, store *failedstore.Store) ([]adapter.FailedMessage, error) {
-	if a := s.engine.Adapter(); a != nil {
-		return a.FailedMessages(ctx)
-	}
-	list, err := store.List(ctx)
-	out := make([]adapter.FailedMessage, len(list))
-	for i := range list {
-		out[i].Failed = list[i]
-	}
-	return out, err
-}
 
 func failedProto(m adapter.FailedMessage, store *failedstore.Store) *controlv1.FailedMessage {
 	out := &controlv1.FailedMessage{
@@ -131,7 +68,7 @@ func (s *Service) showFailed(ctx context.Context, request *controlv1.ShowFailedR
 	if err != nil {
 		return nil, grpcError(err)
 	}
-	out := &controlv1.ShowFailedResponse{Message: failedProto(m, store), NodeId: s.nodeID}
+	out := &controlv1.ShowFailedResponse{Message: failedProto(m, store), NodeId: s.nodeID, Revision: revision(m.Payload)}
 	out.Parts, out.Truncated = shownParts(parts, maxShown)
 	return out, nil
 }
@@ -160,6 +97,93 @@ func (s *Service) retryFailed(ctx context.Context, request *controlv1.RetryFaile
 	return &controlv1.RetryFailedResponse{Outcome: string(outcome.State), Error: Text(outcome.Error)}, nil
 }
 
+// MaxRetryBatch is how many messages one call of RetryFailedBatch may name.
+const MaxRetryBatch = 1000
+
+// RetryFailedBatch implements management.Source.
+func (s *Service) RetryFailedBatch(ctx context.Context, request *controlv1.RetryFailedBatchRequest) (*controlv1.RetryFailedBatchResponse, error) {
+	if n := len(request.MessageIds); n == 0 || n > MaxRetryBatch {
+		return nil, status.Errorf(codes.InvalidArgument, "the request names %d messages; want 1 to %d", n, MaxRetryBatch)
+	}
+	response, err := runOnMaster(ctx, s, "failed retry --all", request, s.retryFailedBatch)
+	if errors.As(err, new(olderMasterError)) {
+		return s.retryFirst(ctx, request)
+	}
+	return response, err
+}
+
+// retryFirst serves a batch with a master that has no batches.
+func (s *Service) retryFirst(ctx context.Context, request *controlv1.RetryFailedBatchRequest) (*controlv1.RetryFailedBatchResponse, error) {
+	id := request.MessageIds[0]
+	r, err := s.RetryFailed(ctx, &controlv1.RetryFailedRequest{MessageId: id, TimeoutNanos: request.TimeoutNanos, Who: request.Who})
+	result := &controlv1.RetryFailedResult{MessageId: id, Outcome: r.GetOutcome(), Error: r.GetError()}
+	switch status.Code(err) {
+	case codes.OK:
+	case codes.NotFound, codes.Unknown: // these are about the message
+		result.Error = status.Convert(err).Message()
+	default:
+		return nil, err
+	}
+	return &controlv1.RetryFailedBatchResponse{Results: []*controlv1.RetryFailedResult{result}}, nil
+}
+
+func (s *Service) retryFailedBatch(ctx context.Context, request *controlv1.RetryFailedBatchRequest) (*controlv1.RetryFailedBatchResponse, error) {
+	a, err := s.workingAdapter()
+	if err != nil {
+		return nil, err
+	}
+	ids := request.MessageIds
+	s.logCommand(request.Who, fmt.Sprintf("failed retry %s (the first of up to %d)", ShellWord(ids[0]), len(ids)))
+	out := &controlv1.RetryFailedBatchResponse{}
+	for i, r := range a.RetryBatch(ctx, ids, time.Duration(request.TimeoutNanos)) {
+		if errors.Is(r.Refused, adapter.ErrNotRunning) {
+			return nil, failedError(r.Refused)
+		}
+		result := &controlv1.RetryFailedResult{MessageId: ids[i], Outcome: string(r.State), Error: r.Error}
+		if r.Refused != nil {
+			result.Error = r.Refused.Error()
+		}
+		result.Error = Text(redact.Shorten(result.Error, maxShownError))
+		out.Results = append(out.Results, result)
+	}
+	return out, nil
+}
+
+// EditFailed implements management.Source.
+func (s *Service) EditFailed(ctx context.Context, request *controlv1.EditFailedRequest) (*controlv1.EditFailedResponse, error) {
+	if len(request.Content) > maxShown {
+		return nil, status.Errorf(codes.InvalidArgument, "the content has %d bytes, and the limit is %d; edit the file in the message's folder on the master",
+			len(request.Content), maxShown)
+	}
+	return runOnMaster(ctx, s, "failed show "+ShellWord(request.MessageId), request, s.editFailed)
+}
+
+func (s *Service) editFailed(ctx context.Context, request *controlv1.EditFailedRequest) (*controlv1.EditFailedResponse, error) {
+	a, err := s.workingAdapter()
+	if err != nil {
+		return nil, err
+	}
+	s.logCommand(request.Who, fmt.Sprintf("edit part %d of the failed message %s", request.Part+1, ShellWord(request.MessageId)))
+	payload, err := a.EditFailed(ctx, request.MessageId, int(request.Part), request.Content, func(payload []byte) error {
+		if request.Revision != "" && request.Revision != revision(payload) {
+			return errEditConflict
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, failedError(err)
+	}
+	return &controlv1.EditFailedResponse{Revision: revision(payload)}, nil
+}
+
+var errEditConflict = errors.New("the message has changed since it was shown; open it again")
+
+// revision identifies the payload of a message.
+func revision(payload []byte) string {
+	sum := sha256.Sum256(payload)
+	return hex.EncodeToString(sum[:16])
+}
+
 // DropFailed implements management.Source.
 func (s *Service) DropFailed(ctx context.Context, request *controlv1.DropFailedRequest) (*controlv1.DropFailedResponse, error) {
 	return runOnMaster(ctx, s, "failed drop "+ShellWord(request.MessageId), request, s.dropFailed)
@@ -183,6 +207,8 @@ func failedError(err error) error {
 	switch {
 	case errors.Is(err, ports.ErrNoSuchFailed):
 		return status.Error(codes.NotFound, err.Error()+"; bootstrap failed list shows those that there are")
+	case errors.Is(err, errEditConflict):
+		return status.Error(codes.Aborted, err.Error())
 	case errors.Is(err, adapter.ErrNotRunning):
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}

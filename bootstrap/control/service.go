@@ -91,11 +91,6 @@ func (s *Service) Aspects(ctx context.Context, request *controlv1.AspectsRequest
 	return s.node.Aspects(ctx, request)
 }
 
-// Reload implements management.Source.
-func (s *Service) Reload(ctx context.Context, request *controlv1.ReloadRequest) (*controlv1.ReloadResponse, error) {
-	return s.engine.Reload(ctx, request)
-}
-
 // logCommand logs a change that an operator has requested. command is the equivalent command line.
 func (s *Service) logCommand(who, command string) {
 	s.log.Info("an operator asks for a change", "command", command, "by", cmp.Or(Text(who), "somebody who gives no name"))

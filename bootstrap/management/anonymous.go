@@ -57,6 +57,9 @@ func anonymous(answer proto.Message) proto.Message {
 		for _, m := range a.GetMessages() {
 			m.Error = summary(m.Error)
 		}
+		for _, c := range a.GetCauses() {
+			c.Id, c.Error = "", summary(c.Error) // the id is a hash of the error
+		}
 	case *controlv1.ListInflightResponse:
 		for _, m := range a.GetMessages() {
 			m.Reason = stepSummary(m.Reason)

@@ -43,6 +43,7 @@ func serveChanges(c changes, source HTTPSource) {
 			r.TimeoutNanos = int64(retryPatience)
 		}
 	})
+	serveFailed(c, source)
 	show(c, "/failed/show", func(ctx context.Context, id string) (proto.Message, error) {
 		return source.ShowFailed(ctx, &controlv1.ShowFailedRequest{MessageId: id, OfMaster: true})
 	})
@@ -57,7 +58,7 @@ func post[Q, A proto.Message](c changes, path string, do func(context.Context, Q
 		who, refused := c.login.identify(r, true)
 		var text []byte
 		if refused == nil {
-			text, refused = body(w, r)
+			text, refused = body(w, r, maxBodyOf(path))
 		}
 		if refused != nil {
 			refused.write(w)

@@ -135,7 +135,7 @@ func TestHTTPStatus(t *testing.T) {
 	if code, _, body := get(http.MethodGet, "/status"); code != http.StatusOK || !json.Valid([]byte(body)) || !strings.Contains(body, `"n1"`) {
 		t.Errorf("%d, %s", code, body)
 	}
-	for method, path := range map[string]string{http.MethodPost: "/readyz", http.MethodDelete: "/status", http.MethodGet: "/"} {
+	for method, path := range map[string]string{http.MethodPost: "/readyz", http.MethodDelete: "/status", http.MethodGet: "/nothing"} {
 		if code, _, _ := get(method, path); code < 400 {
 			t.Errorf("%s %s gives %d", method, path, code)
 		}

@@ -145,7 +145,7 @@ func serveLogin(mux *http.ServeMux, l *login) {
 		var given struct {
 			Token string `json:"token"`
 		}
-		text, refused := body(w, r)
+		text, refused := body(w, r, maxBody)
 		if refused == nil && json.Unmarshal(text, &given) != nil {
 			refused = &refusal{code: http.StatusBadRequest, text: `want {"token": "..."}`}
 		}
@@ -184,11 +184,11 @@ func (l *login) setCookie(w http.ResponseWriter, value string, maxAge int) {
 }
 
 // body reads that of a request, which is JSON and says so: a form of another page cannot send that.
-func body(w http.ResponseWriter, r *http.Request) ([]byte, *refusal) {
+func body(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, *refusal) {
 	if kind, _, _ := strings.Cut(r.Header.Get("Content-Type"), ";"); strings.TrimSpace(kind) != "application/json" {
 		return nil, &refusal{code: http.StatusUnsupportedMediaType, text: "want Content-Type: application/json"}
 	}
-	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
+	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 	if errors.As(err, new(*http.MaxBytesError)) {
 		return nil, &refusal{code: http.StatusRequestEntityTooLarge, text: "the request is too large"}
 	}

@@ -7,7 +7,7 @@ import (
 	"path"
 )
 
-// PagePath is where the web page is. The root answers 404, as it always has: some program may take that for its answer.
+// PagePath is where the web page is. The root redirects to it.
 const PagePath = "/ui/"
 
 // pageFiles are the page: HTML, CSS and JavaScript as they are sent.
@@ -29,6 +29,10 @@ const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img
 
 // servePage adds the page to the endpoint. It only reads: all that it shows comes from the JSON paths.
 func servePage(mux *http.ServeMux) {
+	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Location", "."+PagePath) // relative, for a proxy that serves the node below a path
+		w.WriteHeader(http.StatusFound)
+	})
 	mux.HandleFunc("GET "+PagePath+"{file...}", func(w http.ResponseWriter, r *http.Request) {
 		name := cmp.Or(r.PathValue("file"), "index.html")
 		text, err := pageFiles.ReadFile("page/" + name)

@@ -18,6 +18,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/floating"
 	"github.com/understudy-ha/understudy/bootstrap/supervisor"
+	"github.com/understudy-ha/understudy/bootstrap/versions"
 	"github.com/understudy-ha/understudy/internal/property"
 	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -39,6 +40,8 @@ type setup struct {
 	missing []string
 	// sources are those of the adapter file as it was read last; nil without one.
 	sources atomic.Pointer[sources]
+	// rolledBack is the kept version that is in use in place of the adapter file; nil if the file is in use.
+	rolledBack atomic.Pointer[versions.Version]
 	// reattach are plugins that run already, under a debugger.
 	reattach map[string]contract.Reattachment
 	memory   memoryPlan
@@ -69,7 +72,7 @@ func configure(ctx context.Context, options Options, checkOnly bool) (*setup, er
 	faults = append(faults, s.checkLeased())
 	s.warnOfQuorumWithoutElection()
 	if cfg.AdapterFile != "" {
-		s.adapter, err = spec.Load(cfg.AdapterFile)
+		s.adapter, err = s.loadAdapter()
 		faults = append(faults, err)
 		if s.adapter != nil {
 			faults = append(faults, s.withComponents(ctx, func() error { return s.checkComponents(ctx) }))

@@ -5,15 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -24,7 +18,6 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/bootstrap/supervisor"
 	"github.com/understudy-ha/understudy/profiler"
-	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
 // failedFolder is where, in the data folder, messages are kept that have failed.
@@ -164,128 +157,4 @@ func (w *workload) changeOver(ctx context.Context, cfg *spec.Config, fresh *comp
 		faults = append(faults, fmt.Errorf("close what is not needed any more: %w", failed))
 	}
 	return change, faults, err
-}
-
-// Reload implements control.Engine. If something is wrong with the file that is the error, and nothing is changed.
-func (e *engine) Reload(ctx context.Context, request *controlv1.ReloadRequest) (*controlv1.ReloadResponse, error) {
-	old := e.Config()
-	if old == nil {
-		return nil, control.ErrNoAdapter
-	}
-	e.changing.Lock()
-	defer e.changing.Unlock()
-	w := e.workload
-	var before *components.Factory
-	if w != nil {
-		before = w.current()
-	}
-	cfg, fresh, err := e.readAdapter(ctx, old.File, before)
-	if err != nil {
-		return nil, status.Error(codes.InvalidArgument, "nothing was changed:\n"+err.Error())
-	}
-	if err := e.surveyReload(request.DryRun, old, cfg, fresh); err != nil { //nolint:contextcheck // what it builds ends with the factory
-		return nil, status.Error(codes.FailedPrecondition, "nothing was changed:\n"+errors.Join(err, fresh.Close(ctx)).Error())
-	}
-	if request.DryRun || w == nil { // it is not built otherwise now
-		if faults := fresh.Build(ctx, cfg.Specs); len(faults) > 0 {
-			return nil, status.Error(codes.FailedPrecondition, "nothing was changed:\n"+errors.Join(errors.Join(faults...), fresh.Close(ctx)).Error())
-		}
-		change := adapter.Change{}
-		if w != nil {
-			change = w.Compare(cfg, fresh)
-		}
-		if !request.DryRun {
-			e.useConfig(cfg, fresh)
-		}
-		return reloadProto(change, cfg, nil), fresh.Close(ctx)
-	}
-	// What has begun goes on when the caller has gone.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ReloadTimeout(len(w.Status().Workflows), e.setup.cfg.StopTimeout))
-	defer cancel()
-	change, faults, err := w.changeOver(ctx, cfg, fresh, e.host().Guard)
-	if err != nil && !errors.Is(err, ports.ErrStopping) { // the next mastership's is built by the new file
-		return nil, status.Error(codes.FailedPrecondition, err.Error())
-	}
-	e.useConfig(cfg, fresh)
-	if _, err := e.FailedStore(); err != nil { // it has new limits now
-		faults = append(faults, err)
-	}
-	e.log.Warn("the adapter file was reloaded", "changed", change.Changed, "added", change.Added, "removed", change.Removed,
-		"digest", cfg.Digest, "faults", errors.Join(faults...))
-	return reloadProto(change, cfg, faults), nil
-}
-
-// surveyReload looks at what the new file needs on this machine. As at a start a standby only warns: it may get its folders later, and
-// the ports may be those of the master.
-func (e *engine) surveyReload(dryRun bool, old, cfg *spec.Config, fresh *components.Factory) error {
-	switch {
-	case e.host().Status().Phase == host.PhaseRunning:
-		return errors.Join(fresh.SurveyReload(old, cfg)...)
-	case dryRun:
-		return nil
-	}
-	faults, warnings := fresh.Survey(cfg.Specs)
-	missing := texts(faults)
-	for _, warning := range slices.Concat(missing, texts(warnings)) {
-		e.log.Warn(warning)
-	}
-	e.missing.Store(&missing)
-	return nil
-}
-
-// useConfig makes another file the one that counts, and says so to the others.
-func (e *engine) useConfig(cfg *spec.Config, factory *components.Factory) {
-	e.setup.surveySources(cfg, factory)
-	e.config.Store(cfg)
-	e.host().Reloaded(e.setup.workloadDigest(cfg))
-}
-
-// ReloadTimeout is what all workflows together may take to be stopped, and what is new to be started.
-func ReloadTimeout(workflows int, stop time.Duration) time.Duration {
-	return time.Duration(1+workflows) * stop
-}
-
-// readAdapter reads and checks an adapter file, and makes a factory for it. before is the factory in use, nil if there is none.
-func (e *engine) readAdapter(ctx context.Context, file string, before *components.Factory) (*spec.Config, *components.Factory, error) {
-	cfg, err := spec.Load(file)
-	if cfg == nil {
-		return nil, nil, err
-	}
-	factory, broken := e.setup.factory(cfg, e.log, e.jobs, before) //nolint:contextcheck // a check in a plugin has a timeout of its own
-	if err = errors.Join(err, broken, spec.Check(cfg, factory)); err != nil {
-		return nil, nil, errors.Join(err, factory.Close(ctx))
-	}
-	return cfg, factory, nil
-}
-
-func reloadProto(change adapter.Change, cfg *spec.Config, faults []error) *controlv1.ReloadResponse {
-	out := &controlv1.ReloadResponse{
-		Unchanged: change.Unchanged, Changed: change.Changed, Added: change.Added, Removed: change.Removed, Digest: cfg.Digest,
-	}
-	for _, err := range faults {
-		out.Faults = append(out.Faults, control.Text(err.Error()))
-	}
-	return out
-}
-
-// reloadAt reloads the adapter file at each hangup, until stop is called.
-func (e *engine) reloadAt(ctx context.Context, hangups <-chan os.Signal) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		for {
-			select {
-			case <-hangups:
-				if _, err := e.Reload(ctx, &controlv1.ReloadRequest{}); err != nil {
-					e.log.Error("the adapter file was not reloaded", "error", status.Convert(err).Message())
-				}
-			case <-ctx.Done():
-				return
-			}
-		}
-	})
-	return func() {
-		cancel()
-		watching.Wait()
-	}
 }

@@ -40,7 +40,8 @@ func (e *engine) compareFailed(ctx context.Context, commands *control.Service) (
 	}
 }
 
-// repeat calls do at an interval, and a last time when the returned function is called, which waits for it.
+// repeat calls do at an interval, and a last time when the returned function is called, which waits for it. After a slow call the pause is
+// longer, so that the comparisons of a large store take a small share of the time.
 func repeat(ctx context.Context, interval time.Duration, do func(context.Context)) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
@@ -51,7 +52,9 @@ func repeat(ctx context.Context, interval time.Duration, do func(context.Context
 		for {
 			select {
 			case <-ticker.C:
+				began := time.Now()
 				do(ctx)
+				ticker.Reset(min(max(interval, 20*time.Since(began)), 10*interval))
 			case <-ctx.Done():
 				return
 			}

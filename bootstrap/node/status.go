@@ -43,6 +43,9 @@ func (r *runner) OwnStatus(ctx context.Context) *controlv1.StatusResponse {
 			out.Warnings = append(out.Warnings, "when the adapter file was read: "+what)
 		}
 	}
+	if warning := r.setup.rollbackWarning(); warning != "" {
+		out.Warnings = append(out.Warnings, warning)
+	}
 	if out.StrandedFailed = r.commands.StrandedWarning(); out.StrandedFailed != "" {
 		out.Warnings = append(out.Warnings, out.StrandedFailed)
 	}

@@ -62,3 +62,9 @@ type EditableStore interface {
 	// Edits returns Failed.Edited of each message that has been edited, by its id. It returns what it has found when ctx ends.
 	Edits(ctx context.Context) map[string]time.Time
 }
+
+// WritableStore is a FailedStore whose messages the node can correct for an operator. It is found by assertion.
+type WritableStore interface {
+	// Edit replaces the content of a part, counted from 0, as an operator's edit of its file does.
+	Edit(ctx context.Context, messageID string, part int, content []byte) error
+}

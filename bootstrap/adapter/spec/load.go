@@ -43,6 +43,11 @@ func Load(file string) (*Config, error) {
 }
 
 func parse(file string, text []byte) (*Config, error) {
+	return parseWith(file, text, func(_, path string) ([]byte, error) { return os.ReadFile(path) })
+}
+
+// parseWith is parse with a function that reads included files.
+func parseWith(file string, text []byte, readFile func(name, path string) ([]byte, error)) (*Config, error) {
 	if len(text) > maxFileSize {
 		return nil, fmt.Errorf("%s:1: the file has more than %d bytes", file, maxFileSize)
 	}
@@ -58,7 +63,7 @@ func parse(file string, text []byte) (*Config, error) {
 	if err != nil {
 		return nil, withoutSecrets(err, string(decoded))
 	}
-	r := &reader{file: file, texts: []string{string(decoded)}}
+	r := &reader{file: file, texts: []string{string(decoded)}, readFile: readFile, sources: []Source{{Path: file, Text: text}}}
 	cfg := r.config(r.expand(root))
 	sum := sha256.Sum256(text)
 	if len(r.included) > 0 {
@@ -66,7 +71,7 @@ func parse(file string, text []byte) (*Config, error) {
 	}
 	cfg.File, cfg.Digest, cfg.Warnings = file, hex.EncodeToString(sum[:]), r.warnings
 	r.addResources(cfg)
-	cfg.Secrets = r.secrets
+	cfg.Secrets, cfg.Sources = r.secrets, r.sources
 	return cfg, withoutSecrets(r.err(), r.texts...)
 }
 
@@ -184,6 +189,9 @@ type reader struct {
 	warnings  []error
 	// texts are the files that were read. secrets are the credentials that variables have put into the Benthos files.
 	texts, secrets []string
+	// readFile reads an included file, and sources has each file once.
+	readFile func(name, path string) ([]byte, error)
+	sources  []Source
 }
 
 func (r *reader) fault(at *yaml.Node, key, format string, args ...any) {

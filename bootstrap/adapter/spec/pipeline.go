@@ -44,7 +44,7 @@ func (r *reader) pipeline(v values, at *yaml.Node, path string) (restoreFile fun
 	if !filepath.IsAbs(file) {
 		file = filepath.Join(filepath.Dir(r.file), file)
 	}
-	text, err := os.ReadFile(file)
+	text, err := r.include(name.Value, file)
 	if err != nil {
 		r.fault(name, path+".benthos", "%v; want a file of Benthos, beside the adapter file or with its whole path", err)
 		return restoreFile

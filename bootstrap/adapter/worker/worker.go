@@ -30,6 +30,8 @@ type worker struct {
 	// pooled says that the worker takes tasks from the feeder. next is the task that lookAhead has taken, or nil.
 	pooled bool
 	next   *task
+	// retried says that its last task was an operator's retry.
+	retried bool
 	// hasSlot says that the worker has one of the loop's gatherSlots.
 	hasSlot bool
 }
@@ -70,6 +72,7 @@ func (w *worker) serve() {
 		if t == nil {
 			break
 		}
+		w.retried = t.retry != nil && !t.retry.Order.Release
 		w.handle(t)
 		w.releaseSlot()
 	}
@@ -96,6 +99,13 @@ func (w *worker) take() (t *task) {
 		return t
 	}
 	q := &w.loop.queue
+	if w.retried { // the source has a turn between two retries, or a retry of many messages would stall it
+		select {
+		case t = <-q.fed:
+			return t
+		default:
+		}
+	}
 	// Mostly a task is ready, and polling one channel costs a tenth of a select on both.
 	select {
 	case t = <-q.injected:

@@ -2,6 +2,9 @@ package failedstore
 
 import (
 	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -9,12 +12,16 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/durable"
 )
 
 // The record of a message is written after its payload and metadata, and keeps its modification time when the message fails again. So a
 // file with a later time has been edited.
 
-var _ ports.EditableStore = (*Store)(nil)
+var (
+	_ ports.EditableStore = (*Store)(nil)
+	_ ports.WritableStore = (*Store)(nil)
+)
 
 // editedAt returns when the payload or the metadata in the folder of a message was last edited; zero if neither was.
 func editedAt(dir string) (last time.Time) {
@@ -51,4 +58,57 @@ func (s *Store) Edits(ctx context.Context) map[string]time.Time {
 		}
 	}
 	return edits
+}
+
+// Edit implements ports.WritableStore.
+func (s *Store) Edit(_ context.Context, id string, part int, content []byte) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	name, found, err := s.findLocked(id)
+	if err != nil {
+		return err
+	}
+	if !found {
+		return fmt.Errorf("%w: %q", ports.ErrNoSuchFailed, id)
+	}
+	dir := filepath.Join(s.dir, name)
+	path := filepath.Join(dir, payloadFile+partSuffix(part)+payloadExt)
+	old, err := os.Stat(path)
+	if err != nil {
+		return fmt.Errorf("message %s has no part %d: %w", id, part+1, err)
+	}
+	if growth := int64(len(content)) - old.Size(); growth > 0 && s.total+growth > s.limits.MaxBytes {
+		return fmt.Errorf("%w: the edit adds %d bytes to %d, and failed.max-size is %d", ports.ErrStoreFull, growth, s.total, s.limits.MaxBytes)
+	}
+	err = s.writeEdited(path, content)
+	s.noteLocked(name, sizeOf(dir))
+	if err != nil {
+		return fmt.Errorf("failed-message store: message %s: %w", id, err)
+	}
+	return nil
+}
+
+// coarsestTime is the resolution of modification times on the file systems that have the worst.
+const coarsestTime = 2 * time.Second
+
+// writeEdited replaces a file of a message. Its time is later than that of the record and of every earlier edit, whatever the clock says.
+func (s *Store) writeEdited(path string, content []byte) error {
+	dir := filepath.Dir(path)
+	record, err := os.Stat(filepath.Join(dir, recordFile))
+	if err != nil {
+		return err
+	}
+	at := slices.MaxFunc([]time.Time{time.Now(), record.ModTime().Add(coarsestTime), editedAt(dir).Add(coarsestTime)}, time.Time.Compare)
+	temporary := filepath.Join(dir, temporaryPrefix+rand.Text())
+	err = s.write(temporary, content)
+	if err == nil {
+		err = os.Chtimes(temporary, time.Time{}, at)
+	}
+	if err == nil {
+		err = os.Rename(temporary, path)
+	}
+	if err != nil {
+		return errors.Join(err, removeFile(temporary))
+	}
+	return durable.SyncFolder(dir)
 }

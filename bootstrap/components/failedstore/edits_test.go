@@ -73,3 +73,30 @@ func TestReplace(t *testing.T) {
 		t.Errorf("%+v: %v", f, err)
 	}
 }
+
+func TestEdit(t *testing.T) {
+	store, err := Open(t.TempDir(), Limits{MaxMessages: 1, MaxBytes: 1 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := store.Put(t.Context(), ports.Failed{MessageID: "a", Payload: withContent(t, "wrong")}); err != nil {
+		t.Fatal(err)
+	}
+	var before time.Time
+	for _, content := range []string{"right", "better\r\n"} {
+		if err := store.Edit(t.Context(), "a", 0, []byte(content)); err != nil {
+			t.Fatal(err)
+		}
+		f, err := store.Get(t.Context(), "a")
+		if err != nil || !f.Edited.After(before) || !store.Edits(t.Context())["a"].Equal(f.Edited) {
+			t.Fatalf("edited at %s, and before at %s; %v", f.Edited, before, err)
+		}
+		if parts, err := Parts(f.Payload); err != nil || string(parts[0].Content) != content {
+			t.Errorf("%q, %v", parts, err)
+		}
+		before = f.Edited
+	}
+	if err := store.Edit(t.Context(), "a", 7, nil); err == nil {
+		t.Error("a part that does not exist was edited")
+	}
+}

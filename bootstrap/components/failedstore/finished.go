@@ -81,15 +81,9 @@ func (s *Store) beginComparison() (ids []string, before cluster.HeldMessages) {
 	defer s.mu.Unlock()
 	s.putSince = map[string]bool{}
 	for name := range s.sizes {
-		known, found := s.known[name]
-		if !found {
-			var err error
-			if known.failed, err = s.listedLocked(name); err != nil {
-				continue // each list says so
-			}
-		}
-		if id := known.failed.MessageID; utf8.ValidString(id) {
-			ids = append(ids, id)
+		// Each list reports a record that cannot be read.
+		if f, err := s.listedLocked(name); err == nil && utf8.ValidString(f.MessageID) {
+			ids = append(ids, f.MessageID)
 		}
 	}
 	return ids, s.held

@@ -313,6 +313,6 @@ func Parts(payload []byte) ([]Part, error) {
 	return parts, nil
 }
 
-func byFailed(a, b ports.Failed) int {
+func byFailed(a, b *ports.Failed) int {
 	return cmp.Or(a.Failed.Compare(b.Failed), cmp.Compare(a.MessageID, b.MessageID))
 }

@@ -11,7 +11,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -45,21 +44,14 @@ type Store struct {
 	limits Limits
 	sizes  map[string]int64
 	total  int64
-	// known has what was read of each message, so that a list, for which a takeover waits, reads nothing twice.
-	known map[string]knownRecord
+	// known has the record of each folder that has been read, so that a list reads no file twice.
+	known map[string]*ports.Failed
 	// held is what the mirror held when it was asked last, with sorted ids; putSince are the messages that were put since a comparison with the
 	// mirror has begun, nil if there is none. Guarded by mu.
 	held     cluster.HeldMessages
 	putSince map[string]bool
 
 	comparing sync.Mutex // one comparison with the mirror at a time
-}
-
-// knownRecord is a record, and how its file looked when it was read.
-type knownRecord struct {
-	failed   ports.Failed
-	size     int64
-	modified time.Time
 }
 
 // writer is what is needed of a file that is written.
@@ -87,7 +79,7 @@ func open(dir string, limits Limits, create func(string) (writer, error)) (*Stor
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("failed-message store: %w", err)
 	}
-	s := &Store{dir: dir, create: create, limits: limits, sizes: map[string]int64{}, known: map[string]knownRecord{}, held: readHeld(dir)}
+	s := &Store{dir: dir, create: create, limits: limits, sizes: map[string]int64{}, known: map[string]*ports.Failed{}, held: readHeld(dir)}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, fmt.Errorf("failed-message store: %w", err)
@@ -104,71 +96,17 @@ func open(dir string, limits Limits, create func(string) (writer, error)) (*Stor
 			}
 		}
 	}
-	s.measureLocked()
+	if err := s.refreshLocked(); err != nil {
+		return nil, err
+	}
 	for name := range s.sizes {
 		_, _ = s.listedLocked(name) // what cannot be read is said by each list
 	}
 	return s, nil
 }
 
-// listedLocked is a message as a list has it.
-func (s *Store) listedLocked(name string) (ports.Failed, error) {
-	info, err := os.Stat(filepath.Join(s.dir, name, recordFile))
-	if err != nil {
-		return ports.Failed{}, err
-	}
-	known, found := s.known[name]
-	if !found || known.size != info.Size() || !known.modified.Equal(info.ModTime()) {
-		r, err := s.record(name)
-		if err != nil {
-			return ports.Failed{}, err
-		}
-		known = knownRecord{failed: r.failed(0), size: info.Size(), modified: info.ModTime()}
-		s.known[name] = known
-	}
-	known.failed.Bytes = s.sizes[name]
-	return known.failed, nil
-}
-
-// measureLocked finds out what is there.
-func (s *Store) measureLocked() {
-	entries, err := os.ReadDir(s.dir)
-	if err != nil {
-		return // what was known before counts
-	}
-	s.sizes, s.total = map[string]int64{}, 0
-	for _, e := range entries {
-		if e.IsDir() && !strings.HasPrefix(e.Name(), temporaryPrefix) {
-			s.noteLocked(e.Name(), sizeOf(filepath.Join(s.dir, e.Name())))
-		}
-	}
-}
-
 func (s *Store) fullLocked(size int64) bool {
 	return len(s.sizes) >= s.limits.MaxMessages || s.total+size > s.limits.MaxBytes
-}
-
-// noteLocked sets the size of a message's folder.
-func (s *Store) noteLocked(name string, size int64) {
-	s.total += size - s.sizes[name]
-	s.sizes[name] = size
-}
-
-func (s *Store) forgetLocked(name string) {
-	s.total -= s.sizes[name]
-	delete(s.sizes, name)
-	delete(s.known, name)
-}
-
-// sizeOf is what the files in a folder have.
-func sizeOf(dir string) (size int64) {
-	entries, _ := os.ReadDir(dir)
-	for _, e := range entries {
-		if info, err := e.Info(); err == nil {
-			size += info.Size()
-		}
-	}
-	return size
 }
 
 // Dir is the folder.
@@ -185,6 +123,9 @@ func (s *Store) SetLimits(limits Limits) {
 func (s *Store) Folder(id string) (path string, found bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if name := filename.ForID(id); s.known[name] != nil && s.known[name].MessageID == id {
+		return filepath.Join(s.dir, name), true
+	}
 	name, found, err := s.findLocked(id)
 	return filepath.Join(s.dir, name), found && err == nil
 }
@@ -215,7 +156,7 @@ func (s *Store) Put(ctx context.Context, f ports.Failed) error {
 		size += int64(len(c.content))
 	}
 	if s.fullLocked(size) {
-		s.measureLocked() // an operator may have removed some by hand
+		_ = s.refreshLocked() // an operator may have removed some by hand; after an error the old numbers count
 	}
 	switch {
 	case len(s.sizes) >= s.limits.MaxMessages:
@@ -232,6 +173,7 @@ func (s *Store) Put(ctx context.Context, f ports.Failed) error {
 		return fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)
 	}
 	s.noteLocked(name, size)
+	delete(s.known, name) // that of a folder that was removed by hand
 	return nil
 }
 
@@ -246,8 +188,12 @@ func (s *Store) findLocked(id string) (name string, found bool, err error) {
 				return name, false, nil
 			}
 		case err != nil:
+			delete(s.known, name)
 			return "", false, fmt.Errorf("failed-message store: %s cannot be read: %w", filepath.Join(s.dir, name, recordFile), err)
 		case r.MessageID == id:
+			if s.known[name] != nil { // the file may have been edited
+				s.known[name] = new(r.failed(0))
+			}
 			return name, true, nil
 		}
 	}
@@ -418,51 +364,32 @@ func readPart(dir string, i int, r *partRecord) (*mirrorv1.PayloadPart, error) {
 	return part, nil
 }
 
-// List implements ports.FailedStore.
-func (s *Store) List(ctx context.Context) ([]ports.Failed, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	entries, err := os.ReadDir(s.dir)
-	if err != nil {
-		return nil, fmt.Errorf("failed-message store: %w", err)
-	}
-	var list []ports.Failed
-	var faults []error
-	for _, e := range entries {
-		if !e.IsDir() || strings.HasPrefix(e.Name(), temporaryPrefix) {
-			continue
-		}
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
-		f, err := s.listedLocked(e.Name())
-		if err != nil {
-			faults = append(faults, fmt.Errorf("failed-message store: %s is no message that can be read: %w",
-				filepath.Join(s.dir, e.Name()), err))
-			continue
-		}
-		list = append(list, f)
-	}
-	slices.SortFunc(list, byFailed)
-	return list, errors.Join(faults...)
-}
-
 // Remove implements ports.FailedStore.
 func (s *Store) Remove(_ context.Context, id string) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	name, found, err := s.findLocked(id)
-	if err != nil || !found {
+	temporary, err := s.hide(id)
+	if err != nil || temporary == "" {
 		return err
 	}
-	// Renamed first: half a message must not look like one.
-	temporary := filepath.Join(s.dir, temporaryPrefix+rand.Text())
-	if err := os.Rename(filepath.Join(s.dir, name), temporary); err != nil {
-		return fmt.Errorf("failed-message store: remove message %s: %w", id, err)
-	}
-	s.forgetLocked(name)
+	// The lock is not held for the slow part, so that the workers of a pool share the disk's flushes.
 	if err := errors.Join(durable.SyncFolder(s.dir), os.RemoveAll(temporary)); err != nil {
 		return fmt.Errorf("failed-message store: remove message %s: %w", id, err)
 	}
 	return nil
+}
+
+// hide gives the folder of a message a temporary name, because half a message must not look like one. It returns the new path, or "" if
+// there is no such message.
+func (s *Store) hide(id string) (string, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	name, found, err := s.findLocked(id)
+	if err != nil || !found {
+		return "", err
+	}
+	temporary := filepath.Join(s.dir, temporaryPrefix+rand.Text())
+	if err := os.Rename(filepath.Join(s.dir, name), temporary); err != nil {
+		return "", fmt.Errorf("failed-message store: remove message %s: %w", id, err)
+	}
+	s.forgetLocked(name)
+	return temporary, nil
 }

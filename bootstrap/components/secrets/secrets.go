@@ -21,17 +21,20 @@ func (s *Secrets) Learn(node *yaml.Node) {
 	walk(node, "", "", func(parent, key string, node *yaml.Node) {
 		switch node.Kind {
 		case yaml.ScalarNode:
-			found = append(found, redact.InText(node.Value)...)
-			if isParameters(parent) {
-				found = append(found, redact.InHeader(key, node.Value)...)
-			} else {
-				found = append(found, redact.InSetting(key, node.Value)...)
-			}
+			found = append(found, InScalar(parent, key, node.Value)...)
 		case yaml.MappingNode:
 			found = append(found, inMapping(node)...)
 		}
 	})
 	s.Add(found...)
+}
+
+// InScalar returns the credentials in the value of a key. parent is the key of the mapping that has it.
+func InScalar(parent, key, value string) []string {
+	if isParameters(parent) {
+		return append(redact.InText(value), redact.InHeader(key, value)...)
+	}
+	return append(redact.InText(value), redact.InSetting(key, value)...)
 }
 
 // inMapping returns the encoded form of a login, and the credentials in keys: {password:x} without a space is one key.

@@ -44,6 +44,9 @@ type ForwardedRequest struct {
 	//	*ForwardedRequest_Handover
 	//	*ForwardedRequest_ControlWorkflows
 	//	*ForwardedRequest_AdoptFailed
+	//	*ForwardedRequest_RetryFailedBatch
+	//	*ForwardedRequest_EditFailed
+	//	*ForwardedRequest_Reload
 	Request       isForwardedRequest_Request `protobuf_oneof:"request"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -203,6 +206,33 @@ func (x *ForwardedRequest) GetAdoptFailed() *AdoptFailedRequest {
 	return nil
 }
 
+func (x *ForwardedRequest) GetRetryFailedBatch() *RetryFailedBatchRequest {
+	if x != nil {
+		if x, ok := x.Request.(*ForwardedRequest_RetryFailedBatch); ok {
+			return x.RetryFailedBatch
+		}
+	}
+	return nil
+}
+
+func (x *ForwardedRequest) GetEditFailed() *EditFailedRequest {
+	if x != nil {
+		if x, ok := x.Request.(*ForwardedRequest_EditFailed); ok {
+			return x.EditFailed
+		}
+	}
+	return nil
+}
+
+func (x *ForwardedRequest) GetReload() *ReloadRequest {
+	if x != nil {
+		if x, ok := x.Request.(*ForwardedRequest_Reload); ok {
+			return x.Reload
+		}
+	}
+	return nil
+}
+
 type isForwardedRequest_Request interface {
 	isForwardedRequest_Request()
 }
@@ -259,6 +289,18 @@ type ForwardedRequest_AdoptFailed struct {
 	AdoptFailed *AdoptFailedRequest `protobuf:"bytes,13,opt,name=adopt_failed,json=adoptFailed,proto3,oneof"`
 }
 
+type ForwardedRequest_RetryFailedBatch struct {
+	RetryFailedBatch *RetryFailedBatchRequest `protobuf:"bytes,30,opt,name=retry_failed_batch,json=retryFailedBatch,proto3,oneof"`
+}
+
+type ForwardedRequest_EditFailed struct {
+	EditFailed *EditFailedRequest `protobuf:"bytes,31,opt,name=edit_failed,json=editFailed,proto3,oneof"`
+}
+
+type ForwardedRequest_Reload struct {
+	Reload *ReloadRequest `protobuf:"bytes,32,opt,name=reload,proto3,oneof"`
+}
+
 func (*ForwardedRequest_ReleaseInflight) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_DropInflight) isForwardedRequest_Request() {}
@@ -285,6 +327,12 @@ func (*ForwardedRequest_ControlWorkflows) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_AdoptFailed) isForwardedRequest_Request() {}
 
+func (*ForwardedRequest_RetryFailedBatch) isForwardedRequest_Request() {}
+
+func (*ForwardedRequest_EditFailed) isForwardedRequest_Request() {}
+
+func (*ForwardedRequest_Reload) isForwardedRequest_Request() {}
+
 // ForwardedResponse is that node's answer: an error with its code, or one of the others.
 type ForwardedResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -305,6 +353,9 @@ type ForwardedResponse struct {
 	//	*ForwardedResponse_Handover
 	//	*ForwardedResponse_ControlWorkflows
 	//	*ForwardedResponse_AdoptFailed
+	//	*ForwardedResponse_RetryFailedBatch
+	//	*ForwardedResponse_EditFailed
+	//	*ForwardedResponse_Reload
 	Response      isForwardedResponse_Response `protobuf_oneof:"response"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -478,6 +529,33 @@ func (x *ForwardedResponse) GetAdoptFailed() *AdoptFailedResponse {
 	return nil
 }
 
+func (x *ForwardedResponse) GetRetryFailedBatch() *RetryFailedBatchResponse {
+	if x != nil {
+		if x, ok := x.Response.(*ForwardedResponse_RetryFailedBatch); ok {
+			return x.RetryFailedBatch
+		}
+	}
+	return nil
+}
+
+func (x *ForwardedResponse) GetEditFailed() *EditFailedResponse {
+	if x != nil {
+		if x, ok := x.Response.(*ForwardedResponse_EditFailed); ok {
+			return x.EditFailed
+		}
+	}
+	return nil
+}
+
+func (x *ForwardedResponse) GetReload() *ReloadResponse {
+	if x != nil {
+		if x, ok := x.Response.(*ForwardedResponse_Reload); ok {
+			return x.Reload
+		}
+	}
+	return nil
+}
+
 type isForwardedResponse_Response interface {
 	isForwardedResponse_Response()
 }
@@ -534,6 +612,18 @@ type ForwardedResponse_AdoptFailed struct {
 	AdoptFailed *AdoptFailedResponse `protobuf:"bytes,15,opt,name=adopt_failed,json=adoptFailed,proto3,oneof"`
 }
 
+type ForwardedResponse_RetryFailedBatch struct {
+	RetryFailedBatch *RetryFailedBatchResponse `protobuf:"bytes,30,opt,name=retry_failed_batch,json=retryFailedBatch,proto3,oneof"`
+}
+
+type ForwardedResponse_EditFailed struct {
+	EditFailed *EditFailedResponse `protobuf:"bytes,31,opt,name=edit_failed,json=editFailed,proto3,oneof"`
+}
+
+type ForwardedResponse_Reload struct {
+	Reload *ReloadResponse `protobuf:"bytes,32,opt,name=reload,proto3,oneof"`
+}
+
 func (*ForwardedResponse_ReleaseInflight) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_DropInflight) isForwardedResponse_Response() {}
@@ -559,6 +649,12 @@ func (*ForwardedResponse_Handover) isForwardedResponse_Response() {}
 func (*ForwardedResponse_ControlWorkflows) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_AdoptFailed) isForwardedResponse_Response() {}
+
+func (*ForwardedResponse_RetryFailedBatch) isForwardedResponse_Response() {}
+
+func (*ForwardedResponse_EditFailed) isForwardedResponse_Response() {}
+
+func (*ForwardedResponse_Reload) isForwardedResponse_Response() {}
 
 // A message that waits for an operator.
 type FailedMessage struct {
@@ -737,7 +833,16 @@ type ListFailedRequest struct {
 	// The master's list is wanted. A node that does not work asks the master for it, and answers with its own if it gets none.
 	OfMaster bool `protobuf:"varint,1,opt,name=of_master,json=ofMaster,proto3" json:"of_master,omitempty"`
 	// At most so many messages, the newest; 0 for all.
-	Most          uint32 `protobuf:"varint,2,opt,name=most,proto3" json:"most,omitempty"`
+	Most uint32 `protobuf:"varint,2,opt,name=most,proto3" json:"most,omitempty"`
+	// The next_page of an earlier response: only messages that failed before those.
+	Page string `protobuf:"bytes,3,opt,name=page,proto3" json:"page,omitempty"`
+	// Filters; a message has to pass all that are set. cause is the id of a FailedCause. match is a text that the id, the source or the
+	// error contains, in any case. since and until bound the time of the failure.
+	Workflow      string `protobuf:"bytes,4,opt,name=workflow,proto3" json:"workflow,omitempty"`
+	Cause         string `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`
+	Match         string `protobuf:"bytes,6,opt,name=match,proto3" json:"match,omitempty"`
+	SinceUnixNano int64  `protobuf:"varint,7,opt,name=since_unix_nano,json=sinceUnixNano,proto3" json:"since_unix_nano,omitempty"`
+	UntilUnixNano int64  `protobuf:"varint,8,opt,name=until_unix_nano,json=untilUnixNano,proto3" json:"until_unix_nano,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -786,6 +891,151 @@ func (x *ListFailedRequest) GetMost() uint32 {
 	return 0
 }
 
+func (x *ListFailedRequest) GetPage() string {
+	if x != nil {
+		return x.Page
+	}
+	return ""
+}
+
+func (x *ListFailedRequest) GetWorkflow() string {
+	if x != nil {
+		return x.Workflow
+	}
+	return ""
+}
+
+func (x *ListFailedRequest) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *ListFailedRequest) GetMatch() string {
+	if x != nil {
+		return x.Match
+	}
+	return ""
+}
+
+func (x *ListFailedRequest) GetSinceUnixNano() int64 {
+	if x != nil {
+		return x.SinceUnixNano
+	}
+	return 0
+}
+
+func (x *ListFailedRequest) GetUntilUnixNano() int64 {
+	if x != nil {
+		return x.UntilUnixNano
+	}
+	return 0
+}
+
+// FailedCause is a group of messages that failed at the same step with the same error, apart from numbers and quoted values.
+type FailedCause struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Id        string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Workflow  string                 `protobuf:"bytes,2,opt,name=workflow,proto3" json:"workflow,omitempty"`
+	ErrorStep string                 `protobuf:"bytes,3,opt,name=error_step,json=errorStep,proto3" json:"error_step,omitempty"`
+	// The error of the newest message.
+	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	Count uint64 `protobuf:"varint,5,opt,name=count,proto3" json:"count,omitempty"`
+	// The messages are held, and have not failed.
+	Held          bool  `protobuf:"varint,6,opt,name=held,proto3" json:"held,omitempty"`
+	FirstUnixNano int64 `protobuf:"varint,7,opt,name=first_unix_nano,json=firstUnixNano,proto3" json:"first_unix_nano,omitempty"`
+	LastUnixNano  int64 `protobuf:"varint,8,opt,name=last_unix_nano,json=lastUnixNano,proto3" json:"last_unix_nano,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FailedCause) Reset() {
+	*x = FailedCause{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FailedCause) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FailedCause) ProtoMessage() {}
+
+func (x *FailedCause) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FailedCause.ProtoReflect.Descriptor instead.
+func (*FailedCause) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *FailedCause) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *FailedCause) GetWorkflow() string {
+	if x != nil {
+		return x.Workflow
+	}
+	return ""
+}
+
+func (x *FailedCause) GetErrorStep() string {
+	if x != nil {
+		return x.ErrorStep
+	}
+	return ""
+}
+
+func (x *FailedCause) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *FailedCause) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *FailedCause) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
+}
+
+func (x *FailedCause) GetFirstUnixNano() int64 {
+	if x != nil {
+		return x.FirstUnixNano
+	}
+	return 0
+}
+
+func (x *FailedCause) GetLastUnixNano() int64 {
+	if x != nil {
+		return x.LastUnixNano
+	}
+	return 0
+}
+
 type ListFailedResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	NodeId string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -797,15 +1047,23 @@ type ListFailedResponse struct {
 	Messages []*FailedMessage `protobuf:"bytes,5,rep,name=messages,proto3" json:"messages,omitempty"`
 	// What cannot be read.
 	Faults []string `protobuf:"bytes,6,rep,name=faults,proto3" json:"faults,omitempty"`
-	// How many messages the request has left out.
-	LeftOut       uint64 `protobuf:"varint,7,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
+	// How many older messages pass the filters, and are left out.
+	LeftOut uint64 `protobuf:"varint,7,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
+	// How many messages wait, and how many of them pass the filters. total is missing from nodes before 0.3.0, which ignore filters and pages.
+	Total   *uint64 `protobuf:"varint,8,opt,name=total,proto3,oneof" json:"total,omitempty"`
+	Matched uint64  `protobuf:"varint,9,opt,name=matched,proto3" json:"matched,omitempty"`
+	// The page with the messages that are left out; empty if there are none.
+	NextPage string `protobuf:"bytes,10,opt,name=next_page,json=nextPage,proto3" json:"next_page,omitempty"`
+	// The largest groups of the messages that pass the filters, and how many smaller groups are left out.
+	Causes        []*FailedCause `protobuf:"bytes,11,rep,name=causes,proto3" json:"causes,omitempty"`
+	CausesLeftOut uint64         `protobuf:"varint,12,opt,name=causes_left_out,json=causesLeftOut,proto3" json:"causes_left_out,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListFailedResponse) Reset() {
 	*x = ListFailedResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[4]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -817,7 +1075,7 @@ func (x *ListFailedResponse) String() string {
 func (*ListFailedResponse) ProtoMessage() {}
 
 func (x *ListFailedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[4]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -830,7 +1088,7 @@ func (x *ListFailedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFailedResponse.ProtoReflect.Descriptor instead.
 func (*ListFailedResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{4}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListFailedResponse) GetNodeId() string {
@@ -882,6 +1140,41 @@ func (x *ListFailedResponse) GetLeftOut() uint64 {
 	return 0
 }
 
+func (x *ListFailedResponse) GetTotal() uint64 {
+	if x != nil && x.Total != nil {
+		return *x.Total
+	}
+	return 0
+}
+
+func (x *ListFailedResponse) GetMatched() uint64 {
+	if x != nil {
+		return x.Matched
+	}
+	return 0
+}
+
+func (x *ListFailedResponse) GetNextPage() string {
+	if x != nil {
+		return x.NextPage
+	}
+	return ""
+}
+
+func (x *ListFailedResponse) GetCauses() []*FailedCause {
+	if x != nil {
+		return x.Causes
+	}
+	return nil
+}
+
+func (x *ListFailedResponse) GetCausesLeftOut() uint64 {
+	if x != nil {
+		return x.CausesLeftOut
+	}
+	return 0
+}
+
 type ShowFailedRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	MessageId string                 `protobuf:"bytes,1,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
@@ -893,7 +1186,7 @@ type ShowFailedRequest struct {
 
 func (x *ShowFailedRequest) Reset() {
 	*x = ShowFailedRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[5]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -905,7 +1198,7 @@ func (x *ShowFailedRequest) String() string {
 func (*ShowFailedRequest) ProtoMessage() {}
 
 func (x *ShowFailedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[5]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -918,7 +1211,7 @@ func (x *ShowFailedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowFailedRequest.ProtoReflect.Descriptor instead.
 func (*ShowFailedRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{5}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ShowFailedRequest) GetMessageId() string {
@@ -946,7 +1239,7 @@ type MessagePart struct {
 
 func (x *MessagePart) Reset() {
 	*x = MessagePart{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[6]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -958,7 +1251,7 @@ func (x *MessagePart) String() string {
 func (*MessagePart) ProtoMessage() {}
 
 func (x *MessagePart) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[6]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -971,7 +1264,7 @@ func (x *MessagePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessagePart.ProtoReflect.Descriptor instead.
 func (*MessagePart) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{6}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *MessagePart) GetContent() []byte {
@@ -995,14 +1288,16 @@ type ShowFailedResponse struct {
 	// Contents were cut; the store's folder has them whole.
 	Truncated bool `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	// The node that has it so.
-	NodeId        string `protobuf:"bytes,4,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	NodeId string `protobuf:"bytes,4,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// Identifies the contents and metadata, for EditFailedRequest.
+	Revision      string `protobuf:"bytes,5,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShowFailedResponse) Reset() {
 	*x = ShowFailedResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[7]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1014,7 +1309,7 @@ func (x *ShowFailedResponse) String() string {
 func (*ShowFailedResponse) ProtoMessage() {}
 
 func (x *ShowFailedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[7]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1027,7 +1322,7 @@ func (x *ShowFailedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowFailedResponse.ProtoReflect.Descriptor instead.
 func (*ShowFailedResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{7}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ShowFailedResponse) GetMessage() *FailedMessage {
@@ -1058,6 +1353,13 @@ func (x *ShowFailedResponse) GetNodeId() string {
 	return ""
 }
 
+func (x *ShowFailedResponse) GetRevision() string {
+	if x != nil {
+		return x.Revision
+	}
+	return ""
+}
+
 type RetryFailedRequest struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	MessageId    string                 `protobuf:"bytes,1,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
@@ -1070,7 +1372,7 @@ type RetryFailedRequest struct {
 
 func (x *RetryFailedRequest) Reset() {
 	*x = RetryFailedRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[8]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1082,7 +1384,7 @@ func (x *RetryFailedRequest) String() string {
 func (*RetryFailedRequest) ProtoMessage() {}
 
 func (x *RetryFailedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[8]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1095,7 +1397,7 @@ func (x *RetryFailedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryFailedRequest.ProtoReflect.Descriptor instead.
 func (*RetryFailedRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{8}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RetryFailedRequest) GetMessageId() string {
@@ -1130,7 +1432,7 @@ type RetryFailedResponse struct {
 
 func (x *RetryFailedResponse) Reset() {
 	*x = RetryFailedResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[9]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1142,7 +1444,7 @@ func (x *RetryFailedResponse) String() string {
 func (*RetryFailedResponse) ProtoMessage() {}
 
 func (x *RetryFailedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[9]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1155,7 +1457,7 @@ func (x *RetryFailedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryFailedResponse.ProtoReflect.Descriptor instead.
 func (*RetryFailedResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{9}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RetryFailedResponse) GetOutcome() string {
@@ -1172,6 +1474,299 @@ func (x *RetryFailedResponse) GetError() string {
 	return ""
 }
 
+type RetryFailedBatchRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 1,000.
+	MessageIds []string `protobuf:"bytes,1,rep,name=message_ids,json=messageIds,proto3" json:"message_ids,omitempty"`
+	// How long a message may wait for a worker, and how long the ends are waited for; 0 is no limit.
+	TimeoutNanos int64 `protobuf:"varint,2,opt,name=timeout_nanos,json=timeoutNanos,proto3" json:"timeout_nanos,omitempty"`
+	// Who asks, for the log.
+	Who           string `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RetryFailedBatchRequest) Reset() {
+	*x = RetryFailedBatchRequest{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetryFailedBatchRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetryFailedBatchRequest) ProtoMessage() {}
+
+func (x *RetryFailedBatchRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetryFailedBatchRequest.ProtoReflect.Descriptor instead.
+func (*RetryFailedBatchRequest) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *RetryFailedBatchRequest) GetMessageIds() []string {
+	if x != nil {
+		return x.MessageIds
+	}
+	return nil
+}
+
+func (x *RetryFailedBatchRequest) GetTimeoutNanos() int64 {
+	if x != nil {
+		return x.TimeoutNanos
+	}
+	return 0
+}
+
+func (x *RetryFailedBatchRequest) GetWho() string {
+	if x != nil {
+		return x.Who
+	}
+	return ""
+}
+
+type RetryFailedBatchResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The results of the first messages of the request, at least one. A node starts no further messages after two seconds; the caller sends
+	// the rest again.
+	Results       []*RetryFailedResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RetryFailedBatchResponse) Reset() {
+	*x = RetryFailedBatchResponse{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetryFailedBatchResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetryFailedBatchResponse) ProtoMessage() {}
+
+func (x *RetryFailedBatchResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetryFailedBatchResponse.ProtoReflect.Descriptor instead.
+func (*RetryFailedBatchResponse) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *RetryFailedBatchResponse) GetResults() []*RetryFailedResult {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
+type RetryFailedResult struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	MessageId string                 `protobuf:"bytes,1,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
+	// As in RetryFailedResponse; empty if the retry was refused, and error says why.
+	Outcome       string `protobuf:"bytes,2,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	Error         string `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RetryFailedResult) Reset() {
+	*x = RetryFailedResult{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetryFailedResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetryFailedResult) ProtoMessage() {}
+
+func (x *RetryFailedResult) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetryFailedResult.ProtoReflect.Descriptor instead.
+func (*RetryFailedResult) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *RetryFailedResult) GetMessageId() string {
+	if x != nil {
+		return x.MessageId
+	}
+	return ""
+}
+
+func (x *RetryFailedResult) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *RetryFailedResult) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+type EditFailedRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	MessageId string                 `protobuf:"bytes,1,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
+	// Counted from 0.
+	Part    uint32 `protobuf:"varint,2,opt,name=part,proto3" json:"part,omitempty"`
+	Content []byte `protobuf:"bytes,3,opt,name=content,proto3" json:"content,omitempty"`
+	// That of ShowFailedResponse. If it is set and the message has changed since, the edit is refused (ABORTED).
+	Revision string `protobuf:"bytes,4,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Who asks, for the log.
+	Who           string `protobuf:"bytes,5,opt,name=who,proto3" json:"who,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EditFailedRequest) Reset() {
+	*x = EditFailedRequest{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EditFailedRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EditFailedRequest) ProtoMessage() {}
+
+func (x *EditFailedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EditFailedRequest.ProtoReflect.Descriptor instead.
+func (*EditFailedRequest) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *EditFailedRequest) GetMessageId() string {
+	if x != nil {
+		return x.MessageId
+	}
+	return ""
+}
+
+func (x *EditFailedRequest) GetPart() uint32 {
+	if x != nil {
+		return x.Part
+	}
+	return 0
+}
+
+func (x *EditFailedRequest) GetContent() []byte {
+	if x != nil {
+		return x.Content
+	}
+	return nil
+}
+
+func (x *EditFailedRequest) GetRevision() string {
+	if x != nil {
+		return x.Revision
+	}
+	return ""
+}
+
+func (x *EditFailedRequest) GetWho() string {
+	if x != nil {
+		return x.Who
+	}
+	return ""
+}
+
+type EditFailedResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      string                 `protobuf:"bytes,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EditFailedResponse) Reset() {
+	*x = EditFailedResponse{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EditFailedResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EditFailedResponse) ProtoMessage() {}
+
+func (x *EditFailedResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EditFailedResponse.ProtoReflect.Descriptor instead.
+func (*EditFailedResponse) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *EditFailedResponse) GetRevision() string {
+	if x != nil {
+		return x.Revision
+	}
+	return ""
+}
+
 type DropFailedRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	MessageId string                 `protobuf:"bytes,1,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
@@ -1183,7 +1778,7 @@ type DropFailedRequest struct {
 
 func (x *DropFailedRequest) Reset() {
 	*x = DropFailedRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[10]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1195,7 +1790,7 @@ func (x *DropFailedRequest) String() string {
 func (*DropFailedRequest) ProtoMessage() {}
 
 func (x *DropFailedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[10]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1208,7 +1803,7 @@ func (x *DropFailedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropFailedRequest.ProtoReflect.Descriptor instead.
 func (*DropFailedRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{10}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DropFailedRequest) GetMessageId() string {
@@ -1233,7 +1828,7 @@ type DropFailedResponse struct {
 
 func (x *DropFailedResponse) Reset() {
 	*x = DropFailedResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[11]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1245,7 +1840,7 @@ func (x *DropFailedResponse) String() string {
 func (*DropFailedResponse) ProtoMessage() {}
 
 func (x *DropFailedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[11]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1258,7 +1853,7 @@ func (x *DropFailedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropFailedResponse.ProtoReflect.Descriptor instead.
 func (*DropFailedResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{11}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{17}
 }
 
 // A standby offers the master a failed message that is on its disk but not in the mirror. Only nodes send this request.
@@ -1274,7 +1869,7 @@ type AdoptFailedRequest struct {
 
 func (x *AdoptFailedRequest) Reset() {
 	*x = AdoptFailedRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[12]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1286,7 +1881,7 @@ func (x *AdoptFailedRequest) String() string {
 func (*AdoptFailedRequest) ProtoMessage() {}
 
 func (x *AdoptFailedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[12]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1299,7 +1894,7 @@ func (x *AdoptFailedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptFailedRequest.ProtoReflect.Descriptor instead.
 func (*AdoptFailedRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{12}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AdoptFailedRequest) GetMessage() *FailedMessage {
@@ -1332,7 +1927,7 @@ type AdoptFailedResponse struct {
 
 func (x *AdoptFailedResponse) Reset() {
 	*x = AdoptFailedResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[13]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1344,7 +1939,7 @@ func (x *AdoptFailedResponse) String() string {
 func (*AdoptFailedResponse) ProtoMessage() {}
 
 func (x *AdoptFailedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[13]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1357,7 +1952,7 @@ func (x *AdoptFailedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptFailedResponse.ProtoReflect.Descriptor instead.
 func (*AdoptFailedResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{13}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{19}
 }
 
 // A message in flight.
@@ -1396,7 +1991,7 @@ type InflightMessage struct {
 
 func (x *InflightMessage) Reset() {
 	*x = InflightMessage{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[14]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1408,7 +2003,7 @@ func (x *InflightMessage) String() string {
 func (*InflightMessage) ProtoMessage() {}
 
 func (x *InflightMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[14]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1421,7 +2016,7 @@ func (x *InflightMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InflightMessage.ProtoReflect.Descriptor instead.
 func (*InflightMessage) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{14}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *InflightMessage) GetMessageId() string {
@@ -1541,7 +2136,7 @@ type ListInflightRequest struct {
 
 func (x *ListInflightRequest) Reset() {
 	*x = ListInflightRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[15]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1553,7 +2148,7 @@ func (x *ListInflightRequest) String() string {
 func (*ListInflightRequest) ProtoMessage() {}
 
 func (x *ListInflightRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[15]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1566,7 +2161,7 @@ func (x *ListInflightRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInflightRequest.ProtoReflect.Descriptor instead.
 func (*ListInflightRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{15}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListInflightRequest) GetOfMaster() bool {
@@ -1606,7 +2201,7 @@ type ListInflightResponse struct {
 
 func (x *ListInflightResponse) Reset() {
 	*x = ListInflightResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[16]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1618,7 +2213,7 @@ func (x *ListInflightResponse) String() string {
 func (*ListInflightResponse) ProtoMessage() {}
 
 func (x *ListInflightResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[16]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1631,7 +2226,7 @@ func (x *ListInflightResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInflightResponse.ProtoReflect.Descriptor instead.
 func (*ListInflightResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{16}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListInflightResponse) GetNodeId() string {
@@ -1710,7 +2305,7 @@ type ShowInflightRequest struct {
 
 func (x *ShowInflightRequest) Reset() {
 	*x = ShowInflightRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[17]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1722,7 +2317,7 @@ func (x *ShowInflightRequest) String() string {
 func (*ShowInflightRequest) ProtoMessage() {}
 
 func (x *ShowInflightRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[17]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1735,7 +2330,7 @@ func (x *ShowInflightRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowInflightRequest.ProtoReflect.Descriptor instead.
 func (*ShowInflightRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{17}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ShowInflightRequest) GetMessageId() string {
@@ -1772,7 +2367,7 @@ type InflightStep struct {
 
 func (x *InflightStep) Reset() {
 	*x = InflightStep{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[18]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1784,7 +2379,7 @@ func (x *InflightStep) String() string {
 func (*InflightStep) ProtoMessage() {}
 
 func (x *InflightStep) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[18]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1797,7 +2392,7 @@ func (x *InflightStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InflightStep.ProtoReflect.Descriptor instead.
 func (*InflightStep) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{18}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *InflightStep) GetId() string {
@@ -1839,7 +2434,7 @@ type ShowInflightResponse struct {
 
 func (x *ShowInflightResponse) Reset() {
 	*x = ShowInflightResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[19]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1851,7 +2446,7 @@ func (x *ShowInflightResponse) String() string {
 func (*ShowInflightResponse) ProtoMessage() {}
 
 func (x *ShowInflightResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[19]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1864,7 +2459,7 @@ func (x *ShowInflightResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowInflightResponse.ProtoReflect.Descriptor instead.
 func (*ShowInflightResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{19}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ShowInflightResponse) GetNodeId() string {
@@ -1936,7 +2531,7 @@ type ReleaseInflightRequest struct {
 
 func (x *ReleaseInflightRequest) Reset() {
 	*x = ReleaseInflightRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[20]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1948,7 +2543,7 @@ func (x *ReleaseInflightRequest) String() string {
 func (*ReleaseInflightRequest) ProtoMessage() {}
 
 func (x *ReleaseInflightRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[20]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1961,7 +2556,7 @@ func (x *ReleaseInflightRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseInflightRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseInflightRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{20}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ReleaseInflightRequest) GetMessageId() string {
@@ -1997,7 +2592,7 @@ type ReleaseInflightResponse struct {
 
 func (x *ReleaseInflightResponse) Reset() {
 	*x = ReleaseInflightResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[21]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2009,7 +2604,7 @@ func (x *ReleaseInflightResponse) String() string {
 func (*ReleaseInflightResponse) ProtoMessage() {}
 
 func (x *ReleaseInflightResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[21]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2022,7 +2617,7 @@ func (x *ReleaseInflightResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseInflightResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseInflightResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{21}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReleaseInflightResponse) GetOutcome() string {
@@ -2062,7 +2657,7 @@ type DropInflightRequest struct {
 
 func (x *DropInflightRequest) Reset() {
 	*x = DropInflightRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[22]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2074,7 +2669,7 @@ func (x *DropInflightRequest) String() string {
 func (*DropInflightRequest) ProtoMessage() {}
 
 func (x *DropInflightRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[22]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2087,7 +2682,7 @@ func (x *DropInflightRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropInflightRequest.ProtoReflect.Descriptor instead.
 func (*DropInflightRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{22}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DropInflightRequest) GetMessageId() string {
@@ -2139,7 +2734,7 @@ type DropInflightResponse struct {
 
 func (x *DropInflightResponse) Reset() {
 	*x = DropInflightResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[23]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2151,7 +2746,7 @@ func (x *DropInflightResponse) String() string {
 func (*DropInflightResponse) ProtoMessage() {}
 
 func (x *DropInflightResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[23]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2164,7 +2759,7 @@ func (x *DropInflightResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropInflightResponse.ProtoReflect.Descriptor instead.
 func (*DropInflightResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{23}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DropInflightResponse) GetDropped() bool {
@@ -2211,7 +2806,7 @@ type ControlWorkflowsRequest struct {
 
 func (x *ControlWorkflowsRequest) Reset() {
 	*x = ControlWorkflowsRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[24]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2223,7 +2818,7 @@ func (x *ControlWorkflowsRequest) String() string {
 func (*ControlWorkflowsRequest) ProtoMessage() {}
 
 func (x *ControlWorkflowsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[24]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2236,7 +2831,7 @@ func (x *ControlWorkflowsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlWorkflowsRequest.ProtoReflect.Descriptor instead.
 func (*ControlWorkflowsRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{24}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ControlWorkflowsRequest) GetId() string {
@@ -2276,7 +2871,7 @@ type ControlWorkflowsResponse struct {
 
 func (x *ControlWorkflowsResponse) Reset() {
 	*x = ControlWorkflowsResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[25]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2288,7 +2883,7 @@ func (x *ControlWorkflowsResponse) String() string {
 func (*ControlWorkflowsResponse) ProtoMessage() {}
 
 func (x *ControlWorkflowsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[25]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2301,7 +2896,7 @@ func (x *ControlWorkflowsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlWorkflowsResponse.ProtoReflect.Descriptor instead.
 func (*ControlWorkflowsResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{25}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ControlWorkflowsResponse) GetWorkflows() []*WorkflowStatus {
@@ -2314,14 +2909,20 @@ func (x *ControlWorkflowsResponse) GetWorkflows() []*WorkflowStatus {
 type ReloadRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Only say what would be changed.
-	DryRun        bool `protobuf:"varint,1,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,1,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// Use the kept version that was in use before the current one, in place of the file.
+	Previous bool `protobuf:"varint,2,opt,name=previous,proto3" json:"previous,omitempty"`
+	// If set, the reload is refused unless the file has this digest.
+	Digest string `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`
+	// Who asks, for the log.
+	Who           string `protobuf:"bytes,4,opt,name=who,proto3" json:"who,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReloadRequest) Reset() {
 	*x = ReloadRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[26]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2333,7 +2934,7 @@ func (x *ReloadRequest) String() string {
 func (*ReloadRequest) ProtoMessage() {}
 
 func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[26]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2346,7 +2947,7 @@ func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadRequest.ProtoReflect.Descriptor instead.
 func (*ReloadRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{26}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReloadRequest) GetDryRun() bool {
@@ -2354,6 +2955,221 @@ func (x *ReloadRequest) GetDryRun() bool {
 		return x.DryRun
 	}
 	return false
+}
+
+func (x *ReloadRequest) GetPrevious() bool {
+	if x != nil {
+		return x.Previous
+	}
+	return false
+}
+
+func (x *ReloadRequest) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *ReloadRequest) GetWho() string {
+	if x != nil {
+		return x.Who
+	}
+	return ""
+}
+
+type ReloadClusterRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in ReloadRequest.
+	DryRun        bool   `protobuf:"varint,1,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Previous      bool   `protobuf:"varint,2,opt,name=previous,proto3" json:"previous,omitempty"`
+	Who           string `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReloadClusterRequest) Reset() {
+	*x = ReloadClusterRequest{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReloadClusterRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReloadClusterRequest) ProtoMessage() {}
+
+func (x *ReloadClusterRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReloadClusterRequest.ProtoReflect.Descriptor instead.
+func (*ReloadClusterRequest) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *ReloadClusterRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *ReloadClusterRequest) GetPrevious() bool {
+	if x != nil {
+		return x.Previous
+	}
+	return false
+}
+
+func (x *ReloadClusterRequest) GetWho() string {
+	if x != nil {
+		return x.Who
+	}
+	return ""
+}
+
+type ReloadClusterResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In the order of the reload: the standbys, then the master.
+	Nodes []*NodeReload `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	// Why the reload was refused or has stopped halfway, and what to do; empty if neither.
+	Fault         string `protobuf:"bytes,2,opt,name=fault,proto3" json:"fault,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReloadClusterResponse) Reset() {
+	*x = ReloadClusterResponse{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReloadClusterResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReloadClusterResponse) ProtoMessage() {}
+
+func (x *ReloadClusterResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReloadClusterResponse.ProtoReflect.Descriptor instead.
+func (*ReloadClusterResponse) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *ReloadClusterResponse) GetNodes() []*NodeReload {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *ReloadClusterResponse) GetFault() string {
+	if x != nil {
+		return x.Fault
+	}
+	return ""
+}
+
+type NodeReload struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	NodeId string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Master bool                   `protobuf:"varint,2,opt,name=master,proto3" json:"master,omitempty"`
+	// checked: its file is valid, and it was not reloaded; reloaded; failed: it is as it was, unless reload.faults says otherwise;
+	// unknown: it did not answer its reload; unreachable; stopped: it reads its file when it starts.
+	State string `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
+	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	// The result of its reload, or else of its check; missing if it has neither.
+	Reload        *ReloadResponse `protobuf:"bytes,5,opt,name=reload,proto3" json:"reload,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeReload) Reset() {
+	*x = NodeReload{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeReload) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeReload) ProtoMessage() {}
+
+func (x *NodeReload) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeReload.ProtoReflect.Descriptor instead.
+func (*NodeReload) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *NodeReload) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *NodeReload) GetMaster() bool {
+	if x != nil {
+		return x.Master
+	}
+	return false
+}
+
+func (x *NodeReload) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *NodeReload) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *NodeReload) GetReload() *ReloadResponse {
+	if x != nil {
+		return x.Reload
+	}
+	return nil
 }
 
 type ReloadResponse struct {
@@ -2366,14 +3182,20 @@ type ReloadResponse struct {
 	// Of the adapter file, as the other nodes see it.
 	Digest string `protobuf:"bytes,5,opt,name=digest,proto3" json:"digest,omitempty"`
 	// What went wrong while it was changed; the workflows that are named are as they were, or do not run.
-	Faults        []string `protobuf:"bytes,6,rep,name=faults,proto3" json:"faults,omitempty"`
+	Faults []string `protobuf:"bytes,6,rep,name=faults,proto3" json:"faults,omitempty"`
+	// Of a dry run: the lines of a unified diff against the settings in use, without comments and credentials.
+	Diff []string `protobuf:"bytes,7,rep,name=diff,proto3" json:"diff,omitempty"`
+	// The digest of the file that was in use before.
+	DigestBefore string `protobuf:"bytes,8,opt,name=digest_before,json=digestBefore,proto3" json:"digest_before,omitempty"`
+	// With previous: the folder that keeps that version.
+	KeptIn        string `protobuf:"bytes,9,opt,name=kept_in,json=keptIn,proto3" json:"kept_in,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReloadResponse) Reset() {
 	*x = ReloadResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[27]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2385,7 +3207,7 @@ func (x *ReloadResponse) String() string {
 func (*ReloadResponse) ProtoMessage() {}
 
 func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[27]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2398,7 +3220,7 @@ func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadResponse.ProtoReflect.Descriptor instead.
 func (*ReloadResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{27}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReloadResponse) GetUnchanged() []string {
@@ -2443,6 +3265,27 @@ func (x *ReloadResponse) GetFaults() []string {
 	return nil
 }
 
+func (x *ReloadResponse) GetDiff() []string {
+	if x != nil {
+		return x.Diff
+	}
+	return nil
+}
+
+func (x *ReloadResponse) GetDigestBefore() string {
+	if x != nil {
+		return x.DigestBefore
+	}
+	return ""
+}
+
+func (x *ReloadResponse) GetKeptIn() string {
+	if x != nil {
+		return x.KeptIn
+	}
+	return ""
+}
+
 type HandoverRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Who shall lead; empty for the best one.
@@ -2459,7 +3302,7 @@ type HandoverRequest struct {
 
 func (x *HandoverRequest) Reset() {
 	*x = HandoverRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[28]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2471,7 +3314,7 @@ func (x *HandoverRequest) String() string {
 func (*HandoverRequest) ProtoMessage() {}
 
 func (x *HandoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[28]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2484,7 +3327,7 @@ func (x *HandoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverRequest.ProtoReflect.Descriptor instead.
 func (*HandoverRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{28}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *HandoverRequest) GetTo() string {
@@ -2534,7 +3377,7 @@ type HandoverResponse struct {
 
 func (x *HandoverResponse) Reset() {
 	*x = HandoverResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[29]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2546,7 +3389,7 @@ func (x *HandoverResponse) String() string {
 func (*HandoverResponse) ProtoMessage() {}
 
 func (x *HandoverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[29]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2559,7 +3402,7 @@ func (x *HandoverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverResponse.ProtoReflect.Descriptor instead.
 func (*HandoverResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{29}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *HandoverResponse) GetTerm() *v1.Term {
@@ -2629,7 +3472,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[30]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2641,7 +3484,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[30]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2654,7 +3497,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{30}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *PauseRequest) GetOn() bool {
@@ -2684,7 +3527,7 @@ type PauseResponse struct {
 
 func (x *PauseResponse) Reset() {
 	*x = PauseResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[31]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2696,7 +3539,7 @@ func (x *PauseResponse) String() string {
 func (*PauseResponse) ProtoMessage() {}
 
 func (x *PauseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[31]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2709,7 +3552,7 @@ func (x *PauseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseResponse.ProtoReflect.Descriptor instead.
 func (*PauseResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{31}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PauseResponse) GetPaused() bool {
@@ -2744,7 +3587,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[32]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2756,7 +3599,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[32]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2769,7 +3612,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{32}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ChangeMembersRequest) GetRemove() string {
@@ -2795,7 +3638,7 @@ type ChangeMembersResponse struct {
 
 func (x *ChangeMembersResponse) Reset() {
 	*x = ChangeMembersResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[33]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2807,7 +3650,7 @@ func (x *ChangeMembersResponse) String() string {
 func (*ChangeMembersResponse) ProtoMessage() {}
 
 func (x *ChangeMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[33]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2820,7 +3663,7 @@ func (x *ChangeMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersResponse.ProtoReflect.Descriptor instead.
 func (*ChangeMembersResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{33}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ChangeMembersResponse) GetVoters() []string {
@@ -2840,7 +3683,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[34]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2852,7 +3695,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[34]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2865,7 +3708,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{34}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *StatusRequest) GetOfCluster() bool {
@@ -2888,7 +3731,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[35]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2900,7 +3743,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[35]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2913,7 +3756,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{35}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *NodeStatus) GetNodeId() string {
@@ -2950,7 +3793,7 @@ type TakeoversRequest struct {
 
 func (x *TakeoversRequest) Reset() {
 	*x = TakeoversRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[36]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2962,7 +3805,7 @@ func (x *TakeoversRequest) String() string {
 func (*TakeoversRequest) ProtoMessage() {}
 
 func (x *TakeoversRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[36]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2975,7 +3818,7 @@ func (x *TakeoversRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoversRequest.ProtoReflect.Descriptor instead.
 func (*TakeoversRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{36}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TakeoversRequest) GetMost() uint32 {
@@ -3002,7 +3845,7 @@ type TakeoversResponse struct {
 
 func (x *TakeoversResponse) Reset() {
 	*x = TakeoversResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[37]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3014,7 +3857,7 @@ func (x *TakeoversResponse) String() string {
 func (*TakeoversResponse) ProtoMessage() {}
 
 func (x *TakeoversResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[37]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3027,7 +3870,7 @@ func (x *TakeoversResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoversResponse.ProtoReflect.Descriptor instead.
 func (*TakeoversResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{37}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TakeoversResponse) GetReports() [][]byte {
@@ -3071,7 +3914,7 @@ type WorkflowStatus struct {
 
 func (x *WorkflowStatus) Reset() {
 	*x = WorkflowStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[38]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3083,7 +3926,7 @@ func (x *WorkflowStatus) String() string {
 func (*WorkflowStatus) ProtoMessage() {}
 
 func (x *WorkflowStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[38]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3096,7 +3939,7 @@ func (x *WorkflowStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowStatus.ProtoReflect.Descriptor instead.
 func (*WorkflowStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{38}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *WorkflowStatus) GetId() string {
@@ -3245,7 +4088,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[39]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3257,7 +4100,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[39]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3270,7 +4113,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{39}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Account) GetReceived() uint64 {
@@ -3370,7 +4213,7 @@ type StepTotals struct {
 
 func (x *StepTotals) Reset() {
 	*x = StepTotals{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3382,7 +4225,7 @@ func (x *StepTotals) String() string {
 func (*StepTotals) ProtoMessage() {}
 
 func (x *StepTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3395,7 +4238,7 @@ func (x *StepTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepTotals.ProtoReflect.Descriptor instead.
 func (*StepTotals) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{40}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *StepTotals) GetStepName() string {
@@ -3472,7 +4315,7 @@ type StepBucket struct {
 
 func (x *StepBucket) Reset() {
 	*x = StepBucket{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3484,7 +4327,7 @@ func (x *StepBucket) String() string {
 func (*StepBucket) ProtoMessage() {}
 
 func (x *StepBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3497,7 +4340,7 @@ func (x *StepBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepBucket.ProtoReflect.Descriptor instead.
 func (*StepBucket) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{41}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *StepBucket) GetMostNanos() int64 {
@@ -3528,7 +4371,7 @@ type Unconnected struct {
 
 func (x *Unconnected) Reset() {
 	*x = Unconnected{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3540,7 +4383,7 @@ func (x *Unconnected) String() string {
 func (*Unconnected) ProtoMessage() {}
 
 func (x *Unconnected) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3553,7 +4396,7 @@ func (x *Unconnected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unconnected.ProtoReflect.Descriptor instead.
 func (*Unconnected) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{42}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Unconnected) GetStep() string {
@@ -3593,7 +4436,7 @@ type WorkflowSlice struct {
 
 func (x *WorkflowSlice) Reset() {
 	*x = WorkflowSlice{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3605,7 +4448,7 @@ func (x *WorkflowSlice) String() string {
 func (*WorkflowSlice) ProtoMessage() {}
 
 func (x *WorkflowSlice) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3618,7 +4461,7 @@ func (x *WorkflowSlice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowSlice.ProtoReflect.Descriptor instead.
 func (*WorkflowSlice) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{43}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *WorkflowSlice) GetStartUnixNano() int64 {
@@ -3691,7 +4534,7 @@ type PluginStatus struct {
 
 func (x *PluginStatus) Reset() {
 	*x = PluginStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3703,7 +4546,7 @@ func (x *PluginStatus) String() string {
 func (*PluginStatus) ProtoMessage() {}
 
 func (x *PluginStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3716,7 +4559,7 @@ func (x *PluginStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PluginStatus.ProtoReflect.Descriptor instead.
 func (*PluginStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{44}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PluginStatus) GetName() string {
@@ -3827,7 +4670,7 @@ type RestartPluginRequest struct {
 
 func (x *RestartPluginRequest) Reset() {
 	*x = RestartPluginRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3839,7 +4682,7 @@ func (x *RestartPluginRequest) String() string {
 func (*RestartPluginRequest) ProtoMessage() {}
 
 func (x *RestartPluginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3852,7 +4695,7 @@ func (x *RestartPluginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPluginRequest.ProtoReflect.Descriptor instead.
 func (*RestartPluginRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{45}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *RestartPluginRequest) GetName() string {
@@ -3881,7 +4724,7 @@ type RestartPluginResponse struct {
 
 func (x *RestartPluginResponse) Reset() {
 	*x = RestartPluginResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3893,7 +4736,7 @@ func (x *RestartPluginResponse) String() string {
 func (*RestartPluginResponse) ProtoMessage() {}
 
 func (x *RestartPluginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3906,7 +4749,7 @@ func (x *RestartPluginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPluginResponse.ProtoReflect.Descriptor instead.
 func (*RestartPluginResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{46}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RestartPluginResponse) GetBefore() *PluginStatus {
@@ -3951,7 +4794,7 @@ type ProgramStatus struct {
 
 func (x *ProgramStatus) Reset() {
 	*x = ProgramStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3963,7 +4806,7 @@ func (x *ProgramStatus) String() string {
 func (*ProgramStatus) ProtoMessage() {}
 
 func (x *ProgramStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3976,7 +4819,7 @@ func (x *ProgramStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgramStatus.ProtoReflect.Descriptor instead.
 func (*ProgramStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{47}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ProgramStatus) GetCommand() []string {
@@ -4045,7 +4888,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4057,7 +4900,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4070,7 +4913,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{48}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Figure) GetName() string {
@@ -4167,7 +5010,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4179,7 +5022,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4192,7 +5035,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{49}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *StatusResponse) GetNodeId() string {
@@ -4462,7 +5305,7 @@ type AspectsRequest struct {
 
 func (x *AspectsRequest) Reset() {
 	*x = AspectsRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4474,7 +5317,7 @@ func (x *AspectsRequest) String() string {
 func (*AspectsRequest) ProtoMessage() {}
 
 func (x *AspectsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4487,7 +5330,7 @@ func (x *AspectsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AspectsRequest.ProtoReflect.Descriptor instead.
 func (*AspectsRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{50}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{59}
 }
 
 type AspectsResponse struct {
@@ -4507,7 +5350,7 @@ type AspectsResponse struct {
 
 func (x *AspectsResponse) Reset() {
 	*x = AspectsResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4519,7 +5362,7 @@ func (x *AspectsResponse) String() string {
 func (*AspectsResponse) ProtoMessage() {}
 
 func (x *AspectsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4532,7 +5375,7 @@ func (x *AspectsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AspectsResponse.ProtoReflect.Descriptor instead.
 func (*AspectsResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{51}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *AspectsResponse) GetWeaveFile() string {
@@ -4598,7 +5441,7 @@ type WovenComponent struct {
 
 func (x *WovenComponent) Reset() {
 	*x = WovenComponent{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4610,7 +5453,7 @@ func (x *WovenComponent) String() string {
 func (*WovenComponent) ProtoMessage() {}
 
 func (x *WovenComponent) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4623,7 +5466,7 @@ func (x *WovenComponent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WovenComponent.ProtoReflect.Descriptor instead.
 func (*WovenComponent) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{52}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *WovenComponent) GetKind() string {
@@ -4697,7 +5540,7 @@ type AgentEvents struct {
 
 func (x *AgentEvents) Reset() {
 	*x = AgentEvents{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4709,7 +5552,7 @@ func (x *AgentEvents) String() string {
 func (*AgentEvents) ProtoMessage() {}
 
 func (x *AgentEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4722,7 +5565,7 @@ func (x *AgentEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentEvents.ProtoReflect.Descriptor instead.
 func (*AgentEvents) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{53}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *AgentEvents) GetName() string {
@@ -4764,7 +5607,8 @@ var File_understudy_control_v1_control_proto protoreflect.FileDescriptor
 
 const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
-	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a%understudy/failover/v1/failover.proto\"\xa7\b\n" +
+	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a%understudy/failover/v1/failover.proto\"\x94\n" +
+	"\n" +
 	"\x10ForwardedRequest\x12Z\n" +
 	"\x10release_inflight\x18\x01 \x01(\v2-.understudy.control.v1.ReleaseInflightRequestH\x00R\x0freleaseInflight\x12Q\n" +
 	"\rdrop_inflight\x18\x02 \x01(\v2*.understudy.control.v1.DropInflightRequestH\x00R\fdropInflight\x12N\n" +
@@ -4782,8 +5626,13 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	" \x01(\v2*.understudy.control.v1.ShowInflightRequestH\x00R\fshowInflight\x12D\n" +
 	"\bhandover\x18\v \x01(\v2&.understudy.control.v1.HandoverRequestH\x00R\bhandover\x12]\n" +
 	"\x11control_workflows\x18\f \x01(\v2..understudy.control.v1.ControlWorkflowsRequestH\x00R\x10controlWorkflows\x12N\n" +
-	"\fadopt_failed\x18\r \x01(\v2).understudy.control.v1.AdoptFailedRequestH\x00R\vadoptFailedB\t\n" +
-	"\arequest\"\xe0\b\n" +
+	"\fadopt_failed\x18\r \x01(\v2).understudy.control.v1.AdoptFailedRequestH\x00R\vadoptFailed\x12^\n" +
+	"\x12retry_failed_batch\x18\x1e \x01(\v2..understudy.control.v1.RetryFailedBatchRequestH\x00R\x10retryFailedBatch\x12K\n" +
+	"\vedit_failed\x18\x1f \x01(\v2(.understudy.control.v1.EditFailedRequestH\x00R\n" +
+	"editFailed\x12>\n" +
+	"\x06reload\x18  \x01(\v2$.understudy.control.v1.ReloadRequestH\x00R\x06reloadB\t\n" +
+	"\arequest\"\xd0\n" +
+	"\n" +
 	"\x11ForwardedResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12[\n" +
@@ -4803,7 +5652,11 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\rshow_inflight\x18\f \x01(\v2+.understudy.control.v1.ShowInflightResponseH\x00R\fshowInflight\x12E\n" +
 	"\bhandover\x18\r \x01(\v2'.understudy.control.v1.HandoverResponseH\x00R\bhandover\x12^\n" +
 	"\x11control_workflows\x18\x0e \x01(\v2/.understudy.control.v1.ControlWorkflowsResponseH\x00R\x10controlWorkflows\x12O\n" +
-	"\fadopt_failed\x18\x0f \x01(\v2*.understudy.control.v1.AdoptFailedResponseH\x00R\vadoptFailedB\n" +
+	"\fadopt_failed\x18\x0f \x01(\v2*.understudy.control.v1.AdoptFailedResponseH\x00R\vadoptFailed\x12_\n" +
+	"\x12retry_failed_batch\x18\x1e \x01(\v2/.understudy.control.v1.RetryFailedBatchResponseH\x00R\x10retryFailedBatch\x12L\n" +
+	"\vedit_failed\x18\x1f \x01(\v2).understudy.control.v1.EditFailedResponseH\x00R\n" +
+	"editFailed\x12?\n" +
+	"\x06reload\x18  \x01(\v2%.understudy.control.v1.ReloadResponseH\x00R\x06reloadB\n" +
 	"\n" +
 	"\bresponse\"\xda\x03\n" +
 	"\rFailedMessage\x12\x1d\n" +
@@ -4825,10 +5678,26 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x04held\x18\r \x01(\bR\x04held\x12\x1a\n" +
 	"\bmirrored\x18\x0e \x01(\bR\bmirrored\x12\x16\n" +
 	"\x06folder\x18\x0f \x01(\tR\x06folder\x12\x16\n" +
-	"\x06source\x18\x10 \x01(\tR\x06source\"D\n" +
+	"\x06source\x18\x10 \x01(\tR\x06source\"\xf0\x01\n" +
 	"\x11ListFailedRequest\x12\x1b\n" +
 	"\tof_master\x18\x01 \x01(\bR\bofMaster\x12\x12\n" +
-	"\x04most\x18\x02 \x01(\rR\x04most\"\xed\x01\n" +
+	"\x04most\x18\x02 \x01(\rR\x04most\x12\x12\n" +
+	"\x04page\x18\x03 \x01(\tR\x04page\x12\x1a\n" +
+	"\bworkflow\x18\x04 \x01(\tR\bworkflow\x12\x14\n" +
+	"\x05cause\x18\x05 \x01(\tR\x05cause\x12\x14\n" +
+	"\x05match\x18\x06 \x01(\tR\x05match\x12&\n" +
+	"\x0fsince_unix_nano\x18\a \x01(\x03R\rsinceUnixNano\x12&\n" +
+	"\x0funtil_unix_nano\x18\b \x01(\x03R\runtilUnixNano\"\xe6\x01\n" +
+	"\vFailedCause\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
+	"\bworkflow\x18\x02 \x01(\tR\bworkflow\x12\x1d\n" +
+	"\n" +
+	"error_step\x18\x03 \x01(\tR\terrorStep\x12\x14\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\x12\x14\n" +
+	"\x05count\x18\x05 \x01(\x04R\x05count\x12\x12\n" +
+	"\x04held\x18\x06 \x01(\bR\x04held\x12&\n" +
+	"\x0ffirst_unix_nano\x18\a \x01(\x03R\rfirstUnixNano\x12$\n" +
+	"\x0elast_unix_nano\x18\b \x01(\x03R\flastUnixNano\"\xad\x03\n" +
 	"\x12ListFailedResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x16\n" +
 	"\x06master\x18\x02 \x01(\bR\x06master\x12\x1b\n" +
@@ -4836,7 +5705,14 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x05store\x18\x04 \x01(\tR\x05store\x12@\n" +
 	"\bmessages\x18\x05 \x03(\v2$.understudy.control.v1.FailedMessageR\bmessages\x12\x16\n" +
 	"\x06faults\x18\x06 \x03(\tR\x06faults\x12\x19\n" +
-	"\bleft_out\x18\a \x01(\x04R\aleftOut\"O\n" +
+	"\bleft_out\x18\a \x01(\x04R\aleftOut\x12\x19\n" +
+	"\x05total\x18\b \x01(\x04H\x00R\x05total\x88\x01\x01\x12\x18\n" +
+	"\amatched\x18\t \x01(\x04R\amatched\x12\x1b\n" +
+	"\tnext_page\x18\n" +
+	" \x01(\tR\bnextPage\x12:\n" +
+	"\x06causes\x18\v \x03(\v2\".understudy.control.v1.FailedCauseR\x06causes\x12&\n" +
+	"\x0fcauses_left_out\x18\f \x01(\x04R\rcausesLeftOutB\b\n" +
+	"\x06_total\"O\n" +
 	"\x11ShowFailedRequest\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x1b\n" +
@@ -4846,12 +5722,13 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\bmetadata\x18\x02 \x03(\v20.understudy.control.v1.MessagePart.MetadataEntryR\bmetadata\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc5\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe1\x01\n" +
 	"\x12ShowFailedResponse\x12>\n" +
 	"\amessage\x18\x01 \x01(\v2$.understudy.control.v1.FailedMessageR\amessage\x128\n" +
 	"\x05parts\x18\x02 \x03(\v2\".understudy.control.v1.MessagePartR\x05parts\x12\x1c\n" +
 	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x12\x17\n" +
-	"\anode_id\x18\x04 \x01(\tR\x06nodeId\"j\n" +
+	"\anode_id\x18\x04 \x01(\tR\x06nodeId\x12\x1a\n" +
+	"\brevision\x18\x05 \x01(\tR\brevision\"j\n" +
 	"\x12RetryFailedRequest\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12#\n" +
@@ -4859,7 +5736,28 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x03who\x18\x03 \x01(\tR\x03who\"E\n" +
 	"\x13RetryFailedResponse\x12\x18\n" +
 	"\aoutcome\x18\x01 \x01(\tR\aoutcome\x12\x14\n" +
-	"\x05error\x18\x02 \x01(\tR\x05error\"D\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\"q\n" +
+	"\x17RetryFailedBatchRequest\x12\x1f\n" +
+	"\vmessage_ids\x18\x01 \x03(\tR\n" +
+	"messageIds\x12#\n" +
+	"\rtimeout_nanos\x18\x02 \x01(\x03R\ftimeoutNanos\x12\x10\n" +
+	"\x03who\x18\x03 \x01(\tR\x03who\"^\n" +
+	"\x18RetryFailedBatchResponse\x12B\n" +
+	"\aresults\x18\x01 \x03(\v2(.understudy.control.v1.RetryFailedResultR\aresults\"b\n" +
+	"\x11RetryFailedResult\x12\x1d\n" +
+	"\n" +
+	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x18\n" +
+	"\aoutcome\x18\x02 \x01(\tR\aoutcome\x12\x14\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\"\x8e\x01\n" +
+	"\x11EditFailedRequest\x12\x1d\n" +
+	"\n" +
+	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x12\n" +
+	"\x04part\x18\x02 \x01(\rR\x04part\x12\x18\n" +
+	"\acontent\x18\x03 \x01(\fR\acontent\x12\x1a\n" +
+	"\brevision\x18\x04 \x01(\tR\brevision\x12\x10\n" +
+	"\x03who\x18\x05 \x01(\tR\x03who\"0\n" +
+	"\x12EditFailedResponse\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\tR\brevision\"D\n" +
 	"\x11DropFailedRequest\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x10\n" +
@@ -4950,16 +5848,36 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\rtimeout_nanos\x18\x03 \x01(\x03R\ftimeoutNanos\x12\x10\n" +
 	"\x03who\x18\x04 \x01(\tR\x03who\"_\n" +
 	"\x18ControlWorkflowsResponse\x12C\n" +
-	"\tworkflows\x18\x01 \x03(\v2%.understudy.control.v1.WorkflowStatusR\tworkflows\"(\n" +
+	"\tworkflows\x18\x01 \x03(\v2%.understudy.control.v1.WorkflowStatusR\tworkflows\"n\n" +
 	"\rReloadRequest\x12\x17\n" +
-	"\adry_run\x18\x01 \x01(\bR\x06dryRun\"\xa8\x01\n" +
+	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x1a\n" +
+	"\bprevious\x18\x02 \x01(\bR\bprevious\x12\x16\n" +
+	"\x06digest\x18\x03 \x01(\tR\x06digest\x12\x10\n" +
+	"\x03who\x18\x04 \x01(\tR\x03who\"]\n" +
+	"\x14ReloadClusterRequest\x12\x17\n" +
+	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x1a\n" +
+	"\bprevious\x18\x02 \x01(\bR\bprevious\x12\x10\n" +
+	"\x03who\x18\x03 \x01(\tR\x03who\"f\n" +
+	"\x15ReloadClusterResponse\x127\n" +
+	"\x05nodes\x18\x01 \x03(\v2!.understudy.control.v1.NodeReloadR\x05nodes\x12\x14\n" +
+	"\x05fault\x18\x02 \x01(\tR\x05fault\"\xa8\x01\n" +
+	"\n" +
+	"NodeReload\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x16\n" +
+	"\x06master\x18\x02 \x01(\bR\x06master\x12\x14\n" +
+	"\x05state\x18\x03 \x01(\tR\x05state\x12\x14\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\x12=\n" +
+	"\x06reload\x18\x05 \x01(\v2%.understudy.control.v1.ReloadResponseR\x06reload\"\xfa\x01\n" +
 	"\x0eReloadResponse\x12\x1c\n" +
 	"\tunchanged\x18\x01 \x03(\tR\tunchanged\x12\x18\n" +
 	"\achanged\x18\x02 \x03(\tR\achanged\x12\x14\n" +
 	"\x05added\x18\x03 \x03(\tR\x05added\x12\x18\n" +
 	"\aremoved\x18\x04 \x03(\tR\aremoved\x12\x16\n" +
 	"\x06digest\x18\x05 \x01(\tR\x06digest\x12\x16\n" +
-	"\x06faults\x18\x06 \x03(\tR\x06faults\"u\n" +
+	"\x06faults\x18\x06 \x03(\tR\x06faults\x12\x12\n" +
+	"\x04diff\x18\a \x03(\tR\x04diff\x12#\n" +
+	"\rdigest_before\x18\b \x01(\tR\fdigestBefore\x12\x17\n" +
+	"\akept_in\x18\t \x01(\tR\x06keptIn\"u\n" +
 	"\x0fHandoverRequest\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\tR\x02to\x12#\n" +
 	"\rtimeout_nanos\x18\x02 \x01(\x03R\ftimeoutNanos\x12\x10\n" +
@@ -5180,7 +6098,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\brecorded\x18\x02 \x01(\x04R\brecorded\x12\x1a\n" +
 	"\bexported\x18\x03 \x01(\x04R\bexported\x12\x18\n" +
 	"\adropped\x18\x04 \x01(\x04R\adropped\x12\x18\n" +
-	"\apending\x18\x05 \x01(\x04R\apending2\xd2\f\n" +
+	"\apending\x18\x05 \x01(\x04R\apending2\x96\x0f\n" +
 	"\x0eControlService\x12U\n" +
 	"\x06Status\x12$.understudy.control.v1.StatusRequest\x1a%.understudy.control.v1.StatusResponse\x12[\n" +
 	"\bHandover\x12&.understudy.control.v1.HandoverRequest\x1a'.understudy.control.v1.HandoverResponse\x12R\n" +
@@ -5190,7 +6108,10 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"ListFailed\x12(.understudy.control.v1.ListFailedRequest\x1a).understudy.control.v1.ListFailedResponse\x12a\n" +
 	"\n" +
 	"ShowFailed\x12(.understudy.control.v1.ShowFailedRequest\x1a).understudy.control.v1.ShowFailedResponse\x12d\n" +
-	"\vRetryFailed\x12).understudy.control.v1.RetryFailedRequest\x1a*.understudy.control.v1.RetryFailedResponse\x12a\n" +
+	"\vRetryFailed\x12).understudy.control.v1.RetryFailedRequest\x1a*.understudy.control.v1.RetryFailedResponse\x12s\n" +
+	"\x10RetryFailedBatch\x12..understudy.control.v1.RetryFailedBatchRequest\x1a/.understudy.control.v1.RetryFailedBatchResponse\x12a\n" +
+	"\n" +
+	"EditFailed\x12(.understudy.control.v1.EditFailedRequest\x1a).understudy.control.v1.EditFailedResponse\x12a\n" +
 	"\n" +
 	"DropFailed\x12(.understudy.control.v1.DropFailedRequest\x1a).understudy.control.v1.DropFailedResponse\x12g\n" +
 	"\fListInflight\x12*.understudy.control.v1.ListInflightRequest\x1a+.understudy.control.v1.ListInflightResponse\x12g\n" +
@@ -5199,7 +6120,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\fDropInflight\x12*.understudy.control.v1.DropInflightRequest\x1a+.understudy.control.v1.DropInflightResponse\x12s\n" +
 	"\x10ControlWorkflows\x12..understudy.control.v1.ControlWorkflowsRequest\x1a/.understudy.control.v1.ControlWorkflowsResponse\x12j\n" +
 	"\rRestartPlugin\x12+.understudy.control.v1.RestartPluginRequest\x1a,.understudy.control.v1.RestartPluginResponse\x12U\n" +
-	"\x06Reload\x12$.understudy.control.v1.ReloadRequest\x1a%.understudy.control.v1.ReloadResponse\x12X\n" +
+	"\x06Reload\x12$.understudy.control.v1.ReloadRequest\x1a%.understudy.control.v1.ReloadResponse\x12j\n" +
+	"\rReloadCluster\x12+.understudy.control.v1.ReloadClusterRequest\x1a,.understudy.control.v1.ReloadClusterResponse\x12X\n" +
 	"\aAspects\x12%.understudy.control.v1.AspectsRequest\x1a&.understudy.control.v1.AspectsResponseB\xee\x01\n" +
 	"\x19com.understudy.control.v1B\fControlProtoP\x01ZMgithub.com/understudy-ha/understudy/proto/gen/understudy/control/v1;controlv1\xa2\x02\x03UCX\xaa\x02\x15Understudy.Control.V1\xca\x02\x15Understudy\\Control\\V1\xe2\x02!Understudy\\Control\\V1\\GPBMetadata\xea\x02\x17Understudy::Control::V1b\x06proto3"
 
@@ -5215,171 +6137,196 @@ func file_understudy_control_v1_control_proto_rawDescGZIP() []byte {
 	return file_understudy_control_v1_control_proto_rawDescData
 }
 
-var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
+var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 65)
 var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*ForwardedRequest)(nil),         // 0: understudy.control.v1.ForwardedRequest
 	(*ForwardedResponse)(nil),        // 1: understudy.control.v1.ForwardedResponse
 	(*FailedMessage)(nil),            // 2: understudy.control.v1.FailedMessage
 	(*ListFailedRequest)(nil),        // 3: understudy.control.v1.ListFailedRequest
-	(*ListFailedResponse)(nil),       // 4: understudy.control.v1.ListFailedResponse
-	(*ShowFailedRequest)(nil),        // 5: understudy.control.v1.ShowFailedRequest
-	(*MessagePart)(nil),              // 6: understudy.control.v1.MessagePart
-	(*ShowFailedResponse)(nil),       // 7: understudy.control.v1.ShowFailedResponse
-	(*RetryFailedRequest)(nil),       // 8: understudy.control.v1.RetryFailedRequest
-	(*RetryFailedResponse)(nil),      // 9: understudy.control.v1.RetryFailedResponse
-	(*DropFailedRequest)(nil),        // 10: understudy.control.v1.DropFailedRequest
-	(*DropFailedResponse)(nil),       // 11: understudy.control.v1.DropFailedResponse
-	(*AdoptFailedRequest)(nil),       // 12: understudy.control.v1.AdoptFailedRequest
-	(*AdoptFailedResponse)(nil),      // 13: understudy.control.v1.AdoptFailedResponse
-	(*InflightMessage)(nil),          // 14: understudy.control.v1.InflightMessage
-	(*ListInflightRequest)(nil),      // 15: understudy.control.v1.ListInflightRequest
-	(*ListInflightResponse)(nil),     // 16: understudy.control.v1.ListInflightResponse
-	(*ShowInflightRequest)(nil),      // 17: understudy.control.v1.ShowInflightRequest
-	(*InflightStep)(nil),             // 18: understudy.control.v1.InflightStep
-	(*ShowInflightResponse)(nil),     // 19: understudy.control.v1.ShowInflightResponse
-	(*ReleaseInflightRequest)(nil),   // 20: understudy.control.v1.ReleaseInflightRequest
-	(*ReleaseInflightResponse)(nil),  // 21: understudy.control.v1.ReleaseInflightResponse
-	(*DropInflightRequest)(nil),      // 22: understudy.control.v1.DropInflightRequest
-	(*DropInflightResponse)(nil),     // 23: understudy.control.v1.DropInflightResponse
-	(*ControlWorkflowsRequest)(nil),  // 24: understudy.control.v1.ControlWorkflowsRequest
-	(*ControlWorkflowsResponse)(nil), // 25: understudy.control.v1.ControlWorkflowsResponse
-	(*ReloadRequest)(nil),            // 26: understudy.control.v1.ReloadRequest
-	(*ReloadResponse)(nil),           // 27: understudy.control.v1.ReloadResponse
-	(*HandoverRequest)(nil),          // 28: understudy.control.v1.HandoverRequest
-	(*HandoverResponse)(nil),         // 29: understudy.control.v1.HandoverResponse
-	(*PauseRequest)(nil),             // 30: understudy.control.v1.PauseRequest
-	(*PauseResponse)(nil),            // 31: understudy.control.v1.PauseResponse
-	(*ChangeMembersRequest)(nil),     // 32: understudy.control.v1.ChangeMembersRequest
-	(*ChangeMembersResponse)(nil),    // 33: understudy.control.v1.ChangeMembersResponse
-	(*StatusRequest)(nil),            // 34: understudy.control.v1.StatusRequest
-	(*NodeStatus)(nil),               // 35: understudy.control.v1.NodeStatus
-	(*TakeoversRequest)(nil),         // 36: understudy.control.v1.TakeoversRequest
-	(*TakeoversResponse)(nil),        // 37: understudy.control.v1.TakeoversResponse
-	(*WorkflowStatus)(nil),           // 38: understudy.control.v1.WorkflowStatus
-	(*Account)(nil),                  // 39: understudy.control.v1.Account
-	(*StepTotals)(nil),               // 40: understudy.control.v1.StepTotals
-	(*StepBucket)(nil),               // 41: understudy.control.v1.StepBucket
-	(*Unconnected)(nil),              // 42: understudy.control.v1.Unconnected
-	(*WorkflowSlice)(nil),            // 43: understudy.control.v1.WorkflowSlice
-	(*PluginStatus)(nil),             // 44: understudy.control.v1.PluginStatus
-	(*RestartPluginRequest)(nil),     // 45: understudy.control.v1.RestartPluginRequest
-	(*RestartPluginResponse)(nil),    // 46: understudy.control.v1.RestartPluginResponse
-	(*ProgramStatus)(nil),            // 47: understudy.control.v1.ProgramStatus
-	(*Figure)(nil),                   // 48: understudy.control.v1.Figure
-	(*StatusResponse)(nil),           // 49: understudy.control.v1.StatusResponse
-	(*AspectsRequest)(nil),           // 50: understudy.control.v1.AspectsRequest
-	(*AspectsResponse)(nil),          // 51: understudy.control.v1.AspectsResponse
-	(*WovenComponent)(nil),           // 52: understudy.control.v1.WovenComponent
-	(*AgentEvents)(nil),              // 53: understudy.control.v1.AgentEvents
-	nil,                              // 54: understudy.control.v1.MessagePart.MetadataEntry
-	nil,                              // 55: understudy.control.v1.Figure.LabelsEntry
-	(*v1.Position)(nil),              // 56: understudy.cluster.v1.Position
-	(*v1.Term)(nil),                  // 57: understudy.cluster.v1.Term
-	(*v11.HeardAge)(nil),             // 58: understudy.failover.v1.HeardAge
-	(v11.Role)(0),                    // 59: understudy.failover.v1.Role
-	(*v11.StatusResponse)(nil),       // 60: understudy.failover.v1.StatusResponse
-	(*v12.StatusResponse)(nil),       // 61: understudy.cachesync.v1.StatusResponse
-	(*Health)(nil),                   // 62: understudy.control.v1.Health
+	(*FailedCause)(nil),              // 4: understudy.control.v1.FailedCause
+	(*ListFailedResponse)(nil),       // 5: understudy.control.v1.ListFailedResponse
+	(*ShowFailedRequest)(nil),        // 6: understudy.control.v1.ShowFailedRequest
+	(*MessagePart)(nil),              // 7: understudy.control.v1.MessagePart
+	(*ShowFailedResponse)(nil),       // 8: understudy.control.v1.ShowFailedResponse
+	(*RetryFailedRequest)(nil),       // 9: understudy.control.v1.RetryFailedRequest
+	(*RetryFailedResponse)(nil),      // 10: understudy.control.v1.RetryFailedResponse
+	(*RetryFailedBatchRequest)(nil),  // 11: understudy.control.v1.RetryFailedBatchRequest
+	(*RetryFailedBatchResponse)(nil), // 12: understudy.control.v1.RetryFailedBatchResponse
+	(*RetryFailedResult)(nil),        // 13: understudy.control.v1.RetryFailedResult
+	(*EditFailedRequest)(nil),        // 14: understudy.control.v1.EditFailedRequest
+	(*EditFailedResponse)(nil),       // 15: understudy.control.v1.EditFailedResponse
+	(*DropFailedRequest)(nil),        // 16: understudy.control.v1.DropFailedRequest
+	(*DropFailedResponse)(nil),       // 17: understudy.control.v1.DropFailedResponse
+	(*AdoptFailedRequest)(nil),       // 18: understudy.control.v1.AdoptFailedRequest
+	(*AdoptFailedResponse)(nil),      // 19: understudy.control.v1.AdoptFailedResponse
+	(*InflightMessage)(nil),          // 20: understudy.control.v1.InflightMessage
+	(*ListInflightRequest)(nil),      // 21: understudy.control.v1.ListInflightRequest
+	(*ListInflightResponse)(nil),     // 22: understudy.control.v1.ListInflightResponse
+	(*ShowInflightRequest)(nil),      // 23: understudy.control.v1.ShowInflightRequest
+	(*InflightStep)(nil),             // 24: understudy.control.v1.InflightStep
+	(*ShowInflightResponse)(nil),     // 25: understudy.control.v1.ShowInflightResponse
+	(*ReleaseInflightRequest)(nil),   // 26: understudy.control.v1.ReleaseInflightRequest
+	(*ReleaseInflightResponse)(nil),  // 27: understudy.control.v1.ReleaseInflightResponse
+	(*DropInflightRequest)(nil),      // 28: understudy.control.v1.DropInflightRequest
+	(*DropInflightResponse)(nil),     // 29: understudy.control.v1.DropInflightResponse
+	(*ControlWorkflowsRequest)(nil),  // 30: understudy.control.v1.ControlWorkflowsRequest
+	(*ControlWorkflowsResponse)(nil), // 31: understudy.control.v1.ControlWorkflowsResponse
+	(*ReloadRequest)(nil),            // 32: understudy.control.v1.ReloadRequest
+	(*ReloadClusterRequest)(nil),     // 33: understudy.control.v1.ReloadClusterRequest
+	(*ReloadClusterResponse)(nil),    // 34: understudy.control.v1.ReloadClusterResponse
+	(*NodeReload)(nil),               // 35: understudy.control.v1.NodeReload
+	(*ReloadResponse)(nil),           // 36: understudy.control.v1.ReloadResponse
+	(*HandoverRequest)(nil),          // 37: understudy.control.v1.HandoverRequest
+	(*HandoverResponse)(nil),         // 38: understudy.control.v1.HandoverResponse
+	(*PauseRequest)(nil),             // 39: understudy.control.v1.PauseRequest
+	(*PauseResponse)(nil),            // 40: understudy.control.v1.PauseResponse
+	(*ChangeMembersRequest)(nil),     // 41: understudy.control.v1.ChangeMembersRequest
+	(*ChangeMembersResponse)(nil),    // 42: understudy.control.v1.ChangeMembersResponse
+	(*StatusRequest)(nil),            // 43: understudy.control.v1.StatusRequest
+	(*NodeStatus)(nil),               // 44: understudy.control.v1.NodeStatus
+	(*TakeoversRequest)(nil),         // 45: understudy.control.v1.TakeoversRequest
+	(*TakeoversResponse)(nil),        // 46: understudy.control.v1.TakeoversResponse
+	(*WorkflowStatus)(nil),           // 47: understudy.control.v1.WorkflowStatus
+	(*Account)(nil),                  // 48: understudy.control.v1.Account
+	(*StepTotals)(nil),               // 49: understudy.control.v1.StepTotals
+	(*StepBucket)(nil),               // 50: understudy.control.v1.StepBucket
+	(*Unconnected)(nil),              // 51: understudy.control.v1.Unconnected
+	(*WorkflowSlice)(nil),            // 52: understudy.control.v1.WorkflowSlice
+	(*PluginStatus)(nil),             // 53: understudy.control.v1.PluginStatus
+	(*RestartPluginRequest)(nil),     // 54: understudy.control.v1.RestartPluginRequest
+	(*RestartPluginResponse)(nil),    // 55: understudy.control.v1.RestartPluginResponse
+	(*ProgramStatus)(nil),            // 56: understudy.control.v1.ProgramStatus
+	(*Figure)(nil),                   // 57: understudy.control.v1.Figure
+	(*StatusResponse)(nil),           // 58: understudy.control.v1.StatusResponse
+	(*AspectsRequest)(nil),           // 59: understudy.control.v1.AspectsRequest
+	(*AspectsResponse)(nil),          // 60: understudy.control.v1.AspectsResponse
+	(*WovenComponent)(nil),           // 61: understudy.control.v1.WovenComponent
+	(*AgentEvents)(nil),              // 62: understudy.control.v1.AgentEvents
+	nil,                              // 63: understudy.control.v1.MessagePart.MetadataEntry
+	nil,                              // 64: understudy.control.v1.Figure.LabelsEntry
+	(*v1.Position)(nil),              // 65: understudy.cluster.v1.Position
+	(*v1.Term)(nil),                  // 66: understudy.cluster.v1.Term
+	(*v11.HeardAge)(nil),             // 67: understudy.failover.v1.HeardAge
+	(v11.Role)(0),                    // 68: understudy.failover.v1.Role
+	(*v11.StatusResponse)(nil),       // 69: understudy.failover.v1.StatusResponse
+	(*v12.StatusResponse)(nil),       // 70: understudy.cachesync.v1.StatusResponse
+	(*Health)(nil),                   // 71: understudy.control.v1.Health
 }
 var file_understudy_control_v1_control_proto_depIdxs = []int32{
-	20, // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
-	22, // 1: understudy.control.v1.ForwardedRequest.drop_inflight:type_name -> understudy.control.v1.DropInflightRequest
-	8,  // 2: understudy.control.v1.ForwardedRequest.retry_failed:type_name -> understudy.control.v1.RetryFailedRequest
-	10, // 3: understudy.control.v1.ForwardedRequest.drop_failed:type_name -> understudy.control.v1.DropFailedRequest
+	26, // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
+	28, // 1: understudy.control.v1.ForwardedRequest.drop_inflight:type_name -> understudy.control.v1.DropInflightRequest
+	9,  // 2: understudy.control.v1.ForwardedRequest.retry_failed:type_name -> understudy.control.v1.RetryFailedRequest
+	16, // 3: understudy.control.v1.ForwardedRequest.drop_failed:type_name -> understudy.control.v1.DropFailedRequest
 	3,  // 4: understudy.control.v1.ForwardedRequest.list_failed:type_name -> understudy.control.v1.ListFailedRequest
-	15, // 5: understudy.control.v1.ForwardedRequest.list_inflight:type_name -> understudy.control.v1.ListInflightRequest
-	34, // 6: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
-	36, // 7: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
-	5,  // 8: understudy.control.v1.ForwardedRequest.show_failed:type_name -> understudy.control.v1.ShowFailedRequest
-	17, // 9: understudy.control.v1.ForwardedRequest.show_inflight:type_name -> understudy.control.v1.ShowInflightRequest
-	28, // 10: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
-	24, // 11: understudy.control.v1.ForwardedRequest.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsRequest
-	12, // 12: understudy.control.v1.ForwardedRequest.adopt_failed:type_name -> understudy.control.v1.AdoptFailedRequest
-	21, // 13: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
-	23, // 14: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
-	9,  // 15: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
-	11, // 16: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
-	4,  // 17: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
-	16, // 18: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
-	49, // 19: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
-	37, // 20: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
-	7,  // 21: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
-	19, // 22: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
-	29, // 23: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
-	25, // 24: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
-	13, // 25: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
-	2,  // 26: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
-	54, // 27: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
-	2,  // 28: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
-	6,  // 29: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
-	2,  // 30: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
-	56, // 31: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
-	14, // 32: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
-	14, // 33: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
-	18, // 34: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
-	6,  // 35: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
-	38, // 36: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	57, // 37: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
-	57, // 38: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
-	58, // 39: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
-	49, // 40: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
-	43, // 41: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
-	42, // 42: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
-	39, // 43: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
-	41, // 44: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
-	44, // 45: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
-	44, // 46: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
-	55, // 47: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
-	59, // 48: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
-	57, // 49: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
-	38, // 50: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	44, // 51: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
-	60, // 52: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
-	61, // 53: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
-	47, // 54: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	40, // 55: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
-	35, // 56: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
-	48, // 57: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	62, // 58: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
-	52, // 59: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	53, // 60: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	34, // 61: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	28, // 62: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	30, // 63: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	32, // 64: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,  // 65: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	5,  // 66: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	8,  // 67: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	10, // 68: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	15, // 69: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	17, // 70: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	20, // 71: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	22, // 72: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	24, // 73: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	45, // 74: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	26, // 75: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	50, // 76: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	49, // 77: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	29, // 78: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	31, // 79: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	33, // 80: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	4,  // 81: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	7,  // 82: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	9,  // 83: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	11, // 84: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	16, // 85: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	19, // 86: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	21, // 87: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	23, // 88: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	25, // 89: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	46, // 90: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	27, // 91: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	51, // 92: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	77, // [77:93] is the sub-list for method output_type
-	61, // [61:77] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	21, // 5: understudy.control.v1.ForwardedRequest.list_inflight:type_name -> understudy.control.v1.ListInflightRequest
+	43, // 6: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
+	45, // 7: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
+	6,  // 8: understudy.control.v1.ForwardedRequest.show_failed:type_name -> understudy.control.v1.ShowFailedRequest
+	23, // 9: understudy.control.v1.ForwardedRequest.show_inflight:type_name -> understudy.control.v1.ShowInflightRequest
+	37, // 10: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
+	30, // 11: understudy.control.v1.ForwardedRequest.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsRequest
+	18, // 12: understudy.control.v1.ForwardedRequest.adopt_failed:type_name -> understudy.control.v1.AdoptFailedRequest
+	11, // 13: understudy.control.v1.ForwardedRequest.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchRequest
+	14, // 14: understudy.control.v1.ForwardedRequest.edit_failed:type_name -> understudy.control.v1.EditFailedRequest
+	32, // 15: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
+	27, // 16: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
+	29, // 17: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
+	10, // 18: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
+	17, // 19: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
+	5,  // 20: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
+	22, // 21: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
+	58, // 22: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
+	46, // 23: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
+	8,  // 24: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
+	25, // 25: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
+	38, // 26: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
+	31, // 27: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
+	19, // 28: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
+	12, // 29: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
+	15, // 30: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
+	36, // 31: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	2,  // 32: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
+	4,  // 33: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
+	63, // 34: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
+	2,  // 35: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
+	7,  // 36: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
+	13, // 37: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
+	2,  // 38: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
+	65, // 39: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
+	20, // 40: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
+	20, // 41: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
+	24, // 42: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
+	7,  // 43: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
+	47, // 44: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	35, // 45: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	36, // 46: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
+	66, // 47: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
+	66, // 48: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
+	67, // 49: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
+	58, // 50: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
+	52, // 51: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
+	51, // 52: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
+	48, // 53: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
+	50, // 54: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
+	53, // 55: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
+	53, // 56: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
+	64, // 57: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
+	68, // 58: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
+	66, // 59: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
+	47, // 60: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	53, // 61: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
+	69, // 62: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
+	70, // 63: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
+	56, // 64: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	49, // 65: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
+	44, // 66: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
+	57, // 67: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
+	71, // 68: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	61, // 69: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	62, // 70: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	43, // 71: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	37, // 72: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	39, // 73: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	41, // 74: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,  // 75: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	6,  // 76: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	9,  // 77: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	11, // 78: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
+	14, // 79: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
+	16, // 80: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	21, // 81: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	23, // 82: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	26, // 83: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	28, // 84: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	30, // 85: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	54, // 86: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	32, // 87: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	33, // 88: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
+	59, // 89: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	58, // 90: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	38, // 91: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	40, // 92: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	42, // 93: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	5,  // 94: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	8,  // 95: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	10, // 96: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	12, // 97: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
+	15, // 98: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
+	17, // 99: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	22, // 100: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	25, // 101: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	27, // 102: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	29, // 103: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	31, // 104: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	55, // 105: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	36, // 106: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	34, // 107: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
+	60, // 108: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	90, // [90:109] is the sub-list for method output_type
+	71, // [71:90] is the sub-list for method input_type
+	71, // [71:71] is the sub-list for extension type_name
+	71, // [71:71] is the sub-list for extension extendee
+	0,  // [0:71] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }
@@ -5402,6 +6349,9 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedRequest_Handover)(nil),
 		(*ForwardedRequest_ControlWorkflows)(nil),
 		(*ForwardedRequest_AdoptFailed)(nil),
+		(*ForwardedRequest_RetryFailedBatch)(nil),
+		(*ForwardedRequest_EditFailed)(nil),
+		(*ForwardedRequest_Reload)(nil),
 	}
 	file_understudy_control_v1_control_proto_msgTypes[1].OneofWrappers = []any{
 		(*ForwardedResponse_ReleaseInflight)(nil),
@@ -5417,14 +6367,18 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedResponse_Handover)(nil),
 		(*ForwardedResponse_ControlWorkflows)(nil),
 		(*ForwardedResponse_AdoptFailed)(nil),
+		(*ForwardedResponse_RetryFailedBatch)(nil),
+		(*ForwardedResponse_EditFailed)(nil),
+		(*ForwardedResponse_Reload)(nil),
 	}
+	file_understudy_control_v1_control_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_control_v1_control_proto_rawDesc), len(file_understudy_control_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   56,
+			NumMessages:   65,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

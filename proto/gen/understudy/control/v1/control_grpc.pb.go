@@ -28,6 +28,8 @@ const (
 	ControlService_ListFailed_FullMethodName       = "/understudy.control.v1.ControlService/ListFailed"
 	ControlService_ShowFailed_FullMethodName       = "/understudy.control.v1.ControlService/ShowFailed"
 	ControlService_RetryFailed_FullMethodName      = "/understudy.control.v1.ControlService/RetryFailed"
+	ControlService_RetryFailedBatch_FullMethodName = "/understudy.control.v1.ControlService/RetryFailedBatch"
+	ControlService_EditFailed_FullMethodName       = "/understudy.control.v1.ControlService/EditFailed"
 	ControlService_DropFailed_FullMethodName       = "/understudy.control.v1.ControlService/DropFailed"
 	ControlService_ListInflight_FullMethodName     = "/understudy.control.v1.ControlService/ListInflight"
 	ControlService_ShowInflight_FullMethodName     = "/understudy.control.v1.ControlService/ShowInflight"
@@ -36,6 +38,7 @@ const (
 	ControlService_ControlWorkflows_FullMethodName = "/understudy.control.v1.ControlService/ControlWorkflows"
 	ControlService_RestartPlugin_FullMethodName    = "/understudy.control.v1.ControlService/RestartPlugin"
 	ControlService_Reload_FullMethodName           = "/understudy.control.v1.ControlService/Reload"
+	ControlService_ReloadCluster_FullMethodName    = "/understudy.control.v1.ControlService/ReloadCluster"
 	ControlService_Aspects_FullMethodName          = "/understudy.control.v1.ControlService/Aspects"
 )
 
@@ -61,6 +64,10 @@ type ControlServiceClient interface {
 	// RetryFailed sends one through its workflow again, and returns when it has come to an end, or after the timeout: it
 	// goes on then. A standby has its master do it, if they can authenticate each other.
 	RetryFailed(ctx context.Context, in *RetryFailedRequest, opts ...grpc.CallOption) (*RetryFailedResponse, error)
+	// RetryFailedBatch is RetryFailed for several messages. They are handed to the workers in the order of the request.
+	RetryFailedBatch(ctx context.Context, in *RetryFailedBatchRequest, opts ...grpc.CallOption) (*RetryFailedBatchResponse, error)
+	// EditFailed replaces the content of one part of a failed message, on the master as RetryFailed.
+	EditFailed(ctx context.Context, in *EditFailedRequest, opts ...grpc.CallOption) (*EditFailedResponse, error)
 	// DropFailed forgets one for good, on the master as RetryFailed.
 	DropFailed(ctx context.Context, in *DropFailedRequest, opts ...grpc.CallOption) (*DropFailedResponse, error)
 	// ListInflight lists the messages in flight: on a standby as its mirror has them, on a node at work also what the engine
@@ -81,6 +88,8 @@ type ControlServiceClient interface {
 	RestartPlugin(ctx context.Context, in *RestartPluginRequest, opts ...grpc.CallOption) (*RestartPluginResponse, error)
 	// Reload reads the adapter file again, checks it, and changes what differs. Every node takes it, each for itself.
 	Reload(ctx context.Context, in *ReloadRequest, opts ...grpc.CallOption) (*ReloadResponse, error)
+	// ReloadCluster checks the adapter file on every node, and then reloads the standbys and at last the master.
+	ReloadCluster(ctx context.Context, in *ReloadClusterRequest, opts ...grpc.CallOption) (*ReloadClusterResponse, error)
 	// Aspects tells for each component who hooks its joinpoints, and what became of the step events. Every node answers it.
 	Aspects(ctx context.Context, in *AspectsRequest, opts ...grpc.CallOption) (*AspectsResponse, error)
 }
@@ -157,6 +166,26 @@ func (c *controlServiceClient) RetryFailed(ctx context.Context, in *RetryFailedR
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RetryFailedResponse)
 	err := c.cc.Invoke(ctx, ControlService_RetryFailed_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlServiceClient) RetryFailedBatch(ctx context.Context, in *RetryFailedBatchRequest, opts ...grpc.CallOption) (*RetryFailedBatchResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RetryFailedBatchResponse)
+	err := c.cc.Invoke(ctx, ControlService_RetryFailedBatch_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlServiceClient) EditFailed(ctx context.Context, in *EditFailedRequest, opts ...grpc.CallOption) (*EditFailedResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(EditFailedResponse)
+	err := c.cc.Invoke(ctx, ControlService_EditFailed_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -243,6 +272,16 @@ func (c *controlServiceClient) Reload(ctx context.Context, in *ReloadRequest, op
 	return out, nil
 }
 
+func (c *controlServiceClient) ReloadCluster(ctx context.Context, in *ReloadClusterRequest, opts ...grpc.CallOption) (*ReloadClusterResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReloadClusterResponse)
+	err := c.cc.Invoke(ctx, ControlService_ReloadCluster_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *controlServiceClient) Aspects(ctx context.Context, in *AspectsRequest, opts ...grpc.CallOption) (*AspectsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(AspectsResponse)
@@ -275,6 +314,10 @@ type ControlServiceServer interface {
 	// RetryFailed sends one through its workflow again, and returns when it has come to an end, or after the timeout: it
 	// goes on then. A standby has its master do it, if they can authenticate each other.
 	RetryFailed(context.Context, *RetryFailedRequest) (*RetryFailedResponse, error)
+	// RetryFailedBatch is RetryFailed for several messages. They are handed to the workers in the order of the request.
+	RetryFailedBatch(context.Context, *RetryFailedBatchRequest) (*RetryFailedBatchResponse, error)
+	// EditFailed replaces the content of one part of a failed message, on the master as RetryFailed.
+	EditFailed(context.Context, *EditFailedRequest) (*EditFailedResponse, error)
 	// DropFailed forgets one for good, on the master as RetryFailed.
 	DropFailed(context.Context, *DropFailedRequest) (*DropFailedResponse, error)
 	// ListInflight lists the messages in flight: on a standby as its mirror has them, on a node at work also what the engine
@@ -295,6 +338,8 @@ type ControlServiceServer interface {
 	RestartPlugin(context.Context, *RestartPluginRequest) (*RestartPluginResponse, error)
 	// Reload reads the adapter file again, checks it, and changes what differs. Every node takes it, each for itself.
 	Reload(context.Context, *ReloadRequest) (*ReloadResponse, error)
+	// ReloadCluster checks the adapter file on every node, and then reloads the standbys and at last the master.
+	ReloadCluster(context.Context, *ReloadClusterRequest) (*ReloadClusterResponse, error)
 	// Aspects tells for each component who hooks its joinpoints, and what became of the step events. Every node answers it.
 	Aspects(context.Context, *AspectsRequest) (*AspectsResponse, error)
 	mustEmbedUnimplementedControlServiceServer()
@@ -328,6 +373,12 @@ func (UnimplementedControlServiceServer) ShowFailed(context.Context, *ShowFailed
 func (UnimplementedControlServiceServer) RetryFailed(context.Context, *RetryFailedRequest) (*RetryFailedResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RetryFailed not implemented")
 }
+func (UnimplementedControlServiceServer) RetryFailedBatch(context.Context, *RetryFailedBatchRequest) (*RetryFailedBatchResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RetryFailedBatch not implemented")
+}
+func (UnimplementedControlServiceServer) EditFailed(context.Context, *EditFailedRequest) (*EditFailedResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method EditFailed not implemented")
+}
 func (UnimplementedControlServiceServer) DropFailed(context.Context, *DropFailedRequest) (*DropFailedResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DropFailed not implemented")
 }
@@ -351,6 +402,9 @@ func (UnimplementedControlServiceServer) RestartPlugin(context.Context, *Restart
 }
 func (UnimplementedControlServiceServer) Reload(context.Context, *ReloadRequest) (*ReloadResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Reload not implemented")
+}
+func (UnimplementedControlServiceServer) ReloadCluster(context.Context, *ReloadClusterRequest) (*ReloadClusterResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReloadCluster not implemented")
 }
 func (UnimplementedControlServiceServer) Aspects(context.Context, *AspectsRequest) (*AspectsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Aspects not implemented")
@@ -502,6 +556,42 @@ func _ControlService_RetryFailed_Handler(srv interface{}, ctx context.Context, d
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ControlService_RetryFailedBatch_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RetryFailedBatchRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServiceServer).RetryFailedBatch(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ControlService_RetryFailedBatch_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServiceServer).RetryFailedBatch(ctx, req.(*RetryFailedBatchRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ControlService_EditFailed_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EditFailedRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServiceServer).EditFailed(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ControlService_EditFailed_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServiceServer).EditFailed(ctx, req.(*EditFailedRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ControlService_DropFailed_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(DropFailedRequest)
 	if err := dec(in); err != nil {
@@ -646,6 +736,24 @@ func _ControlService_Reload_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ControlService_ReloadCluster_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReloadClusterRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServiceServer).ReloadCluster(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ControlService_ReloadCluster_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServiceServer).ReloadCluster(ctx, req.(*ReloadClusterRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ControlService_Aspects_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(AspectsRequest)
 	if err := dec(in); err != nil {
@@ -700,6 +808,14 @@ var ControlService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _ControlService_RetryFailed_Handler,
 		},
 		{
+			MethodName: "RetryFailedBatch",
+			Handler:    _ControlService_RetryFailedBatch_Handler,
+		},
+		{
+			MethodName: "EditFailed",
+			Handler:    _ControlService_EditFailed_Handler,
+		},
+		{
 			MethodName: "DropFailed",
 			Handler:    _ControlService_DropFailed_Handler,
 		},
@@ -730,6 +846,10 @@ var ControlService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Reload",
 			Handler:    _ControlService_Reload_Handler,
+		},
+		{
+			MethodName: "ReloadCluster",
+			Handler:    _ControlService_ReloadCluster_Handler,
 		},
 		{
 			MethodName: "Aspects",

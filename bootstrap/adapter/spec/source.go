@@ -1,0 +1,61 @@
+package spec
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/internal/textfile"
+	"github.com/understudy-ha/understudy/internal/yamltree"
+)
+
+// Source is one file of a configuration, with its variables not replaced.
+type Source struct {
+	// Path is where the adapter file was read or, for an included file, the name by which the adapter file refers to it.
+	Path string
+	Text []byte
+}
+
+// LoadSources is Load for the Sources of an earlier Config. file is where the adapter file is now, for relative paths and for errors.
+func LoadSources(file string, sources []Source) (*Config, error) {
+	if len(sources) == 0 {
+		return nil, errors.New("the adapter file is missing")
+	}
+	return parseWith(file, sources[0].Text, func(name, _ string) ([]byte, error) {
+		for _, s := range sources[1:] {
+			if s.Path == name {
+				return s.Text, nil
+			}
+		}
+		return nil, fmt.Errorf("%s was not kept with this version: %w", name, fs.ErrNotExist)
+	})
+}
+
+// include reads the file at path, which the adapter file calls name.
+func (r *reader) include(name, path string) ([]byte, error) {
+	if i := slices.IndexFunc(r.sources[1:], func(s Source) bool { return s.Path == name }); i >= 0 {
+		return r.sources[1+i].Text, nil
+	}
+	text, err := r.readFile(name, path)
+	if err == nil {
+		r.sources = append(r.sources, Source{Path: name, Text: text})
+	}
+	return text, err
+}
+
+// Tree parses the file, and writes out its aliases. It returns nil for a file that is YAML only when its variables are replaced.
+func (s Source) Tree() *yaml.Node {
+	text, err := textfile.UTF8(s.Text)
+	if err != nil {
+		return nil
+	}
+	root, err := document(s.Path, text)
+	if err != nil {
+		return nil
+	}
+	root, _ = yamltree.Expand(root, maxNodes) // Load has reported the problems
+	return root
+}

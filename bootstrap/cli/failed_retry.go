@@ -1,0 +1,141 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/control"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+)
+
+// retryTimeout is how long a retry is waited for by default.
+const retryTimeout = 30 * time.Second
+
+func newFailedRetryCommand(dataDir func() (string, error)) *cobra.Command {
+	var output outputFlag
+	var timeout timeoutFlag
+	var all bool
+	var filter failedFilter
+	cmd := &cobra.Command{
+		Use: "retry ID...", Short: "send messages through their workflow again",
+		Long: "Sends each message through its workflow again, with its id and its metadata, and waits for its end. With --all the oldest\n" +
+			"message is first, and all workers of the workflow's pool are used. Exit code 1 if a message has not come to its end.\n" +
+			"Content and metadata can be corrected in the folder of the message before.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ids, err := filter.messageIDs(cmd, args, all, dataDir, cmd.ErrOrStderr())
+			if err != nil {
+				return err
+			}
+			r := retrier{cmd: cmd, dataDir: dataDir, output: output, timeout: time.Duration(timeout)}
+			if all {
+				return r.inBatches(ids)
+			}
+			return r.oneByOne(ids, failedResolver(dataDir, output))
+		},
+	}
+	output.add(cmd)
+	timeout.add(cmd, retryTimeout, "how long to wait for the end of each; it goes on after that")
+	cmd.Flags().BoolVar(&all, "all", false, "all that there are, or all that pass the filters")
+	filter.add(cmd)
+	return cmd
+}
+
+// retrier retries messages and prints their outcomes.
+type retrier struct {
+	cmd     *cobra.Command
+	dataDir func() (string, error)
+	output  outputFlag
+	timeout time.Duration
+}
+
+func (r retrier) oneByOne(ids []string, resolve resolver) error {
+	ctx := r.cmd.Context()
+	return eachMessage(r.cmd, ids, r.timeout+askTimeout, resolve.wrap(ctx, func(id string) error {
+		outcome, err := ask(ctx, r.dataDir, r.timeout+askTimeout,
+			func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.RetryFailedResponse, error) {
+				return c.RetryFailed(ctx, &controlv1.RetryFailedRequest{MessageId: id, TimeoutNanos: int64(r.timeout), Who: whoAmI()})
+			})
+		if err != nil {
+			return err
+		}
+		return printRetry(r.cmd.OutOrStdout(), r.output, id, outcome)
+	}))
+}
+
+// inBatches continues after a message that fails, and stops when a whole batch is refused.
+func (r retrier) inBatches(ids []string) error {
+	var left atomic.Int64
+	left.Store(int64(len(ids)))
+	total, stderr := len(ids), r.cmd.ErrOrStderr()
+	stopProgress := while(r.cmd.Context(), stderr, screenOf(stderr), time.Now().Add(time.Duration(total)*(r.timeout+askTimeout)),
+		func(context.Context) string { return fmt.Sprintf("%d of %d messages are left", left.Load(), total) })
+	var errs []error
+	for len(ids) > 0 {
+		results, supported, err := r.batch(ids[:min(len(ids), control.MaxRetryBatch)])
+		if !supported {
+			stopProgress()
+			return errors.Join(append(errs, r.oneByOne(ids, resolver{exact: true}))...)
+		}
+		if err != nil {
+			errs = append(errs, err, fmt.Errorf("%d of %d messages have no result; bootstrap failed list shows those that still wait", len(ids), total))
+			break
+		}
+		for _, result := range results {
+			if result.Outcome == "" {
+				errs = append(errs, fmt.Errorf("message %s: %s", shownID(result.MessageId), result.Error))
+				continue
+			}
+			errs = append(errs, printRetry(r.cmd.OutOrStdout(), r.output, result.MessageId, &controlv1.RetryFailedResponse{Outcome: result.Outcome, Error: result.Error}))
+		}
+		ids = ids[len(results):]
+		left.Store(int64(len(ids)))
+	}
+	stopProgress()
+	return errors.Join(errs...)
+}
+
+// batch returns the results of the first of ids. supported is false if the node is older than 0.3.0.
+func (r retrier) batch(ids []string) (results []*controlv1.RetryFailedResult, supported bool, err error) {
+	supported = true
+	// The node waits once for a worker, and once for the ends.
+	response, err := ask(r.cmd.Context(), r.dataDir, 2*r.timeout+drainPatience,
+		func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.RetryFailedBatchResponse, error) {
+			response, err := c.RetryFailedBatch(ctx, &controlv1.RetryFailedBatchRequest{MessageIds: ids, TimeoutNanos: int64(r.timeout), Who: whoAmI()})
+			supported = status.Code(err) != codes.Unimplemented
+			return response, err
+		})
+	if results = response.GetResults(); err == nil && (len(results) == 0 || len(results) > len(ids)) {
+		err = fmt.Errorf("the node returned %d results for %d messages", len(results), len(ids))
+	}
+	return results, supported, err
+}
+
+// printRetry returns an error if the message has not come to its end.
+func printRetry(w io.Writer, output outputFlag, id string, r *controlv1.RetryFailedResponse) error {
+	state := adapter.RetryState(r.Outcome)
+	if output.json() {
+		if err := writeJSON(w, r); err != nil {
+			return err
+		}
+	}
+	if state == adapter.RetryDone || state == adapter.RetryDoneBefore {
+		if output.json() {
+			return nil
+		}
+		_, err := fmt.Fprintf(w, "message %s: %s\n", shownID(id), r.Outcome)
+		return err
+	}
+	if r.Error != "" {
+		return fmt.Errorf("message %s: %s: %s", shownID(id), r.Outcome, r.Error)
+	}
+	return fmt.Errorf("message %s: %s", shownID(id), r.Outcome)
+}

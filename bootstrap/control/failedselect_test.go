@@ -1,0 +1,98 @@
+package control
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+)
+
+// someFailed returns messages m00, m01, ... of which three at a time have failed in the same second. Every fifth has another cause.
+func someFailed(n int) (all []adapter.FailedMessage) {
+	for i := range n {
+		f := ports.Failed{
+			MessageID: fmt.Sprintf("m%02d", i), Workflow: "orders", ErrorStep: "check", Error: fmt.Sprintf("order %d has no amount", i),
+			Source: fmt.Sprintf("/in/PO-%d.xml", i), Failed: time.Unix(int64(100+i/3), 0),
+		}
+		if i%5 == 0 {
+			f.Workflow, f.Error = "invoices", "400 Bad Request"
+		}
+		all = append(all, adapter.FailedMessage{Failed: f})
+	}
+	return all
+}
+
+func selected(t *testing.T, all []adapter.FailedMessage, request *controlv1.ListFailedRequest) (list *controlv1.ListFailedResponse, ids []string) {
+	t.Helper()
+	list, page, err := selectFailed(all, request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range page {
+		ids = append(ids, m.MessageID)
+	}
+	return list, ids
+}
+
+func TestPagesHaveEachMessageOnceWhileMessagesLeave(t *testing.T) {
+	all := someFailed(20)
+	_, want := selected(t, all, &controlv1.ListFailedRequest{})
+	var got []string
+	for request := (&controlv1.ListFailedRequest{Most: 7}); ; {
+		list, ids := selected(t, all, request)
+		if got = append(ids, got...); int(list.LeftOut) != len(want)-len(got) {
+			t.Fatalf("%d are left out after %v", list.LeftOut, got)
+		}
+		all = all[:len(all)-len(ids)/2] // an operator retries some of the page
+		if request.Page = list.NextPage; request.Page == "" {
+			break
+		}
+	}
+	if len(want) != 20 || !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	if _, _, err := selectFailed(all, &controlv1.ListFailedRequest{Page: "2"}); err == nil {
+		t.Error("a page number was accepted")
+	}
+}
+
+func TestFiltersAndCauses(t *testing.T) {
+	all := someFailed(12)
+	list, _ := selected(t, all, &controlv1.ListFailedRequest{Most: 1})
+	if len(list.Causes) != 2 || list.Causes[0].Count != 9 || list.Causes[0].Error != "order 11 has no amount" || list.Causes[1].Count != 3 {
+		t.Fatal(list.Causes)
+	}
+	for want, request := range map[string]*controlv1.ListFailedRequest{
+		"[m00 m05 m10]": {Cause: list.Causes[1].Id},
+		"[m05 m10]":     {Workflow: "invoices", SinceUnixNano: 101e9},
+		"[m00 m01 m02]": {UntilUnixNano: 101e9},
+		"[m01 m10 m11]": {Match: "po-1"},
+		"[m07]":         {Match: "ORDER 7"},
+		"[]":            {Cause: "unknown"},
+	} {
+		if list, ids := selected(t, all, request); fmt.Sprint(ids) != want || int(list.Matched) != len(ids) || list.GetTotal() != 12 {
+			t.Errorf("%v selects %v, want %s; %v", request, ids, want, list)
+		}
+	}
+}
+
+func TestErrorPatterns(t *testing.T) {
+	for _, test := range []struct {
+		a, b string
+		same bool
+	}{
+		{"line 3: bad id 9f1c-77ab", "line 41: bad id e0", true},
+		{`parsing "abc": invalid syntax`, `parsing "x y": invalid syntax`, true},
+		{"read /in/a.csv: no header", "read /in/b.csv: no header", true},
+		{"400 Bad Request", "404 Not Found", false},
+		{`422: {"error":"no such customer"}`, `422: {"error":"out of stock"}`, false},
+	} {
+		if a, b := string(appendPattern(nil, test.a, "a.csv")), string(appendPattern(nil, test.b, "b.csv")); (a == b) != test.same {
+			t.Errorf("%q and %q", a, b)
+		}
+	}
+}

@@ -1,0 +1,245 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+	failoverv1 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
+)
+
+// The states of a node in a reload of the cluster.
+const (
+	NodeChecked     = "checked"
+	NodeReloaded    = "reloaded"
+	NodeFailed      = "failed"
+	NodeUnknown     = "unknown"
+	NodeUnreachable = "unreachable"
+	NodeStopped     = "stopped"
+)
+
+// ReloadCheckTimeout is how long a node may take to check its adapter file.
+const ReloadCheckTimeout = time.Minute
+
+// ReloadTimeout is what all workflows together may take to be stopped, and what is new to be started.
+func ReloadTimeout(workflows int, stop time.Duration) time.Duration {
+	return time.Duration(1+workflows) * stop
+}
+
+// Reload implements management.Source.
+func (s *Service) Reload(ctx context.Context, request *controlv1.ReloadRequest) (*controlv1.ReloadResponse, error) {
+	if waits := s.Starting(); waits != "" { // another node has forwarded the request
+		return nil, status.Errorf(codes.FailedPrecondition, "this node is starting, and cannot do that yet: %s", waits)
+	}
+	return s.engine.Reload(ctx, request)
+}
+
+// ReloadCluster implements management.Source. Once the first node is reloaded, it continues when the caller disconnects.
+func (s *Service) ReloadCluster(ctx context.Context, request *controlv1.ReloadClusterRequest) (*controlv1.ReloadClusterResponse, error) {
+	own := s.node.OwnStatus(ctx)
+	if !own.Alone && own.Election == nil {
+		return nil, status.Error(codes.FailedPrecondition, "nothing was changed: the election plugin does not answer, so the nodes are not known")
+	}
+	r := clusterReload{
+		request: request, nodes: reloadOrder(own), send: s.reloadNode,
+		timeout: ReloadCheckTimeout + ReloadTimeout(len(own.Workflows), s.cfg.StopTimeout),
+	}
+	out := r.run(ctx)
+	if !request.DryRun && out.Fault != "" {
+		s.log.Error("the reload of the cluster did not complete", "by", Text(request.Who), "reason", out.Fault)
+	}
+	return out, nil
+}
+
+// reloadNode sends a request to this node or to another one. An error without a gRPC status means that there is no answer.
+func (s *Service) reloadNode(ctx context.Context, node string, request *controlv1.ReloadRequest) (*controlv1.ReloadResponse, error) {
+	if node == s.nodeID {
+		return s.Reload(ctx, request)
+	}
+	response, err := s.forward(ctx, node, request)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("no answer: %s", status.Convert(err).Message())
+	case response.Code != 0:
+		return nil, status.Error(codes.Code(response.Code), response.Error)
+	}
+	return response.GetReload(), nil
+}
+
+// reloadOrder returns the nodes that have an adapter, the master last. Those that cannot be asked have their state.
+func reloadOrder(own *controlv1.StatusResponse) (nodes []*controlv1.NodeReload) {
+	seen := map[string]bool{own.NodeId: true}
+	if !own.GetElection().GetWitness() {
+		nodes = append(nodes, &controlv1.NodeReload{NodeId: own.NodeId, Master: own.Alone || own.Role == failoverv1.Role_ROLE_MASTER})
+	}
+	for _, p := range own.GetElection().GetPeers() {
+		seen[p.NodeId] = true
+		node := &controlv1.NodeReload{NodeId: p.NodeId}
+		switch {
+		case p.Witness:
+			continue
+		case p.Left:
+			node.State = NodeStopped
+		case !Hears(p, own.PatienceNanos):
+			node.State, node.Error = NodeUnreachable, "its last heartbeat was "+time.Duration(p.AgeNanos).Round(time.Second).String()+" ago"
+		default:
+			node.Master = p.Role == failoverv1.Role_ROLE_MASTER
+		}
+		nodes = append(nodes, node)
+	}
+	for _, voter := range own.GetElection().GetQuorum().GetVoters() {
+		if !seen[voter] {
+			nodes = append(nodes, &controlv1.NodeReload{NodeId: voter, State: NodeUnreachable, Error: "this voter has sent no heartbeat"})
+		}
+	}
+	rank := map[bool]int{true: 1}
+	slices.SortFunc(nodes, func(a, b *controlv1.NodeReload) int {
+		return cmp.Or(rank[a.Master]-rank[b.Master], cmp.Compare(a.NodeId, b.NodeId))
+	})
+	return nodes
+}
+
+// clusterReload is one reload of all nodes.
+type clusterReload struct {
+	request *controlv1.ReloadClusterRequest
+	nodes   []*controlv1.NodeReload
+	send    func(ctx context.Context, node string, request *controlv1.ReloadRequest) (*controlv1.ReloadResponse, error)
+	// timeout limits the reload of one node.
+	timeout time.Duration
+}
+
+func (r *clusterReload) run(ctx context.Context) *controlv1.ReloadClusterResponse {
+	out := &controlv1.ReloadClusterResponse{Nodes: r.nodes}
+	for _, node := range r.nodes {
+		if node.State == "" {
+			r.check(ctx, node)
+		}
+	}
+	if out.Fault = r.refusal(); out.Fault != "" || r.request.DryRun {
+		return out
+	}
+	for _, node := range r.nodes {
+		if node.State != NodeChecked {
+			continue
+		}
+		if r.reload(context.WithoutCancel(ctx), node); node.State != NodeReloaded {
+			out.Fault = r.stoppedAt(node)
+			break
+		}
+	}
+	return out
+}
+
+func (r *clusterReload) check(ctx context.Context, node *controlv1.NodeReload) {
+	ctx, cancel := context.WithTimeout(ctx, ReloadCheckTimeout)
+	defer cancel()
+	response, err := r.send(ctx, node.NodeId, &controlv1.ReloadRequest{DryRun: true, Previous: r.request.Previous})
+	switch refusal, answered := status.FromError(err); {
+	case err == nil:
+		node.State, node.Reload = NodeChecked, response
+	case answered:
+		node.State, node.Error = NodeFailed, Text(refusal.Message())
+	default:
+		node.State, node.Error = NodeUnreachable, Text(err.Error())
+	}
+}
+
+// reload names the digest of the check, so that a file that was changed meanwhile is refused.
+func (r *clusterReload) reload(ctx context.Context, node *controlv1.NodeReload) {
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
+	response, err := r.send(ctx, node.NodeId, &controlv1.ReloadRequest{Previous: r.request.Previous, Digest: node.Reload.GetDigest(), Who: r.request.Who})
+	switch refusal, answered := status.FromError(err); {
+	case err == nil && len(response.GetFaults()) == 0:
+		node.State, node.Reload = NodeReloaded, response
+	case err == nil:
+		node.State, node.Reload, node.Error = NodeFailed, response, strings.Join(response.Faults, "\n")
+	case answered:
+		node.State, node.Error = NodeFailed, Text(refusal.Message())
+	default:
+		node.State, node.Error = NodeUnknown, Text(err.Error())
+	}
+}
+
+// refusal returns why no node may be reloaded after the checks; "" if all may.
+func (r *clusterReload) refusal() string {
+	if ids := r.inState(NodeUnreachable); ids != "" {
+		return "nothing was changed: " + ids + " cannot be checked; reload --all needs all nodes, and a cluster key (failover.key.file). " +
+			"Without them, run bootstrap reload on each node, the master last"
+	}
+	if ids := r.inState(NodeFailed); ids != "" {
+		return "nothing was changed: the check failed on " + ids
+	}
+	var files []string
+	digests := map[string]bool{}
+	for _, node := range r.nodes {
+		if node.State == NodeChecked {
+			digests[node.Reload.GetDigest()] = true
+			files = append(files, fmt.Sprintf("%s has %.12s", node.NodeId, node.Reload.GetDigest()))
+		}
+	}
+	switch {
+	case len(digests) == 0:
+		return "nothing was changed: no running node has an adapter file"
+	case len(digests) == 1:
+		return ""
+	case r.request.Previous:
+		return "nothing was changed: the previous versions differ (" + strings.Join(files, ", ") + "); run bootstrap reload --previous on the nodes that need it"
+	}
+	return "nothing was changed: the adapter files differ (" + strings.Join(files, ", ") + "); copy the same file to all nodes"
+}
+
+// stoppedAt describes the cluster after the reload of a node has failed.
+func (r *clusterReload) stoppedAt(at *controlv1.NodeReload) string {
+	var changed, unchanged []string
+	for _, node := range r.nodes {
+		switch {
+		case node.State == NodeStopped, node.State == NodeUnknown:
+		case ReloadApplied(node) && node.Reload.Digest != node.Reload.DigestBefore:
+			changed = append(changed, node.NodeId)
+		default:
+			unchanged = append(unchanged, node.NodeId)
+		}
+	}
+	text := "the reload stopped at " + at.NodeId + "."
+	if len(changed) > 0 {
+		text += " Changed: " + strings.Join(changed, ", ") + "."
+	}
+	if len(unchanged) > 0 {
+		text += " Not changed: " + strings.Join(unchanged, ", ") + "."
+	}
+	if at.State == NodeUnknown {
+		text += " " + at.NodeId + " may have either version; bootstrap status warns while the files differ."
+	}
+	if r.request.Previous {
+		return text + " Remove the cause, and run bootstrap reload --previous on the nodes that are not changed"
+	}
+	text += " To complete it, remove the cause and run bootstrap reload --all again"
+	if len(changed) > 0 {
+		text += "; to undo it, run bootstrap reload --previous on " + strings.Join(changed, ", ")
+	}
+	return text
+}
+
+// ReloadApplied reports whether a node is known to use the version of its reload.
+func ReloadApplied(node *controlv1.NodeReload) bool {
+	return node.State == NodeReloaded || len(node.Reload.GetFaults()) > 0
+}
+
+// inState lists the nodes that have a state.
+func (r *clusterReload) inState(state string) string {
+	var ids []string
+	for _, node := range r.nodes {
+		if node.State == state {
+			ids = append(ids, node.NodeId)
+		}
+	}
+	return strings.Join(ids, ", ")
+}

@@ -1,0 +1,96 @@
+package management
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+)
+
+const (
+	// mostFailedPerPage is the largest limit of /failed/list.
+	mostFailedPerPage = 1000
+	// maxFailedBody has room for an edited content of 1 MiB in base64, and for the ids of a batch.
+	maxFailedBody = 2 << 20
+
+	editPath       = "/failed/edit"
+	retryBatchPath = "/failed/retry-batch"
+)
+
+// maxBodyOf returns the limit for the requests to a path.
+func maxBodyOf(path string) int64 {
+	if path == editPath || path == retryBatchPath {
+		return maxFailedBody
+	}
+	return maxBody
+}
+
+// serveFailed adds the paths for many failed messages, and for corrections. Filters need a login, because they search the errors.
+func serveFailed(c changes, source HTTPSource) {
+	post(c, editPath, source.EditFailed, func(r *controlv1.EditFailedRequest, who string) { r.Who = who })
+	post(c, retryBatchPath, source.RetryFailedBatch, func(r *controlv1.RetryFailedBatchRequest, who string) {
+		if r.Who = who; r.TimeoutNanos == 0 {
+			r.TimeoutNanos = int64(retryPatience)
+		}
+	})
+	c.mux.HandleFunc("GET /failed/list", func(w http.ResponseWriter, r *http.Request) {
+		if _, refused := c.login.identify(r, true); refused != nil {
+			refused.write(w)
+			return
+		}
+		request, err := failedQuery(r.URL.RawQuery)
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		list, err := source.ListFailed(r.Context(), request)
+		respond(w, list, err)
+	})
+}
+
+// failedQuery reads the parameters of /failed/list. A misspelt filter is an error, because it would select all messages.
+func failedQuery(text string) (*controlv1.ListFailedRequest, error) {
+	query, err := url.ParseQuery(text)
+	if err != nil {
+		return nil, fmt.Errorf("the query cannot be read: %w", err)
+	}
+	request := &controlv1.ListFailedRequest{OfMaster: true, Most: mostFailed}
+	texts := map[string]*string{"workflow": &request.Workflow, "cause": &request.Cause, "match": &request.Match, "page": &request.Page}
+	times := map[string]*int64{"since": &request.SinceUnixNano, "until": &request.UntilUnixNano}
+	for name, values := range query {
+		switch value := values[0]; {
+		case len(values) > 1:
+			return nil, fmt.Errorf("%s is given more than once", name)
+		case texts[name] != nil:
+			*texts[name] = value
+		case times[name] != nil:
+			if *times[name], err = ParseMoment(value, time.Now()); err != nil {
+				return nil, fmt.Errorf("%s: %w", name, err)
+			}
+		case name == "limit":
+			limit, err := strconv.ParseUint(value, 10, 32)
+			if err != nil || limit == 0 || limit > mostFailedPerPage {
+				return nil, fmt.Errorf("limit is %q; want 1 to %d", value, mostFailedPerPage)
+			}
+			request.Most = uint32(limit)
+		default:
+			return nil, fmt.Errorf("%q is not a parameter; want workflow, cause, match, since, until, limit or page", name)
+		}
+	}
+	return request, nil
+}
+
+// ParseMoment reads a time in RFC 3339, or a duration before now, and returns it in Unix nanoseconds.
+func ParseMoment(text string, now time.Time) (int64, error) {
+	at, err := time.Parse(time.RFC3339, text)
+	if ago, notDuration := time.ParseDuration(text); notDuration == nil && ago >= 0 {
+		at, err = now.Add(-ago), nil
+	}
+	if nanos := at.UnixNano(); err == nil && nanos > 0 && time.Unix(0, nanos).Equal(at) {
+		return nanos, nil
+	}
+	return 0, fmt.Errorf("%q is not a time; want one such as 2026-03-01T08:00:00Z, or an age such as 2h", text)
+}

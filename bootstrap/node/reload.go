@@ -1,0 +1,171 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/bootstrap/control"
+	"github.com/understudy-ha/understudy/bootstrap/host"
+	"github.com/understudy-ha/understudy/bootstrap/versions"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+)
+
+// Reload implements control.Engine. If something is wrong with the file that is the error, and nothing is changed.
+func (e *engine) Reload(ctx context.Context, request *controlv1.ReloadRequest) (*controlv1.ReloadResponse, error) {
+	if e.Config() == nil {
+		return nil, control.ErrNoAdapter
+	}
+	e.changing.Lock()
+	defer e.changing.Unlock()
+	old, w := e.Config(), e.workload
+	var before *components.Factory
+	if w != nil {
+		before = w.current()
+	}
+	cfg, previous, err := e.setup.nextAdapter(old, request.Previous)
+	var fresh *components.Factory
+	if cfg != nil {
+		fresh, err = e.checkAdapter(ctx, cfg, err, before)
+	}
+	if err != nil {
+		return nil, status.Error(codes.InvalidArgument, "nothing was changed:\n"+err.Error())
+	}
+	if err := e.checkReload(ctx, request, old, cfg, fresh); err != nil {
+		return nil, status.Error(codes.FailedPrecondition, "nothing was changed:\n"+errors.Join(err, fresh.Close(ctx)).Error())
+	}
+	out := &controlv1.ReloadResponse{Digest: cfg.Digest, DigestBefore: old.Digest}
+	if previous != nil {
+		out.KeptIn = control.Text(previous.Folder)
+	}
+	if request.DryRun {
+		if w != nil {
+			setChange(out, w.Compare(cfg, fresh))
+		}
+		for line := range strings.Lines(e.setup.secrets.Hide(versions.Diff(old.Sources, cfg.Sources))) {
+			out.Diff = append(out.Diff, control.Text(strings.TrimSuffix(line, "\n")))
+		}
+		return out, fresh.Close(ctx)
+	}
+	// What has begun goes on when the caller has gone.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), control.ReloadTimeout(workflowCount(old), e.setup.cfg.StopTimeout))
+	defer cancel()
+	var change adapter.Change
+	var faults []error
+	if w == nil {
+		e.useConfig(cfg, fresh)
+		faults = append(faults, fresh.Close(ctx))
+	} else {
+		change, faults, err = w.changeOver(ctx, cfg, fresh, e.host().Guard)
+		if err != nil && !errors.Is(err, ports.ErrStopping) { // the next mastership's is built by the new file
+			return nil, status.Error(codes.FailedPrecondition, err.Error())
+		}
+		e.useConfig(cfg, fresh)
+		_, err = e.FailedStore() // it has new limits now
+		faults = append(faults, err)
+	}
+	faults = slices.DeleteFunc(append(faults, e.setup.keepVersion(cfg, previous, e.log)), func(err error) bool { return err == nil })
+	e.log.Warn("the adapter file was reloaded", "changed", change.Changed, "added", change.Added, "removed", change.Removed,
+		"digest", cfg.Digest, "previous", request.Previous, "by", control.Text(request.Who), "faults", errors.Join(faults...))
+	setChange(out, change)
+	for _, fault := range faults {
+		out.Faults = append(out.Faults, control.Text(fault.Error()))
+	}
+	return out, nil
+}
+
+// checkReload returns why a valid file cannot replace the one in use. The caller holds changing.
+func (e *engine) checkReload(ctx context.Context, request *controlv1.ReloadRequest, old, cfg *spec.Config, fresh *components.Factory) error {
+	if request.Digest != "" && request.Digest != cfg.Digest {
+		return fmt.Errorf("the adapter file has changed since it was checked: its digest is %.12s, and was %.12s", cfg.Digest, request.Digest)
+	}
+	if cfg.ID != old.ID {
+		return fmt.Errorf("adapter.id is %q, and was %q: it is the name that the cluster knows the adapter by; restart to change it", cfg.ID, old.ID)
+	}
+	if err := e.surveyReload(request.DryRun, old, cfg, fresh); err != nil { //nolint:contextcheck // what it builds ends with the factory
+		return err
+	}
+	if request.DryRun || e.workload == nil { // it is not built otherwise now
+		return errors.Join(fresh.Build(ctx, cfg.Specs)...)
+	}
+	return nil
+}
+
+func workflowCount(cfg *spec.Config) (n int) {
+	for i := range cfg.Channels {
+		n += len(cfg.Channels[i].Workflows)
+	}
+	return n
+}
+
+// surveyReload looks at what the new file needs on this machine. As at a start a standby only warns: it may get its folders later, and
+// the ports may be those of the master.
+func (e *engine) surveyReload(dryRun bool, old, cfg *spec.Config, fresh *components.Factory) error {
+	switch {
+	case e.host().Status().Phase == host.PhaseRunning:
+		return errors.Join(fresh.SurveyReload(old, cfg)...)
+	case dryRun:
+		return nil
+	}
+	faults, warnings := fresh.Survey(cfg.Specs)
+	missing := texts(faults)
+	for _, warning := range slices.Concat(missing, texts(warnings)) {
+		e.log.Warn(warning)
+	}
+	e.missing.Store(&missing)
+	return nil
+}
+
+// useConfig makes another file the one that counts, and says so to the others.
+func (e *engine) useConfig(cfg *spec.Config, factory *components.Factory) {
+	e.setup.surveySources(cfg, factory)
+	e.config.Store(cfg)
+	e.host().Reloaded(e.setup.workloadDigest(cfg))
+}
+
+// checkAdapter checks the components of an adapter file, and makes a factory for it. invalid is the error that came with cfg. before is the
+// factory in use, nil if there is none.
+func (e *engine) checkAdapter(ctx context.Context, cfg *spec.Config, invalid error, before *components.Factory) (*components.Factory, error) {
+	factory, broken := e.setup.factory(cfg, e.log, e.jobs, before) //nolint:contextcheck // a check in a plugin has a timeout of its own
+	if err := errors.Join(invalid, broken, spec.Check(cfg, factory)); err != nil {
+		return nil, errors.Join(err, factory.Close(ctx))
+	}
+	return factory, nil
+}
+
+func setChange(out *controlv1.ReloadResponse, change adapter.Change) {
+	out.Unchanged, out.Changed, out.Added, out.Removed = change.Unchanged, change.Changed, change.Added, change.Removed
+}
+
+// reloadAt reloads the adapter file at each hangup, until stop is called.
+func (e *engine) reloadAt(ctx context.Context, hangups <-chan os.Signal) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for {
+			select {
+			case <-hangups:
+				if _, err := e.Reload(ctx, &controlv1.ReloadRequest{Who: "SIGHUP"}); err != nil {
+					e.log.Error("the adapter file was not reloaded", "error", status.Convert(err).Message())
+				}
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return func() {
+		cancel()
+		watching.Wait()
+	}
+}
