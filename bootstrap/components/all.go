@@ -74,9 +74,10 @@ func (f *Factory) checkAll(spec ports.Spec) []error {
 
 func (f *Factory) traitsOfAll(spec ports.Spec) ports.Traits {
 	members, _ := f.members(spec) // Check has reported the faults
-	traits := ports.Traits{Catches: true}
+	traits := ports.Traits{Catches: true, Streams: true}
 	for _, member := range members {
 		one := f.Traits(member)
+		traits.Streams = traits.Streams && one.Streams
 		traits.Answers, traits.Catches, traits.Uses = traits.Answers || one.Answers, traits.Catches && one.Catches, traits.Uses+one.Uses
 	}
 	return traits

@@ -149,7 +149,10 @@ func keysBeside(source document.Source, spec ports.Spec, node *yaml.Node) (fault
 // registeredTraits derives the traits of a component from what it declares.
 func (f *Factory) registeredTraits(definition component.Definition, spec ports.Spec, node *yaml.Node) ports.Traits {
 	traits := ports.Traits{Uses: f.contents(node)}
-	f.parse(definition, spec, node).Walk(func(_ string, option component.Option, owner *component.Config) {
+	config := f.parse(definition, spec, node)
+	declared := bridge.TraitsOf(definition, config)
+	traits.Streams, traits.Gathers = declared.Streams, declared.Gathers
+	config.Walk(func(_ string, option component.Option, owner *component.Config) {
 		if option.Type == component.TypeFile {
 			traits.Uses += f.content(owner.String(option.Name), 1)
 		}

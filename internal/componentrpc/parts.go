@@ -24,6 +24,9 @@ func encodePart(part *component.Message) (*componentv1.Part, error) {
 	if part == nil {
 		return nil, errors.New("the part is nil")
 	}
+	if part.Stream != nil {
+		return nil, errors.New("a stream works only in a component that is compiled into the node")
+	}
 	metadata, err := encodeFields(part.Metadata, 0)
 	if err != nil {
 		return nil, fmt.Errorf("metadata %w", err)

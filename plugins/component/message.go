@@ -17,6 +17,8 @@ import (
 type Message struct {
 	// Content may be shared with other messages: replace the slice, but never write to it.
 	Content []byte
+	// Stream replaces Content in the only part of a message, between a consumer and a producer with Traits.Streams.
+	Stream *Stream
 	// Metadata is not nil in a part that comes from the node. A service may change the map, but not the lists and objects in it. The
 	// parts that a producer gets may share one map.
 	Metadata map[string]any

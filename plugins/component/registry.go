@@ -16,6 +16,8 @@ type Definition struct {
 	// New must not connect, start goroutines or change anything: it also runs on standbys and for -configcheck, where the instance is
 	// discarded without Close. It runs even if options have errors, so that all errors are reported at once.
 	New func(config *Config, env Env) (Component, error)
+	// Traits returns the traits that a component has with these options. It may be nil.
+	Traits func(config *Config) Traits
 }
 
 // DefineConsumer returns the definition of a consumer. See [Definition.New] for the constructor.

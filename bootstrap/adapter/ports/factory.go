@@ -43,6 +43,8 @@ type Traits struct {
 	Catches bool
 	// Gathers is how many messages may have to wait in a producer until their batch is full, see Gathering; 0 if it makes no batches.
 	Gathers int
+	// Streams is set for a consumer whose messages leave their content in the source, and for a producer that can read it from there.
+	Streams bool
 	// Uses is free text that describes what the component depends on besides its own configuration, such as a shared cache. A reload
 	// rebuilds the component if this text changes.
 	Uses string

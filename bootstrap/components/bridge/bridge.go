@@ -20,6 +20,7 @@ type Instance struct {
 
 	env         component.Env
 	expressions []evaluator
+	traits      component.Traits
 }
 
 // Build makes an instance from parsed options. The error joins all *component.OptionError.
@@ -29,7 +30,7 @@ func Build(definition component.Definition, config *component.Config, env compon
 	if err != nil {
 		return nil, err
 	}
-	return &Instance{Spec: definition.Spec, Component: built, Config: config, env: env, expressions: expressions}, nil
+	return &Instance{Spec: definition.Spec, Component: built, Config: config, env: env, expressions: expressions, traits: TraitsOf(definition, config)}, nil
 }
 
 // Consumer returns the port of a consumer. memory may be nil.

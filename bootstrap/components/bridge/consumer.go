@@ -60,7 +60,11 @@ func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 		from.Reservation.Release() // it is not of this budget, so the engine reserves the size itself
 	}
 	if len(from.Parts) == 0 || slices.Contains(from.Parts, nil) {
-		err := c.misuse("returned a delivery with a missing part")
+		err = c.misuse("returned a delivery with a missing part")
+	} else if hasStream(from.Parts) && (!c.in.traits.Streams || len(from.Parts) > 1 || from.ID == "") {
+		err = c.misuse("returned a stream, which needs Traits.Streams, an ID and a single part")
+	}
+	if err != nil {
 		delivery.Memory.Release()
 		return nil, errors.Join(err, delivery.Settle(ctx, err))
 	}
@@ -70,6 +74,10 @@ func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 		for key, value := range part.Metadata {
 			parts[i].MetaSetMut(key, value)
 		}
+	}
+	if stream := from.Parts[0].Stream; stream != nil {
+		parts[0].MetaSetMut(message.MetaByReference, true)
+		c.in.offerStream(delivery, stream)
 	}
 	delivery.Batch = message.NewBatch(parts)
 	return delivery, nil

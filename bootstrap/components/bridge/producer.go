@@ -42,7 +42,15 @@ func (p *producer) Produce(ctx context.Context, batch ports.Batch) error {
 		if part.Term, err = parseTerm(message.MetaText(m, ports.MetaTerm)); err != nil {
 			return p.failure(err)
 		}
+		if p.in.traits.Streams && message.IsByReference(m) { // package guard keeps such a part from other producers
+			if part.Stream, err = p.in.findStream(part.ID); err != nil {
+				return p.failure(err)
+			}
+		}
 		parts[i] = part
+	}
+	if workflow := ports.GatheringOf(ctx); workflow != nil && p.in.traits.Gathers > 0 {
+		ctx = component.WithGathering(ctx, workflow)
 	}
 	p.in.evaluate(messages, parts)
 	err = p.receiver.Produce(p.withHost(ctx), parts)
@@ -53,6 +61,9 @@ func (p *producer) Produce(ctx context.Context, batch ports.Batch) error {
 	}
 	return p.produceFailure(err, len(parts))
 }
+
+// Streams reports whether the producer accepts a component.Stream.
+func (p *producer) Streams() bool { return p.in.traits.Streams }
 
 // Idempotent implements ports.Producer.
 func (p *producer) Idempotent() bool { return p.capabilities().RemovesDuplicates }

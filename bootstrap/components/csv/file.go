@@ -33,6 +33,8 @@ type file struct {
 	line int
 	// separator is the one that the file declares, or "".
 	separator string
+	// source, if not nil, reads the whole of a file of which text is only the beginning.
+	source func() io.Reader
 }
 
 // openFile removes the lines that are not CSV: a Markdown code fence, Excel's sep=; and the lines above headerRow.
@@ -74,7 +76,11 @@ func openFile(text []byte, headerRow int, left *leftOut) (file, error) {
 
 // each calls visit with every row, which is valid during the call, until visit returns an error.
 func (f file) each(d dialect, visit func(row) error) error {
-	rows := newReader(bytes.NewReader(f.text), d)
+	var source io.Reader = bytes.NewReader(f.text)
+	if f.source != nil {
+		source = f.source()
+	}
+	rows := newReader(source, d)
 	rows.line = f.line
 	for {
 		r, err := rows.read()

@@ -43,6 +43,11 @@ func (t *table) open(content []byte) error {
 	if err != nil {
 		return err
 	}
+	return t.detect(text)
+}
+
+// detect is open for a text in UTF-8.
+func (t *table) detect(text []byte) (err error) {
 	if t.file, err = openFile(text, t.headerRow, &t.left); err != nil {
 		return err
 	}

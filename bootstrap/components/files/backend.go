@@ -1,7 +1,14 @@
 package files
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+	"sync/atomic"
 
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -17,6 +24,8 @@ type Backend struct {
 	Noun string
 	// Options are the connection options, including the one that names the folder. The shared options are added to them.
 	Options []component.Option
+	// Unfenced is set if no server of this kind has Features.Fence.
+	Unfenced bool
 	// New reads the connection options. The rules of [component.Definition.New] apply: it does not connect.
 	New func(options *component.Config, env component.Env) (Location, error)
 }
@@ -32,7 +41,111 @@ type Location struct {
 	Directory string
 }
 
+// address returns a name together with its server.
+func (l Location) address(name string) string {
+	if l.Server == "" {
+		return name
+	}
+	return l.Server + "/" + strings.TrimPrefix(name, "/")
+}
+
 // Components returns the definitions of the consumer and the producer.
 func (b Backend) Components() []component.Definition {
+	consumer := component.DefineConsumer(component.Spec{
+		Name: b.Name, Summary: "Reads the files of " + b.Noun + ".", QualifiedIDs: true,
+		Capabilities: component.Capabilities{Redelivers: true, Requeues: true},
+		Options:      slices.Concat(b.Options, ConsumerOptions("5s")),
+	}, b.newConsumer)
+	producer := component.DefineProducer(component.Spec{
+		Name: b.Name, Summary: "Writes messages as files to " + b.Noun + ".",
+		Capabilities: component.Capabilities{RemovesDuplicates: true, Fences: !b.Unfenced},
+		Options:      slices.Concat(b.Options, ProducerOptions(false)),
+	}, b.newProducer)
+	consumer.Traits, producer.Traits = ConsumerTraits, ProducerTraits
+	return []component.Definition{consumer, producer}
+}
+
+func (b Backend) locate(options *component.Config, env component.Env) (Location, error) {
+	at, err := b.New(options, env)
+	at.Directory = path.Clean(at.Directory)
+	return at, err
+}
+
+func (b Backend) newConsumer(options *component.Config, env component.Env) (*Consumer, error) {
+	at, err := b.locate(options, env)
+	config := ReadConsumerConfig(options, env)
+	if config.Archive.Directory != "" {
+		config.Archive.Directory = path.Clean(config.Archive.Directory)
+		config.CheckArchive(options, at.Directory)
+	}
+	if at.Storage != nil && at.Storage.Features().AtomicWrite && !options.Has("quiet") {
+		config.Quiet = 0
+	}
+	return NewConsumer(at, config), err
+}
+
+func (b Backend) newProducer(options *component.Config, env component.Env) (*Producer, error) {
+	at, err := b.locate(options, env)
+	config := ReadProducerConfig(options, env)
+	if at.Storage != nil && config.Collect != nil {
+		if features := at.Storage.Features(); !features.Rename && !features.AtomicWrite {
+			options.Errorf("collect", "needs a server that can rename files, or a file could not appear complete")
+		}
+	}
+	return NewProducer(at, config), err
+}
+
+// site is what the consumer and the producer have in common: a folder, and whether it can be reached.
+type site struct {
+	at      Location
+	create  bool
+	trouble atomic.Pointer[error]
+}
+
+// ensure checks that the folder exists, or creates it.
+func (s *site) ensure(ctx context.Context) error {
+	storage := s.at.Storage
+	if !storage.Features().Folders {
+		return nil
+	}
+	err := probe(ctx, storage, s.at.Directory)
+	if s.create && errors.Is(err, fs.ErrNotExist) {
+		if err = storage.MakeDir(ctx, s.at.Directory); err != nil {
+			err = fmt.Errorf("create folder %s: %w", s.at.Directory, err)
+		}
+	}
+	return err
+}
+
+// report records the result of the latest access, and returns that of the one before.
+func (s *site) report(err error) (before error) {
+	if last := s.trouble.Swap(&err); last != nil {
+		return *last
+	}
+	return nil
+}
+
+// Unconnected implements component.Connector.
+func (s *site) Unconnected() error {
+	if last := s.trouble.Load(); last != nil {
+		return *last
+	}
+	return nil
+}
+
+// TestConnection implements component.ConnectionTester.
+func (s *site) TestConnection(ctx context.Context) error {
+	err := probe(ctx, s.at.Storage, s.at.Directory)
+	if s.create && s.at.Storage.Features().Folders {
+		err = unless(err, fs.ErrNotExist)
+	}
+	return errors.Join(err, s.at.Storage.Close())
+}
+
+// Survey implements component.Surveyor.
+func (s *site) Survey() []component.Finding {
+	if surveyor, is := s.at.Storage.(component.Surveyor); is {
+		return surveyor.Survey()
+	}
 	return nil
 }

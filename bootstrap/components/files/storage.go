@@ -80,3 +80,8 @@ type Entry struct {
 	// Version changes with the content and survives a rename, such as an ETag. It is "" if the server has nothing of the kind.
 	Version string
 }
+
+// Syncer is a Storage in which a new name is durable only after SyncFolder of its folder.
+type Syncer interface {
+	SyncFolder(dir string) error
+}

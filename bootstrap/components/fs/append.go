@@ -10,11 +10,12 @@ import (
 	"slices"
 
 	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // appendTo writes to the end of a file. What could not be written whole is taken back, as long as this process lives. An old master is
 // kept out by a look at its staging folder just before; a master that is frozen between the look and the write is not.
-func (p *Producer) appendTo(ctx context.Context, w write, staging string) error {
+func (p *Producer) appendTo(ctx context.Context, part *component.Message, name, staging string) error {
 	p.appending.Lock()
 	defer p.appending.Unlock()
 	if _, err := os.Lstat(staging); err != nil {
@@ -23,15 +24,17 @@ func (p *Producer) appendTo(ctx context.Context, w write, staging string) error 
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	path := filepath.Join(p.config.Directory, filepath.FromSlash(w.name))
-	if err := p.makeFolders(path); err != nil {
-		return err
+	path := filepath.FromSlash(name)
+	if dir := filepath.Dir(path); dir != p.config.Directory {
+		if err := p.storage.MakeDir(ctx, dir); err != nil {
+			return fmt.Errorf("make sub-folder: %w", withoutNotExist(err))
+		}
 	}
 	file, isNew, err := p.openAppend(path)
 	if err != nil {
 		return err
 	}
-	content := slices.Concat(w.content, []byte(p.config.Separator))
+	content := slices.Concat(part.Content, []byte(p.config.Separator))
 	if path != p.whole && torn(file, path, p.config.Separator) {
 		p.config.Logger.Warn("file ends within a message, whose writer has died: the next one begins after a separator", "path", path)
 		content = append([]byte(p.config.Separator), content...)
@@ -42,9 +45,12 @@ func (p *Producer) appendTo(ctx context.Context, w write, staging string) error 
 		return err
 	}
 	p.whole = path
-	p.note(w, path)
-	if isNew {
-		return p.syncFolder(path)
+	p.note(part, name)
+	if !isNew {
+		return nil
+	}
+	if err := p.storage.SyncFolder(filepath.Dir(path)); err != nil {
+		return fmt.Errorf("%s was written, but may not survive a power cut: %w", path, err)
 	}
 	return nil
 }
@@ -72,7 +78,7 @@ func (p *Producer) openAppend(path string) (file *os.File, isNew bool, err error
 	if !errors.Is(err, fs.ErrNotExist) {
 		return file, false, err
 	}
-	if file, err = os.OpenFile(path, flags|os.O_CREATE, p.creationMode()); err != nil {
+	if file, err = os.OpenFile(path, flags|os.O_CREATE, p.storage.creationMode()); err != nil {
 		return nil, false, fmt.Errorf("make file: %w", withoutNotExist(err))
 	}
 	if p.config.Permissions != 0 {
@@ -101,45 +107,4 @@ func (p *Producer) appendContent(file *os.File, content []byte) error {
 		err = errors.Join(err, durable.TakeBack(file, int64(written)))
 	}
 	return err
-}
-
-// makeFolders makes the folders that are in a name.
-func (p *Producer) makeFolders(path string) error {
-	dir := filepath.Dir(path)
-	if !p.config.Subfolders || dir == p.config.Directory {
-		return nil
-	}
-	if info, err := os.Stat(dir); err == nil && info.IsDir() {
-		return nil
-	}
-	if err := p.makeFolder(dir); err != nil {
-		return fmt.Errorf("make sub-folder: %w", withoutNotExist(err))
-	}
-	return nil
-}
-
-// makeFolder makes dir and those above it, up to the producer's own, each with its permissions and made durable.
-func (p *Producer) makeFolder(dir string) error {
-	if dir == p.config.Directory {
-		return nil
-	}
-	parent := filepath.Dir(dir)
-	if err := p.makeFolder(parent); err != nil {
-		return err
-	}
-	if err := os.Mkdir(dir, 0o777); err != nil {
-		if info, failed := os.Stat(dir); errors.Is(err, fs.ErrExist) && failed == nil && info.IsDir() {
-			return nil
-		}
-		return err
-	}
-	if p.config.FolderPermissions != 0 {
-		if err := os.Chmod(dir, p.config.FolderPermissions); err != nil {
-			return err
-		}
-	}
-	if p.config.Sync {
-		return durable.SyncFolder(parent)
-	}
-	return nil
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/fs"
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/internal/durable"
 )
 
@@ -49,7 +49,7 @@ func TestTakeBackLeavesWhatOthersAppended(t *testing.T) {
 func TestAppendBehindAHalfMessage(t *testing.T) {
 	dir := t.TempDir()
 	config := namedAs(t, dir, "all")
-	config.IfExists = fs.ExistsAppend
+	config.IfExists = files.ExistsAppend
 	write(t, join(dir, "all"), "one\ntw")
 	producer := openProducer(t, config)
 	must(t, producer.Produce(t.Context(), outgoing("2", "1:a", "two")))

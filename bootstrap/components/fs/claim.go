@@ -5,11 +5,12 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // claimSuffix ends the names of claimed files: of those that are in work, or were when their node ended.
-const claimSuffix = ".wip"
+const claimSuffix = files.ClaimSuffix
 
 // markSize is the length of the mark in the name of a claimed file.
 const markSize = len("_wip") + 12
@@ -35,9 +36,9 @@ func originalName(entry string) string {
 // claimedName is the name that a file gets when it is claimed. number has 12 hexadecimal digits that no file had before. The mark goes
 // where the filter still takes the name, so that a node of an older build, which compares the name with the mark in it, takes the file
 // up. A name without room for a mark gets none; nor does a name that the filter leaves no place for, while such nodes are there.
-func claimedName(name, number string, filter *Filter, forms component.Format) string {
+func claimedName(name, number string, filter *files.Filter, forms component.Format) string {
 	dir, base := filepath.Split(name)
-	if len(base)+markSize+len(claimSuffix) > maxName {
+	if len(base)+markSize+len(claimSuffix) > files.MaxName {
 		return name + claimSuffix
 	}
 	stem, rest := base, ""
@@ -47,7 +48,7 @@ func claimedName(name, number string, filter *Filter, forms component.Format) st
 	insert := "_wip" + number
 	places := []string{dir + stem + insert + rest, dir + insert + base, dir + base + insert}
 	for _, place := range places {
-		if filter.matches(place) {
+		if filter.Matches(place) {
 			return place + claimSuffix
 		}
 	}

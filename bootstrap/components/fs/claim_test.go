@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -23,9 +24,9 @@ func TestClaimedNames(t *testing.T) {
 		strings.Repeat("n", 251):        {"", strings.Repeat("n", 251) + ".wip"},
 		"x/" + strings.Repeat("n", 235): {"", "x/" + strings.Repeat("n", 235) + "_wip0123456789ab.wip"},
 	} {
-		var filter Filter
-		if pattern, ok := ParsePattern(test.filter); ok {
-			filter.Include = []Pattern{pattern}
+		var filter files.Filter
+		if pattern, ok := files.ParsePattern(test.filter); ok {
+			filter.Include = []files.Pattern{pattern}
 		}
 		got := claimedName(name, number, &filter, component.FormatNewest)
 		if got != test.want {
@@ -42,7 +43,7 @@ func TestClaimedNames(t *testing.T) {
 			t.Errorf("%s was %s, not %s", got, name, back)
 		}
 	}
-	if !regexp.MustCompile("^_wip[0-9a-f]{12}$").MatchString("_wip" + randomName()[:12]) {
+	if !regexp.MustCompile("^_wip[0-9a-f]{12}$").MatchString("_wip" + files.RandomName()[:12]) {
 		t.Error("marks that are drawn are not found again")
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/components/fs"
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
 )
 
 func TestConsumerDeliversAndDeletes(t *testing.T) {
@@ -70,7 +70,7 @@ func TestConsumerByTime(t *testing.T) {
 		must(t, os.Chtimes(join(dir, name), now, now.Add(time.Duration(i-9)*time.Hour)))
 	}
 	config := consumerConfig(dir)
-	config.Order = fs.OrderTime
+	config.Order = files.OrderTime
 	consumer := openConsumer(t, config)
 	var got []string
 	for range 3 {

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/components/fs"
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
 )
 
 func namedAs(t testing.TB, dir, name string) producerSetup {
@@ -24,7 +24,7 @@ func namedAs(t testing.TB, dir, name string) producerSetup {
 func TestReplace(t *testing.T) {
 	dir := t.TempDir()
 	config := namedAs(t, dir, "latest")
-	config.IfExists, config.Sync = fs.ExistsReplace, true
+	config.IfExists, config.Sync = files.ExistsReplace, true
 	producer := openProducer(t, config)
 	for i := range 3 {
 		must(t, producer.Produce(t.Context(), outgoing(fmt.Sprint("m", i), "1:a", fmt.Sprint("v", i))))
@@ -41,7 +41,7 @@ func TestReplace(t *testing.T) {
 func TestAppend(t *testing.T) {
 	dir := t.TempDir()
 	config := namedAs(t, dir, `log-${! meta("term").split(":").index(0) }.txt`)
-	config.IfExists, config.Sync, config.Journal = fs.ExistsAppend, true, join(t.TempDir(), "journal")
+	config.IfExists, config.Sync, config.Journal = files.ExistsAppend, true, join(t.TempDir(), "journal")
 	producer := openProducer(t, config)
 	var workers sync.WaitGroup
 	for w := range 4 {
@@ -83,7 +83,7 @@ func TestAppendTakesBackWhatIsHalf(t *testing.T) {
 	dir := t.TempDir()
 	must(t, os.Symlink("/dev/full", join(dir, "log")))
 	config := namedAs(t, dir, "log")
-	config.IfExists = fs.ExistsAppend
+	config.IfExists = files.ExistsAppend
 	producer := openProducer(t, config)
 	err := producer.Produce(t.Context(), outgoing("m", "1:a", "x"))
 	if err == nil || !strings.Contains(err.Error(), "no space left on device") || !strings.HasPrefix(err.Error(), "orders/files/work/out: ") {
@@ -135,7 +135,7 @@ func TestSubfoldersOfTheProducer(t *testing.T) {
 func TestAppendIntoSubfolder(t *testing.T) {
 	dir := t.TempDir()
 	config := namedAs(t, dir, "x/log")
-	config.IfExists, config.Subfolders, config.Permissions, config.Separator = fs.ExistsAppend, true, 0o640, "--"
+	config.IfExists, config.Subfolders, config.Permissions, config.Separator = files.ExistsAppend, true, 0o640, "--"
 	producer := openProducer(t, config)
 	must(t, producer.Produce(t.Context(), outgoing("a", "", "1", "2")))
 	// The number of a part would give each a file of its own; both have the name of the batch.

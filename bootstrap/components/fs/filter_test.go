@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 )
 
@@ -61,7 +62,7 @@ func TestFilter(t *testing.T) {
 		})
 	}
 	for _, bad := range []string{"", "[", "{a", "regexp:("} {
-		if _, ok := fs.ParsePattern(bad); ok {
+		if _, ok := files.ParsePattern(bad); ok {
 			t.Errorf("%q is a pattern", bad)
 		}
 	}
@@ -69,16 +70,16 @@ func TestFilter(t *testing.T) {
 
 func TestOrder(t *testing.T) {
 	for name, test := range map[string]struct {
-		order fs.Order
+		order files.Order
 		down  bool
 		want  []string
 	}{
-		"name":       {fs.OrderName, false, []string{"a", "b", "c", "sub/aa"}},
-		"name, down": {fs.OrderName, true, []string{"sub/aa", "c", "b", "a"}},
-		"time":       {fs.OrderTime, false, []string{"c", "a", "sub/aa", "b"}},
-		"time, down": {fs.OrderTime, true, []string{"b", "sub/aa", "a", "c"}},
-		"size":       {fs.OrderSize, false, []string{"b", "sub/aa", "c", "a"}},
-		"size, down": {fs.OrderSize, true, []string{"a", "c", "sub/aa", "b"}},
+		"name":       {files.OrderName, false, []string{"a", "b", "c", "sub/aa"}},
+		"name, down": {files.OrderName, true, []string{"sub/aa", "c", "b", "a"}},
+		"time":       {files.OrderTime, false, []string{"c", "a", "sub/aa", "b"}},
+		"time, down": {files.OrderTime, true, []string{"b", "sub/aa", "a", "c"}},
+		"size":       {files.OrderSize, false, []string{"b", "sub/aa", "c", "a"}},
+		"size, down": {files.OrderSize, true, []string{"a", "c", "sub/aa", "b"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()

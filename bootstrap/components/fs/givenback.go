@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"strings"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -28,7 +29,7 @@ func (s *scan) inherit(entry string) {
 // keepsID reports whether an unclaimed file has to be claimed under the id that it has as it lies there, because an earlier master has
 // begun or finished its message under that id.
 func (s *scan) keepsID(ctx context.Context, entry string, found info) (bool, error) {
-	id := found.messageID(s.path(entry))
+	id := s.config.MessageID(found.messageID(s.path(entry)))
 	if s.host.InFlight(id) {
 		return true, nil
 	}
@@ -42,10 +43,11 @@ func (s *scan) keepsID(ctx context.Context, entry string, found info) (bool, err
 	return finished, nil
 }
 
-// removeDone deletes a claimed file whose message is done, also if it was given its name back while the message was in flight here.
-func removeDone(path string, found info) error {
-	err := removeUnchanged(path, found)
-	if errors.Is(err, fs.ErrNotExist) && removeUnchanged(strings.TrimSuffix(path, claimSuffix), found) == nil {
+// finishDone deletes or archives a claimed file whose message is done, also if it was given its name back while the message was in flight
+// here.
+func (s *scan) finishDone(ctx context.Context, file files.Finished, found info) error {
+	err := s.finishUnchanged(ctx, file, found)
+	if file.Name = strings.TrimSuffix(file.Name, claimSuffix); errors.Is(err, fs.ErrNotExist) && s.finishUnchanged(ctx, file, found) == nil {
 		return nil
 	}
 	return err

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"time"
+
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // journal has a line for each file that was really written, so that writes can be counted when the files
@@ -28,12 +30,12 @@ func openJournal(path string) (*journal, error) {
 }
 
 // record appends a line, in a single write, so that lines never mix.
-func (j *journal) record(w write, path string) error {
+func (j *journal) record(part *component.Message, path string) error {
 	if j == nil {
 		return nil
 	}
 	line, err := json.Marshal(journalLine{
-		TimeUnixNano: time.Now().UnixNano(), MessageID: w.messageID, File: path, Term: w.term,
+		TimeUnixNano: time.Now().UnixNano(), MessageID: part.ID, File: path, Term: part.Term.String(),
 	})
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@ const leftoverAfter = time.Second
 
 // note counts a file that the filter does not take, unless it is excluded, or for another consumer.
 func (l *leftovers) note(s *scan, entry string) {
-	if isClaimed(entry) || s.config.Filter.excludes(entry) || s.config.Claims.wanted(s.path(entry), s) {
+	if isClaimed(entry) || s.config.Filter.Excludes(entry) || s.config.Claims.wanted(s.path(entry), s) {
 		return
 	}
 	if l.count++; l.example == "" {
@@ -41,7 +41,7 @@ func (l *leftovers) report(s *scan) {
 	}
 	l.loggedCount = count
 	advice := "correct the filter, or exclude them"
-	if s.config.Filter.matchesFolded(example) {
+	if s.config.Filter.MatchesFolded(example) {
 		advice = "upper and lower case differ: add a pattern with the other, or exclude them"
 	}
 	s.config.Logger.Warn("files stay in the folder, as no filter takes them", "files", count, "example", s.path(example), "remedy", advice)

@@ -18,6 +18,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/internal/leaktest"
@@ -119,17 +120,17 @@ func (l *log) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil
 
 func consumerConfig(dir string) fs.ConsumerConfig {
 	return fs.ConsumerConfig{
-		Path: "orders/files/work/in", Directory: dir, Poll: time.Millisecond, MaxSize: 64 << 20,
-		Shared: true, Logger: slog.New(slog.DiscardHandler),
+		ConsumerConfig: files.ConsumerConfig{Path: "orders/files/work/in", Poll: time.Millisecond, MaxSize: 64 << 20, Logger: slog.New(slog.DiscardHandler)},
+		Directory:      dir, Shared: true,
 	}
 }
 
 // filter takes what one of the patterns matches, and not those after a !.
-func filter(t testing.TB, patterns ...string) (f fs.Filter) {
+func filter(t testing.TB, patterns ...string) (f files.Filter) {
 	t.Helper()
 	for _, text := range patterns {
 		exclude, excluded := strings.CutPrefix(text, "!")
-		p, ok := fs.ParsePattern(exclude)
+		p, ok := files.ParsePattern(exclude)
 		if !ok {
 			t.Fatalf("pattern %q", text)
 		}
@@ -174,7 +175,7 @@ type producerSetup struct {
 
 func producerConfig(dir string) producerSetup {
 	return producerSetup{ProducerConfig: fs.ProducerConfig{
-		Path: "orders/files/work/out", Directory: dir, Idempotent: true, Logger: slog.New(slog.DiscardHandler),
+		ProducerConfig: files.ProducerConfig{Path: "orders/files/work/out", Idempotent: true, Logger: slog.New(slog.DiscardHandler)}, Directory: dir,
 	}}
 }
 

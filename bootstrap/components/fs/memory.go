@@ -11,6 +11,9 @@ import (
 // withMemory waits until the memory budget has room for a file, and then lets take claim and read it. If it returns nil without having
 // called take, the next pass finds the file again.
 func (s *scan) withMemory(ctx context.Context, entry string, found info, take func() *component.Delivery) *component.Delivery {
+	if s.config.ByReference() {
+		return take()
+	}
 	began := time.Now()
 	host := component.HostFrom(ctx)
 	memory, err := host.Reserve(ctx, found.size)

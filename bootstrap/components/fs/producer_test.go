@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/components/fs"
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
 )
 
 func TestProducerWritesAndNotes(t *testing.T) {
@@ -203,7 +203,7 @@ func TestFence(t *testing.T) {
 	must(t, next.Produce(t.Context(), outgoing("m2", "8:b", "x")))
 	for _, term := range []string{"7:a", "8:a", "1:z"} {
 		err := old.Produce(t.Context(), outgoing("m3", term, "x"))
-		if !errors.Is(err, fs.ErrFenced) || !strings.Contains(err.Error(), "8:b") || !strings.Contains(err.Error(), dir) {
+		if !errors.Is(err, files.ErrFenced) || !strings.Contains(err.Error(), "8:b") || !strings.Contains(err.Error(), dir) {
 			t.Errorf("term %s: %v", term, err)
 		}
 	}
@@ -212,7 +212,7 @@ func TestFence(t *testing.T) {
 	must(t, old.Produce(t.Context(), outgoing("m6", "10:odd/node=1%é", "x")))
 	// The folder remembers after all producers have gone.
 	later := openProducer(t, producerConfig(dir))
-	if err := later.Produce(t.Context(), outgoing("m7", "9:z", "x")); !errors.Is(err, fs.ErrFenced) {
+	if err := later.Produce(t.Context(), outgoing("m7", "9:z", "x")); !errors.Is(err, files.ErrFenced) {
 		t.Errorf("after it was opened again: %v", err)
 	}
 	expectNames(t, dir, "m1", "m2", "m4", "m5", "m6")
@@ -263,7 +263,7 @@ func TestFenceUnderRace(t *testing.T) {
 				mu.Unlock()
 				err := producer.Produce(t.Context(), outgoing(fmt.Sprintf("m-%d-%d", number, i), term, "x"))
 				switch {
-				case errors.Is(err, fs.ErrFenced):
+				case errors.Is(err, files.ErrFenced):
 				case err != nil:
 					t.Error(err)
 				case number < before:

@@ -9,13 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/plugins/component"
-)
-
-// The pauses before a file whose message failed is delivered again: each twice the one before.
-const (
-	firstPause = 100 * time.Millisecond
-	lastPause  = 30 * time.Second
 )
 
 // state is what is the matter with a file that is not simply waiting to be claimed.
@@ -42,6 +37,8 @@ type file struct {
 	until    time.Time
 	pause    time.Duration
 	failures int
+	// finishing is set if its messages are done, but it could not be deleted or archived.
+	finishing *files.Finished
 	// loggedReason is the reason for its waiting that was logged.
 	loggedReason string
 	// pass is the last one that it was in.
@@ -56,6 +53,9 @@ type scan struct {
 	rescanned chan struct{}
 	// watch is nil if nobody tells of new files.
 	watch *watch
+	// disposal is nil for a scan that only lists.
+	disposal *files.Disposal
+	markers  files.Markers
 	// wake interrupts the wait for the next pass.
 	wake chan struct{}
 	// forms and history are those of the context of Consumer.Open; for afterReleased see followsReleased.
@@ -98,6 +98,7 @@ func newScan(config ConsumerConfig) *scan {
 		config: config, rescanned: make(chan struct{}), wake: make(chan struct{}, 1), files: map[string]*file{},
 		claimed: map[string]int{}, strangers: map[string]stranger{}, waiting: map[string]struct{}{"": {}},
 		inherited: map[string]struct{}{},
+		markers:   files.Markers{Storage: &storage{root: filepath.FromSlash(config.Archive.Directory), sync: true}, Suffix: config.Marker},
 	}
 }
 
@@ -230,7 +231,7 @@ func (s *scan) sort(entries []string) (claimed, free []string) {
 		if hidden(name) {
 			continue
 		}
-		if !s.config.Filter.matches(name) {
+		if !s.config.Filter.Matches(name) {
 			s.leftovers.note(s, entry)
 			continue
 		}
@@ -322,18 +323,18 @@ func (s *scan) takes(path string) bool {
 	if err != nil || !filepath.IsLocal(name) || !s.config.Recursive && name != filepath.Base(name) {
 		return false
 	}
-	return !hidden(name) && s.config.Filter.matches(name)
+	return !hidden(name) && s.config.Filter.Matches(name)
 }
 
 // inOrder sorts entries, which come sorted by name.
 func (s *scan) inOrder(entries []string) {
-	if s.config.Order == OrderTime || s.config.Order == OrderSize {
+	if s.config.Order == files.OrderTime || s.config.Order == files.OrderSize {
 		keys := make(map[string]int64, len(entries))
 		for _, entry := range entries {
 			found, err := look(s.path(entry))
 			switch {
 			case err != nil:
-			case s.config.Order == OrderTime:
+			case s.config.Order == files.OrderTime:
 				keys[entry] = found.modified
 			default:
 				keys[entry] = found.size
@@ -370,11 +371,7 @@ func (s *scan) update(entry string, change func(*file)) {
 
 // pauseLocked keeps a file back for a while, so that it does not hold up others.
 func (s *scan) pauseLocked(f *file) {
-	pause := lastPause
-	if doublings := max(0, f.failures-1); doublings < 9 {
-		pause = min(lastPause, firstPause<<doublings)
-	}
-	f.state, f.until = paused, time.Now().Add(pause)
+	f.state, f.until = paused, time.Now().Add(files.Pause(f.failures))
 	select {
 	case s.wake <- struct{}{}:
 	default:

@@ -20,6 +20,9 @@ func (c *Consumer) Survey() []component.Finding {
 	if c.config.TooLarge != "" {
 		found = append(found, unusable("too-large", c.config.TooLarge, c.config.Create)...)
 	}
+	if c.config.Archive.Directory != "" {
+		found = append(found, unusable("archive", c.config.Archive.Directory, true)...)
+	}
 	if advice := c.config.Filter.Advice(); advice != "" {
 		found = append(found, component.Finding{Option: "filter", Message: advice, Warning: true})
 	}

@@ -8,24 +8,15 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/internal/durable"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
-
-// metaFileName is the name of the file that a message came from; the producer uses it too.
-const metaFileName = "fs_name"
-
-// metaCharset is the encoding that the text was in, if it was looked at.
-const metaCharset = "charset"
-
-// errChanged is the error for a file that is being written.
-var errChanged = errors.New("changed while it was read")
 
 // offer claims a file, or takes one that is claimed, and returns it as a delivery, or nil if it cannot be delivered now.
 func (s *scan) offer(ctx context.Context, entry string) *component.Delivery {
@@ -55,10 +46,15 @@ func (s *scan) offer(ctx context.Context, entry string) *component.Delivery {
 		s.refuse(entry, found, err)
 	case !found.mode.IsRegular():
 		s.refuse(entry, found, errors.New("is not a regular file"))
-	case !claimed && !s.whole(entry, known, found): // nor reported as too large each time that it has grown
+	case !claimed && !s.complete(ctx, entry, known, found): // nor reported as too large each time that it has grown
+	case known.finishing != nil && known.seen.identity == found.identity:
+		if err := s.finish(ctx, entry, *known.finishing, found); err != nil && known.loggedReason != err.Error() {
+			s.update(entry, func(f *file) { f.loggedReason = err.Error() })
+			s.config.Logger.Warn("file waits, and is tried again", "path", s.path(entry), "reason", err)
+		}
 	case found.size > s.config.MaxSize && s.config.TooLarge != "":
-		s.moveAway(entry, found)
-	case found.size > s.config.MaxSize:
+		s.moveAway(ctx, entry, found)
+	case found.size > s.config.MaxSize && !s.config.ByReference():
 		s.refuse(entry, found, s.tooLarge(found.size))
 	case claimed && known.failures > 0 && known.seen.identity != found.identity:
 		// An operator mends it, and gets the time that every writer has.
@@ -122,12 +118,12 @@ func (s *scan) waitsForEarlier(entry string, known file) bool {
 }
 
 // moveAway puts a file that is too large into the folder for such files, under a name that nobody has there.
-func (s *scan) moveAway(entry string, found info) {
+func (s *scan) moveAway(ctx context.Context, entry string, found info) {
 	path := s.path(entry)
 	target := filepath.Join(s.config.TooLarge, filepath.Base(originalName(entry)))
 	err := renameNew(path, target)
 	if errors.Is(err, fs.ErrExist) {
-		target += "-" + randomName()
+		target += "-" + files.RandomName()
 		err = renameNew(path, target)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
@@ -145,12 +141,18 @@ func (s *scan) moveAway(entry string, found info) {
 	}
 	s.config.Logger.Warn("file was moved away, as it is too large", "path", path, "to", target,
 		"bytes", found.size, "max-size", s.config.MaxSize)
+	if original := filepath.ToSlash(s.path(originalName(entry))); s.markers.Claim(ctx, original) == nil {
+		_ = s.markers.Release(ctx, original) // if it stays, it is older than the next file of this name
+	}
 	s.forget(entry)
 }
 
 // claim renames a file, so that it is this consumer's, and returns its new entry.
 func (s *scan) claim(ctx context.Context, entry string, found info) (claim string, ok bool) {
 	keepsID, err := s.keepsID(ctx, entry, found)
+	if err == nil {
+		err = s.markers.Claim(ctx, filepath.ToSlash(s.path(entry)))
+	}
 	if err != nil {
 		if ctx.Err() == nil {
 			s.postpone(entry, found, err)
@@ -158,7 +160,7 @@ func (s *scan) claim(ctx context.Context, entry string, found info) (claim strin
 		return "", false
 	}
 	name := originalName(entry)
-	claim, marked := entry+claimSuffix, claimedName(name, randomName()[:12], &s.config.Filter, s.host.Format())
+	claim, marked := entry+claimSuffix, claimedName(name, files.RandomName()[:12], &s.config.Filter, s.host.Format())
 	err = renameNew(s.path(entry), s.path(claim))
 	if err == nil && component.HostFrom(ctx).Leads() != nil {
 		return "", false // The next master may work on the file by now. With another time or name it would be a second message.
@@ -195,7 +197,7 @@ func (s *scan) deliver(entry string, found info, fresh bool) *component.Delivery
 	content, err := s.read(entry, found)
 	switch {
 	case err == nil:
-		s.update(entry, func(f *file) { f.state, f.seen, f.loggedReason = inFlight, found, "" })
+		s.update(entry, func(f *file) { f.state, f.seen, f.loggedReason, f.finishing = inFlight, found, "", nil })
 		s.done(entry)
 		return s.delivery(entry, found, content)
 	case errors.Is(err, fs.ErrNotExist):
@@ -205,7 +207,7 @@ func (s *scan) deliver(entry string, found info, fresh bool) *component.Delivery
 	if fresh {
 		entry = s.giveBack(entry)
 	}
-	if errors.Is(err, errChanged) { // it is taken anew when it has come to rest
+	if errors.Is(err, files.ErrChanged) { // it is taken anew when it has come to rest
 		s.update(entry, s.pauseLocked)
 		s.done(entry)
 	} else {
@@ -222,79 +224,75 @@ func (s *scan) read(entry string, found info) ([]byte, error) {
 		return nil, err
 	}
 	defer file.Close()
+	if s.config.ByReference() {
+		return nil, nil
+	}
 	content := make([]byte, found.size)
 	if _, err := io.ReadFull(file, content); err != nil {
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			return nil, errChanged
+			return nil, files.ErrChanged
 		}
 		return nil, err
 	}
+	return content, unchanged(path, found)
+}
+
+// unchanged returns files.ErrChanged if a file does not look as it did.
+func unchanged(path string, found info) error {
 	after, err := look(path)
-	if err != nil {
-		return nil, err
+	if err == nil && after.identity != found.identity {
+		return files.ErrChanged
 	}
-	if after.identity != found.identity {
-		return nil, errChanged
-	}
-	return content, nil
+	return err
 }
 
 func (s *scan) delivery(entry string, found info, content []byte) *component.Delivery {
-	name := originalName(entry)
+	name, claim, modified := originalName(entry), s.path(entry), time.Unix(0, found.modified)
 	path := s.path(name)
-	content, was := s.decode(path, content)
-	part := component.NewMessage(content)
-	if was != "" {
-		part.Metadata[metaCharset] = was
-	}
-	part.Metadata[metaFileName] = filepath.Base(name)
-	part.Metadata["fs_path"] = path
-	part.Metadata["fs_dir"] = filepath.Dir(path)
-	part.Metadata["fs_rel_path"] = filepath.ToSlash(name)
-	part.Metadata["fs_rel_dir"] = filepath.ToSlash(filepath.Dir(name))
+	part := &component.Message{Content: content, Metadata: files.Metadata(path, filepath.Dir(path), filepath.ToSlash(name), found.size, modified)}
 	part.Metadata["fs_mode"] = fmt.Sprintf("%04o", found.mode.Perm())
-	part.Metadata["fs_size"] = strconv.FormatInt(found.size, 10)
-	part.Metadata["fs_mod_time"] = time.Unix(0, found.modified).UTC().Format(time.RFC3339Nano)
+	if s.config.ByReference() {
+		part.Stream = files.NewStream(path, found.size,
+			func(_ context.Context, offset int64) (io.ReadCloser, error) { return openAt(claim, offset) },
+			func(context.Context) error { return unchanged(claim, found) })
+	} else {
+		files.Decode(part, s.config.Charset, s.config.Logger)
+	}
+	done := files.Finished{
+		Entry:    files.Entry{Name: filepath.ToSlash(claim), Size: found.size, ModTime: modified},
+		Original: filepath.ToSlash(path), Relative: filepath.ToSlash(name), ID: found.messageID(strings.TrimSuffix(claim, claimSuffix)),
+	}
 	var once sync.Once
 	return &component.Delivery{
-		ID:    found.messageID(strings.TrimSuffix(s.path(entry), claimSuffix)),
+		ID:    s.config.MessageID(done.ID),
 		Parts: []*component.Message{part},
-		Settle: func(_ context.Context, failure error) (err error) {
-			once.Do(func() { err = s.settle(entry, found, failure) })
+		Settle: func(ctx context.Context, failure error) (err error) {
+			once.Do(func() { err = s.settle(ctx, entry, done, found, failure) })
 			return wrap(s.config.Path, err)
 		},
 	}
 }
 
-// decode turns a text into UTF-8 if that is asked for. What cannot be read stays as it is, and the step that reads it says so.
-func (s *scan) decode(path string, content []byte) (text []byte, was string) {
-	if s.config.Charset == nil {
-		return content, ""
+// settle deletes or archives a file whose message is done. One whose message failed stays claimed. While it works the file is still in
+// flight, so nobody else touches it.
+func (s *scan) settle(ctx context.Context, entry string, done files.Finished, found info, failure error) error {
+	if done.Unreadable = errors.Is(failure, files.ErrUnreadable); failure == nil || done.Unreadable {
+		return s.finish(ctx, entry, done, found)
 	}
-	text, was, err := s.config.Charset.Decode(content)
-	if err != nil {
-		s.config.Logger.Warn("file is not in the charset, and stays as it is", "path", path, "reason", err)
-		return content, ""
-	}
-	return text, was
+	s.update(entry, func(f *file) {
+		f.failures++
+		s.pauseLocked(f)
+	})
+	s.config.Claims.release(s.path(entry), s)
+	return nil
 }
 
-// settle deletes a file whose message is done. One whose message failed stays claimed. While it works the file is still in flight, so
-// nobody else touches it.
-func (s *scan) settle(entry string, found info, failure error) error {
-	if failure != nil {
-		s.update(entry, func(f *file) {
-			f.failures++
-			s.pauseLocked(f)
-		})
-		s.config.Claims.release(s.path(entry), s)
-		return nil //nolint:nilerr // The failure is what has been settled.
-	}
+func (s *scan) finish(ctx context.Context, entry string, done files.Finished, found info) error {
 	path := s.path(entry)
-	switch err := removeDone(path, found); {
+	switch err := s.finishDone(ctx, done, found); {
 	case err == nil:
 		s.forget(entry)
-	case errors.Is(err, errChanged):
+	case errors.Is(err, files.ErrChanged):
 		// To delete it would lose what was written.
 		s.config.Logger.Warn("file was changed after it was read, and will be delivered again as a new message", "path", path)
 		s.update(s.giveBack(entry), s.pauseLocked)
@@ -302,9 +300,9 @@ func (s *scan) settle(entry string, found info, failure error) error {
 		s.config.Logger.Warn("file was gone before it was acknowledged", "path", path)
 		s.forget(entry)
 	default:
-		// It is delivered again from there, with an id that is known to be done.
 		s.update(entry, func(f *file) {
 			f.failures++
+			f.finishing = &done
 			s.pauseLocked(f)
 		})
 		return fmt.Errorf("acknowledge: %w", err)
@@ -312,15 +310,14 @@ func (s *scan) settle(entry string, found info, failure error) error {
 	return nil
 }
 
-func removeUnchanged(path string, found info) error {
-	after, err := look(path)
-	if err != nil {
+func (s *scan) finishUnchanged(ctx context.Context, done files.Finished, found info) error {
+	if err := unchanged(filepath.FromSlash(done.Name), found); err != nil {
 		return err
 	}
-	if after.identity != found.identity {
-		return errChanged
+	if err := s.markers.Release(ctx, done.Original); err != nil {
+		return err
 	}
-	return os.Remove(path)
+	return s.disposal.Finish(ctx, done)
 }
 
 // giveBack gives a file its name back, and returns its entry. If the name is taken, or it cannot be done, the file stays claimed.

@@ -2,7 +2,6 @@ package fs
 
 import (
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -14,21 +13,11 @@ var (
 )
 
 // Sample returns the message of a file that the filter lets through.
-func (c *Consumer) Sample() *component.Message {
-	given := c.config.Filter.example()
-	if given == "" {
-		return nil
-	}
-	return &component.Message{Metadata: map[string]any{
-		metaFileName: filepath.Base(given), "fs_rel_path": given, "fs_rel_dir": filepath.ToSlash(filepath.Dir(given)),
-	}}
-}
+func (c *Consumer) Sample() *component.Message { return c.config.Filter.Sample() }
 
 // Target returns the folder, and the name that a part gets there.
 func (p *Producer) Target(part *component.Message) (place, name string) {
-	if part != nil {
-		name, _ = p.name(part, component.FormatNewest) // it may need metadata that services set
-	}
+	_, name = p.shared.Target(part)
 	return p.config.Directory, name
 }
 
@@ -46,20 +35,5 @@ func (c *Consumer) Reads(dir, name string) bool {
 		return false
 	}
 	hidden := strings.Contains("/"+filepath.ToSlash(written), "/.")
-	return !hidden && config.Filter.matches(written)
-}
-
-var wildcards = strings.NewReplacer("**", "x", "*", "x", "?", "x")
-
-// example is a name that the filter lets through, "" if none is found easily.
-func (f Filter) example() string {
-	names := []string{"x"}
-	for _, p := range f.Include {
-		names = append(names, wildcards.Replace(p.glob))
-	}
-	i := slices.IndexFunc(names, func(name string) bool { return name != "" && f.matches(name) })
-	if i < 0 {
-		return ""
-	}
-	return names[i]
+	return !hidden && config.Filter.Matches(written)
 }

@@ -59,6 +59,6 @@ func (b *Inbox) list() []string {
 	files, _, _ := walk.next()
 	return slices.DeleteFunc(files, func(entry string) bool {
 		name := originalName(entry)
-		return hidden(name) || !b.scan.config.Filter.matches(name)
+		return hidden(name) || !b.scan.config.Filter.Matches(name)
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 )
 
@@ -19,9 +20,10 @@ func TestStrandedFiles(t *testing.T) {
 			must(t, os.WriteFile(path, nil, 0o600))
 			must(t, os.Chtimes(path, time.Time{}, time.Now().Add(-age)))
 		}
-		pattern, _ := fs.ParsePattern("*.xml")
+		pattern, _ := files.ParsePattern("*.xml")
 		inbox := fs.NewConsumer(fs.ConsumerConfig{
-			Directory: dir, Shared: shared, Quiet: time.Hour, Filter: fs.Filter{Include: []fs.Pattern{pattern}}, Logger: slog.New(slog.DiscardHandler),
+			Directory: dir, Shared: shared,
+			ConsumerConfig: files.ConsumerConfig{Quiet: time.Hour, Filter: files.Filter{Include: []files.Pattern{pattern}}, Logger: slog.New(slog.DiscardHandler)},
 		}).Inbox()
 		expect := func(when string, want ...string) {
 			t.Helper()

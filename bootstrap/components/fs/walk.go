@@ -23,6 +23,8 @@ type walk struct {
 	below string
 	// pending are folders that come later.
 	pending []string
+	// visited are the sub-folders that were opened.
+	visited map[string]bool
 }
 
 func (s *scan) newWalk() (*walk, error) {
@@ -31,7 +33,7 @@ func (s *scan) newWalk() (*walk, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list folder: %w", err)
 	}
-	return &walk{scan: s, dir: dir}, nil
+	return &walk{scan: s, dir: dir, visited: map[string]bool{}}, nil
 }
 
 func (w *walk) close() {
@@ -46,7 +48,9 @@ func (w *walk) close() {
 func (w *walk) next() (files []string, whole bool, err error) {
 	for read := 0; read < pieceSize; {
 		if w.dir == nil && !w.descend() {
-			whole = true
+			if whole = true; w.scan.config.Recursive {
+				w.scan.watch.forget(func(dir string) bool { return dir == w.scan.config.Directory || w.visited[dir] })
+			}
 			break
 		}
 		entries, err := w.dir.ReadDir(pieceSize - read)
@@ -89,7 +93,7 @@ func (w *walk) descend() bool {
 		w.scan.watch.add(path)
 		dir, err := os.Open(path)
 		if err == nil {
-			w.dir = dir
+			w.dir, w.visited[path] = dir, true
 			delete(w.scan.subTrouble, path)
 			return true
 		}

@@ -11,55 +11,86 @@ import (
 	"github.com/fsnotify/fsnotify"
 )
 
-// watch lets the system tell of new files (inotify, kqueue, ReadDirectoryChangesW). It only shortens the wait for the next poll:
-// network file systems tell nothing, and queues overflow, so the poll finds what was not told. A nil watch reports nothing.
+// Watcher lets the system tell of new files (inotify, kqueue, ReadDirectoryChangesW). Consumers share it, because a user may have only a
+// few of the system's watchers, and each is slow to close. The zero value is ready for use. It is safe for concurrent use.
+type Watcher struct {
+	// changing is locked while system, users or the system's set of folders change.
+	changing sync.Mutex
+	system   *fsnotify.Watcher // nil without users
+	users    int
+	running  sync.WaitGroup
+
+	mu sync.Mutex
+	// folders has the watches of each folder. Guarded by mu.
+	folders map[string]map[*watch]struct{}
+}
+
+// watch is one consumer's share of a Watcher. It only shortens the wait for the next poll: network file systems tell nothing, and queues
+// overflow, so the poll finds what was not told. A nil watch reports nothing.
 type watch struct {
 	log     *slog.Logger
-	watcher *fsnotify.Watcher
+	watcher *Watcher
 	// changed has room for one: that something has changed.
 	changed chan struct{}
-	done    sync.WaitGroup
 	// failed has the folders that cannot be watched, "" for those that are too many; only used by the goroutine that lists.
 	failed map[string]bool
+	// closed is guarded by Watcher.changing.
+	closed bool
 }
 
-// newWatch returns nil, and says why, if the system has no more watches to give: the poll is enough.
-func newWatch(log *slog.Logger) *watch {
-	watcher, err := fsnotify.NewWatcher()
-	if err != nil {
-		log.Warn("the system does not tell of new files, they are found by the poll", "error", err)
-		return nil
+// newWatch returns nil, and says why, if the system has no more watches to give: the poll is enough. watcher may be nil.
+func newWatch(watcher *Watcher, log *slog.Logger) *watch {
+	if watcher == nil {
+		watcher = &Watcher{}
 	}
-	w := &watch{log: log, watcher: watcher, changed: make(chan struct{}, 1), failed: map[string]bool{}}
-	w.done.Go(w.run)
-	return w
+	watcher.changing.Lock()
+	defer watcher.changing.Unlock()
+	if watcher.users == 0 {
+		system, err := fsnotify.NewWatcher()
+		if err != nil {
+			log.Warn("the system does not tell of new files, they are found by the poll", "error", err)
+			return nil
+		}
+		watcher.system, watcher.folders = system, map[string]map[*watch]struct{}{}
+		watcher.running.Go(func() { watcher.run(system) })
+	}
+	watcher.users++
+	return &watch{log: log, watcher: watcher, changed: make(chan struct{}, 1), failed: map[string]bool{}}
 }
 
-func (w *watch) run() {
+func (w *Watcher) run(system *fsnotify.Watcher) {
 	for {
 		select {
-		case event, open := <-w.watcher.Events:
+		case event, open := <-system.Events:
 			if !open {
 				return
 			}
 			// Only what is new: each write to a large file would be told, too, and what waits to be quiet has a time of
 			// its own. What the consumer does itself makes .wip files, and removes.
 			if event.Has(fsnotify.Create) && !strings.HasSuffix(event.Name, claimSuffix) && !strings.HasPrefix(filepath.Base(event.Name), ".") {
-				w.notify()
+				w.mu.Lock()
+				notify(w.folders[filepath.Dir(event.Name)])
+				w.mu.Unlock()
 			}
-		case _, open := <-w.watcher.Errors: // mostly an overflow
+		case _, open := <-system.Errors: // mostly an overflow
 			if !open {
 				return
 			}
-			w.notify()
+			w.mu.Lock()
+			for _, watches := range w.folders {
+				notify(watches)
+			}
+			w.mu.Unlock()
 		}
 	}
 }
 
-func (w *watch) notify() {
-	select {
-	case w.changed <- struct{}{}:
-	default:
+func notify(watches map[*watch]struct{}) {
+	for w := range watches {
+		select {
+		case w.changed <- struct{}{}:
+		default:
+		}
 	}
 }
 
@@ -68,7 +99,7 @@ func (w *watch) add(dir string) {
 	if w == nil {
 		return
 	}
-	err := w.watcher.Add(dir)
+	err := w.register(dir)
 	if err == nil {
 		delete(w.failed, dir)
 		return
@@ -80,6 +111,52 @@ func (w *watch) add(dir string) {
 	if !w.failed[failed] {
 		w.failed[failed] = true
 		w.log.Warn("the system does not tell of new files here, they are found by the poll", "path", dir, "error", err)
+	}
+}
+
+func (w *watch) register(dir string) error {
+	shared := w.watcher
+	shared.changing.Lock()
+	defer shared.changing.Unlock()
+	if w.closed {
+		return nil
+	}
+	if err := shared.system.Add(dir); err != nil {
+		return err
+	}
+	shared.mu.Lock()
+	defer shared.mu.Unlock()
+	if shared.folders[dir] == nil {
+		shared.folders[dir] = map[*watch]struct{}{}
+	}
+	shared.folders[dir][w] = struct{}{}
+	return nil
+}
+
+// forget ends the watch of folders that have gone, so that a tree with ever new subfolders does not fill the memory.
+func (w *watch) forget(keep func(dir string) bool) {
+	if w != nil {
+		w.watcher.changing.Lock()
+		defer w.watcher.changing.Unlock()
+		w.forgetLocked(keep)
+	}
+}
+
+func (w *watch) forgetLocked(keep func(dir string) bool) {
+	shared := w.watcher
+	var unused []string
+	shared.mu.Lock()
+	for dir, watches := range shared.folders {
+		if _, ours := watches[w]; ours && !keep(dir) {
+			if delete(watches, w); len(watches) == 0 {
+				delete(shared.folders, dir)
+				unused = append(unused, dir)
+			}
+		}
+	}
+	shared.mu.Unlock()
+	for _, dir := range unused {
+		_ = shared.system.Remove(dir) // the system does it by itself for a folder that has gone
 	}
 }
 
@@ -95,7 +172,16 @@ func (w *watch) close() error {
 	if w == nil {
 		return nil
 	}
-	err := w.watcher.Close()
-	w.done.Wait()
+	shared := w.watcher
+	shared.changing.Lock()
+	defer shared.changing.Unlock()
+	w.closed = true
+	w.forgetLocked(func(string) bool { return false })
+	if shared.users--; shared.users > 0 {
+		return nil
+	}
+	err := shared.system.Close()
+	shared.running.Wait()
+	shared.system = nil
 	return err
 }

@@ -1,6 +1,10 @@
 package fs
 
-import "time"
+import (
+	"context"
+	"path/filepath"
+	"time"
+)
 
 // writer says whether a process has a file open for writing.
 type writer uint8
@@ -18,6 +22,24 @@ const (
 	// restOfEmpty is how long an empty file that nobody writes to has to rest: it may just have been made, and be opened next.
 	restOfEmpty = 200 * time.Millisecond
 )
+
+// complete reports whether an unclaimed file may be taken. With markers it needs one. A marker that is older than the file may be that of the
+// previous file, and is not enough.
+func (s *scan) complete(ctx context.Context, entry string, known file, found info) bool {
+	if s.config.Marker == "" {
+		return s.whole(entry, known, found)
+	}
+	marker, err := s.markers.Find(ctx, filepath.ToSlash(s.path(entry)))
+	switch {
+	case err != nil:
+		s.postpone(entry, found, err)
+	case marker.Name == "":
+		s.forget(entry)
+	default:
+		return marker.ModTime.UnixNano() >= found.modified || s.whole(entry, known, found)
+	}
+	return false
+}
 
 // whole reports whether the writer of a file has closed it, or, where nobody knows that, whether it has not changed for the quiet
 // interval, as far as this scan has seen.

@@ -16,6 +16,9 @@ import (
 // not read. catches says that the producer handles failed parts itself.
 func Producer(to ports.Producer, node *yaml.Node, files fs.FS, catches bool) ports.Producer {
 	p := &producer{Producer: to, guard: Guard{files: files}, catches: catches}
+	if streamer, is := to.(interface{ Streams() bool }); is {
+		p.streams = streamer.Streams()
+	}
 	p.guard.addOutput("", node, catches)
 	if connector, ok := to.(ports.Connector); ok {
 		return connectedProducer{p, connector}
@@ -27,6 +30,8 @@ type producer struct {
 	ports.Producer
 	guard   Guard
 	catches bool
+	// streams is set if the producer can read content that has stayed in its source.
+	streams bool
 }
 
 type connectedProducer struct {
@@ -61,6 +66,9 @@ func (p *producer) Produce(ctx context.Context, batch ports.Batch) error {
 func (p *producer) refusal(m *service.Message) error {
 	if message.Refusal(m) != nil || !p.catches && message.IsUnreadable(m) {
 		return m.GetError()
+	}
+	if !p.streams && message.IsByReference(m) {
+		return message.ErrByReference
 	}
 	return p.guard.refusal(m)
 }

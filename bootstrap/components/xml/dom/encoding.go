@@ -15,10 +15,7 @@ const declarationSize = 512
 
 // Decode converts a document to UTF-8, from the encoding that its byte order mark or its declaration names.
 func Decode(content []byte) (string, error) {
-	head := scanner{text: string(content[:min(len(content), declarationSize)])}
-	head.skipSpace()
-	declared := head.declaration()
-	if isLegacyEncoding(declared) {
+	if declared := LegacyEncoding(content); declared != "" {
 		return decodeAs(declared, content)
 	}
 	decoder, err := charset.NewDecoder(charset.Auto, "")
@@ -31,6 +28,16 @@ func Decode(content []byte) (string, error) {
 			cmp.Or(charset.Describe(content), "it is not text"))
 	}
 	return string(text), nil
+}
+
+// LegacyEncoding returns the encoding that the declaration of a document names, if that rules out UTF-8, and else "".
+func LegacyEncoding(content []byte) string {
+	head := scanner{text: string(content[:min(len(content), declarationSize)])}
+	head.skipSpace()
+	if declared := head.declaration(); isLegacyEncoding(declared) {
+		return declared
+	}
+	return ""
 }
 
 // isLegacyEncoding reports whether a declaration that could be read as ASCII rules out UTF-8. "UTF-16" does not: the bytes contradict it,

@@ -1,4 +1,4 @@
-package fs
+package files
 
 import (
 	"fmt"
@@ -16,6 +16,8 @@ import (
 // Filter says which files are taken: those that one of Include matches, if there is any, and none of Exclude.
 type Filter struct {
 	Include, Exclude []Pattern
+	// Ignored are the suffixes of markers and of temporary files.
+	Ignored []string
 }
 
 // Pattern is a pattern for file names, or, if there is a / in it, for paths below the folder.
@@ -106,16 +108,19 @@ func (f Filter) byPath() bool {
 	return slices.ContainsFunc(slices.Concat(f.Include, f.Exclude), func(p Pattern) bool { return p.path })
 }
 
-// matches takes a path below the folder, as it was before the claim.
-func (f Filter) matches(name string) bool {
-	name = filepath.ToSlash(name)
-	return (len(f.Include) == 0 || anyMatches(f.Include, name)) && !anyMatches(f.Exclude, name)
+// Matches takes a path below the folder, as it was before the claim.
+func (f Filter) Matches(name string) bool {
+	return (len(f.Include) == 0 || anyMatches(f.Include, filepath.ToSlash(name))) && !f.Excludes(name)
 }
 
-func (f Filter) excludes(name string) bool { return anyMatches(f.Exclude, filepath.ToSlash(name)) }
+// Excludes reports whether a file is left on purpose.
+func (f Filter) Excludes(name string) bool {
+	return strings.HasSuffix(name, unreadableSuffix) && setAside.MatchString(name) || anyMatches(f.Exclude, filepath.ToSlash(name)) ||
+		slices.ContainsFunc(f.Ignored, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
+}
 
-// matchesFolded is matches without regard to letter case.
-func (f Filter) matchesFolded(name string) bool {
+// MatchesFolded is Matches without regard to letter case.
+func (f Filter) MatchesFolded(name string) bool {
 	name = strings.ToLower(filepath.ToSlash(name))
 	return slices.ContainsFunc(f.Include, func(p Pattern) bool {
 		p.glob = strings.ToLower(p.glob)
@@ -136,4 +141,19 @@ func (p Pattern) matches(name string) bool {
 	}
 	matched, err := doublestar.Match(p.glob, name)
 	return err == nil && matched
+}
+
+var wildcards = strings.NewReplacer("**", "x", "*", "x", "?", "x")
+
+// Sample implements [component.Source.Sample]: it returns the message of a file that the filter lets through, or nil.
+func (f Filter) Sample() *component.Message {
+	names := []string{"x"}
+	for _, p := range f.Include {
+		names = append(names, wildcards.Replace(p.glob))
+	}
+	i := slices.IndexFunc(names, func(name string) bool { return name != "" && f.Matches(name) })
+	if i < 0 {
+		return nil
+	}
+	return &component.Message{Metadata: map[string]any{MetaName: path.Base(names[i]), "fs_rel_path": names[i], "fs_rel_dir": path.Dir(names[i])}}
 }

@@ -1,0 +1,70 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+	"path"
+	"regexp"
+	"slices"
+	"sync"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// The engine and the mirror carry a message with a component.Stream as an empty part with message.MetaByReference. The stream itself goes
+// from the consumer to the producer through this table, under the message id. So a new master finds it as soon as its consumer has
+// delivered the message again.
+type streams struct{ byMessage sync.Map }
+
+type streamKey struct{ workflow, messageID string }
+
+var errNoStream = errors.New("the content of the message is in its source, which has not delivered it to this node; " +
+	"if it is gone from there, drop the message")
+
+func (in *Instance) streamKey(messageID string) (*streams, streamKey) {
+	return component.Shared(in.env.Process, func() *streams { return &streams{} }), streamKey{path.Dir(in.env.Path), messageID}
+}
+
+// offerStream makes the stream of a delivery available until that is settled.
+func (in *Instance) offerStream(delivery *ports.Delivery, stream *component.Stream) {
+	table, key := in.streamKey(delivery.MessageID)
+	table.byMessage.Store(key, stream)
+	settle := delivery.Settle
+	delivery.Settle = func(ctx context.Context, failure error) error {
+		table.byMessage.CompareAndDelete(key, stream)
+		return settle(ctx, failure)
+	}
+}
+
+func (in *Instance) findStream(messageID string) (*component.Stream, error) {
+	table, key := in.streamKey(messageID)
+	found, _ := table.byMessage.Load(key)
+	if stream, is := found.(*component.Stream); is {
+		return stream, nil
+	}
+	return nil, errNoStream
+}
+
+func hasStream(parts []*component.Message) bool {
+	return slices.ContainsFunc(parts, func(part *component.Message) bool { return part.Stream != nil })
+}
+
+// readsContent matches the templates that may depend on the content: those with an expression that does not begin with metadata, a
+// literal or a well-known function, or that mentions the content later.
+var readsContent = regexp.MustCompile(`(?s)\$\{!(\s*[a-z_]\w*\s*[^\w\s(]|.*\b(this|root|content|json)\b\s*[^\w\s"'])`)
+
+// TraitsOf returns the traits of a component. A producer accepts no streams if one of its templates would see their empty content.
+func TraitsOf(definition component.Definition, config *component.Config) (traits component.Traits) {
+	if definition.Traits == nil {
+		return traits
+	}
+	traits = definition.Traits(config)
+	config.Walk(func(_ string, option component.Option, owner *component.Config) {
+		if option.Type == component.TypeTemplate && readsContent.MatchString(owner.String(option.Name)) ||
+			option.Type == component.TypeExpressions && owner.Has(option.Name) {
+			traits.Streams = false
+		}
+	})
+	return traits
+}

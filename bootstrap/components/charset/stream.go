@@ -1,0 +1,118 @@
+package charset
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+// UTF8 is the name under which Detect reports text that needs no conversion.
+const UTF8 = "utf-8"
+
+// Head is how many bytes from the beginning of a stream Detect needs.
+const Head = sample
+
+// Marked returns the encoding that a byte order mark names, and the size of the mark. It is 0 if there is none.
+func Marked(head []byte) (name string, size int) {
+	_, name, size = byMark(head)
+	return name, size
+}
+
+// Detect returns the encoding that Decode would use for a stream that begins with head, and the size of its byte order mark. It reads
+// source, which is the whole stream, only if there is an alternative to UTF-8.
+func (d *Decoder) Detect(head []byte, source io.Reader) (name string, mark int, err error) {
+	if name, mark := Marked(head); mark > 0 {
+		return name, mark, nil
+	}
+	if d.fixed == unicode.UTF8 {
+		return UTF8, 0, nil
+	}
+	if d.fixed != nil {
+		return d.name, 0, nil
+	}
+	if _, name := unmarkedUTF16(head); name != "" {
+		return name, 0, nil
+	}
+	other := d.fallbackName
+	if match := declaration.FindSubmatch(head[:min(len(head), declarationSize)]); match != nil {
+		if declared, err := lookUp(string(match[2])); err == nil && declared != unicode.UTF8 {
+			other = string(match[2])
+		}
+	}
+	if other == "" {
+		return UTF8, 0, nil
+	}
+	if _, valid, err := Inspect(source); !valid {
+		return other, 0, err
+	}
+	return UTF8, 0, nil
+}
+
+// Inspect reads a stream up to the first byte that is not UTF-8, and reports whether all of it is ASCII, and whether it is UTF-8.
+func Inspect(source io.Reader) (ascii, valid bool, err error) {
+	const piece = 64 << 10
+	ascii = true
+	for buffered := bufio.NewReaderSize(source, piece); ; {
+		text, err := buffered.Peek(piece)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return false, false, err
+		}
+		if err == nil { // the last character may be incomplete
+			last := len(text) - 1
+			for last > len(text)-utf8.UTFMax && !utf8.RuneStart(text[last]) {
+				last--
+			}
+			text = text[:last]
+		}
+		if !utf8.Valid(text) {
+			return false, false, nil
+		}
+		if ascii = ascii && utf8.RuneCount(text) == len(text); err != nil {
+			return ascii, true, nil
+		}
+		_, _ = buffered.Discard(len(text)) // they are buffered
+	}
+}
+
+// NewReader converts a stream, without its byte order mark, from an encoding that Detect has returned. It fails at the first bytes that
+// have no meaning in the encoding. It does not check UTF-8.
+func NewReader(name string, source io.Reader) (io.Reader, error) {
+	from, err := lookUp(name)
+	for _, m := range marks {
+		if m.name == name {
+			from, err = m.encoding, nil
+		}
+	}
+	if err != nil || from == unicode.UTF8 {
+		return source, err
+	}
+	return transform.NewReader(source, strict{from.NewDecoder(), from, name}), nil
+}
+
+// strict fails where a decoder would substitute U+FFFD.
+type strict struct {
+	transform.Transformer
+	from encoding.Encoding
+	name string
+}
+
+// Transform implements transform.Transformer.
+func (s strict) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err error) {
+	nDst, nSrc, err = s.Transformer.Transform(dst, src, atEOF)
+	at := bytes.Index(dst[:nDst], []byte(string(utf8.RuneError)))
+	if at < 0 {
+		return nDst, nSrc, err
+	}
+	// An encoder for UTF-16 begins with a byte order mark.
+	if back, failed := s.from.NewEncoder().Bytes(dst[:nDst]); failed == nil && bytes.HasSuffix(back, src[:nSrc]) {
+		return nDst, nSrc, err
+	}
+	return at, nSrc, fmt.Errorf("it is no text in %s: it has bytes that mean nothing there", s.name)
+}

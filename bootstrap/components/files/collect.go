@@ -1,0 +1,245 @@
+package files
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// maxWaiting is how many messages can wait for one file.
+const maxWaiting = 16384
+
+// collector puts the parts of many messages into one file. A Produce returns only when its parts are in a file that has its name, so until
+// then the mirror and the source have the message. The ledger keeps a repeated part out of a second file.
+//
+// There is no goroutine: the Produce that fills a file, or whose time is up, writes the file for all.
+type collector struct {
+	config CollectConfig
+	out    *output
+
+	// lock is held while a file is written, so that files keep their order.
+	lock   lock
+	ledger *ledger // guarded by lock
+	// queue has the records that wait, bytes their size, and messages the number of their tickets. Guarded by lock.
+	queue    []collected
+	bytes    int64
+	messages int
+}
+
+// collected is a part that waits for its file.
+type collected struct {
+	// part is a copy: the Produce may return first.
+	part   component.Message
+	key    recordKey
+	ticket *ticket
+	// name, header and footer are those of a file that begins with this record.
+	name, header, footer string
+}
+
+// ticket is a Produce that waits.
+type ticket struct {
+	// left is the number of its records in the queue; guarded by collector.lock. written is closed when it becomes 0.
+	left    int
+	written chan struct{}
+	// withdrawn is set when the Produce has returned. Its records are not written: the message is stored, dropped, or comes again.
+	withdrawn atomic.Bool
+}
+
+func newCollector(out *output) *collector {
+	return &collector{config: *out.config.Collect, out: out, lock: newLock(), ledger: newLedger(out)}
+}
+
+func (c *collector) produce(ctx context.Context, parts []*component.Message) error {
+	own := &ticket{written: make(chan struct{})}
+	defer own.withdrawn.Store(true)
+	records, refused := c.prepare(ctx, parts, own)
+	if len(records) > 0 {
+		if err := c.deliver(ctx, records, own); err != nil {
+			return err
+		}
+	}
+	if len(refused) > 0 {
+		return &component.PartErrors{Failed: refused}
+	}
+	return nil
+}
+
+// prepare evaluates what a file needs of each part, because any part may be the first one.
+func (c *collector) prepare(ctx context.Context, parts []*component.Message, own *ticket) (records []collected, refused map[int]error) {
+	refused = map[int]error{}
+	for i, part := range parts {
+		r := collected{part: *part, key: keyOf(part.Key), ticket: own}
+		var errs [4]error
+		r.name, errs[0] = c.out.config.name(part, component.HostFrom(ctx).Format())
+		r.header, errs[1] = part.Text("collect.header")
+		r.footer, errs[2] = part.Text("collect.footer")
+		if part.Key == "" {
+			errs[3] = errors.New("the message has no id, which collect needs")
+		}
+		if err := errors.Join(errs[:]...); err != nil {
+			refused[i] = component.Content(err)
+			continue
+		}
+		r.part.Metadata, r.part.Evaluated = nil, nil
+		records = append(records, r)
+	}
+	return records, refused
+}
+
+// deliver returns when the records are in files.
+func (c *collector) deliver(ctx context.Context, records []collected, own *ticket) error {
+	workflow, term := component.GatheringFrom(ctx), records[0].part.Term
+	timer := time.NewTimer(c.config.Every)
+	defer timer.Stop()
+	if err := c.add(ctx, records, own); err != nil {
+		return err
+	}
+	workflow.Taken()
+	select {
+	case <-own.written:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-timer.C:
+	case <-workflow.Starved():
+	case <-workflow.Last():
+	}
+	select {
+	case <-own.written:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case c.lock <- struct{}{}:
+	}
+	defer c.lock.release()
+	return c.flushWhile(ctx, term, func() bool { return own.left > 0 })
+}
+
+// add queues the records of one message, and writes the files that are full then.
+func (c *collector) add(ctx context.Context, records []collected, own *ticket) error {
+	if err := c.lock.acquire(ctx); err != nil {
+		return err
+	}
+	defer c.lock.release()
+	term := records[0].part.Term
+	if err := persist(ctx, func() error { return c.ledger.update(ctx, term) }); err != nil {
+		return err
+	}
+	for _, r := range records {
+		if !c.ledger.has(r.key) {
+			c.queue, c.bytes = append(c.queue, r), c.bytes+c.sizeOf(r)
+			own.left++
+		}
+	}
+	if own.left == 0 {
+		close(own.written)
+		return nil
+	}
+	c.messages++
+	full := func() bool {
+		return len(c.queue) >= c.config.Count || c.bytes >= c.config.Size || c.messages >= maxWaiting
+	}
+	if full() {
+		c.prune()
+	}
+	return c.flushWhile(ctx, term, full)
+}
+
+// persist repeats a step as the workflow says. That happens here, because messages that came again by themselves would come in any order.
+func persist(ctx context.Context, step func() error) error {
+	for tries := 0; ; tries++ {
+		err := step()
+		if err == nil || ctx.Err() != nil || component.ClassOf(err) != component.ClassTemporary || errors.Is(err, component.ErrNotLeading) {
+			return err
+		}
+		if err := component.GatheringFrom(ctx).Repeat(ctx, err, tries); err != nil {
+			return err
+		}
+	}
+}
+
+func (c *collector) flushWhile(ctx context.Context, term component.Term, due func() bool) error {
+	return persist(ctx, func() error {
+		for due() {
+			if err := c.flush(ctx, term); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// flush writes the next file. After a failure it is unknown whether the file was committed; the next call finds that out.
+func (c *collector) flush(ctx context.Context, term component.Term) error {
+	unsure := !c.ledger.current
+	if err := c.ledger.update(ctx, term); err != nil {
+		return err
+	}
+	if before := len(c.queue); c.prune() == 0 || unsure && len(c.queue) < before {
+		return nil
+	}
+	first := c.queue[0]
+	var pieces [][]byte
+	var size int64
+	keys := map[recordKey]struct{}{}
+	messages := map[*ticket]struct{}{}
+	if first.header != "" {
+		pieces = c.appendLine(pieces, []byte(first.header))
+	}
+	for _, r := range c.queue {
+		if len(keys) == c.config.Count || len(keys) > 0 && size+c.sizeOf(r) > c.config.Size {
+			break
+		}
+		if _, twice := keys[r.key]; !twice {
+			keys[r.key], messages[r.ticket] = struct{}{}, struct{}{}
+			pieces, size = c.appendLine(pieces, r.part.Content), size+c.sizeOf(r)
+		}
+	}
+	if first.footer != "" {
+		pieces = c.appendLine(pieces, []byte(first.footer))
+	}
+	first.part.Term = term
+	if err := unless(c.ledger.commit(ctx, &first.part, first.name, streamOf(pieces...), keys, len(messages)), errOvertaken); err != nil {
+		return err
+	}
+	if c.ledger.current {
+		c.prune()
+	}
+	return nil
+}
+
+// prune removes the records that are in a file, or are not wanted any more. It returns how many are left.
+func (c *collector) prune() int {
+	c.queue = slices.DeleteFunc(c.queue, func(r collected) bool {
+		if !r.ticket.withdrawn.Load() && !c.ledger.has(r.key) {
+			return false
+		}
+		c.bytes -= c.sizeOf(r)
+		if r.ticket.left--; r.ticket.left == 0 {
+			c.messages--
+			close(r.ticket.written)
+		}
+		return true
+	})
+	return len(c.queue)
+}
+
+// appendLine appends a record, and the separator unless the record ends with it.
+func (c *collector) appendLine(pieces [][]byte, content []byte) [][]byte {
+	if bytes.HasSuffix(content, c.config.Separator) {
+		return append(pieces, content)
+	}
+	return append(pieces, content, c.config.Separator)
+}
+
+func (c *collector) sizeOf(r collected) int64 {
+	if bytes.HasSuffix(r.part.Content, c.config.Separator) {
+		return int64(len(r.part.Content))
+	}
+	return int64(len(r.part.Content) + len(c.config.Separator))
+}

@@ -1,0 +1,174 @@
+package files
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"path"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/charset"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+const (
+	// MetaName is the name of the file that a message came from; the producer uses it too.
+	MetaName = "fs_name"
+	// metaCharset is the encoding that the text was in, if it was looked at.
+	metaCharset = "charset"
+)
+
+// Consumer reads the files of a folder on a Storage.
+//
+// If the storage can rename, it claims a file as order.csv.5f0c9a7d21be44a0.wip. The id follows from that name, so every master that finds
+// the claimed file knows the id, and a new order.csv is another file. Otherwise, and if files are kept, it reads a file in place, and the
+// id follows from name, size, time and version.
+type Consumer struct {
+	site
+	config ConsumerConfig
+	// opened is nil when the consumer is not open.
+	opened atomic.Pointer[opened]
+}
+
+// opened is a consumer between Open and Close.
+type opened struct {
+	inbox *inbox
+	// records is nil if a file is one message.
+	records *Records
+	gauge   *Gauge
+}
+
+var (
+	_ component.Consumer         = (*Consumer)(nil)
+	_ component.Rescanner        = (*Consumer)(nil)
+	_ component.Connector        = (*Consumer)(nil)
+	_ component.ConnectionTester = (*Consumer)(nil)
+	_ component.Backlogger       = (*Consumer)(nil)
+	_ component.Source           = (*Consumer)(nil)
+)
+
+// NewConsumer touches nothing yet.
+func NewConsumer(at Location, config ConsumerConfig) *Consumer {
+	config.Logger = config.Logger.With("component", config.Path)
+	return &Consumer{site: site{at: at, create: config.Create}, config: config}
+}
+
+// Open does not connect: Receive does.
+func (c *Consumer) Open(ctx context.Context) error {
+	if c.opened.Load() != nil {
+		return errors.New("already open")
+	}
+	config := &c.config
+	in := newInbox(&c.site, config, component.HostFrom(ctx))
+	if config.Keep || config.Records != nil {
+		var err error
+		if in.memory, err = OpenMemory(ctx, config.StateDir, config.Path, config.Logger); err != nil {
+			return err
+		}
+	}
+	in.disposal = StartDisposal(ctx, c.at.Storage, config.Archive, config.Path, config.Logger)
+	now := &opened{inbox: in, gauge: NewGauge(ctx, config.Poll, in.waiting)}
+	if config.Records != nil {
+		now.records = StartRecords(ctx, &config.Handling, in.memory, config.Logger, in.next, in.rescanned)
+	}
+	c.opened.Store(now)
+	return nil
+}
+
+// Receive waits for the next file or records. A server that cannot be reached is logged and tried again; see Unconnected.
+func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
+	switch now := c.opened.Load(); {
+	case now == nil:
+		return nil, ErrNotOpen
+	case now.records != nil:
+		return now.records.Receive(ctx)
+	default:
+		return now.inbox.next(ctx)
+	}
+}
+
+// Close leaves the files that are not finished for the next consumer of the folder.
+func (c *Consumer) Close(ctx context.Context) error {
+	now := c.opened.Swap(nil)
+	if now == nil {
+		return nil
+	}
+	now.records.Close(ctx)
+	now.gauge.Close()
+	now.inbox.disposal.Close()
+	now.inbox.memory.Close(ctx)
+	_ = c.report(nil)
+	return c.at.Storage.Close()
+}
+
+// Rescanned is closed when the files that an earlier master may have begun have been delivered.
+func (c *Consumer) Rescanned() <-chan struct{} {
+	switch now := c.opened.Load(); {
+	case now == nil:
+		return nil
+	case now.records != nil:
+		return now.records.Rescanned()
+	default:
+		return now.inbox.rescanned
+	}
+}
+
+// Backlog implements component.Backlogger. It counts files, not records.
+func (c *Consumer) Backlog() (component.Backlog, bool) {
+	if now := c.opened.Load(); now != nil {
+		return now.gauge.Backlog()
+	}
+	return component.Backlog{}, false
+}
+
+// Survey adds a filter that is probably a mistake to the findings of the storage.
+func (c *Consumer) Survey() []component.Finding {
+	found := c.site.Survey()
+	if advice := c.config.Filter.Advice(); advice != "" {
+		found = append(found, component.Finding{Option: "filter", Message: advice, Warning: true})
+	}
+	return found
+}
+
+// Sample implements component.Source.
+func (c *Consumer) Sample() *component.Message { return c.config.Filter.Sample() }
+
+// Reads implements component.Source.
+func (c *Consumer) Reads(place, name string) bool {
+	below, inside := strings.CutPrefix(place+"/", c.at.address(c.at.Directory)+"/")
+	written := path.Clean(below + name)
+	if !inside || !c.config.Recursive && (below != "" || strings.Contains(written, "/")) {
+		return false
+	}
+	return name == "" || !hidden(written) && c.config.Filter.Matches(written)
+}
+
+// Metadata describes a file. name is its path, dir that of its folder, and relative its path below the consumer's folder, with slashes.
+func Metadata(name, dir, relative string, size int64, modified time.Time) map[string]any {
+	return map[string]any{
+		MetaName: path.Base(relative), "fs_path": name, "fs_dir": dir, "fs_rel_path": relative, "fs_rel_dir": path.Dir(relative),
+		"fs_size": strconv.FormatInt(size, 10), "fs_mod_time": modified.UTC().Format(time.RFC3339Nano),
+	}
+}
+
+// Decode turns the content of a part into UTF-8, if decoder is not nil. What cannot be decoded stays as it is, and the step that reads it
+// reports that.
+func Decode(part *component.Message, decoder *charset.Decoder, log *slog.Logger) {
+	if decoder == nil {
+		return
+	}
+	text, was, err := decoder.Decode(part.Content)
+	if err != nil {
+		log.Warn("file is not in the charset, and stays as it is", "path", part.Meta("fs_path"), "reason", err)
+		return
+	}
+	part.Content, part.Metadata[metaCharset] = text, was
+}
+
+// Pause returns how long a file or a record waits after so many failures in a row: 100 ms, and then twice as long each time, up to 30 s.
+func Pause(failures int) time.Duration {
+	return min(30*time.Second, 100*time.Millisecond<<min(max(0, failures-1), 9))
+}

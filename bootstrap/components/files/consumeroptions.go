@@ -1,0 +1,219 @@
+package files
+
+import (
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/charset"
+	"github.com/understudy-ha/understudy/bootstrap/components/files/records"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// ConsumerConfig is what a consumer is made from.
+type ConsumerConfig struct {
+	// Path is the component's place in the adapter.
+	Path   string
+	Filter Filter
+	// Recursive: files of subfolders, too.
+	Recursive bool
+	// Order is which file is taken first. Descending turns it around.
+	Order      Order
+	Descending bool
+	// Poll is how long to wait before the folder is listed again.
+	Poll time.Duration
+	// Quiet is how long a file must not have changed before it is taken.
+	Quiet time.Duration
+	// MaxSize in bytes is the largest file that is read into memory.
+	MaxSize int64
+	// Create makes the folder if it is missing.
+	Create bool
+	// Charset turns texts into UTF-8; nil leaves content as it is.
+	Charset *charset.Decoder
+	Handling
+	Logger *slog.Logger
+}
+
+// Handling says how a file is read, and what happens to it afterwards. With the zero value it is one message, and is deleted.
+type Handling struct {
+	// Marker is the suffix of the file that says that a file is complete, or "".
+	Marker string
+	// Keep leaves files where they are, and remembers them.
+	Keep    bool
+	Archive ArchiveConfig
+	// Stream delivers the content by reference.
+	Stream bool
+	// Records is nil if a file is one message. Batch is the number of records in a message.
+	Records records.Format
+	Batch   int
+	// StateDir is a folder that the node creates for itself, or "".
+	StateDir string
+}
+
+// ByReference reports whether files are not read into memory.
+func (h *Handling) ByReference() bool { return h.Stream || h.Records != nil }
+
+// MessageID returns the id of the message for a file with this id. A streamed file has another one, so that a node on which stream is not
+// set does not continue it from the mirror, which lacks its content.
+func (h *Handling) MessageID(fileID string) string {
+	if h.Stream {
+		return digest(fileID, "stream")
+	}
+	return fileID
+}
+
+// Order is the order in which files are taken.
+type Order string
+
+// The orders. Files that are equal in it are taken by name.
+const (
+	OrderName Order = "name"
+	OrderTime Order = "time"
+	OrderSize Order = "size"
+)
+
+// The values of the option after.
+const (
+	afterDelete  = "delete"
+	afterArchive = "archive"
+	afterKeep    = "keep"
+)
+
+// datedFolders has the time layout for each value of the option archive-folders.
+var datedFolders = map[string]string{"day": "2006-01-02", "month": "2006-01", "year/month/day": "2006/01/02", "none": ""}
+
+// ConsumerOptions returns the options that all consumers of files have. poll is the default of that option.
+func ConsumerOptions(poll string) []component.Option {
+	return slices.Concat([]component.Option{
+		{Name: "filter", Type: component.TypeStrings, Doc: "The files to take, by default all: `*.json`, `['*.xml', '*.csv']`, `regexp:^a[0-9]+$`. " +
+			"A pattern with a `/` matches the path below the folder (`sub/**/*.xml`)."},
+		{Name: "exclude", Type: component.TypeStrings, Doc: "The files to leave, written like `filter`."},
+		{Name: "recursive", Type: component.TypeBool, Default: "false", Doc: "Also take files in subfolders. Links to folders are not followed, and folders are not deleted."},
+		{Name: "order", Type: component.TypeString, Default: string(OrderName), Choices: []string{string(OrderName), string(OrderTime), string(OrderSize)},
+			Doc: "Which file is taken first. With `time` it is the oldest, with `size` the smallest."},
+		{Name: "direction", Type: component.TypeString, Default: "up", Choices: []string{"up", "down"}, Doc: "`down` reverses the order."},
+		{Name: "poll", Type: component.TypeDuration, Default: poll, Min: "1ms", Doc: "How often the folder is listed while there is no work."},
+		{Name: "quiet", Type: component.TypeDuration, Default: "3s", Doc: "How long a file must be unchanged; see [complete files](files.md#complete-files-only). " +
+			"`0` takes it at once, which is safe only if all files are renamed into the folder."},
+		{Name: "marker", Type: component.TypeString, Doc: "A suffix such as `.done`: `order.csv` is taken when `order.csv.done` exists."},
+		{Name: "temporary", Type: component.TypeStrings, Doc: "Suffixes such as `.part`, which files have while they are written. Other files are taken at once, unless `quiet` is set."},
+		{Name: "after", Type: component.TypeString, Choices: []string{afterDelete, afterArchive, afterKeep},
+			Doc: "What happens to a file [after reading](files.md#after-reading). The default is `delete`, or `archive` if that option is set."},
+		{Name: "archive", Type: component.TypeString, Doc: "The folder to which finished files are moved. It is created if it is missing."},
+		{Name: "archive-folders", Type: component.TypeString, Default: "day", Choices: []string{"day", "month", "year/month/day", "none"},
+			Doc: "The dated subfolders of the archive, in UTC: `2026-03-31`, `2026-03` or `2026/03/31`."},
+		{Name: "retention", Type: component.TypeDuration, Min: "1s", Doc: "How long archived files are kept, such as `720h`; by default for ever."},
+		// The default leaves room for the metadata: the mirror takes messages of up to 64 MiB in total.
+		{Name: "max-size", Type: component.TypeSize, Default: "60MiB", Doc: "Larger files are reported and left in place. With `records` it limits a record, and with `stream` nothing. " +
+			"With a mirror at most `63MiB` works; see [limits](../limits.md)."},
+		{Name: "stream", Type: component.TypeBool, Default: "false", Doc: "[Move files of any size](files.md#move-files-of-any-size) without reading them into memory."},
+	}, records.Options(), []component.Option{
+		{Name: "batch", Type: component.TypeInt, Default: "1", Min: "1", Max: "10000", Doc: "How many records become the parts of one message."},
+		{Name: "charset", Type: component.TypeString, Doc: "Convert the content from this [encoding](charset.md) to UTF-8. Without it, content stays byte for byte."},
+		{Name: "charset-fallback", Type: component.TypeString, Doc: "The fallback [encoding](charset.md) for `charset: auto`."},
+		{Name: "create", Type: component.TypeBool, Default: "false", Doc: "Create the folder if it is missing."},
+	})
+}
+
+// ConsumerTraits implements [component.Definition.Traits].
+func ConsumerTraits(options *component.Config) component.Traits {
+	return component.Traits{Streams: options.Bool("stream")}
+}
+
+// ReadConsumerConfig converts the options, and reports their errors to them. The directory of the archive is as it was written.
+func ReadConsumerConfig(options *component.Config, env component.Env) ConsumerConfig {
+	config := ConsumerConfig{
+		Path: env.Path, Logger: env.Logger,
+		Filter:     Filter{Include: readPatterns(options, "filter"), Exclude: readPatterns(options, "exclude")},
+		Recursive:  options.Bool("recursive"),
+		Order:      Order(options.String("order")),
+		Descending: options.String("direction") == "down",
+		Poll:       options.Duration("poll"),
+		Quiet:      options.Duration("quiet"),
+		MaxSize:    options.Size("max-size"),
+		Create:     options.Bool("create"),
+		Charset:    readCharset(options),
+		Handling:   Handling{Marker: options.String("marker"), Stream: options.Bool("stream"), Batch: options.Int("batch"), StateDir: env.StateDir},
+	}
+	if !config.Recursive && config.Filter.byPath() {
+		options.Errorf("filter", "a pattern with / is for paths below the folder, which only recursive: true looks at")
+	}
+	for _, suffix := range options.Strings("temporary") {
+		checkSuffix(options, "temporary", suffix)
+		if config.Filter.Ignored = append(config.Filter.Ignored, suffix); !options.Has("quiet") {
+			config.Quiet = 0
+		}
+	}
+	if config.Marker != "" {
+		checkSuffix(options, "marker", config.Marker)
+		config.Filter.Ignored = append(config.Filter.Ignored, config.Marker)
+	}
+	config.readAfter(options)
+	config.Records = records.Read(options, config.Charset, config.MaxSize)
+	switch {
+	case config.Records == nil && options.Has("batch"):
+		options.Errorf("batch", "is for records")
+	case config.Stream && (config.Records != nil || config.Charset != nil):
+		options.Errorf("stream", "moves a file unchanged, so it cannot be combined with records or charset")
+	}
+	return config
+}
+
+func readCharset(options *component.Config) *charset.Decoder {
+	name, fallback := options.String("charset"), options.String("charset-fallback")
+	if name == "" {
+		if fallback != "" {
+			options.Errorf("charset-fallback", "is for charset: auto")
+		}
+		return nil
+	}
+	decoder, err := charset.NewDecoder(name, fallback)
+	if err != nil {
+		options.Errorf("charset", "%v", err)
+	}
+	return decoder
+}
+
+func (h *Handling) readAfter(options *component.Config) {
+	after := options.String("after")
+	h.Keep = after == afterKeep
+	h.Archive = ArchiveConfig{
+		Directory: options.String("archive"), Layout: datedFolders[options.String("archive-folders")], Retention: options.Duration("retention"),
+	}
+	if h.Archive.Directory != "" {
+		if after != "" && after != afterArchive {
+			options.Errorf("archive", "cannot be combined with after: %s; remove one of them", after)
+		}
+		return
+	}
+	if after == afterArchive {
+		options.Errorf("after", "archive needs a folder, such as archive: done")
+	}
+	for _, name := range []string{"archive-folders", "retention"} {
+		if options.Has(name) {
+			options.Errorf(name, "is for an archive; set archive to its folder")
+		}
+	}
+}
+
+// CheckArchive reports an archive whose files would be consumed again from this directory.
+func (c *ConsumerConfig) CheckArchive(options *component.Config, directory string) {
+	below, err := filepath.Rel(directory, c.Archive.Directory)
+	if err == nil && filepath.IsLocal(below) && (below == "." || c.Recursive && !hidden(filepath.ToSlash(below))) {
+		options.Errorf("archive", "%s is a part of what is consumed; choose a folder elsewhere, or a hidden one", c.Archive.Directory)
+	}
+}
+
+// maxSuffix is the length of the longest marker.
+const maxSuffix = 32
+
+func checkSuffix(options *component.Config, option, suffix string) {
+	if suffix == "" || len(suffix) > maxSuffix || strings.ContainsAny(suffix, `/\*?{}`) || strings.HasSuffix(suffix, ClaimSuffix) {
+		options.Errorf(option, "%q must be the end of a file name, such as .done or .part, without wildcards; %s is reserved", suffix, ClaimSuffix)
+	}
+}
+
+// hidden reports whether a path has an element that begins with a dot.
+func hidden(name string) bool { return strings.Contains("/"+name, "/.") }

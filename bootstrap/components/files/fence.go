@@ -1,0 +1,159 @@
+package files
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+const (
+	// StagingRoot is the folder, in an output folder, where files are written before they get their names. It
+	// has one folder for each term.
+	StagingRoot = ".understudy-term"
+	// fencedPrefix is on the names of staging folders that a higher term has taken away.
+	fencedPrefix = "fenced-"
+	// unfenced is the staging folder of nodes that run without an election. They have no term, so they keep nobody
+	// out and nobody keeps them out.
+	unfenced = "unfenced"
+	// abandonedAfter is the age at which a file in that folder is taken for the leftover of a crash.
+	abandonedAfter = 24 * time.Hour
+)
+
+// ErrFenced is returned for a produce of a term that is older than the last one that has written to the folder.
+var ErrFenced = fmt.Errorf("%w, which has written to this folder", component.ErrFenced)
+
+// fence lets only the highest term that a folder has seen put files into it.
+//
+// Each producer writes its files in a staging folder of its own, whose name has the term, and renames them into
+// the output folder. A higher term makes its staging folder first, and then takes those of lower terms away: from
+// that instant the rename of an old master fails, even if it was asleep just before it, because the path that it
+// renames from is gone, and never comes back. So there is no lock that a sleeping process could hold. Two terms
+// that arrive at the same time both make their folder before they look for others, so at least one of them sees
+// both, and the lower gives way. The folders stay: they are how the folder remembers its highest term.
+//
+// It is safe for concurrent use.
+type fence struct {
+	storage      Storage
+	folder, root string
+
+	lock    lock
+	current component.Term // guarded by lock
+	staging string         // guarded by lock: the folder of current, or ""
+}
+
+func newFence(storage Storage, folder string) *fence {
+	return &fence{storage: storage, folder: folder, root: join(folder, StagingRoot), lock: newLock()}
+}
+
+// newFolderName is a name that every file system takes, and that has never been used.
+func newFolderName(t component.Term) string {
+	return strconv.FormatUint(t.Number, 10) + "=" + url.QueryEscape(t.Node) + "=" + RandomName()
+}
+
+// parseFolderName is false for a name that is not a staging folder's.
+func parseFolderName(name string) (component.Term, bool) {
+	parts := strings.Split(name, "=")
+	if len(parts) != 3 {
+		return component.Term{}, false
+	}
+	number, err := strconv.ParseUint(parts[0], 10, 64)
+	if err != nil {
+		return component.Term{}, false
+	}
+	node, err := url.QueryUnescape(parts[1])
+	return component.Term{Number: number, Node: node}, err == nil && node != ""
+}
+
+// enter returns the staging folder of a term, or of no term.
+func (f *fence) enter(ctx context.Context, term component.Term) (string, error) {
+	if err := f.lock.acquire(ctx); err != nil {
+		return "", err
+	}
+	defer f.lock.release()
+	if f.staging != "" && term == f.current {
+		return f.staging, nil
+	}
+	name := unfenced
+	if !term.IsZero() {
+		name = newFolderName(term)
+	}
+	staging := join(f.root, name)
+	if err := f.storage.MakeDir(ctx, staging); err != nil {
+		return "", fmt.Errorf("make staging folder: %w", err)
+	}
+	if term.IsZero() {
+		removeOlder(ctx, f.storage, staging, abandonedAfter)
+	} else if err := f.raise(ctx, term, staging); err != nil {
+		return "", err
+	}
+	f.current, f.staging = term, staging
+	return staging, nil
+}
+
+// leave forgets a staging folder, so that the next enter looks at the output folder again.
+func (f *fence) leave(ctx context.Context, staging string) {
+	if f.lock.acquire(ctx) != nil {
+		return
+	}
+	defer f.lock.release()
+	if staging == f.staging {
+		f.staging = ""
+	}
+}
+
+// raise takes away the staging folders of lower terms, if no higher one has been there.
+func (f *fence) raise(ctx context.Context, mine component.Term, staging string) error {
+	entries, err := list(ctx, f.storage, f.root)
+	if err != nil {
+		return fmt.Errorf("list staging folders: %w", err)
+	}
+	for _, entry := range entries {
+		if other, ok := parseFolderName(entry.Name); ok && mine.Less(other) {
+			_ = f.storage.Remove(ctx, Entry{Name: staging, Dir: true}) // if it stays, the next term removes it
+			return &component.FencedError{
+				By:  other,
+				Err: fmt.Errorf("%w: its term is %s, that of this produce %s; %s", ErrFenced, other, mine, f.folder),
+			}
+		}
+	}
+	for _, entry := range entries {
+		if err := f.takeAway(ctx, entry.Name, mine); err != nil {
+			return fmt.Errorf("take away the staging folder of an older term: %w", err)
+		}
+	}
+	if err := errors.Join(syncFolder(f.storage, f.root), syncFolder(f.storage, f.folder)); err != nil {
+		return fmt.Errorf("staging folder: %w", err)
+	}
+	return nil
+}
+
+// takeAway ends an older term: the rename does it in one step, what lies there is then removed at leisure.
+func (f *fence) takeAway(ctx context.Context, name string, mine component.Term) error {
+	path := join(f.root, name)
+	if other, ok := parseFolderName(name); ok {
+		if !other.Less(mine) {
+			return nil
+		}
+		fenced := join(f.root, fencedPrefix+RandomName())
+		if err := f.storage.Rename(ctx, path, fenced, false); err != nil {
+			return unless(err, fs.ErrNotExist)
+		}
+		path = fenced
+	} else if !strings.HasPrefix(name, fencedPrefix) {
+		return nil
+	}
+	// The next term removes what remains, such as a file that the old master still has open.
+	entries, _ := list(ctx, f.storage, path)
+	for _, entry := range entries {
+		_ = f.storage.Remove(ctx, Entry{Name: join(path, entry.Name), Dir: entry.Dir})
+	}
+	_ = f.storage.Remove(ctx, Entry{Name: path, Dir: true})
+	return nil
+}

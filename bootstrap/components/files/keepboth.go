@@ -1,0 +1,126 @@
+package files
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"io/fs"
+	"path"
+	"sync/atomic"
+	"time"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// With if-exists: keep-both, a part gets its name if that is free, and else a second name that follows from its key. A repeat recognises the
+// second name by itself. The first name says nothing about the message, and neither does the content, which two messages may share. So the
+// key is noted before the file is written.
+
+const (
+	// ownersFolder has a note for each name, with the key of the part that was last given that name.
+	ownersFolder = ".understudy-names"
+	// ownersKept is how long a repeat is recognised by such a note.
+	ownersKept = 7 * 24 * time.Hour
+	sweepEvery = time.Hour
+)
+
+type owners struct {
+	storage Storage
+	dir     string
+	// locks let one part at a time decide about a name.
+	locks [64]lock
+	seed  maphash.Seed
+	// swept is when old notes were last removed, in Unix seconds.
+	swept atomic.Int64
+}
+
+func newOwners(storage Storage, dir string) *owners {
+	o := &owners{storage: storage, dir: join(dir, ownersFolder), seed: maphash.MakeSeed()}
+	for i := range o.locks {
+		o.locks[i] = newLock()
+	}
+	return o
+}
+
+// note is named after the path below the output folder, which nodes may have mounted in different places.
+func (o *owners) note(name string) string {
+	return join(o.dir, digest(path.Clean("/"+name[min(len(name), len(o.dir)-len(ownersFolder)):])))
+}
+
+func (o *owners) record(ctx context.Context, name, key string) error {
+	last, now := o.swept.Load(), time.Now()
+	if now.Sub(time.Unix(last, 0)) > sweepEvery && o.swept.CompareAndSwap(last, now.Unix()) {
+		removeOlder(ctx, o.storage, o.dir, ownersKept)
+	}
+	if err := writeNote(ctx, o.storage, o.note(name), []byte(digest(key))); err != nil {
+		return fmt.Errorf("keep-both: %w", err)
+	}
+	return syncFolder(o.storage, o.dir)
+}
+
+// owns reports whether the existing file with this name was written for the part with this key.
+func (o *owners) owns(ctx context.Context, name, key string) (bool, error) {
+	noted, err := readNote(ctx, o.storage, o.note(name))
+	return string(noted) == digest(key), unless(err, fs.ErrNotExist)
+}
+
+// keepBoth writes a part under its name or its second name, and returns which.
+func (o *output) keepBoth(ctx context.Context, part *component.Message, name string) (string, error) {
+	if part.Key == "" {
+		return "", component.Content(errors.New("the message has no id, which keep-both needs"))
+	}
+	lock := o.owners.locks[maphash.String(o.owners.seed, name)%uint64(len(o.owners.locks))]
+	if err := lock.acquire(ctx); err != nil {
+		return "", err
+	}
+	defer lock.release()
+	if o.fence != nil { // from now on an old master cannot take the name
+		if _, err := o.fence.enter(ctx, part.Term); err != nil {
+			return "", err
+		}
+	}
+	second := secondName(name, part.Key)
+	switch found, err := exists(ctx, o.storage, second); {
+	case err != nil:
+		return "", err
+	case found:
+		return second, o.repeat(ctx, part, second)
+	}
+	if err := o.takeFirstName(ctx, part, name); !errors.Is(err, fs.ErrExist) {
+		return name, err
+	}
+	err := o.write(ctx, part, second, false)
+	if errors.Is(err, fs.ErrExist) {
+		err = o.repeat(ctx, part, second)
+	}
+	return second, err
+}
+
+// takeFirstName returns fs.ErrExist if another file has the name.
+func (o *output) takeFirstName(ctx context.Context, part *component.Message, name string) error {
+	taken, err := exists(ctx, o.storage, name)
+	if err != nil {
+		return err
+	}
+	if !taken {
+		if err := o.owners.record(ctx, name, part.Key); err != nil {
+			return err
+		}
+		if err := o.write(ctx, part, name, false); !errors.Is(err, fs.ErrExist) {
+			return err
+		}
+	}
+	// Another program may have taken the name after the note was written, so the content has to match too.
+	ours, err := o.owners.owns(ctx, name, part.Key)
+	if ours && err == nil {
+		ours, err = holds(ctx, o.storage, name, contentOf(part))
+	}
+	switch {
+	case err != nil:
+		return err
+	case !ours:
+		return fs.ErrExist
+	}
+	return o.repeat(ctx, part, name)
+}

@@ -1,0 +1,261 @@
+package files
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+const (
+	// saveEvery is the least time between two saves, and saveRate the most bytes that are saved in a second.
+	saveEvery = 200 * time.Millisecond
+	saveRate  = 1 << 20
+	// forgetAfter is how many days a file is remembered that is not in the folder. A share that is not mounted looks like an empty folder.
+	forgetAfter = 30
+)
+
+// Memory is what a consumer has to remember across takeovers and restarts: how far it has read files of records, and which files it has
+// finished but left in place. It is saved in the mirror and in a file on this node.
+//
+// It records only what is done, which stays true. So two versions are merged by union, and a version that is late does no harm: the
+// messages since then are delivered again under their ids, which the mirror knows as done.
+//
+// It is safe for concurrent use.
+type Memory struct {
+	host component.Host
+	// file is "" if the node has no state directory.
+	file string
+	log  *slog.Logger
+
+	wake   chan struct{}
+	stop   context.CancelFunc
+	saving sync.WaitGroup
+
+	mu       sync.Mutex
+	progress map[string]progress // guarded by mu; by the id of the file
+	kept     map[uint64]keptFile // guarded by mu; by the hash of the id
+	dirty    bool                // guarded by mu
+}
+
+// keptFile is a version of a file that is done.
+type keptFile struct {
+	// name is the hash of its name. missing is the day since which it has not been listed, or 0.
+	name    uint64
+	missing uint16
+}
+
+// savedMemory is the stored form.
+type savedMemory struct {
+	Progress map[string]progress `json:"progress,omitempty"`
+	// Kept has keptSize bytes for each file.
+	Kept []byte `json:"kept,omitempty"`
+}
+
+const keptSize = 8 + 8 + 2
+
+func hash64(text string) uint64 {
+	sum := sha256.Sum256([]byte(text))
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+func today() uint16 { return uint16(time.Now().Unix() / (24 * 60 * 60)) }
+
+// OpenMemory loads the memory of the consumer with this path in the adapter, and saves changes until Close.
+func OpenMemory(ctx context.Context, stateDir, consumer string, log *slog.Logger) (*Memory, error) {
+	m := &Memory{
+		host: component.HostFrom(ctx), log: log, wake: make(chan struct{}, 1), progress: map[string]progress{}, kept: map[uint64]keptFile{},
+	}
+	if stateDir != "" {
+		m.file = filepath.Join(stateDir, "files", digest(consumer)+".json")
+		text, err := os.ReadFile(m.file)
+		if err == nil {
+			err = m.merge(text)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("the record of finished files, %s, cannot be read; without it they may be read again: %w", m.file, err)
+		}
+	}
+	text, err := m.host.LoadState(ctx)
+	if err == nil && text != "" {
+		err = m.merge([]byte(text))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the mirror's record of finished files cannot be read: %w", err)
+	}
+	if len(m.progress)+len(m.kept) > 0 {
+		m.changedLocked() // one of the two places may lack something
+	}
+	ctx, m.stop = context.WithCancel(context.WithoutCancel(ctx))
+	m.saving.Go(func() { m.saveChanges(ctx) })
+	return m, nil
+}
+
+func (m *Memory) merge(text []byte) error {
+	var saved savedMemory
+	if err := json.Unmarshal(text, &saved); err != nil {
+		return err
+	}
+	if len(saved.Kept)%keptSize != 0 {
+		return errors.New("it is truncated")
+	}
+	for id, p := range saved.Progress {
+		if known, found := m.progress[id]; (!found || known.Next <= p.Next) && int(today())-int(p.Day) <= forgetAfter {
+			m.progress[id] = p
+		}
+	}
+	for entry := range slices.Chunk(saved.Kept, keptSize) {
+		m.kept[binary.BigEndian.Uint64(entry)] = keptFile{name: binary.BigEndian.Uint64(entry[8:]), missing: binary.BigEndian.Uint16(entry[16:])}
+	}
+	return nil
+}
+
+func (m *Memory) changedLocked() {
+	m.dirty = true
+	signal(m.wake)
+}
+
+func (m *Memory) saveChanges(ctx context.Context) {
+	failing := false
+	for {
+		select {
+		case <-m.wake:
+		case <-ctx.Done():
+			return
+		}
+		size, err := m.save(ctx)
+		if err != nil && !failing && ctx.Err() == nil && m.host.Leads() == nil {
+			m.log.Warn("the record of finished files could not be saved; after a restart or a takeover they may be read again", "error", err)
+		}
+		failing = err != nil
+		select {
+		case <-time.After(max(saveEvery, time.Duration(size)*time.Second/saveRate)):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// save writes the memory if it has changed, and returns its size.
+func (m *Memory) save(ctx context.Context) (int, error) {
+	m.mu.Lock()
+	if !m.dirty {
+		m.mu.Unlock()
+		return 0, nil
+	}
+	saved := savedMemory{Progress: maps.Clone(m.progress), Kept: make([]byte, 0, len(m.kept)*keptSize)}
+	for id, file := range m.kept {
+		saved.Kept = binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(saved.Kept, id), file.name), file.missing)
+	}
+	m.dirty = false
+	m.mu.Unlock()
+	text, err := json.Marshal(saved)
+	if err == nil {
+		err = errors.Join(m.writeFile(text), m.host.SaveState(ctx, string(text)))
+	}
+	if err != nil {
+		m.mu.Lock()
+		m.changedLocked()
+		m.mu.Unlock()
+	}
+	return len(text), err
+}
+
+func (m *Memory) writeFile(text []byte) error {
+	if m.file == "" {
+		return nil
+	}
+	if err := os.MkdirAll(filepath.Dir(m.file), 0o700); err != nil {
+		return err
+	}
+	return durable.WriteFile(m.file, text)
+}
+
+// Close saves the last changes. It is safe for a nil Memory.
+func (m *Memory) Close(ctx context.Context) {
+	if m == nil {
+		return
+	}
+	m.stop()
+	m.saving.Wait()
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	if _, err := m.save(ctx); err != nil { // as a rule, this node does not lead any more
+		m.log.Debug("the record of finished files could not be saved at the stop", "error", err)
+	}
+}
+
+func (m *Memory) progressOf(id string) (progress, bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	p, found := m.progress[id]
+	return p, found
+}
+
+// setProgress takes p over.
+func (m *Memory) setProgress(id string, p progress) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	p.Day = today()
+	m.progress[id] = p
+	m.changedLocked()
+}
+
+func (m *Memory) dropProgress(id string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if _, found := m.progress[id]; found {
+		delete(m.progress, id)
+		m.changedLocked()
+	}
+}
+
+// keep records that a version of a file is done.
+func (m *Memory) keep(id, name string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.kept[hash64(id)] = keptFile{name: hash64(name)}
+	m.changedLocked()
+}
+
+func (m *Memory) isKept(id string) bool {
+	key := hash64(id)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	_, found := m.kept[key]
+	return found
+}
+
+// prune forgets the versions that a newer one has replaced, and those of files that have long been missing. listed has the hash of each
+// name in the folder, with the hash of its id if that version is done, and else 0.
+func (m *Memory) prune(listed map[uint64]uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	day := today()
+	for id, file := range m.kept {
+		switch current, found := listed[file.name]; {
+		case found && current != 0 && current != id, !found && file.missing != 0 && int(day)-int(file.missing) > forgetAfter:
+			delete(m.kept, id)
+		case found && file.missing != 0:
+			m.kept[id] = keptFile{name: file.name}
+		case !found && file.missing == 0:
+			m.kept[id] = keptFile{name: file.name, missing: day}
+		default:
+			continue
+		}
+		m.changedLocked()
+	}
+}

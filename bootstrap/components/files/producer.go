@@ -1,0 +1,244 @@
+package files
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"sync"
+	"sync/atomic"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// ErrNotOpen is returned by what is used before Open or after Close.
+var ErrNotOpen = errors.New("not open")
+
+// Producer writes each part of a message to a file, or collects the parts of many messages in one. A file appears complete or not at all,
+// if the storage can do that, and a name that is taken is not overwritten unless that is asked for. See fence for what keeps the files of
+// an old master out.
+type Producer struct {
+	site
+	config ProducerConfig
+
+	// mu is locked for reading by each produce, for writing by Open and Close.
+	mu     sync.RWMutex
+	output *output // guarded by mu; nil when not open
+}
+
+// output is a producer between Open and Close.
+type output struct {
+	*publisher
+	config *ProducerConfig
+	owners *owners
+	// collector is nil if each part gets a file.
+	collector *collector
+	// ready is set when the folder is known to exist.
+	ready atomic.Bool
+}
+
+var (
+	_ component.Producer         = (*Producer)(nil)
+	_ component.Connector        = (*Producer)(nil)
+	_ component.ConnectionTester = (*Producer)(nil)
+	_ component.Restricter       = (*Producer)(nil)
+	_ component.Destination      = (*Producer)(nil)
+)
+
+// NewProducer touches nothing yet.
+func NewProducer(at Location, config ProducerConfig) *Producer {
+	config.Logger = config.Logger.With("component", config.Path)
+	return &Producer{site: site{at: at, create: config.Create}, config: config}
+}
+
+// Open does not connect: the first Produce does.
+func (p *Producer) Open(context.Context) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.output != nil {
+		return errors.New("already open")
+	}
+	storage := p.at.Storage
+	out := &output{
+		publisher: &publisher{storage: storage, features: storage.Features(), dir: p.at.Directory, subfolders: p.config.Subfolders},
+		config:    &p.config, owners: newOwners(storage, p.at.Directory),
+	}
+	if fences(out.features) {
+		out.fence = newFence(storage, out.dir)
+	}
+	if p.config.Collect != nil {
+		out.collector = newCollector(out)
+	}
+	p.output = out
+	return nil
+}
+
+func fences(features Features) bool {
+	return features.Fence && features.Rename && !features.AtomicWrite
+}
+
+// Produce writes the parts in turn, and says which are missing: a name that is taken does not always tell whether the same part has it.
+func (p *Producer) Produce(ctx context.Context, parts []*component.Message) error {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	out := p.output
+	if out == nil {
+		return ErrNotOpen
+	}
+	if !out.ready.Load() {
+		if err := p.observe(ctx, p.ensure(ctx)); err != nil {
+			return err
+		}
+		out.ready.Store(true)
+	}
+	if out.collector != nil {
+		return p.observe(ctx, out.collector.produce(ctx, parts))
+	}
+	return component.InTurn(parts, func(part *component.Message) error { return p.observe(ctx, out.produce(ctx, part)) })
+}
+
+// observe records a failure for Unconnected, unless the server has answered.
+func (p *Producer) observe(ctx context.Context, err error) error {
+	_, inSource := errors.AsType[*sourceError](err)
+	_, inParts := errors.AsType[*component.PartErrors](err)
+	switch {
+	case err == nil, errors.Is(err, errOccupied), inParts, component.ClassOf(err) != component.ClassTemporary:
+		_ = p.report(nil)
+	case ctx.Err() == nil && !inSource:
+		_ = p.report(err)
+	}
+	return err
+}
+
+// errOccupied is the failure with if-exists: wait.
+var errOccupied = errors.New("waiting until it is collected")
+
+// largeFile is the size from which a name is checked before the content is sent.
+const largeFile = 1 << 20
+
+func (o *output) produce(ctx context.Context, part *component.Message) error {
+	name, err := o.config.name(part, component.HostFrom(ctx).Format())
+	if err != nil {
+		return component.Content(err)
+	}
+	name = join(o.dir, name)
+	switch o.config.IfExists {
+	case ExistsAppend:
+		return o.fenced(ctx, part.Term, func(staging string) error { return o.config.Append(ctx, part, name, staging) })
+	case ExistsReplace:
+		err = o.replace(ctx, part, name)
+	case ExistsKeepBoth:
+		name, err = o.keepBoth(ctx, part, name)
+	default:
+		err = o.create(ctx, part, name)
+	}
+	if err == nil {
+		err = o.sync(name)
+	}
+	if err != nil || o.config.Marker == "" {
+		return err
+	}
+	if err := unless(o.put(ctx, part.Term, name+o.config.Marker, streamOf(), false), fs.ErrExist); err != nil {
+		return fmt.Errorf("write the marker: %w", err)
+	}
+	return o.sync(name)
+}
+
+// write writes the file of a part.
+func (o *output) write(ctx context.Context, part *component.Message, name string, replace bool) error {
+	content := contentOf(part)
+	if !replace && content.Size >= largeFile {
+		if o.fence != nil { // an old master must not conclude anything from the folder
+			if _, err := o.fence.enter(ctx, part.Term); err != nil {
+				return err
+			}
+		}
+		if taken, _ := exists(ctx, o.storage, name); taken { // put reports any failure
+			return fs.ErrExist
+		}
+	}
+	err := o.put(ctx, part.Term, name, content, replace)
+	if err == nil && o.config.Written != nil {
+		o.config.Written(part, name)
+	}
+	return err
+}
+
+func (o *output) replace(ctx context.Context, part *component.Message, name string) error {
+	if o.config.Marker != "" && o.inPlace() {
+		if err := remove(ctx, o.storage, name+o.config.Marker); err != nil {
+			return fmt.Errorf("remove the marker: %w", err)
+		}
+	}
+	return o.write(ctx, part, name, true)
+}
+
+// create writes a file whose name must be free.
+func (o *output) create(ctx context.Context, part *component.Message, name string) error {
+	err := o.write(ctx, part, name, false)
+	if !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if o.config.Idempotent {
+		return o.repeat(ctx, part, name)
+	}
+	if unmarked, err := o.lacksOnlyMarker(ctx, part, name); unmarked || err != nil {
+		return err
+	}
+	if o.config.IfExists == ExistsWait {
+		return fmt.Errorf("%s already exists; %w", name, errOccupied)
+	}
+	return component.Content(fmt.Errorf("%s already exists, and its name does not show whether it is "+
+		"the same message: move it away and retry, put ${! meta(\"message-id\") } into name, or set if-exists", name))
+}
+
+// lacksOnlyMarker reports whether an earlier attempt has written the file of a part, but not its marker.
+func (o *output) lacksOnlyMarker(ctx context.Context, part *component.Message, name string) (bool, error) {
+	if o.config.Marker == "" || !part.PossibleDuplicate {
+		return false, nil
+	}
+	if marked, err := exists(ctx, o.storage, name+o.config.Marker); marked || err != nil {
+		return false, err
+	}
+	return holds(ctx, o.storage, name, contentOf(part))
+}
+
+// repeat handles a file that an earlier attempt for the same part has created.
+func (o *output) repeat(ctx context.Context, part *component.Message, name string) error {
+	if o.inPlace() {
+		file, err := o.storage.Stat(ctx, name)
+		if err != nil {
+			return err
+		}
+		if file.Size < contentOf(part).Size {
+			return o.write(ctx, part, name, true)
+		}
+	}
+	o.config.Logger.Info("message was produced before, nothing is written", "message-id", part.ID, "path", name)
+	return nil
+}
+
+// Close waits for the produces under way.
+func (p *Producer) Close(context.Context) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.output = nil
+	_ = p.report(nil)
+	return p.at.Storage.Close()
+}
+
+// Restrict implements component.Restricter. An append is not fenced at every instant.
+func (p *Producer) Restrict(declared component.Capabilities) component.Capabilities {
+	features := p.at.Storage.Features()
+	declared.RemovesDuplicates = p.config.Idempotent || p.config.Collect != nil || p.config.IfExists == ExistsKeepBoth && p.config.StableName
+	declared.Fences = fences(features) && p.config.IfExists != ExistsAppend
+	return declared
+}
+
+// Target returns the folder, and the name that a part gets there.
+func (p *Producer) Target(part *component.Message) (place, name string) {
+	if part != nil {
+		name, _ = p.config.name(part, component.FormatNewest) // it may need metadata that services set
+	}
+	return p.at.address(p.at.Directory), name
+}

@@ -1,0 +1,196 @@
+package files
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/files/records"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// batchBytes is the size at which a message takes no more records.
+const batchBytes = 1 << 20
+
+// progress says which records of a file are done. Records count from 0.
+type progress struct {
+	// Next is the first record that is not done, and Position is where it begins.
+	Next     int64            `json:"next"`
+	Position records.Position `json:"position"`
+	// Done has the later records that are done, as sorted ranges [from, to) that do not touch.
+	Done [][2]int64 `json:"done,omitempty"`
+	// Day is when it was last changed.
+	Day uint16 `json:"day"`
+}
+
+// recordFile is a file whose records are being delivered.
+type recordFile struct {
+	id     string
+	source *component.Delivery
+	part   *component.Message
+
+	// Only Receive uses these. next is the number of the record at position. reader is nil, or is there, with held being its first record.
+	position    records.Position
+	next        int64
+	reader      records.Reader
+	closeSource context.CancelFunc
+	held        *records.Record
+	// skip has the records that an earlier master has finished.
+	skip [][2]int64
+
+	// The rest is guarded by Records.mu. pending are the messages from the first one that is not done.
+	progress  progress
+	pending   []*recordMessage
+	unsettled int
+	// ended is set when no more messages will come, and outcome is then the failure for the source, or nil.
+	ended   bool
+	outcome error
+}
+
+// recordMessage is a message with consecutive records of a file.
+type recordMessage struct {
+	file *recordFile
+	// from and to are the range of the records, and after is the position behind them.
+	from, to int64
+	after    records.Position
+	records  []records.Record
+	size     int
+	// fault is that of its only record. last is set if the file cannot be read beyond that.
+	fault error
+	last  bool
+
+	done     bool
+	failures int
+	until    time.Time
+}
+
+func (m *recordMessage) id() string {
+	switch {
+	case m.last:
+		return m.file.id + "-unreadable"
+	case m.to-m.from > 1:
+		return fmt.Sprintf("%s-%09d-%09d", m.file.id, m.from+1, m.to)
+	}
+	return fmt.Sprintf("%s-%09d", m.file.id, m.from+1)
+}
+
+func (m *recordMessage) parts() []*component.Message {
+	parts := make([]*component.Message, len(m.records))
+	for i, record := range m.records {
+		metadata := maps.Clone(m.file.part.Metadata)
+		metadata["fs_record"], metadata["fs_line"] = m.from+int64(i)+1, int64(record.Line)
+		for key, value := range record.Metadata {
+			metadata[key] = value
+		}
+		parts[i] = &component.Message{Content: record.Content, Metadata: metadata}
+	}
+	return parts
+}
+
+func (f *recordFile) closeReader() {
+	if f.reader != nil {
+		f.closeSource()
+		f.reader.Close()
+		f.reader, f.held = nil, nil
+	}
+}
+
+// read returns the next message, or nil at the end of the file. The reader lives until life ends, unless call ends during this call. After
+// an error, the next call continues behind the last message.
+//
+// Where a message ends depends only on the file and on where it begins, so every master makes the same messages.
+func (f *recordFile) read(life, call context.Context, handling *Handling, log *slog.Logger) (*recordMessage, error) {
+	if f.reader == nil {
+		var ctx context.Context
+		ctx, f.closeSource = context.WithCancel(life)
+		open := func(offset int64) (io.ReadCloser, error) { return f.part.Stream.Open(ctx, offset) }
+		f.reader = handling.Records.Open(open, f.position, log.With("file", f.part.Meta("fs_path")))
+	}
+	stop := context.AfterFunc(call, f.closeSource)
+	m, err := f.cut(handling.Batch)
+	if m != nil {
+		f.position, f.next = m.after, m.to
+	}
+	if !stop() || err != nil {
+		f.closeReader()
+	}
+	return m, err
+}
+
+func (f *recordFile) cut(batch int) (*recordMessage, error) {
+	m := &recordMessage{file: f, from: f.next, to: f.next}
+	for len(m.records) < batch && m.size < batchBytes && m.fault == nil {
+		record, err := f.nextRecord()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		skipped := !record.Last && slices.ContainsFunc(f.skip, func(done [2]int64) bool { return done[0] <= m.to && m.to < done[1] })
+		if len(m.records) > 0 && (skipped || record.Fault != nil) {
+			f.held = &record
+			break
+		}
+		if m.to, m.after = m.to+1, record.After; skipped {
+			m.from = m.to
+			continue
+		}
+		m.records, m.size = append(m.records, record), m.size+len(record.Content)
+		if m.last = record.Last; m.last {
+			m.fault = fmt.Errorf("%s cannot be read from record %d on: %w", f.part.Meta("fs_path"), m.to, record.Fault)
+		} else if record.Fault != nil {
+			m.fault = fmt.Errorf("%s, record %d: %w", f.part.Meta("fs_path"), m.to, record.Fault)
+		}
+	}
+	if len(m.records) == 0 {
+		return nil, nil //nolint:nilnil // the end of the file
+	}
+	return m, nil
+}
+
+func (f *recordFile) nextRecord() (records.Record, error) {
+	if held := f.held; held != nil {
+		f.held = nil
+		return *held, nil
+	}
+	return f.reader.Next()
+}
+
+// acknowledge notes that a message is done, and returns a copy of the progress.
+func (f *recordFile) acknowledge(m *recordMessage) progress {
+	p := &f.progress
+	m.records = nil
+	if m.last { // it stays ahead, so that the next master sets the file aside too
+		return *p
+	}
+	m.done = true
+	p.Done = addRange(p.Done, m.from, m.to)
+	for len(f.pending) > 0 && f.pending[0].done {
+		p.Next, p.Position = f.pending[0].to, f.pending[0].after
+		f.pending[0], f.pending = nil, f.pending[1:]
+	}
+	p.Done = slices.DeleteFunc(p.Done, func(done [2]int64) bool { return done[1] <= p.Next })
+	return *p
+}
+
+// addRange returns a new list with one more range.
+func addRange(ranges [][2]int64, from, to int64) [][2]int64 {
+	var before, after [][2]int64
+	for _, other := range ranges {
+		switch {
+		case other[1] < from:
+			before = append(before, other)
+		case other[0] > to:
+			after = append(after, other)
+		default:
+			from, to = min(from, other[0]), max(to, other[1])
+		}
+	}
+	return slices.Concat(before, [][2]int64{{from, to}}, after)
+}

@@ -1,0 +1,192 @@
+package fs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/internal/durable"
+)
+
+// storage is the file system of this machine as a files.Storage. Its names are absolute.
+type storage struct {
+	// root is never created: it may be the mount point of a share that is missing.
+	root string
+	// sync makes files and names durable.
+	sync bool
+	// permissions and folderPermissions are those of what is made; 0 leaves them to the system (umask).
+	permissions, folderPermissions fs.FileMode
+}
+
+var (
+	_ files.Storage = (*storage)(nil)
+	_ files.Syncer  = (*storage)(nil)
+)
+
+// timeStep is more than a tick of the clock that kernels use for files.
+const timeStep = 20 * time.Millisecond
+
+func (s *storage) at() files.Location {
+	return files.Location{Storage: s, Directory: filepath.ToSlash(s.root)}
+}
+
+func (*storage) Features() files.Features {
+	return files.Features{Folders: true, Rename: true, Exclusive: true, Fence: true, TimeStep: timeStep}
+}
+
+func entryOf(name string, info fs.FileInfo) files.Entry {
+	return files.Entry{Name: name, Dir: info.IsDir(), Irregular: !info.IsDir() && !info.Mode().IsRegular(), Size: info.Size(), ModTime: info.ModTime()}
+}
+
+func (*storage) List(ctx context.Context, dir string, visit func(files.Entry) error) error {
+	folder, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer folder.Close()
+	for count := 1; ctx.Err() == nil; count = 1024 { // the caller may want to know only whether it can list
+		infos, err := folder.Readdir(count)
+		for _, info := range infos {
+			if err := visit(entryOf(info.Name(), info)); err != nil {
+				return err
+			}
+		}
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+func (*storage) Stat(_ context.Context, name string) (files.Entry, error) {
+	info, err := os.Lstat(name)
+	if err != nil {
+		return files.Entry{}, err
+	}
+	return entryOf(name, info), nil
+}
+
+func (*storage) Open(_ context.Context, file files.Entry, offset int64) (io.ReadCloser, error) {
+	return openAt(file.Name, offset)
+}
+
+func openAt(path string, offset int64) (io.ReadCloser, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := file.Seek(offset, io.SeekStart); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
+}
+
+// creationMode keeps a file that is to be secret from being readable for a moment. The owner writes to it, whatever comes later.
+func (s *storage) creationMode() fs.FileMode {
+	if s.permissions == 0 {
+		return 0o666
+	}
+	return s.permissions | 0o200
+}
+
+func (s *storage) Write(_ context.Context, name string, content io.Reader, size int64, replace bool) error {
+	if replace { // its permissions may forbid writing
+		if err := os.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, s.creationMode())
+	if err != nil {
+		return err
+	}
+	err = copyAll(file, content, size)
+	if err == nil && s.permissions != 0 {
+		err = file.Chmod(s.permissions) // whatever the umask is
+	}
+	if err == nil && s.sync {
+		err = file.Sync()
+	}
+	return errors.Join(err, file.Close())
+}
+
+// copyAll writes in large pieces, also if content returns small ones.
+func copyAll(to io.Writer, content io.Reader, size int64) error {
+	buffer := make([]byte, min(size, 256<<10))
+	for size > 0 {
+		piece := buffer[:min(size, int64(len(buffer)))]
+		if _, err := io.ReadFull(content, piece); err != nil {
+			return err
+		}
+		if _, err := to.Write(piece); err != nil {
+			return err
+		}
+		size -= int64(len(piece))
+	}
+	return nil
+}
+
+func (*storage) Rename(_ context.Context, from, to string, replace bool) error {
+	rename := renameNew
+	if replace || strings.Contains(to, "/"+files.StagingRoot+"/") { // renameNew cannot move a staging folder on NFS; its new name is random
+		rename = os.Rename
+	}
+	err := rename(from, to)
+	switch {
+	case errors.Is(err, syscall.EXDEV) && !replace:
+		return fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
+	case errors.Is(err, syscall.ENOTDIR):
+		return fmt.Errorf("%w: %w", fs.ErrNotExist, err)
+	}
+	return err
+}
+
+func (*storage) Remove(_ context.Context, file files.Entry) error { return os.Remove(file.Name) }
+
+// MakeDir makes dir and those above it, each with its permissions and made durable. The hidden folders of the producer have the default
+// permissions.
+func (s *storage) MakeDir(ctx context.Context, dir string) error {
+	dir = filepath.Clean(dir)
+	info, err := os.Stat(dir)
+	if err == nil && info.IsDir() {
+		return nil
+	}
+	parent := filepath.Dir(dir)
+	if err != nil && (dir == s.root || parent == dir) {
+		return err
+	}
+	if err := s.MakeDir(ctx, parent); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o777); err != nil {
+		if info, failed := os.Stat(dir); errors.Is(err, fs.ErrExist) && failed == nil && info.IsDir() {
+			return nil
+		}
+		return err
+	}
+	if s.folderPermissions != 0 && !strings.Contains(strings.TrimPrefix(dir, s.root), string(filepath.Separator)+".understudy-") {
+		if err := os.Chmod(dir, s.folderPermissions); err != nil {
+			return err
+		}
+	}
+	return s.SyncFolder(parent)
+}
+
+func (s *storage) SyncFolder(dir string) error {
+	if !s.sync {
+		return nil
+	}
+	return durable.SyncFolder(dir)
+}
+
+func (*storage) Close() error { return nil }
