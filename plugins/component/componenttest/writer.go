@@ -63,6 +63,9 @@ func (n *node) send(ctx context.Context, parts []*component.Message) ([][]byte, 
 	}
 	producer, _ := n.instance.(component.Producer)
 	err := producer.Produce(n.with(ctx), given)
+	for _, part := range given {
+		part.Answer = "" // the one field that a producer may set
+	}
 	if !reflect.DeepEqual(given, parts) { //nolint:govet // an error that Produce has set is a change too
 		return nil, violationError("Produce has changed its parts, which the node may need for another attempt")
 	}
