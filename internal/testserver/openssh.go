@@ -1,0 +1,89 @@
+package testserver
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"testing"
+
+	"github.com/understudy-ha/understudy/internal/freeport"
+)
+
+// OpenSSH is an sshd that offers only SFTP, to the user of the test and with one key.
+type OpenSSH struct {
+	FileServer
+	// KeyFile is the client's private key.
+	KeyFile string
+	t       testing.TB
+	dir     string
+}
+
+// OpenSSHOptions restrict the server.
+type OpenSSHOptions struct {
+	// Deny lists the requests that are refused, such as rename,posix-rename.
+	Deny string
+	// FileLimit is about the largest file that can be written, or 0.
+	FileLimit int
+}
+
+// StartOpenSSH starts sshd with host keys of the types ed25519 and ecdsa, and returns when it answers.
+func StartOpenSSH(t testing.TB, options OpenSSHOptions) *OpenSSH {
+	t.Helper()
+	sshd, subsystem := systemProgram(t, "sshd", "openssh-server"), systemProgram(t, "sftp-server", "openssh-sftp-server")
+	account, err := user.Current()
+	if err == nil && os.Getuid() == 0 {
+		err = os.MkdirAll("/run/sshd", 0o755) // as root it needs this empty folder, which its service would create
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &OpenSSH{FileServer: FileServer{Address: fmt.Sprintf("127.0.0.1:%d", freeport.For(t)), User: account.Username, greets: true}, t: t, dir: t.TempDir()}
+	s.KeyFile = s.NewKey("client", "ed25519", "")
+	if options.Deny != "" {
+		subsystem += " -P " + options.Deny
+	}
+	config := writeServerFile(t, s.dir, "sshd_config", fmt.Sprintf(`ListenAddress %s
+HostKey %s
+HostKey %s
+AuthorizedKeysFile %s.pub
+AllowUsers %s
+AuthenticationMethods publickey
+Subsystem sftp internal-sftp
+ForceCommand %s
+DisableForwarding yes
+PermitTTY no
+PermitUserRC no
+PidFile none
+StrictModes no
+UsePAM no
+MaxStartups 200
+LogLevel ERROR
+`, s.Address, s.NewKey("ed25519", "ed25519", ""), s.NewKey("ecdsa", "ecdsa", ""), s.KeyFile, s.User, withFileLimit(options.FileLimit, subsystem)))
+	s.start(t, fmt.Sprintf("exec %s -D -e -f '%s'", sshd, config))
+	return s
+}
+
+// NewKey makes a key pair with ssh-keygen, and returns the file of the private key.
+func (s *OpenSSH) NewKey(name, keyType, passphrase string) string {
+	s.t.Helper()
+	file := filepath.Join(s.dir, name)
+	keygen := exec.Command(systemProgram(s.t, "ssh-keygen", "openssh-client"), "-q", "-t", keyType, "-a", "1", "-N", passphrase, "-f", file)
+	if output, err := keygen.CombinedOutput(); err != nil {
+		s.t.Fatalf("ssh-keygen: %v\n%s", err, output)
+	}
+	return file
+}
+
+// KnownHosts returns a new known_hosts file that has the key with this name, such as ed25519, for an address: the server's, or a proxy's.
+func (s *OpenSSH) KnownHosts(address, name string) string {
+	s.t.Helper()
+	key, err := os.ReadFile(filepath.Join(s.dir, name+".pub"))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	host, port, _ := net.SplitHostPort(address)
+	return writeServerFile(s.t, s.dir, "known_hosts-"+port+"-"+name, fmt.Sprintf("[%s]:%s %s", host, port, key))
+}
