@@ -1,0 +1,132 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestRefusedLoginIsRarelyRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var logins Logins
+		var attempts atomic.Int32
+		var components sync.WaitGroup
+		for range 8 {
+			components.Go(func() {
+				for begun := time.Now(); time.Since(begun) < 30*time.Minute; time.Sleep(time.Second) {
+					err := logins.Try(t.Context(), []string{"server", "wrong"}, func() error {
+						attempts.Add(1)
+						time.Sleep(time.Second)
+						return ErrLoginRefused
+					})
+					if !errors.Is(err, ErrLoginRefused) {
+						t.Errorf("got %v", err)
+					}
+				}
+			})
+		}
+		components.Wait()
+		if attempts.Load() != 5 {
+			t.Errorf("8 components made %d attempts in 30 minutes, want 5", attempts.Load())
+		}
+		if err := logins.Try(t.Context(), []string{"server", "corrected"}, func() error { return nil }); err != nil {
+			t.Errorf("other credentials: %v", err)
+		}
+		for i := range 2 {
+			down := fmt.Errorf("outage %d", i)
+			if err := logins.Try(t.Context(), []string{"other"}, func() error { return down }); !errors.Is(err, down) {
+				t.Errorf("an outage must not cause a pause, but got %v", err)
+			}
+		}
+	})
+}
+
+// fakeSession waits for its wire to be cut if it is dead.
+type fakeSession struct {
+	wire         *Wire
+	dead, closed bool
+}
+
+func (s *fakeSession) Close() { s.closed = true }
+
+func (s *fakeSession) Ping() error {
+	if s.dead {
+		<-s.wire.life.Done()
+		return io.ErrClosedPipe
+	}
+	return nil
+}
+
+func newFakePool(sessions *[]*fakeSession) *Pool[*fakeSession] {
+	var mu sync.Mutex
+	return NewPool(Limits{Timeout: time.Minute, Connections: 2}, func(_ context.Context, wire *Wire) (*fakeSession, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		*sessions = append(*sessions, &fakeSession{wire: wire})
+		return (*sessions)[len(*sessions)-1], nil
+	})
+}
+
+func TestPoolReplacesDeadSessions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sessions []*fakeSession
+		pool := newFakePool(&sessions)
+		var calls sync.WaitGroup
+		for range 10 {
+			calls.Go(func() { _ = pool.Do(t.Context(), func(*fakeSession) error { time.Sleep(time.Second); return nil }) })
+		}
+		if calls.Wait(); len(sessions) != 2 {
+			t.Fatalf("10 calls have opened %d sessions, want 2", len(sessions))
+		}
+		sessions[0].dead, sessions[1].dead = true, true // a firewall has forgotten them
+		time.Sleep(time.Hour)
+		begun := time.Now()
+		if err := pool.Do(t.Context(), (*fakeSession).Ping); err != nil || time.Since(begun) != time.Minute || !sessions[0].closed || !sessions[1].closed {
+			t.Errorf("want success after one timeout, with both dead sessions closed; got %v after %v", err, time.Since(begun))
+		}
+		if err := pool.Do(t.Context(), func(*fakeSession) error { panic("index out of range") }); err == nil || !sessions[2].closed {
+			t.Errorf("a panic of the library must fail the call and end its session; got %v", err)
+		}
+	})
+}
+
+type slowSource struct{ left int }
+
+func (s *slowSource) Read([]byte) (int, error) {
+	if time.Sleep(time.Hour); s.left == 0 {
+		return 0, io.EOF
+	}
+	s.left--
+	return 1, nil
+}
+
+func TestWatchdog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pool := newFakePool(new([]*fakeSession))
+		for name, c := range map[string]struct {
+			call func(*Wire)
+			cut  bool
+		}{
+			"slow source": {func(w *Wire) { _, _ = io.Copy(io.Discard, NewUpload(&slowSource{3}, 3, w.Watchdog)) }, false},
+			"slow server": {func(w *Wire) {
+				for range 100 {
+					time.Sleep(59 * time.Second)
+					w.Progress(1)
+				}
+			}, false},
+			"silent server": {func(*Wire) { time.Sleep(61 * time.Second) }, true},
+			"endless reply": {func(w *Wire) { w.Progress(maxReply + 1) }, true},
+		} {
+			err := pool.Do(t.Context(), func(s *fakeSession) error { c.call(s.wire); return s.wire.Err() })
+			if (err != nil) != c.cut {
+				t.Errorf("%s: got %v", name, err)
+			}
+		}
+	})
+}
