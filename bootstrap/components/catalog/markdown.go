@@ -16,7 +16,7 @@ import (
 //
 //	<!-- generated: options sql common -->      the options that all kinds of sql have alike
 //	<!-- generated: options sql producer -->    the other options of the producer
-//	<!-- generated: guarantees -->              what each registered component declares
+//	<!-- generated: guarantees -->              what a takeover and an old master can cause, from the declarations
 var generated = regexp.MustCompile(`(?m)^<!-- generated: ([\w -]+) -->\n\n?(?:\|.*\n)*`)
 
 // Refresh returns a page of the manual with its generated tables made from the entries.
@@ -71,17 +71,6 @@ func optionTable(options []component.Option) string {
 			standard = "`" + standard + "`"
 		}
 		fmt.Fprintf(&table, "| `%s` | %s | %s | %s |\n", option.Name, kind, cmp.Or(standard, "unset"), strings.ReplaceAll(option.Doc, "|", `\|`))
-	}
-	return table.String()
-}
-
-func guaranteeTable(entries []Entry) string {
-	var table strings.Builder
-	table.WriteString("| component | kind | guarantees |\n|---|---|---|\n")
-	for _, entry := range entries {
-		if entry.Registered {
-			fmt.Fprintf(&table, "| `%s` | %s | %s |\n", entry.Name, entry.Kind, cmp.Or(strings.Join(Guarantees(entry.Capabilities), "; "), "none"))
-		}
 	}
 	return table.String()
 }

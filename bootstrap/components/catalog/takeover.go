@@ -1,0 +1,56 @@
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// guaranteeTable has a row for each registered component.
+func guaranteeTable(entries []Entry) string {
+	var table strings.Builder
+	table.WriteString("| component | kind | declares | what a takeover can cause | what an old master can cause |\n|---|---|---|---|---|\n")
+	for _, entry := range entries {
+		if entry.Registered {
+			fmt.Fprintf(&table, "| `%s` | %s | %s | %s | %s |\n", entry.Name, entry.Kind, cmp.Or(strings.Join(Guarantees(entry.Capabilities), "; "), "nothing"),
+				afterTakeover(entry.Kind, entry.Capabilities), byOldMaster(entry.Kind, entry.Capabilities))
+		}
+	}
+	return table.String()
+}
+
+func afterTakeover(kind component.Kind, can component.Capabilities) string {
+	switch {
+	case kind == component.KindConsumer && can.Redelivers:
+		return "a redelivery, which is recognised by its id"
+	case kind == component.KindConsumer:
+		return "nothing for messages in the mirror; others are not redelivered"
+	case can.Pure:
+		return "nothing"
+	case can.RemovesDuplicates:
+		return "a repeated write, which has no effect"
+	case kind == component.KindService:
+		return "a repeated call"
+	}
+	return "a duplicate, marked `possible-duplicate`"
+}
+
+func byOldMaster(kind component.Kind, can component.Capabilities) string {
+	switch {
+	case kind == component.KindConsumer && can.Redelivers:
+		return "a delay, until the message that it took is redelivered"
+	case kind == component.KindConsumer:
+		return "it can receive a message, but not commit it"
+	case can.Pure:
+		return "nothing"
+	case can.Fences:
+		return "nothing: its write is refused"
+	case can.RemovesDuplicates:
+		return "a late write, out of order but no duplicate"
+	case kind == component.KindService:
+		return "a late call"
+	}
+	return "a late duplicate without the mark"
+}
