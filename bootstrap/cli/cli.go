@@ -136,6 +136,7 @@ func (p Process) commandTree(args Args) *cobra.Command {
 		newReloadCommand(dataDir), newAspectsCommand(dataDir), newPluginsCommand(dataDir))
 	addGroup(root, "Commands that need no node",
 		newInitCommand(), newKeygenCommand(), newComponentsCommand(withComponents), newTestCommand(adapterFile, withComponents),
+		newTestConnectionCommand(node.Options{Config: loadOptions(args), BuiltIn: p.BuiltIn, Env: p.Env}),
 		p.newCompletionCommand(), p.newManualCommand(), p.newPodLabelCommand())
 	completeArguments(root, dataDir)
 	completeFlags(root)

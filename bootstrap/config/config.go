@@ -97,6 +97,8 @@ type Config struct {
 
 	// StopTimeout is how long a clean stop may take.
 	StopTimeout time.Duration
+	// ConnectionTestInterval is the time between two tests of a component's connection, or 0 for no tests.
+	ConnectionTestInterval time.Duration
 	// PluginStartTimeout is how long a plugin may take from its launch to its first answer.
 	PluginStartTimeout time.Duration
 	PluginChecksums    Checksums

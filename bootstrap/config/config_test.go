@@ -93,7 +93,8 @@ func TestDefaults(t *testing.T) {
 	properties, want := c.Properties(), map[string]string{
 		"adapter.config": in("config/adapter.yaml"), "data.dir": in("data"), "lib.dir": in("lib"),
 		"log.format": "text", "log.level": "info", "stop.timeout": "30s", "plugin.start.timeout": "10s",
-		"plugin.checksums": "auto", "management.listen.fallback": "false",
+		"connection.test.interval": "10m",
+		"plugin.checksums":         "auto", "management.listen.fallback": "false",
 		"failover.group": "230.0.0.1", "failover.port": "2710", "failover.delay": "1000", "failover.retries": "5",
 		"failover.ttl": "1", "failover.priority": "0", "failover.evidence": "true", "failover.drift": "0.05",
 		"cachesync.enabled": "auto", "cachesync.group": "230.0.0.1", "cachesync.port": "4446", "cachesync.ttl": "1",
@@ -128,7 +129,8 @@ func TestDefaults(t *testing.T) {
 		File:        in("bootstrap.properties"),
 		AdapterFile: in("config/adapter.yaml"), DataDir: in("data"), LibDir: in("lib"),
 		LogFormat: config.LogText, LogLevel: slog.LevelInfo,
-		StopTimeout: 30 * time.Second, PluginStartTimeout: 10 * time.Second, PluginChecksums: config.ChecksumsAuto,
+		ConnectionTestInterval: 10 * time.Minute,
+		StopTimeout:            30 * time.Second, PluginStartTimeout: 10 * time.Second, PluginChecksums: config.ChecksumsAuto,
 		FailoverDelay: time.Second, FailoverRetries: 5, FailoverEvidence: config.ToggleOn, FailoverPreempt: config.ToggleOff, CacheSyncEnabled: config.ToggleAuto,
 		Check: defaultCheck(), HookTimeout: 30 * time.Second,
 	})
@@ -157,6 +159,7 @@ func TestEveryField(t *testing.T) {
 		"bootstrap.properties": strings.Join([]string{
 			"node.id = orders-1", "cluster.name=Orders (test)", "adapter.config=orders.yaml",
 			"data.dir=/var/lib/orders", "lib.dir=plugins", "log.format=json", "log.level=WARN", "stop.timeout=1500",
+			"connection.test.interval=1h",
 			"plugin.start.timeout=2s", "plugin.checksums=off", "profiler.plugin.factory = failover, metrics ,failover,",
 			"org.aspectj.weaver.loadtime.configuration=weave.xml",
 			"failover.delay=200ms", "failover.retries=3", "failover.interface=lo", "cachesync.enabled=false",
@@ -176,7 +179,8 @@ func TestEveryField(t *testing.T) {
 		File: filepath.Join(dir, "bootstrap.properties"), NodeID: "orders-1", ClusterName: "Orders (test)",
 		AdapterFile: filepath.Join(dir, "orders.yaml"), DataDir: "/var/lib/orders", LibDir: filepath.Join(dir, "plugins"),
 		WeaveFiles: []string{filepath.Join(dir, "config/weave.xml")}, LogFormat: config.LogJSON, LogLevel: slog.LevelWarn,
-		StopTimeout: 1500 * time.Millisecond, PluginStartTimeout: 2 * time.Second, PluginChecksums: config.ChecksumsOff,
+		ConnectionTestInterval: time.Hour,
+		StopTimeout:            1500 * time.Millisecond, PluginStartTimeout: 2 * time.Second, PluginChecksums: config.ChecksumsOff,
 		Factories:     []string{"failover", "metrics", "audit"},
 		FailoverDelay: 200 * time.Millisecond, FailoverRetries: 3,
 		FailoverEvidence: config.ToggleOff, FailoverLiveness: "10.0.0.7:4711",

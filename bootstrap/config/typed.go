@@ -14,6 +14,7 @@ func (c *Config) take(v property.Values) {
 	c.LogFormat = LogFormat(v.String("log.format"))
 	c.LogLevel = logLevel(v.String("log.level"))
 	c.StopTimeout = v.Duration("stop.timeout")
+	c.ConnectionTestInterval = v.Duration("connection.test.interval")
 	c.Management.Fallback = v.Bool("management.listen.fallback")
 	c.Memory = Memory{Limit: v.Size("memory.limit"), ResultSize: v.Size("memory.max.result.size"), ResultParts: v.Int("memory.max.result.parts")}
 

@@ -21,6 +21,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/control"
+	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/bootstrap/management"
 	"github.com/understudy-ha/understudy/bootstrap/supervisor"
@@ -97,6 +98,8 @@ type runner struct {
 	engine *engine
 	// commands runs the commands of operators and of other nodes.
 	commands *control.Service
+	// problems are the reasons that parts of this node add to the health verdict.
+	problems health.Board
 }
 
 // Host implements control.Node.
@@ -178,6 +181,7 @@ func (r *runner) run(ctx context.Context, dir *DataDir) (err error) {
 	}
 	defer func() { err = errors.Join(err, closeHTTP()) }()
 	defer r.engine.reloadAt(ctx, hangups)()
+	defer r.watchConnections(ctx)()
 	supervised, over := context.WithCancel(ctx)
 	defer notifySystemd(supervised, func() { node.Role() }, r.log)()
 	defer over()

@@ -54,6 +54,11 @@ func nodeSection() Section {
 				Help: "How long a clean stop may take before the node stops hard.",
 			},
 			{
+				Key: "connection.test.interval", Type: Duration, Min: "0s", Max: "168h", Default: "10m", Users: []string{Host},
+				Help: "How often the node, in any role, repeats bootstrap test-connection for the health verdict; 0 is never.",
+				Note: "Each test is a login, so a short interval can get an account locked if its password is wrong.",
+			},
+			{
 				Key: "management.listen", Type: Address, Users: []string{Host},
 				Help: "The address of the HTTP probes for load balancers and supervisors: /livez, /readyz, /activez, /primary, /replica and /status.",
 				Note: "/ui/ is a page for people. Without an address there is none of this.",

@@ -1,0 +1,107 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/understudy-ha/understudy/bootstrap/node"
+)
+
+const testConnectionHelp = `Tries every connection of the adapter file from this machine, or those of one workflow: it connects, logs in, and looks for the
+folder, bucket, topic or queue. It moves no message and writes nothing, and works whether or not a node is running.
+
+Run it as the node's user and with the node's environment variables. The exit code is 1 if a test has failed.`
+
+// The results of a connection test.
+const (
+	connectionOK       = "ok"
+	connectionFailed   = "failed"
+	connectionUntested = "untested"
+)
+
+// connectionJSON is one element of the JSON output.
+type connectionJSON struct {
+	Workflow string `json:"workflow"`
+	Step     string `json:"step"`
+	Path     string `json:"path"`
+	Kind     string `json:"kind"`
+	Type     string `json:"type"`
+	Result   string `json:"result"`
+	// Detail is the error, or why there is no test.
+	Detail    string `json:"detail"`
+	TookNanos int64  `json:"tookNanos,string"`
+}
+
+// newTestConnectionCommand tests connections; it asks no node.
+func newTestConnectionCommand(options node.Options) *cobra.Command {
+	var output outputFlag
+	var timeout timeoutFlag
+	cmd := &cobra.Command{
+		Use: "test-connection [WORKFLOW]", Short: "try the connections of the workflows from this machine", Long: testConnectionHelp,
+		Args: usageArgs(cobra.MaximumNArgs(1)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			connections, err := node.TestConnections(cmd.Context(), options, strings.Join(args, ""), cmp.Or(time.Duration(timeout), node.ConnectionTestTimeout))
+			if err != nil {
+				return err
+			}
+			results, counts := make([]connectionJSON, len(connections)), map[string]int{}
+			for i := range connections {
+				results[i] = connectionResult(&connections[i])
+				counts[results[i].Result]++
+			}
+			if output.json() {
+				encoder := json.NewEncoder(cmd.OutOrStdout())
+				encoder.SetIndent("", "  ")
+				encoder.SetEscapeHTML(false)
+				err = encoder.Encode(map[string]any{"connections": results})
+			} else {
+				err = printConnections(cmd.OutOrStdout(), results)
+			}
+			if failed := counts[connectionFailed]; err == nil && failed > 0 {
+				return fmt.Errorf("%d of %d connection tests failed", failed, failed+counts[connectionOK])
+			}
+			return err
+		},
+	}
+	output.add(cmd)
+	timeout.add(cmd, node.ConnectionTestTimeout, "how long each test may take")
+	return cmd
+}
+
+func connectionResult(c *node.Connection) connectionJSON {
+	result := connectionJSON{Workflow: c.Workflow, Step: c.Step, Path: c.Path, Kind: c.Kind, Type: c.Type, Result: connectionOK, TookNanos: int64(c.Took)}
+	if c.Err != nil {
+		result.Result, result.Detail = connectionUntested, c.Err.Error()
+	}
+	if c.Failed() {
+		result.Result = connectionFailed
+	}
+	return result
+}
+
+// printConnections puts the errors below the table, on whole lines, because one may contain a line to copy.
+func printConnections(w io.Writer, results []connectionJSON) error {
+	t := table{titles: []string{"WORKFLOW", "STEP", "TYPE", "RESULT"}, heads: 2}
+	var failures strings.Builder
+	for _, r := range results {
+		outcome, detail := r.Result, visible(r.Detail, "")
+		switch r.Result {
+		case connectionUntested:
+			outcome += ": " + detail
+		case connectionFailed:
+			fmt.Fprintf(&failures, "\n%s: %s\n", r.Path, detail)
+		}
+		t.add(cmp.Or(r.Workflow, "-"), r.Step, r.Type, outcome)
+	}
+	if err := t.print(w, screenOf(w)); err != nil {
+		return err
+	}
+	_, err := io.WriteString(w, failures.String())
+	return err
+}
