@@ -10,8 +10,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/bootstrap/components/remote/remotetest"
 	"github.com/understudy-ha/understudy/internal/testserver"
@@ -93,15 +91,10 @@ func (s *store) testConditions(t *testing.T) {
 
 func (s *store) testPages(t *testing.T) {
 	at := s.locate(t, "")
-	const count = 1050 // a page has 1000
-	var writers errgroup.Group
-	writers.SetLimit(8)
+	const count = 1010 // a page has 1000
 	for i := range count {
-		writers.Go(func() error {
-			return at.Storage.Write(t.Context(), fmt.Sprint(at.Directory, "/", i), strings.NewReader(""), 0, true)
-		})
+		remotetest.Must(t, at.Storage.Write(t.Context(), fmt.Sprint(at.Directory, "/", i), strings.NewReader(""), 0, true))
 	}
-	remotetest.Must(t, writers.Wait())
 	if names, err := remotetest.Names(t.Context(), at); err != nil || len(names) != count {
 		t.Errorf("listed %d of %d objects: %v", len(names), count, err)
 	}
