@@ -173,6 +173,7 @@ func (r *runner) run(ctx context.Context, dir *DataDir) (err error) {
 	if err := r.plugins.attach(node, premain); err != nil {
 		return err
 	}
+	r.setup.keepFirstVersion(r.log)
 	r.startup.end()
 	defer func() { _ = closeControl() }() // before the plugins end: answers on the control socket need them
 	closeHTTP, err := r.listenHTTP()

@@ -243,13 +243,19 @@ var importRules = []importRule{
 		ours: []string{
 			"bootstrap/config", "bootstrap/control", "bootstrap/host", "bootstrap/loader", "bootstrap/management", "bootstrap/adapter/...", "bootstrap/supervisor",
 			"internal/componentrpc", "plugins/component", "bootstrap/health", "bootstrap/monitor", "bootstrap/notify/...",
-			"bootstrap/budget", "bootstrap/components/...", "bootstrap/floating", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
+			"bootstrap/budget", "bootstrap/versions", "bootstrap/components/...", "bootstrap/floating", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
 			"proto/gen/...", "internal/boottime", "internal/durable", "internal/property",
 		},
 		anyThird: true,
 		// Of failover only where the others reach this node; of cachesync only the files that users write, whose faults are named before a
 		// plugin runs.
 		why: "node puts the parts of the host together",
+	},
+	{
+		packages: []string{"bootstrap/versions"},
+		ours:     []string{"bootstrap/adapter/spec", "bootstrap/components/secrets", "internal/durable"},
+		third:    []string{"gopkg.in/yaml.v3", "github.com/rogpeppe/go-internal/diff"},
+		why:      "versions keeps and compares adapter files, and builds nothing from them",
 	},
 	{
 		packages: []string{"bootstrap/scaffold"},
