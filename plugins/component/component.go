@@ -45,8 +45,8 @@ type Delivery struct {
 	// Digest optionally stands for the content, as one short line. A delivery with a known ID and another Digest is settled with
 	// [ErrIDReused].
 	Digest string
-	// Redelivered is set if the source may have delivered the message before, to this node or another. In a workflow on all nodes it
-	// decides Message.PossibleDuplicate, so a consumer that declares SharesWork must set it whenever it cannot rule that out.
+	// Redelivered marks the message as a possible duplicate. Set it if the source may have delivered the message before and the node
+	// cannot recognize that: with [Env.AllNodes], or without an ID.
 	Redelivered bool
 	// Fault, if not nil, makes the message fail before its first step, for example because the consumer could not decode it.
 	Fault error

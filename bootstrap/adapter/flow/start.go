@@ -70,7 +70,7 @@ func arrived(p *Policy, a Arrival, splits Splits) *Message {
 // Delivered begins with a delivery.
 func Delivered(p *Policy, a Arrival, known *Known) *Message {
 	m := arrived(p, a, known.Splits)
-	if known.Returned || a.Redelivered && p.Source.Shared {
+	if known.Returned || a.Redelivered {
 		m.expose(MaybeSent)
 	}
 	if known.Status == NotWaiting {

@@ -21,7 +21,7 @@ type Delivery struct {
 	// Digest, if not empty, is a short one-line fingerprint of the content. A delivery with a known MessageID and a different Digest is not
 	// a duplicate, and is settled with ErrIDReused. A duplicate is settled with the result of the first delivery.
 	Digest string
-	// Redelivered is set if the source may have delivered the message before. It counts only in a workflow on all nodes.
+	// Redelivered is set if the source may have delivered the message before, and the mirror cannot know. It marks the message as a possible duplicate.
 	Redelivered bool
 	// Fault, if not nil, is why the message must not be processed without a decision of the operator. The message fails with it before
 	// its first step, and goes to the on-error like any other.
