@@ -49,13 +49,15 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 	return &workflow{Workflow: w, node: n}
 }
 
-// labelSteps completes the step events. Their order is that of a message: the workflow, its services, its producer, an on-error.
+// labelSteps completes the step events and counters. Their order is that of a message: the workflow, its services, its producer, an on-error.
 func labelSteps(w *worker.Workflow) {
 	label := func(s *worker.Step, order int) { s.Probe.Event.WorkflowID, s.Probe.Event.Order = w.Config.ID, order }
 	label(&w.Step, 1)
 	for i := range w.Services {
 		label(&w.Services[i].Step, 2+i)
+		w.Services[i].Counts = w.Stats.Step(w.Services[i].ID)
 	}
+	w.Producer.Counts = w.Stats.Step(w.Producer.ID)
 	label(&w.Producer.Step, 2+len(w.Services))
 	for _, p := range w.OnErrors {
 		if p != nil {

@@ -53,6 +53,9 @@ func Main(ctx context.Context, p Process) int {
 	if err == nil {
 		return exitOK
 	}
+	if status, is := errors.AsType[exitStatus](err); is {
+		return int(status)
+	}
 	fmt.Fprintf(p.Stderr, "%s: %s\n", p.Name, p.named(indent(err)))
 	if errors.As(err, new(usageError)) || errors.As(err, new(node.ConfigurationError)) {
 		return exitUsage
@@ -82,6 +85,8 @@ func (p Process) dispatch(ctx context.Context) error {
 		return err
 	case args.PluginDebug != "":
 		return p.pluginDebug(args)
+	case args.Command == healthCommand:
+		return p.unknownHealth(p.subcommand(ctx, args))
 	case args.Command != "":
 		return p.subcommand(ctx, args)
 	}
@@ -131,13 +136,13 @@ func (p Process) commandTree(args Args) *cobra.Command {
 	}
 	root := p.newRoot()
 	addGroup(root, "Commands for a running node (of the same data.dir; -D and -cp as above)",
-		newStatusCommand(dataDir), newHandoverCommand(dataDir), newPauseCommand(dataDir), newResumeCommand(dataDir),
+		newStatusCommand(dataDir), newHealthCommand(dataDir), newHandoverCommand(dataDir), newPauseCommand(dataDir), newResumeCommand(dataDir),
 		newMembersCommand(dataDir), newTakeoversCommand(dataDir), newFailedCommand(dataDir), newInflightCommand(dataDir), newWorkflowCommand(dataDir),
 		newReloadCommand(dataDir), newAspectsCommand(dataDir), newPluginsCommand(dataDir))
 	addGroup(root, "Commands that need no node",
 		newInitCommand(), newKeygenCommand(), newComponentsCommand(withComponents), newTestCommand(adapterFile, withComponents),
 		newTestConnectionCommand(node.Options{Config: loadOptions(args), BuiltIn: p.BuiltIn, Env: p.Env}),
-		p.newCompletionCommand(), p.newManualCommand(), p.newPodLabelCommand())
+		newNotifyCommand(loadOptions(args)), p.newCompletionCommand(), p.newManualCommand(), p.newPodLabelCommand())
 	completeArguments(root, dataDir)
 	completeFlags(root)
 	p.nameCommands(root)

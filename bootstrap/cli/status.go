@@ -69,6 +69,7 @@ func printStatus(w io.Writer, s *controlv1.StatusResponse, verbose bool) error {
 	}
 	fmt.Fprintln(w)
 	t := &rows{facts: facts{screen: screenOf(w)}, verbose: verbose}
+	printVerdict(t, s.Health)
 	t.row("role", "%s", roleLine(s))
 	if s.Reason != "" {
 		t.row("why", "%s", s.Reason)
@@ -90,6 +91,7 @@ func printStatus(w io.Writer, s *controlv1.StatusResponse, verbose bool) error {
 	if err := printWork(w, s); err != nil {
 		return err
 	}
+	printBacklogs(w, s.Health)
 	printPeers(w, s, verbose)
 	printMatrix(w, s, verbose)
 	if verbose || slices.ContainsFunc(s.Plugins, func(p *controlv1.PluginStatus) bool { return p.State != node.PluginRunning }) {

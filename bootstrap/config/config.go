@@ -120,6 +120,8 @@ type Config struct {
 	// FailoverPreempt: a better node takes the role from a master that works.
 	FailoverPreempt Toggle
 	Management      Management
+	Health          Health
+	Notify          Notify
 	// FailoverMembers is how many voters are enrolled when the cluster is born; 0 for no quorum.
 	FailoverMembers int
 	// FailoverKeyFile is an absolute path; empty if nothing is authenticated.

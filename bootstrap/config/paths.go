@@ -23,6 +23,7 @@ func (l *loader) resolvePaths(witness bool) {
 	l.keyFile()
 	l.electionFiles()
 	l.management()
+	l.notify()
 	l.resolveWitness(witness)
 	if l.config.Witness {
 		delete(l.config.settings, adapterKey)

@@ -18,6 +18,8 @@ func (l *loader) hideSecrets(program []string) {
 	for _, e := range l.entries {
 		if name, is := strings.CutPrefix(e.key, property.WorkloadEnv); is {
 			found = append(found, redact.InVariable(name, e.value)...)
+		} else if strings.HasPrefix(e.key, "notify.") && strings.Contains(e.value, "://") { // the path of a webhook is its secret
+			found = append(found, e.value)
 		} else {
 			found = slices.Concat(found, redact.InProperty(e.value), redact.InSetting(e.key, e.value))
 		}
@@ -34,6 +36,6 @@ func (l *loader) hideSecrets(program []string) {
 
 // isSecretInsteadOfFile reports whether the value of a property that names a file with credentials looks like the content of that file.
 func isSecretInsteadOfFile(key, value string) bool {
-	forSecrets := slices.ContainsFunc([]string{".key", ".token", ".login", ".credentials"}, func(word string) bool { return strings.Contains(key, word) })
-	return forSecrets && !filepath.IsAbs(value) && (strings.Contains(value, ":") || len(redact.InVariable("", value)) > 0)
+	forSecrets := slices.ContainsFunc([]string{".key", ".token", ".login", ".credentials", ".url", ".password"}, func(word string) bool { return strings.Contains(key, word) })
+	return forSecrets && !filepath.IsAbs(value) && (strings.Contains(key, ".password") || strings.Contains(value, ":") || len(redact.InVariable("", value)) > 0)
 }

@@ -17,6 +17,7 @@ func (c *Config) take(v property.Values) {
 	c.ConnectionTestInterval = v.Duration("connection.test.interval")
 	c.Management.Fallback = v.Bool("management.listen.fallback")
 	c.Memory = Memory{Limit: v.Size("memory.limit"), ResultSize: v.Size("memory.max.result.size"), ResultParts: v.Int("memory.max.result.parts")}
+	c.takeHealth(v)
 
 	c.PluginStartTimeout = v.Duration("plugin.start.timeout")
 	c.PluginChecksums = Checksums(v.String("plugin.checksums"))

@@ -19,9 +19,10 @@ type handler func(ctx context.Context, s *Service, request proto.Message) (proto
 // one. Another node can send only the types that controlv1.ForwardedRequest has a field for.
 var handlers = func() map[protoreflect.FullName]handler {
 	table := map[protoreflect.FullName]handler{
-		// These two are not rpcs of the control socket.
-		proto.MessageName(&controlv1.TakeoversRequest{}):   handle((*Service).Takeovers),
-		proto.MessageName(&controlv1.AdoptFailedRequest{}): handle((*Service).adoptFailed),
+		// These are not rpcs of the control socket.
+		proto.MessageName(&controlv1.TakeoversRequest{}):      handle((*Service).Takeovers),
+		proto.MessageName(&controlv1.AdoptFailedRequest{}):    handle((*Service).adoptFailed),
+		proto.MessageName(&controlv1.ExchangeHealthRequest{}): handle((*Service).exchangeHealth),
 	}
 	methods := controlv1.File_understudy_control_v1_control_proto.Services().ByName("ControlService").Methods()
 	for _, method := range controlv1.ControlService_ServiceDesc.Methods {

@@ -30,6 +30,8 @@ type Node interface {
 	// OwnStatus returns the status of this node alone. It returns promptly even if a plugin hangs.
 	OwnStatus(ctx context.Context) *controlv1.StatusResponse
 	Probe() management.Probe
+	// ExchangeHealth takes the health report of another node, and returns this node's.
+	ExchangeHealth(report []byte) ([]byte, error)
 	Host() *host.Node
 	// HasElection reports whether a plugin holds an election.
 	HasElection() bool

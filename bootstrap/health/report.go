@@ -76,8 +76,10 @@ const (
 type Workflow struct {
 	ID, Channel string
 	State       State
-	// Observed is how long the node has been responsible for the workflow. Progressed is set if a message has finished in that time.
+	// Observed is how long the node has been responsible for the workflow. Finished counts the message parts that have left it in that time,
+	// except those that went back to their source. Progressed is set if one of them was not a repeat.
 	Observed   time.Duration
+	Finished   uint64
 	Progressed bool
 	// Stalled is the time without progress while messages wait.
 	Stalled time.Duration
@@ -88,8 +90,10 @@ type Workflow struct {
 	Oldest time.Duration
 	// Failed messages are in the failed-message store, and Held ones wait for an operator.
 	Failed, Held int64
-	// Diverted messages went to an on-error producer or back to their source within FailureWindow.
-	Diverted int64
+	// DivertedTotal counts the messages that went to an on-error producer or back to their source, and Diverted those of them within
+	// FailureWindow.
+	DivertedTotal uint64
+	Diverted      int64
 	// LastMessage is when the newest message arrived, or zero.
 	LastMessage time.Time
 	// Steps are the consumer, the services and the producer.

@@ -78,7 +78,9 @@ func (o *Observations) stalled(t *Total, limits Limits) []Reason {
 	}
 	if t.Stalled < limits.StalledAfter {
 		// A node without a message in flight is not stalled: the source may have assigned the backlog to other nodes.
-		nodes := t.where(func(w *Workflow) bool { return w.State == Running && w.InFlight > 0 && w.Stalled >= limits.StalledAfter })
+		nodes := t.where(func(w *Workflow) bool {
+			return w.State == Running && w.InFlight > 0 && w.Stalled >= limits.StalledAfter
+		})
 		if len(nodes) == 0 {
 			return nil
 		}

@@ -2,11 +2,10 @@ package management
 
 import (
 	"regexp"
-	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/understudy-ha/understudy/internal/redact"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
@@ -16,27 +15,16 @@ import (
 // withheld ends the summary of an error.
 const withheld = "log in or use the command line for details"
 
-var (
-	// stepPrefix matches the step with which a workflow's last error and the reason of a held message begin.
-	stepPrefix = regexp.MustCompile(`^(?:failed: )?[\w./-]{1,128}: `)
-	// knownCause matches causes that say nothing about the content.
-	knownCause = regexp.MustCompile(`dial tcp (?:\d{1,3}(?:\.\d{1,3}){3}|\[[0-9a-f:]{2,39}\]):\d{1,5}|connection refused|connection reset|no such host|` +
-		`network is unreachable|no route to host|timeout|deadline exceeded|certificate|permission denied|no space left on device|` +
-		`no such file or directory|not connected|failed assignment|store is full|` +
-		`\b[45]\d\d (?:Bad Request|Unauthorized|Forbidden|Not Found|Conflict|Unprocessable Entity|Too Many Requests|Internal Server Error|` +
-		`Bad Gateway|Service Unavailable|Gateway Timeout)`)
-)
-
-// maxCauses is how many known causes a summary names.
-const maxCauses = 3
+// stepPrefix matches the step with which a workflow's last error and the reason of a held message begin.
+var stepPrefix = regexp.MustCompile(`^(?:failed: )?[\w./-]{1,128}: `)
 
 // summary returns what anybody may see of an error text.
 func summary(text string) string {
 	if text == "" {
 		return ""
 	}
-	if causes := slices.Compact(knownCause.FindAllString(text, maxCauses)); len(causes) > 0 {
-		return strings.Join(causes, ": ") + " (" + withheld + ")"
+	if cause := redact.Cause(text); cause != "" {
+		return cause + " (" + withheld + ")"
 	}
 	return "(" + withheld + ")"
 }

@@ -69,7 +69,7 @@ func configure(ctx context.Context, options Options, checkOnly bool) (*setup, er
 	faults = append(faults, err)
 	faults = append(faults, s.checkPrograms(), s.checkWitness(), s.checkProgram(), s.checkFloating(), s.checkAgents(), s.readWeaves())
 	faults = append(faults, s.checkAspects(s.hasElection()), s.checkOneElection())
-	faults = append(faults, s.checkLeased())
+	faults = append(faults, s.checkLeased(), s.checkChannels())
 	s.warnOfQuorumWithoutElection()
 	if cfg.AdapterFile != "" {
 		s.adapter, err = s.loadAdapter()

@@ -24,6 +24,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/bootstrap/management"
+	"github.com/understudy-ha/understudy/bootstrap/monitor"
 	"github.com/understudy-ha/understudy/bootstrap/supervisor"
 	"github.com/understudy-ha/understudy/failover"
 	"github.com/understudy-ha/understudy/failover/tcp"
@@ -73,6 +74,7 @@ func Run(ctx context.Context, options Options) (err error) {
 	r.engine = &engine{setup: s, nodeID: nodeID, log: r.log, host: r.Host}
 	r.commands = control.New(nodeID, s.cfg, r, r.engine, r.log)
 	r.engine.missing.Store(&s.missing)
+	r.monitor = r.newMonitor()
 	return s.secrets.Error(r.run(ctx, dir))
 }
 
@@ -98,7 +100,8 @@ type runner struct {
 	engine *engine
 	// commands runs the commands of operators and of other nodes.
 	commands *control.Service
-	// problems are the reasons that parts of this node add to the health verdict.
+	// monitor judges the health of the cluster. problems has the reasons that other parts of the node report to it.
+	monitor  *monitor.Monitor
 	problems health.Board
 }
 
@@ -187,6 +190,7 @@ func (r *runner) run(ctx context.Context, dir *DataDir) (err error) {
 	defer notifySystemd(supervised, func() { node.Role() }, r.log)()
 	defer over()
 	go r.watchInboxes(supervised)
+	defer r.watchHealth(ctx)()
 	return r.live(ctx, node)
 }
 
@@ -283,6 +287,7 @@ func (r *runner) newNode(reports Takeovers) *host.Node {
 			Unclean: r.setup.unclean(),
 		},
 		Changed: func(c host.Change) {
+			r.notifyTakeover(c)
 			if err := reports.keep(c); err != nil {
 				r.log.Warn("a takeover report could not be written", "error", err)
 			}

@@ -20,11 +20,18 @@ import (
 // pluginStatusTimeout is how long a status waits for a plugin's part of it.
 const pluginStatusTimeout = time.Second
 
-// OwnStatus implements control.Node. It contains the state of the host, and that of each plugin that responds in time.
+// OwnStatus implements control.Node.
 func (r *runner) OwnStatus(ctx context.Context) *controlv1.StatusResponse {
 	if waits := r.Starting(); waits != "" {
 		return r.startingStatus(waits)
 	}
+	out := r.statusWithoutHealth(ctx)
+	out.Health = r.monitor.Health(out)
+	return out
+}
+
+// statusWithoutHealth contains the state of the host, and that of each plugin that responds in time. The node must be up.
+func (r *runner) statusWithoutHealth(ctx context.Context) *controlv1.StatusResponse {
 	node := r.node.Load()
 	s := r.nodeStatus()
 	out := &controlv1.StatusResponse{

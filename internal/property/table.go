@@ -20,7 +20,7 @@ func Sections() []Section {
 	return []Section{
 		nodeSection(), memorySection(), programSection(), logSection(), pluginSection(),
 		electionSection(), quorumSection(), addressSection(), natsSection(), etcdSection(), kubernetesSection(), interlokSection(),
-		healthSection(), mirrorSection(), mirrorNetworkSection(), observerSection(),
+		healthSection(), verdictSection(), notifySection(), mirrorSection(), mirrorNetworkSection(), observerSection(),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/health"
 )
 
 // Takeover says what becomes of a workflow's messages that were in flight when another node led.
@@ -183,7 +184,9 @@ type WorkflowConfig struct {
 	// Throttle bounds how fast messages are received; the zero value does not.
 	Throttle Throttle
 	// Metrics are kept per slice of time; the zero value keeps none.
-	Metrics  MetricsConfig
+	Metrics MetricsConfig
+	// Health has the limits by which the workflow is judged. The engine does not use them.
+	Health   health.Limits
 	Retry    Retry
 	Restart  Restart
 	Consumer ports.Spec

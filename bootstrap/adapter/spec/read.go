@@ -79,7 +79,7 @@ func (r *reader) channel(n *yaml.Node, adapter string, i int, ids *names) Channe
 }
 
 func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) WorkflowConfig {
-	v := r.mapping(n, path, "id", "nodes", "pool", "window", "on-takeover", "max-takeovers", "acknowledge", "message-id", "retries", "retry", "restart", "throttle", "metrics", "benthos", "consumer", "services", "producer", "on-error")
+	v := r.mapping(n, path, "id", "nodes", "pool", "window", "on-takeover", "max-takeovers", "acknowledge", "message-id", "retries", "retry", "restart", "throttle", "metrics", "health", "benthos", "consumer", "services", "producer", "on-error")
 	ids.count++
 	restoreFile := r.pipeline(v, n, path)
 	w := WorkflowConfig{
@@ -90,6 +90,7 @@ func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) Workflow
 		Retry:        r.retry(v, path), Restart: r.restart(v, path), Throttle: r.throttle(v, path),
 		Metrics: r.metrics(v, path),
 	}
+	w.Health = r.health(v, path, w.Throttle)
 	r.unique(ids.workflows, w.ID, v["id"], n, path, "workflow")
 	switch r.word(v, path, "on-takeover", "replay", "hold", "drop") {
 	case "hold":

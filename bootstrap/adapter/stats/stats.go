@@ -11,7 +11,7 @@ import (
 
 // Workflow is what a workflow has counted through all its restarts. It is safe for concurrent use.
 type Workflow struct {
-	received, resumed, produced, filtered, failed, duplicates, restarts atomic.Uint64
+	received, resumed, produced, filtered, failed, duplicates, restarts, diverted atomic.Uint64
 
 	working     atomic.Int64
 	parts       [flow.Fates]atomic.Uint64
@@ -19,6 +19,9 @@ type Workflow struct {
 	unconnected atomic.Pointer[Unconnected]
 	times       timeSlices
 	hour        lastHour
+	steps       steps
+	// lastMessage is when the newest message arrived, in Unix nanoseconds.
+	lastMessage atomic.Int64
 }
 
 // Counts are the figures of a workflow at one moment.
@@ -28,6 +31,10 @@ type Counts struct {
 	// Produced messages are with the receiver; Filtered ones were ended by a service; Failed ones failed at least once, whatever became
 	// of them; Duplicates had been done before.
 	Produced, Filtered, Failed, Duplicates uint64
+	// Diverted messages went to an on-error producer or back to their source after a failure.
+	Diverted uint64
+	// LastMessage is when the source delivered the newest message, or zero.
+	LastMessage time.Time
 	// Account says where each part of these messages is.
 	Account Account
 	// InFlight is how many messages workers have now.
@@ -62,6 +69,15 @@ func (w *Workflow) Configure(length time.Duration, slices int) {
 func (w *Workflow) Delivered(now time.Time) {
 	w.received.Add(1)
 	w.hour.add(now)
+	w.lastMessage.Store(now.UnixNano())
+}
+
+// LastMessage returns when the source delivered the newest message, or the zero time.
+func (w *Workflow) LastMessage() time.Time {
+	if nanos := w.lastMessage.Load(); nanos != 0 {
+		return time.Unix(0, nanos)
+	}
+	return time.Time{}
 }
 
 // Work is a worker's time with one message.
@@ -106,6 +122,8 @@ func (w *Workflow) Observe(n *flow.Note) {
 		w.failed.Add(1)
 	case flow.NoteRepeat:
 		w.duplicates.Add(1)
+	case flow.NoteOnError, flow.NoteReturned:
+		w.diverted.Add(1)
 	case flow.NoteError:
 		w.Failure(n.Err)
 	}
@@ -135,6 +153,7 @@ func (w *Workflow) Counts() Counts {
 		Received: w.received.Load(), Resumed: w.resumed.Load(), Produced: w.produced.Load(), Filtered: w.filtered.Load(), Failed: w.failed.Load(),
 		Duplicates: w.duplicates.Load(), Restarts: w.restarts.Load(), InFlight: uint64(max(0, w.working.Load())), Account: w.account(),
 		Slices: w.times.list(), LastHour: w.hour.list(time.Now()), Unconnected: w.unconnected.Load(),
+		Diverted: w.diverted.Load(), LastMessage: w.LastMessage(),
 	}
 	if text := w.lastError.Load(); text != nil {
 		c.LastError = *text

@@ -59,6 +59,7 @@ func (f *feeder) feed() (endOfInput bool) {
 			return true
 		case l.receiving.Err() == nil:
 			w.Stats.Failure(err)
+			w.Stats.Step(w.Policy.Consumer).Failed(err)
 			if failed++; w.Config.Restart.Exceeded(failed) {
 				l.requestRestart(fmt.Errorf("the consumer failed %d times in a row, last with: %w", failed, err))
 				return false

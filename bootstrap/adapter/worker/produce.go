@@ -36,6 +36,7 @@ func (t *task) produce(r *flow.Produce) flow.Event {
 	case errors.Is(err, ports.ErrNotSent):
 		e = t.interruptionOr(halted(l.stopping()))
 	case err != nil:
+		t.producer.Counts.Failed(err)
 		e = t.interruptionOr(failed(err))
 	}
 	e.Attempted = true

@@ -30,10 +30,13 @@ func (t *task) serve(r flow.Serve) flow.Event {
 	c.draft = made
 	switch {
 	case err != nil:
+		s.Counts.Failed(err)
 		return t.interruptionOr(failed(&flow.Failure{Step: s.ID, Err: err, Rewind: true}))
 	case len(made.Failed) > 0:
+		s.Counts.Failed(made.Failed[0].Err)
 		return t.interruptionOr(flow.Event{Made: made.Made})
 	}
+	s.Counts.Done()
 	return flow.Event{Made: made.Made}
 }
 

@@ -39,6 +39,8 @@ type Workflow struct {
 type Step struct {
 	ID    string
 	Probe stats.Probe
+	// Counts is nil for the workflow as a whole, and for an on-error.
+	Counts *stats.Step
 	// Hook is asked before each step; nil if no agent wants that.
 	Hook profiler.MessageHook
 }

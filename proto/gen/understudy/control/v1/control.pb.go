@@ -47,6 +47,7 @@ type ForwardedRequest struct {
 	//	*ForwardedRequest_RetryFailedBatch
 	//	*ForwardedRequest_EditFailed
 	//	*ForwardedRequest_Reload
+	//	*ForwardedRequest_ExchangeHealth
 	Request       isForwardedRequest_Request `protobuf_oneof:"request"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -233,6 +234,15 @@ func (x *ForwardedRequest) GetReload() *ReloadRequest {
 	return nil
 }
 
+func (x *ForwardedRequest) GetExchangeHealth() *ExchangeHealthRequest {
+	if x != nil {
+		if x, ok := x.Request.(*ForwardedRequest_ExchangeHealth); ok {
+			return x.ExchangeHealth
+		}
+	}
+	return nil
+}
+
 type isForwardedRequest_Request interface {
 	isForwardedRequest_Request()
 }
@@ -301,6 +311,10 @@ type ForwardedRequest_Reload struct {
 	Reload *ReloadRequest `protobuf:"bytes,32,opt,name=reload,proto3,oneof"`
 }
 
+type ForwardedRequest_ExchangeHealth struct {
+	ExchangeHealth *ExchangeHealthRequest `protobuf:"bytes,60,opt,name=exchange_health,json=exchangeHealth,proto3,oneof"`
+}
+
 func (*ForwardedRequest_ReleaseInflight) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_DropInflight) isForwardedRequest_Request() {}
@@ -333,6 +347,8 @@ func (*ForwardedRequest_EditFailed) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_Reload) isForwardedRequest_Request() {}
 
+func (*ForwardedRequest_ExchangeHealth) isForwardedRequest_Request() {}
+
 // ForwardedResponse is that node's answer: an error with its code, or one of the others.
 type ForwardedResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -356,6 +372,7 @@ type ForwardedResponse struct {
 	//	*ForwardedResponse_RetryFailedBatch
 	//	*ForwardedResponse_EditFailed
 	//	*ForwardedResponse_Reload
+	//	*ForwardedResponse_ExchangeHealth
 	Response      isForwardedResponse_Response `protobuf_oneof:"response"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -556,6 +573,15 @@ func (x *ForwardedResponse) GetReload() *ReloadResponse {
 	return nil
 }
 
+func (x *ForwardedResponse) GetExchangeHealth() *ExchangeHealthResponse {
+	if x != nil {
+		if x, ok := x.Response.(*ForwardedResponse_ExchangeHealth); ok {
+			return x.ExchangeHealth
+		}
+	}
+	return nil
+}
+
 type isForwardedResponse_Response interface {
 	isForwardedResponse_Response()
 }
@@ -624,6 +650,10 @@ type ForwardedResponse_Reload struct {
 	Reload *ReloadResponse `protobuf:"bytes,32,opt,name=reload,proto3,oneof"`
 }
 
+type ForwardedResponse_ExchangeHealth struct {
+	ExchangeHealth *ExchangeHealthResponse `protobuf:"bytes,60,opt,name=exchange_health,json=exchangeHealth,proto3,oneof"`
+}
+
 func (*ForwardedResponse_ReleaseInflight) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_DropInflight) isForwardedResponse_Response() {}
@@ -655,6 +685,8 @@ func (*ForwardedResponse_RetryFailedBatch) isForwardedResponse_Response() {}
 func (*ForwardedResponse_EditFailed) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_Reload) isForwardedResponse_Response() {}
+
+func (*ForwardedResponse_ExchangeHealth) isForwardedResponse_Response() {}
 
 // A message that waits for an operator.
 type FailedMessage struct {
@@ -5607,7 +5639,7 @@ var File_understudy_control_v1_control_proto protoreflect.FileDescriptor
 
 const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
-	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a%understudy/failover/v1/failover.proto\"\x94\n" +
+	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a%understudy/failover/v1/failover.proto\"\xed\n" +
 	"\n" +
 	"\x10ForwardedRequest\x12Z\n" +
 	"\x10release_inflight\x18\x01 \x01(\v2-.understudy.control.v1.ReleaseInflightRequestH\x00R\x0freleaseInflight\x12Q\n" +
@@ -5630,9 +5662,9 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x12retry_failed_batch\x18\x1e \x01(\v2..understudy.control.v1.RetryFailedBatchRequestH\x00R\x10retryFailedBatch\x12K\n" +
 	"\vedit_failed\x18\x1f \x01(\v2(.understudy.control.v1.EditFailedRequestH\x00R\n" +
 	"editFailed\x12>\n" +
-	"\x06reload\x18  \x01(\v2$.understudy.control.v1.ReloadRequestH\x00R\x06reloadB\t\n" +
-	"\arequest\"\xd0\n" +
-	"\n" +
+	"\x06reload\x18  \x01(\v2$.understudy.control.v1.ReloadRequestH\x00R\x06reload\x12W\n" +
+	"\x0fexchange_health\x18< \x01(\v2,.understudy.control.v1.ExchangeHealthRequestH\x00R\x0eexchangeHealthB\t\n" +
+	"\arequest\"\xaa\v\n" +
 	"\x11ForwardedResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12[\n" +
@@ -5656,7 +5688,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x12retry_failed_batch\x18\x1e \x01(\v2/.understudy.control.v1.RetryFailedBatchResponseH\x00R\x10retryFailedBatch\x12L\n" +
 	"\vedit_failed\x18\x1f \x01(\v2).understudy.control.v1.EditFailedResponseH\x00R\n" +
 	"editFailed\x12?\n" +
-	"\x06reload\x18  \x01(\v2%.understudy.control.v1.ReloadResponseH\x00R\x06reloadB\n" +
+	"\x06reload\x18  \x01(\v2%.understudy.control.v1.ReloadResponseH\x00R\x06reload\x12X\n" +
+	"\x0fexchange_health\x18< \x01(\v2-.understudy.control.v1.ExchangeHealthResponseH\x00R\x0eexchangeHealthB\n" +
 	"\n" +
 	"\bresponse\"\xda\x03\n" +
 	"\rFailedMessage\x12\x1d\n" +
@@ -6204,13 +6237,15 @@ var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*AgentEvents)(nil),              // 62: understudy.control.v1.AgentEvents
 	nil,                              // 63: understudy.control.v1.MessagePart.MetadataEntry
 	nil,                              // 64: understudy.control.v1.Figure.LabelsEntry
-	(*v1.Position)(nil),              // 65: understudy.cluster.v1.Position
-	(*v1.Term)(nil),                  // 66: understudy.cluster.v1.Term
-	(*v11.HeardAge)(nil),             // 67: understudy.failover.v1.HeardAge
-	(v11.Role)(0),                    // 68: understudy.failover.v1.Role
-	(*v11.StatusResponse)(nil),       // 69: understudy.failover.v1.StatusResponse
-	(*v12.StatusResponse)(nil),       // 70: understudy.cachesync.v1.StatusResponse
-	(*Health)(nil),                   // 71: understudy.control.v1.Health
+	(*ExchangeHealthRequest)(nil),    // 65: understudy.control.v1.ExchangeHealthRequest
+	(*ExchangeHealthResponse)(nil),   // 66: understudy.control.v1.ExchangeHealthResponse
+	(*v1.Position)(nil),              // 67: understudy.cluster.v1.Position
+	(*v1.Term)(nil),                  // 68: understudy.cluster.v1.Term
+	(*v11.HeardAge)(nil),             // 69: understudy.failover.v1.HeardAge
+	(v11.Role)(0),                    // 70: understudy.failover.v1.Role
+	(*v11.StatusResponse)(nil),       // 71: understudy.failover.v1.StatusResponse
+	(*v12.StatusResponse)(nil),       // 72: understudy.cachesync.v1.StatusResponse
+	(*Health)(nil),                   // 73: understudy.control.v1.Health
 }
 var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	26, // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
@@ -6229,104 +6264,106 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	11, // 13: understudy.control.v1.ForwardedRequest.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchRequest
 	14, // 14: understudy.control.v1.ForwardedRequest.edit_failed:type_name -> understudy.control.v1.EditFailedRequest
 	32, // 15: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
-	27, // 16: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
-	29, // 17: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
-	10, // 18: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
-	17, // 19: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
-	5,  // 20: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
-	22, // 21: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
-	58, // 22: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
-	46, // 23: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
-	8,  // 24: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
-	25, // 25: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
-	38, // 26: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
-	31, // 27: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
-	19, // 28: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
-	12, // 29: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
-	15, // 30: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
-	36, // 31: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	2,  // 32: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
-	4,  // 33: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
-	63, // 34: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
-	2,  // 35: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
-	7,  // 36: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
-	13, // 37: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
-	2,  // 38: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
-	65, // 39: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
-	20, // 40: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
-	20, // 41: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
-	24, // 42: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
-	7,  // 43: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
-	47, // 44: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	35, // 45: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	36, // 46: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
-	66, // 47: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
-	66, // 48: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
-	67, // 49: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
-	58, // 50: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
-	52, // 51: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
-	51, // 52: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
-	48, // 53: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
-	50, // 54: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
-	53, // 55: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
-	53, // 56: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
-	64, // 57: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
-	68, // 58: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
-	66, // 59: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
-	47, // 60: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	53, // 61: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
-	69, // 62: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
-	70, // 63: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
-	56, // 64: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	49, // 65: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
-	44, // 66: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
-	57, // 67: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	71, // 68: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
-	61, // 69: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	62, // 70: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	43, // 71: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	37, // 72: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	39, // 73: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	41, // 74: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,  // 75: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	6,  // 76: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	9,  // 77: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	11, // 78: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
-	14, // 79: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
-	16, // 80: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	21, // 81: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	23, // 82: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	26, // 83: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	28, // 84: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	30, // 85: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	54, // 86: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	32, // 87: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	33, // 88: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
-	59, // 89: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	58, // 90: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	38, // 91: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	40, // 92: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	42, // 93: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	5,  // 94: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	8,  // 95: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	10, // 96: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	12, // 97: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
-	15, // 98: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
-	17, // 99: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	22, // 100: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	25, // 101: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	27, // 102: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	29, // 103: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	31, // 104: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	55, // 105: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	36, // 106: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	34, // 107: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
-	60, // 108: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	90, // [90:109] is the sub-list for method output_type
-	71, // [71:90] is the sub-list for method input_type
-	71, // [71:71] is the sub-list for extension type_name
-	71, // [71:71] is the sub-list for extension extendee
-	0,  // [0:71] is the sub-list for field type_name
+	65, // 16: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
+	27, // 17: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
+	29, // 18: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
+	10, // 19: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
+	17, // 20: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
+	5,  // 21: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
+	22, // 22: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
+	58, // 23: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
+	46, // 24: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
+	8,  // 25: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
+	25, // 26: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
+	38, // 27: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
+	31, // 28: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
+	19, // 29: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
+	12, // 30: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
+	15, // 31: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
+	36, // 32: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	66, // 33: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
+	2,  // 34: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
+	4,  // 35: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
+	63, // 36: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
+	2,  // 37: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
+	7,  // 38: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
+	13, // 39: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
+	2,  // 40: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
+	67, // 41: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
+	20, // 42: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
+	20, // 43: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
+	24, // 44: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
+	7,  // 45: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
+	47, // 46: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	35, // 47: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	36, // 48: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
+	68, // 49: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
+	68, // 50: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
+	69, // 51: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
+	58, // 52: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
+	52, // 53: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
+	51, // 54: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
+	48, // 55: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
+	50, // 56: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
+	53, // 57: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
+	53, // 58: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
+	64, // 59: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
+	70, // 60: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
+	68, // 61: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
+	47, // 62: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	53, // 63: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
+	71, // 64: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
+	72, // 65: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
+	56, // 66: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	49, // 67: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
+	44, // 68: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
+	57, // 69: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
+	73, // 70: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	61, // 71: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	62, // 72: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	43, // 73: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	37, // 74: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	39, // 75: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	41, // 76: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,  // 77: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	6,  // 78: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	9,  // 79: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	11, // 80: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
+	14, // 81: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
+	16, // 82: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	21, // 83: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	23, // 84: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	26, // 85: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	28, // 86: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	30, // 87: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	54, // 88: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	32, // 89: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	33, // 90: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
+	59, // 91: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	58, // 92: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	38, // 93: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	40, // 94: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	42, // 95: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	5,  // 96: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	8,  // 97: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	10, // 98: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	12, // 99: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
+	15, // 100: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
+	17, // 101: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	22, // 102: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	25, // 103: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	27, // 104: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	29, // 105: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	31, // 106: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	55, // 107: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	36, // 108: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	34, // 109: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
+	60, // 110: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	92, // [92:111] is the sub-list for method output_type
+	73, // [73:92] is the sub-list for method input_type
+	73, // [73:73] is the sub-list for extension type_name
+	73, // [73:73] is the sub-list for extension extendee
+	0,  // [0:73] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }
@@ -6352,6 +6389,7 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedRequest_RetryFailedBatch)(nil),
 		(*ForwardedRequest_EditFailed)(nil),
 		(*ForwardedRequest_Reload)(nil),
+		(*ForwardedRequest_ExchangeHealth)(nil),
 	}
 	file_understudy_control_v1_control_proto_msgTypes[1].OneofWrappers = []any{
 		(*ForwardedResponse_ReleaseInflight)(nil),
@@ -6370,6 +6408,7 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedResponse_RetryFailedBatch)(nil),
 		(*ForwardedResponse_EditFailed)(nil),
 		(*ForwardedResponse_Reload)(nil),
+		(*ForwardedResponse_ExchangeHealth)(nil),
 	}
 	file_understudy_control_v1_control_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}

@@ -1,0 +1,49 @@
+package config
+
+import (
+	"time"
+
+	"github.com/understudy-ha/understudy/internal/property"
+)
+
+// Health holds the limits of the verdict that concern the node.
+type Health struct {
+	// DiskMinFree is in bytes; 0 derives it from the size of the disk.
+	DiskMinFree        int64
+	CertificateWarning time.Duration
+}
+
+// Notify holds the settings of notifications. Files are absolute paths, and are empty if they are not set.
+type Notify struct {
+	WebhookFile, SlackFile, TeamsFile, CAFile string
+	// SMTPServer is host:port, or empty if no mails are sent.
+	SMTPServer, SMTPEncryption, SMTPUser, SMTPPasswordFile string
+	MailFrom, MailTo                                       string
+	Delay, Interval                                        time.Duration
+}
+
+const smtpServerKey = "notify.smtp.server"
+
+func (c *Config) takeHealth(v property.Values) {
+	c.Health = Health{DiskMinFree: v.Size("health.disk.min.free"), CertificateWarning: v.Duration("health.certificate.warning")}
+	n := &c.Notify
+	n.SMTPServer, n.SMTPEncryption, n.SMTPUser = v.String(smtpServerKey), v.String("notify.smtp.tls"), v.String("notify.smtp.user")
+	n.MailFrom, n.MailTo = v.String("notify.mail.from"), v.String("notify.mail.to")
+	n.Delay, n.Interval = v.Duration("notify.delay"), v.Duration("notify.interval")
+}
+
+// notify resolves the files of the channels. The channels check what is in them.
+func (l *loader) notify() {
+	const absent, wanted = "; write the secret into it, and chmod 600 it", "; want a file with one line"
+	n := &l.config.Notify
+	n.WebhookFile = l.readable("notify.webhook.url.file", absent, wanted)
+	n.SlackFile = l.readable("notify.slack.url.file", absent, wanted)
+	n.TeamsFile = l.readable("notify.teams.url.file", absent, wanted)
+	n.SMTPPasswordFile = l.readable("notify.smtp.password.file", absent, wanted)
+	n.CAFile = l.readable("notify.ca.file", "", "")
+	for _, key := range []string{"notify.mail.from", "notify.mail.to", "notify.smtp.user"} {
+		if s, given := l.given(key); given && l.value(smtpServerKey) == "" {
+			l.faultIn(s, key, "%s is not set, so no mail would be sent", smtpServerKey)
+		}
+	}
+}

@@ -1,0 +1,96 @@
+package monitor
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/health"
+)
+
+const (
+	// reportLifetime is how long the report of another node counts.
+	reportLifetime = 5 * interval
+	// maxConcurrent is how many nodes are queried at a time. The mirror allows eight outstanding requests, and operators need some.
+	maxConcurrent = 3
+)
+
+// envelope is both the request and the response of an exchange.
+type envelope struct {
+	Report health.Report `json:"report"`
+	State  state         `json:"state"`
+}
+
+// received is the report of another node, with the time of its arrival.
+type received struct {
+	health.Report
+	at time.Time
+}
+
+// exchange swaps reports and shared state with the nodes that are alive. A node that cannot be queried has no report, which the verdict
+// shows; the error itself is normal without a key file, and with a node of an older version.
+func (m *Monitor) exchange(ctx context.Context) {
+	m.mu.Lock()
+	peers := slices.DeleteFunc(slices.Clone(m.own.View.Members), func(p health.Member) bool { return !p.Alive || p.Witness })
+	request, err := m.envelopeLocked()
+	m.mu.Unlock()
+	if err != nil {
+		m.options.Log.Error("the health report cannot be encoded", "error", err)
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, interval)
+	defer cancel()
+	var asking sync.WaitGroup
+	slots := make(chan struct{}, maxConcurrent)
+	for _, peer := range peers {
+		slots <- struct{}{}
+		asking.Go(func() {
+			defer func() { <-slots }()
+			if response, err := m.node.Exchange(ctx, peer.Node, request); err == nil {
+				_ = m.receive(response)
+			}
+		})
+	}
+	asking.Wait()
+}
+
+// Serve answers the exchange of another node.
+func (m *Monitor) Serve(request []byte) ([]byte, error) {
+	if err := m.receive(request); err != nil {
+		return nil, err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.envelopeLocked()
+}
+
+func (m *Monitor) envelopeLocked() ([]byte, error) {
+	return json.Marshal(envelope{Report: m.own, State: m.stateLocked()})
+}
+
+func (m *Monitor) receive(data []byte) error {
+	var e envelope
+	if err := json.Unmarshal(data, &e); err != nil {
+		return fmt.Errorf("read the health report of another node: %w", err)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mergeLocked(e.State)
+	m.others[e.Report.Node] = received{e.Report, time.Now()}
+	return nil
+}
+
+// recentLocked forgets old reports, and returns those of the nodes that are alive.
+func (m *Monitor) recentLocked(now time.Time) (reports []health.Report) {
+	maps.DeleteFunc(m.others, func(_ string, r received) bool { return now.Sub(r.at) > reportLifetime })
+	for _, member := range m.own.View.Members {
+		if r, ok := m.others[member.Node]; ok && member.Alive {
+			reports = append(reports, r.Report)
+		}
+	}
+	return reports
+}

@@ -1,0 +1,79 @@
+package monitor
+
+import (
+	"cmp"
+	"crypto/x509"
+	"encoding/pem"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/health"
+)
+
+const (
+	// resourceInterval is the time between two checks of the disk and the certificates.
+	resourceInterval = 5 * time.Second
+	// largestDefaultMinFree caps the default limit of a disk, which is a tenth of its size.
+	largestDefaultMinFree = 5 << 30
+	// maxCertificateFile is several times the size of a system's bundle of authorities.
+	maxCertificateFile = 4 << 20
+)
+
+// CertificateFile is a PEM file that the node uses.
+type CertificateFile struct {
+	Path string
+	// Authorities is set for a list of trusted authorities, which is usable until the last of them expires. A chain is usable until the
+	// first of its certificates expires.
+	Authorities bool
+}
+
+// checkResources measures the disk and reads the certificates. It leaves out what it cannot read: the part that uses a file reports that.
+func (m *Monitor) checkResources() {
+	var disks []health.Disk
+	if free, total, err := diskSpace(m.options.DataDir); err == nil && total > 0 {
+		minFree := cmp.Or(m.options.MinFree, min(total/10, largestDefaultMinFree))
+		disks = append(disks, health.Disk{Path: m.options.DataDir, Free: free, Total: total, MinFree: minFree})
+	}
+	var certificates []health.Certificate
+	seen := map[string]bool{}
+	for _, file := range m.node.CertificateFiles() {
+		if seen[file.Path] {
+			continue
+		}
+		seen[file.Path] = true
+		if c := file.limiting(); c != nil {
+			certificates = append(certificates, health.Certificate{
+				File: file.Path, Subject: c.Subject.String(), NotAfter: c.NotAfter, Warning: m.options.CertificateWarning,
+			})
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.own.Disks, m.own.Certificates = disks, certificates
+}
+
+// limiting returns the certificate whose expiry makes the file unusable, or nil.
+func (f CertificateFile) limiting() *x509.Certificate {
+	if info, err := os.Stat(f.Path); err != nil || !info.Mode().IsRegular() || info.Size() > maxCertificateFile {
+		return nil
+	}
+	data, err := os.ReadFile(f.Path)
+	if err != nil {
+		return nil
+	}
+	var all []*x509.Certificate
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
+			all = append(all, c)
+		}
+	}
+	byExpiry := func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
+	switch {
+	case len(all) == 0:
+		return nil
+	case f.Authorities:
+		return slices.MaxFunc(all, byExpiry)
+	}
+	return slices.MinFunc(all, byExpiry)
+}

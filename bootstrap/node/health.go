@@ -1,0 +1,183 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/health"
+	"github.com/understudy-ha/understudy/bootstrap/host"
+	"github.com/understudy-ha/understudy/bootstrap/monitor"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+)
+
+// newMonitor returns the monitor of this node. It is called before the node is up.
+func (r *runner) newMonitor() *monitor.Monitor {
+	cfg := r.setup.cfg
+	options := monitor.Options{
+		NodeID: r.nodeID, Cluster: r.setup.cluster(), DataDir: cfg.DataDir, MinFree: uint64(cfg.Health.DiskMinFree),
+		CertificateWarning: cfg.Health.CertificateWarning, Delay: cfg.Notify.Delay, Interval: cfg.Notify.Interval, Problems: &r.problems, Log: r.log,
+	}
+	for _, c := range channels(cfg) {
+		options.Channels = append(options.Channels, c)
+	}
+	return monitor.New(&monitored{runner: r}, options)
+}
+
+// watchHealth runs the monitor until stop is called. It outlasts ctx, so that it records the messages of the drain.
+func (r *runner) watchHealth(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var watching sync.WaitGroup
+	watching.Go(func() { r.monitor.Run(ctx) })
+	return func() {
+		cancel()
+		watching.Wait()
+	}
+}
+
+// ExchangeHealth implements control.Node.
+func (r *runner) ExchangeHealth(request []byte) ([]byte, error) { return r.monitor.Serve(request) }
+
+// notifyTakeover passes a promotion to the monitor, unless it is the cluster's first.
+func (r *runner) notifyTakeover(c host.Change) {
+	p := c.Promoted
+	if p == nil || p.After == "" {
+		return
+	}
+	text := fmt.Sprintf("%s has taken over in term %s, after term %s: %s; of the messages in flight %d were replayed, %d held and %d dropped",
+		c.Node, c.Term, p.After, c.Reason, p.Replayed, p.Held, p.Dropped)
+	if p.Gap != "" {
+		text += "; MESSAGES MAY BE MISSING: " + p.Gap
+	}
+	if p.Failed != "" {
+		text += "; its workload did not start"
+	}
+	r.monitor.TookOver(r.setup.secrets.Hide(text), "`bootstrap takeovers` on "+c.Node+" has the full report.")
+}
+
+// monitored implements monitor.Node.
+type monitored struct {
+	runner *runner
+
+	mu sync.Mutex
+	// latest is the adapter that Arrivals has read last; guarded by mu.
+	latest *adapter.Adapter
+}
+
+func (m *monitored) Status(ctx context.Context) *controlv1.StatusResponse {
+	return m.runner.statusWithoutHealth(ctx)
+}
+
+func (m *monitored) Workflows() []health.Workflow {
+	if a := m.runner.engine.Adapter(); a != nil {
+		return a.Measure()
+	}
+	return nil
+}
+
+func (m *monitored) Arrivals() map[string]time.Time {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	previous := m.latest
+	m.latest = m.runner.engine.Adapter()
+	arrivals := map[string]time.Time{}
+	for _, a := range slices.Compact([]*adapter.Adapter{previous, m.latest}) {
+		if a == nil {
+			continue
+		}
+		for workflow, last := range a.LastMessages() {
+			if !last.Before(arrivals[workflow]) {
+				arrivals[workflow] = last
+			}
+		}
+	}
+	return arrivals
+}
+
+func (m *monitored) Limits() map[string]health.Limits {
+	limits := map[string]health.Limits{}
+	if cfg := m.runner.engine.Config(); cfg != nil {
+		for _, channel := range cfg.Channels {
+			for i := range channel.Workflows {
+				limits[channel.Workflows[i].ID] = channel.Workflows[i].Health
+			}
+		}
+	}
+	return limits
+}
+
+func (m *monitored) CertificateFiles() (files []monitor.CertificateFile) {
+	properties := m.runner.setup.cfg.Properties()
+	for _, key := range []string{"management.tls.cert", "cachesync.tls.cert", "etcd.cert.file"} {
+		files = append(files, monitor.CertificateFile{Path: properties[key]})
+	}
+	for _, key := range []string{"cachesync.tls.ca", "etcd.ca.file", "nats.ca.file", "notify.ca.file"} {
+		files = append(files, monitor.CertificateFile{Path: properties[key], Authorities: true})
+	}
+	if cfg := m.runner.engine.Config(); cfg != nil {
+		files = slices.Concat(files, certificatesIn(cfg.HTTP), certificatesIn(cfg.Resources))
+		for spec := range cfg.Specs {
+			files = append(files, certificatesIn(spec.Node)...)
+		}
+	}
+	return slices.DeleteFunc(files, func(f monitor.CertificateFile) bool { return f.Path == "" })
+}
+
+// certificatesIn finds the options that name certificate files by the names that all components use: cert-file, ca-file, root_cas_file and
+// the like.
+func certificatesIn(node *yaml.Node) (files []monitor.CertificateFile) {
+	if node == nil {
+		return nil
+	}
+	for i, child := range node.Content {
+		if node.Kind != yaml.MappingNode || i%2 == 0 || child.Kind != yaml.ScalarNode {
+			files = append(files, certificatesIn(child)...)
+			continue
+		}
+		switch option := "-" + strings.ReplaceAll(node.Content[i-1].Value, "_", "-"); {
+		case strings.HasSuffix(option, "-cert-file"):
+			files = append(files, monitor.CertificateFile{Path: child.Value})
+		case strings.HasSuffix(option, "-ca-file"), strings.HasSuffix(option, "-cas-file"):
+			files = append(files, monitor.CertificateFile{Path: child.Value, Authorities: true})
+		}
+	}
+	return files
+}
+
+func (m *monitored) Exchange(ctx context.Context, node string, request []byte) ([]byte, error) {
+	return m.runner.commands.AskHealth(ctx, node, request)
+}
+
+// healthMemory is the name of the monitor's state in the mirror. The path of a component always has a slash.
+const healthMemory = "health"
+
+// memory returns nil unless this node is the master, and every node understands the mirror's stored texts.
+func (m *monitored) memory() *ports.Memory {
+	if a := m.runner.engine.Adapter(); a != nil {
+		if memory := a.Memory(); memory != nil && memory.Forms() >= ports.PartForms {
+			return memory
+		}
+	}
+	return nil
+}
+
+func (m *monitored) Recall() (string, bool) {
+	if memory := m.memory(); memory != nil {
+		return memory.Recall(healthMemory), true
+	}
+	return "", false
+}
+
+func (m *monitored) Remember(ctx context.Context, text string) error {
+	if memory := m.memory(); memory != nil {
+		return memory.Remember(ctx, healthMemory, text)
+	}
+	return adapter.ErrNotRunning
+}

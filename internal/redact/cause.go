@@ -1,0 +1,22 @@
+package redact
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// knownCause matches causes that say nothing about the content of a message.
+var knownCause = regexp.MustCompile(`dial tcp (?:\d{1,3}(?:\.\d{1,3}){3}|\[[0-9a-f:]{2,39}\]):\d{1,5}|connection refused|connection reset|no such host|` +
+	`network is unreachable|no route to host|timeout|deadline exceeded|certificate|permission denied|no space left on device|` +
+	`no such file or directory|not connected|failed assignment|store is full|` +
+	`\b[45]\d\d (?:Bad Request|Unauthorized|Forbidden|Not Found|Conflict|Unprocessable Entity|Too Many Requests|Internal Server Error|` +
+	`Bad Gateway|Service Unavailable|Gateway Timeout)`)
+
+// maxCauses is how many known causes Cause names.
+const maxCauses = 3
+
+// Cause returns the parts of an error text that are on a fixed list, or "". Unlike the text, they cannot quote a message.
+func Cause(text string) string {
+	return strings.Join(slices.Compact(knownCause.FindAllString(text, maxCauses)), ": ")
+}
