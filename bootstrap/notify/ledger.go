@@ -2,8 +2,8 @@
 // time, and returns notifications. Package channel delivers them.
 //
 // Each node has a copy of the [Ledger], which records the events of each incident and which of them each channel has accepted. The nodes
-// merge their copies continuously, so a new master continues where the old one stopped. Delivery is at least once: if a node crashes
-// between a delivery and the next merge, its successor repeats the events under the same ids.
+// merge their copies continuously, so a new master continues where the old one stopped. Delivery is at least once: if a node crashes or is
+// cut off between a delivery and the next merge, another node repeats the events under the same ids.
 package notify
 
 import (
