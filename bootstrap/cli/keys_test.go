@@ -57,6 +57,13 @@ var overridden = map[string]struct{ value, with string }{
 	"management.tls.cert":   {"a file", "-Dmanagement.tls.key=file"}, "management.tls.key": {"a file", "-Dmanagement.tls.cert=file"},
 	"management.listen.fallback": {"true", ""},
 
+	"connection.test.interval": {"1h", ""}, "health.disk.min.free": {"1GiB", ""}, "health.certificate.warning": {"24h", ""},
+	"notify.webhook.url.file": {"a file", ""}, "notify.slack.url.file": {"a file", ""}, "notify.teams.url.file": {"a file", ""},
+	"notify.smtp.server": {"mail:587", ""}, "notify.smtp.tls": {"none", ""}, "notify.smtp.password.file": {"a file", ""},
+	"notify.smtp.user": {"robot", "-Dnotify.smtp.server=mail:587"}, "notify.mail.from": {"a@example.com", "-Dnotify.smtp.server=mail:587"},
+	"notify.mail.to": {"b@example.com", "-Dnotify.smtp.server=mail:587"},
+	"notify.ca.file": {"a file", ""}, "notify.delay": {"1m", ""}, "notify.interval": {"1h", ""},
+
 	"management.hosts": {"page.example.com, *.example.org", ""},
 	"memory.limit":     {"512MiB", ""}, "memory.max.result.size": {"1MiB", ""}, "memory.max.result.parts": {"1000", ""},
 	"management.listen": {"127.0.0.1:8080", ""}, "metrics.listen": {"127.0.0.1:9465", ""},

@@ -102,6 +102,7 @@ func TestDefaults(t *testing.T) {
 		"cachesync.dedupe.time": "24h", "cachesync.store": "memory", "cachesync.min.insync": "1", "cachesync.alone": "go-on",
 		"failover.observe": "false", "failover.preempt": "false", "failover.preempt.delay": "0s", "failover.socket.mode": "multicast", "failover.tcp.port": "2710",
 		"failover.wire": "understudy", "failover.check.on": "always", "failover.check.interval": "5s",
+		"health.certificate.warning": "336h", "notify.delay": "15s", "notify.interval": "5m", "notify.smtp.tls": "starttls",
 		"failover.check.timeout": "3s", "failover.check.rise": "2", "failover.check.fall": "3",
 		"failover.check.cooldown": "1m", "hooks.timeout": "30s",
 		"metrics.listen": "127.0.0.1:9464",
@@ -133,6 +134,8 @@ func TestDefaults(t *testing.T) {
 		StopTimeout:            30 * time.Second, PluginStartTimeout: 10 * time.Second, PluginChecksums: config.ChecksumsAuto,
 		FailoverDelay: time.Second, FailoverRetries: 5, FailoverEvidence: config.ToggleOn, FailoverPreempt: config.ToggleOff, CacheSyncEnabled: config.ToggleAuto,
 		Check: defaultCheck(), HookTimeout: 30 * time.Second,
+		Health: config.Health{CertificateWarning: 14 * 24 * time.Hour},
+		Notify: config.Notify{SMTPEncryption: "starttls", Delay: 15 * time.Second, Interval: 5 * time.Minute},
 	})
 }
 
@@ -160,6 +163,8 @@ func TestEveryField(t *testing.T) {
 			"node.id = orders-1", "cluster.name=Orders (test)", "adapter.config=orders.yaml",
 			"data.dir=/var/lib/orders", "lib.dir=plugins", "log.format=json", "log.level=WARN", "stop.timeout=1500",
 			"connection.test.interval=1h",
+			"health.disk.min.free=2GiB", "health.certificate.warning=24h", "notify.delay=1m", "notify.interval=1h", "notify.smtp.server=mail:465",
+			"notify.smtp.tls=TLS", "notify.smtp.user=robot", "notify.mail.from=a@example.com", "notify.mail.to=b@example.com",
 			"plugin.start.timeout=2s", "plugin.checksums=off", "profiler.plugin.factory = failover, metrics ,failover,",
 			"org.aspectj.weaver.loadtime.configuration=weave.xml",
 			"failover.delay=200ms", "failover.retries=3", "failover.interface=lo", "cachesync.enabled=false",
@@ -180,7 +185,12 @@ func TestEveryField(t *testing.T) {
 		AdapterFile: filepath.Join(dir, "orders.yaml"), DataDir: "/var/lib/orders", LibDir: filepath.Join(dir, "plugins"),
 		WeaveFiles: []string{filepath.Join(dir, "config/weave.xml")}, LogFormat: config.LogJSON, LogLevel: slog.LevelWarn,
 		ConnectionTestInterval: time.Hour,
-		StopTimeout:            1500 * time.Millisecond, PluginStartTimeout: 2 * time.Second, PluginChecksums: config.ChecksumsOff,
+		Health:                 config.Health{DiskMinFree: 2 << 30, CertificateWarning: 24 * time.Hour},
+		Notify: config.Notify{
+			SMTPServer: "mail:465", SMTPEncryption: "tls", SMTPUser: "robot", MailFrom: "a@example.com", MailTo: "b@example.com",
+			Delay: time.Minute, Interval: time.Hour,
+		},
+		StopTimeout: 1500 * time.Millisecond, PluginStartTimeout: 2 * time.Second, PluginChecksums: config.ChecksumsOff,
 		Factories:     []string{"failover", "metrics", "audit"},
 		FailoverDelay: 200 * time.Millisecond, FailoverRetries: 3,
 		FailoverEvidence: config.ToggleOff, FailoverLiveness: "10.0.0.7:4711",

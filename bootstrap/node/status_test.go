@@ -59,7 +59,7 @@ func TestStatusOfWhatWasMissing(t *testing.T) {
 	r.commands = &control.Service{}
 	r.startup.end()
 	r.engine.missing.Store(&[]string{"adapter.yaml:8: no folder"})
-	if w := r.OwnStatus(t.Context()).Warnings; !slices.Contains(w, "when the adapter file was read: adapter.yaml:8: no folder") {
+	if w := r.statusWithoutHealth(t.Context()).Warnings; !slices.Contains(w, "when the adapter file was read: adapter.yaml:8: no folder") {
 		t.Errorf("%q", w)
 	}
 }

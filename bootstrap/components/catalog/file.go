@@ -55,6 +55,13 @@ var workflowSettings = []component.Option{
 		{Name: "count", Type: component.TypeInt, Min: "1", Required: true}, {Name: "per", Type: component.TypeDuration},
 		{Name: "burst", Type: component.TypeInt, Min: "1"},
 	}},
+	{Name: "health", Type: component.TypeObject, Doc: "The limits by which the workflow's health is judged. Each can be off.", Options: []component.Option{
+		{Name: "stalled-after", Type: TypeAny}, {Name: "max-age", Type: TypeAny}, {Name: "max-backlog", Type: TypeAny},
+		{Name: "expect", Type: component.TypeObject, Doc: "When messages are expected: every so often, or by a time of day.", Options: []component.Option{
+			{Name: "every", Type: TypeAny}, {Name: "by", Type: component.TypeString}, {Name: "from", Type: component.TypeString},
+			{Name: "until", Type: component.TypeString}, {Name: "days", Type: component.TypeStrings}, {Name: "zone", Type: component.TypeString},
+		}},
+	}},
 	{Name: "metrics", Type: component.TypeObject, Doc: "The time slices in which messages are counted.", Options: []component.Option{
 		{Name: "slice", Type: component.TypeDuration}, {Name: "slices", Type: component.TypeInt, Min: "1"},
 	}},

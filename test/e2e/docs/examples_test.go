@@ -400,7 +400,7 @@ func complete(content any) (whole map[string]any, ours bool) {
 		if content["adapter"] != nil {
 			return nil, true
 		}
-		settings := []string{"id", "consumer", "services", "producer", "on-error", "pool", "retry", "restart", "throttle", "metrics", "message-id",
+		settings := []string{"id", "consumer", "services", "producer", "on-error", "pool", "retry", "restart", "throttle", "metrics", "health", "message-id",
 			"acknowledge", "on-takeover", "max-takeovers", "benthos"}
 		for key, value := range content {
 			if !slices.Contains(settings, key) {
