@@ -1,0 +1,237 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/understudy-ha/understudy/internal/wait"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// consumer reads a topic. On a master it assigns all partitions to itself, because the election has already chosen the one reader, and a
+// group would wait for the old master. On all nodes it is a member of the group.
+type consumer struct {
+	*connection
+	group                      string
+	allNodes                   bool
+	ordered, skipRemoved       bool
+	retryDelay, sessionTimeout time.Duration
+	// startsAtEnd is set until a session has looked for the offsets of the group. If there were none, starts has the ends of that moment.
+	startsAtEnd bool
+	starts      struct {
+		topic   [16]byte
+		offsets map[int32]int64
+	}
+	links *links
+	// ready wakes Receive.
+	ready signal
+
+	// mu guards running, current, and the partitions of all sessions.
+	mu      sync.Mutex
+	running *running
+	current *session
+}
+
+// running is the goroutine of an open component.
+type running struct {
+	stop context.CancelFunc
+	// hurry is closed when Close can wait no longer.
+	hurry, done chan struct{}
+}
+
+// start runs work until the result is closed.
+func start(ctx context.Context, work func(ctx context.Context, hurry <-chan struct{})) *running {
+	life, stop := context.WithCancel(context.WithoutCancel(ctx))
+	r := &running{stop: stop, hurry: make(chan struct{}), done: make(chan struct{})}
+	go func() {
+		defer close(r.done)
+		work(life, r.hurry)
+	}()
+	return r
+}
+
+func (r *running) close(ctx context.Context) {
+	if r == nil {
+		return
+	}
+	r.stop()
+	select {
+	case <-r.done:
+	case <-ctx.Done():
+		close(r.hurry)
+		<-r.done
+	}
+}
+
+// signal wakes one goroutine. A signal that is sent while it is busy is kept.
+type signal chan struct{}
+
+func newSignal() signal { return make(signal, 1) }
+
+func (s signal) send() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+func newConsumer(config *component.Config, env component.Env) (*consumer, error) {
+	c := &consumer{
+		connection: newConnection(config, env), group: config.String("group"), allNodes: env.AllNodes,
+		ordered: config.String("order") == "partition", skipRemoved: config.String("if-removed") == "skip",
+		retryDelay: config.Duration("retry-delay"), sessionTimeout: config.Duration("session-timeout"),
+		startsAtEnd: config.String("start") == "latest", links: linksOf(env), ready: newSignal(),
+	}
+	if len(c.group) > 255 {
+		config.Errorf("group", "is longer than 255 bytes")
+	}
+	if config.Has("replicas") && !c.topic.create {
+		config.Errorf("replicas", "applies only to a topic that is created; set create-topic: true, or remove it")
+	}
+	return c, nil
+}
+
+// Open implements component.Consumer.
+func (c *consumer) Open(ctx context.Context) error {
+	a, err := c.open(ctx)
+	if err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.running = start(ctx, func(ctx context.Context, hurry <-chan struct{}) {
+		defer a.close()
+		c.runSessions(ctx, a, hurry)
+	})
+	return nil
+}
+
+// runSessions begins a new session from the committed offsets whenever one fails.
+func (c *consumer) runSessions(ctx context.Context, a admin, hurry <-chan struct{}) {
+	const shortest, longest = 50 * time.Millisecond, 2 * time.Second
+	for pause := shortest; ; pause = min(2*pause, longest) {
+		begun := time.Now()
+		err := c.runSession(ctx, a, hurry)
+		if ctx.Err() != nil {
+			return
+		}
+		if c.report(err); time.Since(begun) > longest {
+			pause = shortest
+		}
+		if !wait.Sleep(ctx, pause) {
+			return
+		}
+	}
+}
+
+// Close implements component.Consumer. It commits the progress, and leaves the group.
+func (c *consumer) Close(ctx context.Context) error {
+	c.mu.Lock()
+	r := c.running
+	c.running = nil
+	c.mu.Unlock()
+	r.close(ctx)
+	return nil
+}
+
+// TestConnection implements component.ConnectionTester.
+func (c *consumer) TestConnection(ctx context.Context) error {
+	return c.test(ctx, kmsg.ACLOperationRead)
+}
+
+// Receive implements component.Consumer.
+func (c *consumer) Receive(ctx context.Context) (*component.Delivery, error) {
+	for ctx.Err() == nil {
+		delivery, due, err := c.next()
+		if delivery != nil || err != nil {
+			return delivery, err
+		}
+		select {
+		case <-c.ready:
+		case <-due:
+		case <-ctx.Done():
+		}
+	}
+	return nil, ctx.Err()
+}
+
+// next returns a delivery, from each partition in turn. If there is none, due fires when a returned record may be delivered again.
+func (c *consumer) next() (delivery *component.Delivery, due <-chan time.Time, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s, now := c.current, time.Now()
+	if c.running == nil {
+		return nil, nil, errNotOpen
+	}
+	if s == nil {
+		return nil, nil, nil
+	}
+	var soonest time.Duration
+	for range s.owned {
+		s.turn = (s.turn + 1) % len(s.owned)
+		p := s.owned[s.turn]
+		if r, again := p.take(now, c.ordered); r != nil {
+			s.adjust(p)
+			return c.deliver(s, p, r, again), nil, nil
+		}
+		for _, r := range p.returned {
+			if left := r.due.Sub(now); left > 0 && (soonest == 0 || left < soonest) {
+				soonest = left
+			}
+		}
+	}
+	if soonest > 0 {
+		due = time.After(soonest)
+	}
+	return nil, due, nil
+}
+
+func (c *consumer) deliver(s *session, p *partition, r *kgo.Record, again bool) *component.Delivery {
+	id, from := messageID(c.group, s.topic, r), &origin{session: s, partition: p, offset: r.Offset}
+	if c.allNodes {
+		c.links.add(id, from)
+	}
+	settle := func(_ context.Context, failure error) error {
+		if c.allNodes {
+			c.links.remove(id, from)
+		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		switch {
+		case failure == nil:
+			p.acknowledge(r)
+			s.changed.send()
+		case errors.Is(failure, component.ErrHandover):
+			p.giveBack(r, time.Time{})
+		default:
+			p.giveBack(r, time.Now().Add(c.retryDelay))
+		}
+		c.ready.send()
+		return nil
+	}
+	return &component.Delivery{ID: id, Parts: []*component.Message{messageOf(r)}, Redelivered: again, Settle: settle}
+}
+
+// Backlog implements component.Backlogger. It covers the partitions of this node, and counts offsets as Kafka's lag does.
+func (c *consumer) Backlog() (backlog component.Backlog, measured bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.current == nil || !c.current.assigned {
+		return backlog, false
+	}
+	now := time.Now()
+	for _, p := range c.current.owned {
+		count, oldest := p.waiting()
+		backlog.Messages += count
+		// The sender chooses the timestamp, and may leave it out.
+		if oldest != nil && oldest.Timestamp.UnixMilli() > 0 && oldest.Timestamp.Before(now) && (backlog.Oldest.IsZero() || oldest.Timestamp.Before(backlog.Oldest)) {
+			backlog.Oldest = oldest.Timestamp
+		}
+	}
+	return backlog, true
+}
