@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/formats"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 	"github.com/understudy-ha/understudy/bootstrap/components/jetstream"
+	"github.com/understudy-ha/understudy/bootstrap/components/kafka"
 	"github.com/understudy-ha/understudy/bootstrap/components/sql"
 	"github.com/understudy-ha/understudy/bootstrap/components/xml"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -29,7 +30,7 @@ func Builtin() []component.Definition {
 
 // bridged returns the built-in components that run through package bridge, like those of users.
 func bridged() []component.Definition {
-	return slices.Concat(cron.Components(), fs.Components(), jetstream.Components(), sql.Components())
+	return slices.Concat(cron.Components(), fs.Components(), jetstream.Components(), kafka.Components(), sql.Components())
 }
 
 // nativeServices returns the built-in services that run as processors; see package native.

@@ -190,6 +190,7 @@ func lintFaults(source document.Source, what string, lints []service.Lint, text 
 var standaloneTypes = map[string]string{
 	"fs":        "; or take file, which is Benthos's own",
 	"jetstream": "",
+	"kafka":     "",
 	"cron":      "; or take generate, which is Benthos's own, with the schedule as interval",
 }
 
