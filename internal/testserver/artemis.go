@@ -48,6 +48,7 @@ func StartArtemis(t testing.TB, options ArtemisOptions) *Broker {
 		"broker.xml":        fmt.Sprintf(artemisBroker, options.Sync, b.Address, options.Acceptors, options.AddressSettings, options.Addresses),
 		"bootstrap.xml":     fmt.Sprintf(artemisBootstrap, filepath.Join(dir, "etc", "broker.xml")),
 		"login.config":      artemisLogin,
+		"management.xml":    `<management-context xmlns="http://activemq.apache.org/schema"/>`,
 		"users.properties":  fmt.Sprintf("%s=%s\n%s=%[2]s\n", AMQPAdmin, AMQPPassword, AMQPUser),
 		"certs.properties":  cmp.Or(options.CertificateUsers, "\n"),
 		"roles.properties":  fmt.Sprintf("admins=%s\nusers=%[1]s,%s\n", AMQPAdmin, AMQPUser),
@@ -138,6 +139,8 @@ const artemisBroker = `<configuration xmlns="urn:activemq"><core xmlns="urn:acti
   <journal-buffer-timeout>100000</journal-buffer-timeout>
   <max-disk-usage>-1</max-disk-usage>
   <critical-analyzer>false</critical-analyzer>
+  <!-- The default. Without it, the broker takes the first id-cache-size of an address setting for all addresses. -->
+  <id-cache-size>20000</id-cache-size>
   <acceptors>
     <acceptor name="plain">tcp://%s?protocols=AMQP,CORE</acceptor>
     %s
@@ -163,6 +166,7 @@ const artemisBroker = `<configuration xmlns="urn:activemq"><core xmlns="urn:acti
   <address-settings>
     <address-setting match="#">
       <dead-letter-address>DLQ</dead-letter-address>
+      <expiry-address>DLQ</expiry-address>
       <max-delivery-attempts>-1</max-delivery-attempts>
       <auto-delete-queues>false</auto-delete-queues>
       <auto-delete-addresses>false</auto-delete-addresses>

@@ -1,0 +1,145 @@
+package amqp
+
+import (
+	"math"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/Azure/go-amqp"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+func testEncoder(t testing.TB, options string) *encoder {
+	t.Helper()
+	instance, err := build(component.KindProducer, "url: 'amqp://127.0.0.1', queue: q, "+options, component.Env{})
+	must(t, err)
+	p, _ := instance.(*producer)
+	return &p.encoder
+}
+
+func marshal(t testing.TB, message *amqp.Message) []byte {
+	t.Helper()
+	raw, err := message.MarshalBinary()
+	must(t, err)
+	return raw
+}
+
+func simpleValues() map[string]any {
+	return map[string]any{
+		"null": nil, "bool": true, "a/b~": int8(-128), "short": int16(-1), "int": int32(math.MinInt32), "long": int64(math.MaxInt64),
+		"ubyte": uint8(255), "ushort": uint16(1), "uint": uint32(math.MaxUint32), "ulong": uint64(math.MaxUint64),
+		"float": float32(0.1), "large": float32(math.MaxFloat32), "double": 1e300, "tiny": 5e-324, "whole": 3.0, "infinite": math.Inf(-1),
+		"string": "é\x00\u2028", "binary": []byte{0, 255}, "timestamp": time.UnixMilli(1700000000123), "uuid": amqp.UUID{1, 15: 255},
+		"term": "net 30", metaReplyTo: "not a header", metaEscaped + "x": int32(1),
+	}
+}
+
+func TestValuesSurviveAWorkflow(t *testing.T) {
+	fields := simpleValues()
+	fields["nested"] = map[string]any{"list": []any{int32(1), []byte{1}}}
+	for _, id := range []any{"plain", uuidID + "no", uint64(7), []byte{0, 171}, amqp.UUID{9}} {
+		d := decode(marshal(t, &amqp.Message{Value: fields, ApplicationProperties: simpleValues(), Properties: &amqp.MessageProperties{CorrelationID: id}}))
+		must(t, d.fault)
+		sent, replyTo, err := testEncoder(t, "").encode(d.part)
+		must(t, err)
+		var got amqp.Message
+		must(t, got.UnmarshalBinary(marshal(t, sent)))
+		delete(got.ApplicationProperties, propertyMessageID)
+		for _, pair := range [][2]any{{got.Value, fields}, {got.ApplicationProperties, simpleValues()}, {got.Properties.CorrelationID, id}, {replyTo.name, ""}} {
+			if !reflect.DeepEqual(pair[0], pair[1]) {
+				t.Errorf("got  %#v\nwant %#v", pair[0], pair[1])
+			}
+		}
+	}
+}
+
+func TestContentThatCannotBeSent(t *testing.T) {
+	for _, c := range []struct{ options, content, key, value, want string }{
+		{"body: text", "\xff", "", "", "must be UTF-8"},
+		{"body: map", `[1]`, "", "", "not a JSON object"},
+		{"body: map", `{"a":1,"a":2}`, "", "", "repeated"},
+		{"body: map", `{"a":"\ud800"}`, "", "", "not valid Unicode"},
+		{"body: map", `{"a":1} 2`, "", "", "more text"},
+		{"body: map", `{"a":` + strings.Repeat("[", 1000), "", "", "nested"},
+		{"body: map", `{"a":9223372036854775808}`, "", "", "type long"},
+		{"body: map", `{"a":12345678901234567.89}`, "", "", "type double"},
+		{"body: map", `{"a":1e-400}`, "", "", "type double"},
+		{"body: map, field-types: {a: float}", `{"a":16777217}`, "", "", "type float"},
+		{"body: map, field-types: {a: int}", `{"a":1.5}`, "", "", "type int"},
+		{"body: map, field-types: {a: byte}", `{"a":128}`, "", "", "type byte"},
+		{"body: map, field-types: {a: timestamp}", `{"a":"2026-01-01T00:00:00.0001Z"}`, "", "", "type timestamp"},
+		{"property-types: {n: int}", "", "n", "many", `property "n"`},
+		{"", "", "name", "\xff", "type string"},
+		{"", "", metaPriority, "high", "priority"},
+		{"", "", metaCorrelationID, ulongID + "x", "correlation id"},
+		{"", "\xac\xed", metaBody, bodyObject, "set body: object"},
+		{"", "\xac\xed", metaContentType, javaObjectType, "set body: object"},
+		{"body: object", "text", "", "", "not a serialized Java object"},
+		{"", "text", metaBody, bodyNone, "had no body"},
+		{"", "\x00", metaBody, bodyRaw, "cannot be sent"},
+	} {
+		part := keyed("1", c.content)
+		part.Metadata[c.key] = c.value
+		if _, _, err := testEncoder(t, c.options).encode(part); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%+.80v: got %v", c, err)
+		}
+	}
+}
+
+func TestMetadataCannotInstructTheBroker(t *testing.T) {
+	part := keyed("1", "")
+	part.Metadata = map[string]any{
+		artemisDuplicateID: "x", "_AMQ_SCHED_DELIVERY": 1, metaEscaped + "_AMQ_LVQ_NAME": "x", propertyPossibleDuplicate: true, "JMSXUserID": "x",
+		component.MetaTerm: "1:a", metaMessageID: "x", "secret": "x", "order": []any{1, "<"},
+	}
+	message, _, err := testEncoder(t, "metadata: ['[^s]*']").encode(part)
+	must(t, err)
+	if want := map[string]any{propertyMessageID: "1", "order": `[1,"<"]`}; !reflect.DeepEqual(message.ApplicationProperties, want) {
+		t.Errorf("got %v, want %v", message.ApplicationProperties, want)
+	}
+}
+
+// A redelivery has the same digest, also if it cannot be decoded, and any change by the sender gives another.
+func TestDigests(t *testing.T) {
+	decimal := []byte{codeDescribed, codeSmallUlong, sectionValue, 0x74, 1, 2, 3, 4}
+	seen := map[string]bool{}
+	for i, c := range []struct {
+		message amqp.Message
+		suffix  []byte
+	}{
+		{amqp.Message{Value: "a"}, nil}, {amqp.Message{Data: [][]byte{[]byte("a")}}, nil}, {amqp.Message{Value: "b"}, nil},
+		{amqp.Message{Value: "a", ApplicationProperties: map[string]any{"n": int64(1)}}, nil},
+		{amqp.Message{Value: "a", ApplicationProperties: map[string]any{"n": int32(1)}}, nil},
+		{amqp.Message{Value: "a", ApplicationProperties: map[string]any{"n": "1"}}, nil},
+		{amqp.Message{Value: "a", Properties: &amqp.MessageProperties{CreationTime: new(time.UnixMilli(1))}}, nil},
+		{amqp.Message{}, decimal}, {amqp.Message{}, decimal[:6]},
+	} {
+		first := decode(append(marshal(t, &c.message), c.suffix...))
+		c.message.Header, c.message.Annotations = &amqp.MessageHeader{Priority: 4, DeliveryCount: 3}, amqp.Annotations{"x-opt-delivery-count": int64(3)}
+		again := decode(append(marshal(t, &c.message), c.suffix...))
+		if first.digest != again.digest || seen[first.digest] || (first.fault != nil) != (c.suffix != nil) {
+			t.Errorf("message %d: the digests are %s and %s, the fault is %v", i, first.digest, again.digest, first.fault)
+		}
+		seen[first.digest] = true
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	f.Add(marshal(f, &amqp.Message{Value: simpleValues(), ApplicationProperties: simpleValues(), Properties: &amqp.MessageProperties{MessageID: "1"}}))
+	f.Add(marshal(f, &amqp.Message{Sequence: [][]any{{[]int32{1, 2}, map[any]any{int8(1): "x"}}}}))
+	f.Add([]byte{codeDescribed, codeSmallUlong, sectionValue, 0xf0, 0, 0, 0, 5, 0xff, 0xff, 0xff, 0xff, 0x44})
+	f.Add([]byte{codeDescribed, codeSmallUlong, sectionFooter, codeNull})
+	e := testEncoder(f, "")
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		d := decode(raw)
+		if again := decode(raw); again.digest != d.digest {
+			t.Fatal("the digest is not stable")
+		}
+		if message, _, err := e.encode(d.part); err == nil {
+			marshal(t, message)
+		}
+	})
+}

@@ -1,0 +1,73 @@
+// Package amqp consumes from and produces to AMQP 1.0 brokers, with the conventions of JMS: the type "amqp" of an adapter file.
+//
+// The consumer accepts a message when the engine has finished it. The broker redelivers the others to the next master, which derives the
+// same ids from them (identity.go). The producer waits for the broker's outcome of each message. Artemis removes its duplicates; for
+// other brokers they are marked.
+//
+// What differs between brokers is in broker.go, artemis.go and rabbitmq.go. The mapping between messages and parts is in decode.go,
+// encode.go and values.go.
+package amqp
+
+import (
+	"slices"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// Components returns the definitions of the consumer and the producer.
+func Components() []component.Definition {
+	return []component.Definition{component.DefineConsumer(consumerSpec, newConsumer), component.DefineProducer(producerSpec, newProducer)}
+}
+
+var commonOptions = []component.Option{
+	{Name: "url", Type: component.TypeStrings, Required: true, Example: "amqp://127.0.0.1:5672",
+		Doc: "`amqp://`, or `amqps://` for TLS. The URLs of a list are tried in turn, and must lead to the same queues. A path names a virtual host of RabbitMQ."},
+	{Name: "queue", Type: component.TypeString, Doc: "The queue. Set this or `topic`."},
+	{Name: "topic", Type: component.TypeString, Doc: "The topic."},
+	{Name: "user", Type: component.TypeString, Doc: "The login, unless it is in the URL."},
+	{Name: "password", Type: component.TypeString, Secret: true, Doc: "The password of `user`."},
+	{Name: "sasl", Type: component.TypeString, Default: saslAuto, Choices: []string{saslAuto, saslPlain, saslExternal, saslAnonymous},
+		Doc: "`auto` is `plain` with a user, else `external` with a client certificate, else `anonymous`."},
+	{Name: "ca-file", Type: component.TypeFile, Doc: "Certificate authorities in place of the system's."},
+	{Name: "cert-file", Type: component.TypeFile, Doc: "The client certificate."},
+	{Name: "key-file", Type: component.TypeFile, Doc: "The key of the client certificate."},
+	{Name: "connect-timeout", Type: component.TypeDuration, Default: "10s", Min: "100ms", Doc: "The limit for connecting to one URL, and for each management request."},
+	{Name: "broker-configured", Type: component.TypeBool, Default: "false", Doc: "Set it when the broker has [the required settings](#broker-settings). `-configcheck` then no longer lists them."},
+}
+
+var consumerSpec = component.Spec{
+	Name: "amqp", Summary: "Reads a queue or a durable subscription of an AMQP 1.0 or JMS broker.",
+	Capabilities: component.Capabilities{Redelivers: true, Requeues: true, SharesWork: true},
+	Options: slices.Concat(commonOptions, []component.Option{
+		{Name: "subscription", Type: component.TypeString, Doc: "The name of the durable subscription; required with `topic`. It is created if it is missing."},
+		{Name: "client-id", Type: component.TypeString, Doc: "The JMS client id of the subscription on ActiveMQ Classic; by default `understudy-` and its name."},
+		{Name: "selector", Type: component.TypeString, Doc: "A JMS selector, such as `region = 'EU' AND amount > 100`."},
+		{Name: "prefetch", Type: component.TypeInt, Default: "32", Min: "1", Max: "4096", Doc: "How many messages are fetched before a worker asks. They are outside the memory budget, so lower it for large messages."},
+		{Name: "message-id", Type: component.TypeString, Default: idFromHeader, Choices: []string{idFromHeader, idFromContent, idNone},
+			Doc: "How a redelivery is [recognised](#message-ids)."},
+		{Name: "backlog-interval", Type: component.TypeDuration, Default: "10s", Doc: "How often the broker is asked for the number of waiting messages; `0s` for never."},
+	}),
+}
+
+var producerSpec = component.Spec{
+	Name: "amqp", Summary: "Sends to a queue or a topic of an AMQP 1.0 or JMS broker, and waits until the broker has accepted the message.",
+	Capabilities: component.Capabilities{RemovesDuplicates: true},
+	Options: slices.Concat(commonOptions, []component.Option{
+		{Name: "reply", Type: component.TypeBool, Default: "false", Doc: "[Reply](#request-and-reply) to the consumed message, in place of `queue` or `topic`."},
+		{Name: "body", Type: component.TypeString, Default: bodyAuto, Choices: []string{bodyAuto, bodyText, bodyBytes, bodyMap, bodyObject},
+			Doc: "The [type of message](#bodies). `auto` is the type in `amqp_body`, or `bytes` without that metadata."},
+		{Name: "field-types", Type: component.TypeMap, Doc: "The [types](#types) of the fields of a map message, such as `{quantity: int}`."},
+		{Name: "metadata", Type: component.TypeStrings, Default: "*", Doc: "Patterns of the metadata that become properties and headers."},
+		{Name: "property-types", Type: component.TypeMap, Doc: "The [types](#types) of properties, such as `{amount: double}`."},
+		{Name: "correlation-id", Type: component.TypeTemplate, NotNull: true, Doc: "`JMSCorrelationID`; by default `amqp_correlation_id`. An empty result leaves a header out."},
+		{Name: "reply-to", Type: component.TypeTemplate, NotNull: true, Doc: "The queue in `JMSReplyTo`; by default `amqp_reply_to`."},
+		{Name: "subject", Type: component.TypeTemplate, NotNull: true, Doc: "`JMSType`; by default `amqp_subject`."},
+		{Name: "group-id", Type: component.TypeTemplate, NotNull: true, Doc: "`JMSXGroupID`; by default `amqp_group_id`."},
+		{Name: "content-type", Type: component.TypeTemplate, NotNull: true, Doc: "The media type; by default `amqp_content_type`."},
+		{Name: "priority", Type: component.TypeTemplate, NotNull: true, Doc: "`JMSPriority`, from 0 to 9; by default `amqp_priority`, or 4."},
+		{Name: "ttl", Type: component.TypeDuration, Max: "1000h", Doc: "The time after which the broker discards a message; by default never."},
+		{Name: "durable", Type: component.TypeBool, Default: "true", Doc: "With `false`, a restart of the broker loses the messages, and duplicates are marked instead of removed."},
+		{Name: "remove-duplicates", Type: component.TypeBool, Default: "true", Doc: "Rely on the duplicate detection of Artemis. With `false`, possible duplicates are marked."},
+		{Name: "timeout", Type: component.TypeDuration, Default: "30s", Min: "100ms", Doc: "The limit for sending one part, including the wait for a connection and for credit."},
+	}),
+}

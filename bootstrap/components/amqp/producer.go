@@ -1,0 +1,304 @@
+package amqp
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/Azure/go-amqp"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// stopGrace is how long a send may still wait after the workflow has begun to stop.
+const stopGrace = time.Second
+
+var (
+	errStopping = errors.New("the workflow is stopping")
+	errNoCredit = errors.New("the broker grants no credit or reads no data, as it does when the destination or its disk is full")
+)
+
+// producer sends to a queue or a topic, or replies.
+type producer struct {
+	config
+	encoder          encoder
+	sendTimeout      time.Duration
+	removeDuplicates bool
+	// turn is held while a message is written to the destination's link.
+	turn chan struct{}
+
+	// keeper is nil unless the producer is open.
+	keeper atomic.Pointer[keeper]
+	// removes is removesDuplicates of the latest connection, and warned is set when the broker's settings have been reported.
+	removes, warned atomic.Bool
+}
+
+func newProducer(options *component.Config, env component.Env) (*producer, error) {
+	p := &producer{config: readConfig(options, env), encoder: readEncoder(options, env), sendTimeout: options.Duration("timeout"), turn: make(chan struct{}, 1)}
+	// After a restart, Artemis would drop the repeat of a message that it has lost.
+	p.removeDuplicates = options.Bool("remove-duplicates") && p.encoder.durable
+	if p.encoder.reply == (p.destination.name != "") {
+		options.Errorf("queue", "set exactly one of queue, topic and reply: true")
+	}
+	return p, nil
+}
+
+// Open implements component.Component.
+func (p *producer) Open(ctx context.Context) error {
+	k, err := startKeeper(ctx, p.log, p.connect)
+	p.keeper.Store(k)
+	return err
+}
+
+// Close implements component.Component.
+func (p *producer) Close(ctx context.Context) error {
+	p.keeper.Swap(nil).close(ctx)
+	return nil
+}
+
+// Unconnected implements component.Connector.
+func (p *producer) Unconnected() error { return p.keeper.Load().unconnected() }
+
+// Restrict implements component.Restricter. Until the broker is known, duplicates are marked.
+func (p *producer) Restrict(declared component.Capabilities) component.Capabilities {
+	declared.RemovesDuplicates = p.removes.Load()
+	return declared
+}
+
+// TestConnection implements component.ConnectionTester.
+func (p *producer) TestConnection(ctx context.Context) error { return p.testConnection(ctx) }
+
+// Survey implements component.Surveyor.
+func (p *producer) Survey() []component.Finding { return p.survey(producerSettings) }
+
+func (p *producer) connect(ctx context.Context) (*connection, error) {
+	conn, err := p.dial(ctx, newContainerID())
+	if err != nil {
+		return nil, err
+	}
+	if conn.product == artemis {
+		err = p.inspectArtemis(ctx, conn)
+	}
+	if err == nil && !p.encoder.reply {
+		conn.sender, err = p.attach(ctx, conn, p.destination)
+	}
+	if err != nil {
+		conn.close(ctx)
+		return nil, fmt.Errorf("send to %s at %s: %w", p.destination, conn.address, err)
+	}
+	p.removes.Store(conn.removesDuplicates)
+	return conn, nil
+}
+
+// inspectArtemis checks the settings of the broker. If it cannot read them, it assumes the defaults.
+func (p *producer) inspectArtemis(ctx context.Context, conn *connection) error {
+	conn.removesDuplicates = p.removeDuplicates
+	err := p.manageArtemis(ctx, conn.endpoint, func(ctx context.Context, m *artemisManager) error {
+		settings, err := m.settings(ctx, p.destination)
+		if err != nil {
+			return err
+		}
+		if settings.FullPolicy == "DROP" && p.encoder.durable && !p.encoder.reply {
+			return refusedError{errors.New("its address-full-policy is DROP, so the broker would accept messages and discard them; set PAGE, BLOCK or FAIL")}
+		}
+		remembers, err := m.remembersIDs(ctx, settings)
+		if err == nil && !remembers && p.removeDuplicates {
+			if conn.removesDuplicates = false; !p.warned.Swap(true) {
+				p.log.Warn("duplicates are marked instead of removed, because the broker has id-cache-size=0 or persist-id-cache=false")
+			}
+		}
+		return err
+	})
+	if errors.Is(err, errNoManagement) {
+		return nil
+	}
+	return err
+}
+
+// attach states the kind of destination. Without it, Artemis creates a missing address as a topic, which discards the messages.
+func (p *producer) attach(ctx context.Context, conn *connection, to destination) (*amqp.Sender, error) {
+	ctx, done := conn.bound(ctx, p.timeout)
+	defer done()
+	sender, err := conn.session.NewSender(ctx, conn.product.address(to), &amqp.SenderOptions{
+		TargetCapabilities: []string{to.kind}, SettlementMode: amqp.SenderSettleModeUnsettled.Ptr(),
+	})
+	return sender, attachError(err)
+}
+
+// Produce sends one part at a time, so that a refused part is not overtaken by later ones.
+func (p *producer) Produce(ctx context.Context, parts []*component.Message) error {
+	return component.InTurn(parts, func(part *component.Message) error {
+		to := p.destination
+		if p.encoder.reply {
+			if to = parseDestination(part.Meta(metaReplyTo), part.Meta(metaReplyToType)); to.name == "" || part.Metadata[metaReplyTo] == nil {
+				return component.Content(errors.New("cannot reply, because the message has no reply-to address in " + metaReplyTo))
+			}
+		}
+		if err := p.produce(ctx, part, to); err != nil {
+			return fmt.Errorf("send to %s: %w", to, err)
+		}
+		return nil
+	})
+}
+
+func (p *producer) produce(ctx context.Context, part *component.Message, to destination) error {
+	message, replyTo, err := p.encoder.encode(part)
+	if err != nil {
+		return component.Content(err)
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	host := component.HostFrom(ctx)
+	ctx, cancel := context.WithTimeoutCause(ctx, p.sendTimeout, fmt.Errorf("%w after %s", context.DeadlineExceeded, p.sendTimeout))
+	defer cancel()
+	// stoppable bounds the waits after which a repeat does no harm.
+	stoppable, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	defer context.AfterFunc(host.Stopping(), func() {
+		if sleep(stoppable, stopGrace) {
+			stop(errStopping)
+		}
+	})()
+
+	conn, err := p.keeper.Load().await(stoppable)
+	if err != nil {
+		return notSent(stoppable, err)
+	}
+	if err := host.Leads(); err != nil {
+		return err
+	}
+	conn.addressMessage(message, to, replyTo)
+	sender, turn := conn.sender, p.turn
+	if p.encoder.reply {
+		if sender, err = p.attachReply(stoppable, conn, to); err != nil {
+			return notSent(stoppable, err)
+		}
+		turn = make(chan struct{}, 1)
+		defer conn.detach(ctx, sender)
+	}
+	receipt, err := conn.transfer(stoppable, sender, turn, message)
+	if err != nil {
+		return err
+	}
+	if conn.removesDuplicates {
+		err = notSent(stoppable, conn.awaitOutcome(stoppable, &receipt))
+	} else {
+		err = conn.awaitOutcome(ctx, &receipt)
+	}
+	if err == nil {
+		part.Answer = fmt.Sprintf("%s, message id %s", to, message.Properties.MessageID)
+	}
+	return err
+}
+
+// notSent marks the error of a wait that has ended because the workflow stops.
+func notSent(ctx context.Context, err error) error {
+	if err != nil && !component.IsContent(err) && errors.Is(context.Cause(ctx), errStopping) {
+		return fmt.Errorf("%w: %w", component.ErrNotSent, err)
+	}
+	return err
+}
+
+// attachReply treats a missing or forbidden address as a fault of the request, which would otherwise block all later ones.
+func (p *producer) attachReply(ctx context.Context, conn *connection, to destination) (*amqp.Sender, error) {
+	if conn.product == artemis && strings.HasPrefix(to.name, "activemq.") {
+		return nil, component.Content(errors.New("the reply-to address belongs to the broker itself"))
+	}
+	sender, err := p.attach(ctx, conn, to)
+	sent, is := errors.AsType[*amqp.Error](err)
+	if is && slices.Contains([]amqp.ErrCond{amqp.ErrCondNotFound, amqp.ErrCondUnauthorizedAccess, amqp.ErrCondInvalidField}, sent.Condition) {
+		return nil, component.Content(err)
+	}
+	if err != nil {
+		conn.end(err)
+	}
+	return sender, err
+}
+
+func (c *connection) detach(ctx context.Context, sender *amqp.Sender) {
+	ctx, done := c.bound(ctx, closeTimeout)
+	defer done()
+	_ = sender.Close(ctx) // the outcome of the message is known already
+}
+
+// addressMessage adds what depends on the broker.
+func (c *connection) addressMessage(message *amqp.Message, to, replyTo destination) {
+	message.Properties.To, message.Annotations[annotationDestination] = new(c.product.address(to)), to.number()
+	if replyTo.name != "" {
+		message.Properties.ReplyTo, message.Annotations[annotationReplyTo] = new(c.product.address(replyTo)), replyTo.number()
+	}
+	if c.removesDuplicates {
+		message.ApplicationProperties[artemisDuplicateID] = message.Properties.MessageID
+	}
+}
+
+// transfer writes a message. An interrupted write leaves the link in an unknown state, so it ends the connection.
+func (c *connection) transfer(ctx context.Context, sender *amqp.Sender, turn chan struct{}, message *amqp.Message) (amqp.SendReceipt, error) {
+	select {
+	case turn <- struct{}{}:
+		defer func() { <-turn }()
+	case <-ctx.Done():
+		return amqp.SendReceipt{}, notSent(ctx, fmt.Errorf("%w: %w", context.Cause(ctx), errNoCredit))
+	}
+	if c.alive.Err() != nil {
+		return amqp.SendReceipt{}, notSent(ctx, lost(c))
+	}
+	defer context.AfterFunc(ctx, func() { c.end(errNoCredit) })()
+	receipt, err := sender.SendWithReceipt(ctx, message, nil)
+	// The library makes these two errors itself, before it has written the end of the message. Those of the broker are wrapped.
+	local, _ := err.(*amqp.Error) //nolint:errorlint // see above
+	switch {
+	case err == nil:
+		return receipt, nil
+	case local != nil && local.Condition == amqp.ErrCondMessageSizeExceeded:
+		return receipt, component.Content(fmt.Errorf("the message is larger than the %d bytes that the broker accepts", sender.MaxMessageSize()))
+	case local != nil && local.Condition == amqp.ErrCondTransferLimitExceeded, ctx.Err() != nil && c.removesDuplicates:
+		c.end(errNoCredit)
+		return receipt, notSent(ctx, fmt.Errorf("%w: %w", context.Cause(ctx), errNoCredit))
+	}
+	c.end(err)
+	return receipt, lost(c)
+}
+
+// awaitOutcome returns nil only for the outcome accepted. The library's Send also returns nil for a message that was released.
+func (c *connection) awaitOutcome(ctx context.Context, receipt *amqp.SendReceipt) error {
+	state, err := receipt.Wait(ctx)
+	if err != nil && ctx.Err() != nil {
+		err = fmt.Errorf("the broker has not confirmed the message: %w", context.Cause(ctx))
+		if errors.Is(err, context.DeadlineExceeded) {
+			c.end(err)
+		}
+		return err
+	}
+	if err != nil {
+		c.end(err)
+		return lost(c)
+	}
+	switch state := state.(type) {
+	case *amqp.StateAccepted:
+		return nil
+	case *amqp.StateRejected:
+		return rejection(state.Error)
+	case *amqp.StateReleased:
+		return errors.New("the broker could not route the message; create the queue, or bind one to the exchange")
+	default:
+		return fmt.Errorf("the broker has not accepted the message; its outcome is %v", state)
+	}
+}
+
+func rejection(sent *amqp.Error) error {
+	if sent == nil {
+		return errors.New("the broker has rejected the message without a reason, as RabbitMQ does when the queue is full")
+	}
+	aboutContent := []amqp.ErrCond{amqp.ErrCondDecodeError, amqp.ErrCondInvalidField, amqp.ErrCondMessageSizeExceeded}
+	// AMQ149005: the headers do not fit into the journal of Artemis.
+	if slices.Contains(aboutContent, sent.Condition) || strings.Contains(sent.Description, "AMQ149005") {
+		return component.Content(explain(sent))
+	}
+	return explain(sent)
+}
