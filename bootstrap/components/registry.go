@@ -7,6 +7,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/amqp"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/child"
@@ -30,7 +31,7 @@ func Builtin() []component.Definition {
 
 // bridged returns the built-in components that run through package bridge, like those of users.
 func bridged() []component.Definition {
-	return slices.Concat(cron.Components(), fs.Components(), jetstream.Components(), kafka.Components(), sql.Components())
+	return slices.Concat(amqp.Components(), cron.Components(), fs.Components(), jetstream.Components(), kafka.Components(), sql.Components())
 }
 
 // nativeServices returns the built-in services that run as processors; see package native.

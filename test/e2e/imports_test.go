@@ -350,6 +350,7 @@ var importRules = []importRule{
 			"golang.org/x/net/http/httpguts", "golang.org/x/oauth2/...", "github.com/jackc/pgx/v5/...", "github.com/go-sql-driver/mysql",
 			"github.com/klauspost/compress/...", "github.com/pierrec/lz4/v4", "github.com/itchyny/timefmt-go",
 			"github.com/pkg/sftp", "golang.org/x/crypto/ssh/...", "github.com/jlaffaye/ftp", "github.com/minio/minio-go/v7/...",
+			"github.com/Azure/go-amqp",
 			"github.com/gorilla/mux", // from which Benthos takes the variables of a path
 		},
 		why: "the only package that knows Benthos knows nothing else but the engine's ports",

@@ -191,6 +191,7 @@ var standaloneTypes = map[string]string{
 	"fs":        "; or take file, which is Benthos's own",
 	"jetstream": "",
 	"kafka":     "",
+	"amqp":      "",
 	"cron":      "; or take generate, which is Benthos's own, with the schedule as interval",
 }
 
