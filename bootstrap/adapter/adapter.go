@@ -37,6 +37,8 @@ type Options struct {
 	// Grace is how long, after the deadline of Stop or Close, components may take to give up what was
 	// cancelled and to close; 0 means 5 s.
 	Grace time.Duration
+	// Recorder keeps the history of messages; nil means that there is none.
+	Recorder ports.Recorder
 	// Memory is the memory budget of the node; nil means no limit.
 	Memory *budget.Budget
 	// MaxMirrored is the size of the largest payload that the mirror takes; 0 if that is not known.

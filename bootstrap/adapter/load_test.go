@@ -175,7 +175,7 @@ func TestLoadFaults(t *testing.T) {
 				`adapter.yaml:8: adapter.channels[0].workflows[0].on-takeover: "perhaps" is not allowed; want one of replay, hold, drop`,
 				`acknowledge: "true" is not allowed; want one of late, early`,
 				`retries: "many" is not allowed; want a whole number from 0 to 1000`,
-				`adapter.yaml:11: adapter.channels[0].workflows[0].colour: unknown key; want id, pool,`,
+				`adapter.yaml:11: adapter.channels[0].workflows[0].colour: unknown key; want id, nodes, pool,`,
 				`services: a mapping is not allowed; want a list`,
 				`max-takeovers: "-1" is not allowed; want a whole number from 0 to 100`,
 			},

@@ -33,7 +33,7 @@ func newRun(a *Adapter, with ports.Run) *run {
 	}
 	options := worker.Options{
 		Table: &a.table, Codec: a.codec, Log: a.log, Store: a.options.Failed, BeforeStore: r.storeScan.noteStored, Memory: a.options.Memory,
-		MaxMirrored: a.options.MaxMirrored, RedeliveryWait: a.options.RedeliveryWait, Grace: a.options.Grace,
+		MaxMirrored: a.options.MaxMirrored, RedeliveryWait: a.options.RedeliveryWait, Grace: a.options.Grace, Recorder: a.options.Recorder,
 	}
 	if weaver, is := a.weaver.(ports.LogWeaver); is {
 		options.LogContext = weaver.LogContext()

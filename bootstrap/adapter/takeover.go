@@ -116,7 +116,9 @@ func (r *run) enact(ctx context.Context, d decision) error {
 		log.Warn("a message in flight is dropped, as on-takeover says", "message-id", id, "step", record.Step)
 		d.unit.stats.Count(flow.PartDropped, record.Parts)
 		_, err := r.Writer(log).Done(ctx, id)
-		r.ForgetSplits(id)
+		if r.ForgetSplits(id); err == nil {
+			r.recordEnd(&record, ports.OutcomeDropped, "on-takeover: drop")
+		}
 		return err
 	case flow.PutOnHold:
 		if d.unit == nil {
@@ -128,6 +130,7 @@ func (r *run) enact(ctx context.Context, d decision) error {
 			return err
 		}
 		record.Reason = d.reason
+		r.recordEnd(&record, ports.OutcomeHeld, d.reason)
 	}
 	r.Table.Put(inflight.Waiting{Record: record, Status: waitsAs[d.verdict]})
 	if d.verdict == flow.KeepFailed {
@@ -174,6 +177,7 @@ func (r *run) holdOnTrial(ctx context.Context, records []flow.Record, onTrial ma
 		}
 		e.PossibleDuplicate = flow.MayBeSent(e)
 		e.State, e.Reason = cluster.EntryHeld, reason
+		r.recordEnd(&records[i], ports.OutcomeHeld, reason)
 	}
 	for id := range onTrial {
 		r.EndTrial(ctx, id)
@@ -203,6 +207,7 @@ func (r *run) holdLeftovers(ctx context.Context, workflow string) {
 			r.withWaiting(id, status, func(w inflight.Waiting) {
 				w.Status, w.Reason = flow.OnHold, fmt.Sprintf("the workflow %q was removed", workflow)
 				r.Table.Put(w)
+				r.recordEnd(&w.Record, ports.OutcomeHeld, w.Reason)
 				r.Log.Warn("a message is held for an operator", "message-id", id, "reason", w.Reason, "error", r.writer().Hold(ctx, id, w.Reason))
 			})
 		}

@@ -45,6 +45,7 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 	if inspector, able := b.factory.(ports.Inspector); able && w.Policy.Source.Waits() {
 		w.Credentials, w.Policy.Public = worker.Inspect(inspector, cfg, onErrors)
 	}
+	w.Tracker = b.tracker(cfg)
 	labelSteps(w)
 	return &workflow{Workflow: w, node: n}
 }

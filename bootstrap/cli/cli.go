@@ -137,7 +137,7 @@ func (p Process) commandTree(args Args) *cobra.Command {
 	root := p.newRoot()
 	addGroup(root, "Commands for a running node (of the same data.dir; -D and -cp as above)",
 		newStatusCommand(dataDir), newHealthCommand(dataDir), newHandoverCommand(dataDir), newPauseCommand(dataDir), newResumeCommand(dataDir),
-		newMembersCommand(dataDir), newTakeoversCommand(dataDir), newFailedCommand(dataDir), newInflightCommand(dataDir), newWorkflowCommand(dataDir),
+		newMembersCommand(dataDir), newTakeoversCommand(dataDir), newHistoryCommand(dataDir), newFailedCommand(dataDir), newInflightCommand(dataDir), newWorkflowCommand(dataDir),
 		newReloadCommand(dataDir), newAspectsCommand(dataDir), newPluginsCommand(dataDir))
 	addGroup(root, "Commands that need no node",
 		newInitCommand(), newKeygenCommand(), newComponentsCommand(withComponents), newTestCommand(adapterFile, withComponents),

@@ -31,6 +31,8 @@ var overridden = map[string]struct{ value, with string }{
 	"failover.check.cooldown": {"0", ""}, "hooks.on.role": {"/opt/move address", ""}, "hooks.timeout": {"1m", ""},
 	"failover.floating.address": {"192.0.2.10", ""},
 
+	"history.enabled": {"false", ""}, "history.max.age": {"48h", ""}, "history.max.size": {"2MiB", ""},
+
 	"nats.url": {"nats://10.0.0.7:4222", ""}, "nats.bucket": {"roles", ""}, "nats.replicas": {"1", ""},
 	"nats.mirror":           {"true", "-Dprofiler.plugin.factory=nats"},
 	"nats.credentials.file": {"a file", ""}, "nats.ca.file": {"a file", ""},

@@ -154,6 +154,7 @@ func (f *Factory) Check(spec ports.Spec) []error {
 		return f.checkAll(spec)
 	}
 	config, faults := f.read(spec)
+	faults = append(faults, f.checkTrack(spec)...)
 	if config.node != nil {
 		name := typeOf(spec)
 		what := spec.Kind.String()

@@ -94,6 +94,8 @@ type Config struct {
 	LogLevel  slog.Level
 
 	Memory Memory
+	// History has the settings of the history of messages.
+	History History
 
 	// StopTimeout is how long a clean stop may take.
 	StopTimeout time.Duration

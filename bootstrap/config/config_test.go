@@ -105,6 +105,8 @@ func TestDefaults(t *testing.T) {
 		"health.certificate.warning": "336h", "notify.delay": "15s", "notify.interval": "5m", "notify.smtp.tls": "starttls",
 		"failover.check.timeout": "3s", "failover.check.rise": "2", "failover.check.fall": "3",
 		"failover.check.cooldown": "1m", "hooks.timeout": "30s",
+		"history.enabled": "true", "history.max.age": "720h", "history.max.size": "1GiB",
+
 		"metrics.listen": "127.0.0.1:9464",
 		"trace.protocol": "grpc", "trace.service": "understudy", "trace.sample": "1",
 		"nats.url": "nats://127.0.0.1:4222", "nats.bucket": "understudy", "nats.replicas": "3", "nats.mirror": "false",
@@ -129,7 +131,7 @@ func TestDefaults(t *testing.T) {
 	checkConfig(t, c, &config.Config{
 		File:        in("bootstrap.properties"),
 		AdapterFile: in("config/adapter.yaml"), DataDir: in("data"), LibDir: in("lib"),
-		LogFormat: config.LogText, LogLevel: slog.LevelInfo,
+		LogFormat: config.LogText, LogLevel: slog.LevelInfo, History: config.History{Enabled: true, MaxAge: 720 * time.Hour, MaxSize: 1 << 30},
 		ConnectionTestInterval: 10 * time.Minute,
 		StopTimeout:            30 * time.Second, PluginStartTimeout: 10 * time.Second, PluginChecksums: config.ChecksumsAuto,
 		FailoverDelay: time.Second, FailoverRetries: 5, FailoverEvidence: config.ToggleOn, FailoverPreempt: config.ToggleOff, CacheSyncEnabled: config.ToggleAuto,
@@ -172,7 +174,7 @@ func TestEveryField(t *testing.T) {
 			"failover.preempt=true", "failover.members=3", "failover.key.file=cluster.keys", "failover.check=curl -f 'http://localhost/a b'",
 			"failover.check.on=master", "failover.check.interval=1s", "failover.check.timeout=500", "failover.check.rise=4",
 			"failover.check.fall=5", "failover.check.cooldown=0", "hooks.on.role=/opt/move address", "hooks.timeout=1m",
-			"their.own=x",
+			"their.own=x", "history.enabled=false", "history.max.age=48h", "history.max.size=2MiB",
 		}, "\n"),
 		"orders.yaml":         "",
 		"config/cluster.keys": "",
@@ -181,7 +183,7 @@ func TestEveryField(t *testing.T) {
 	c, warnings := mustLoad(t, dir, config.Options{Factories: []string{"metrics", "audit"}})
 	checkLines(t, "warnings", warnings, nil)
 	checkConfig(t, c, &config.Config{
-		File: filepath.Join(dir, "bootstrap.properties"), NodeID: "orders-1", ClusterName: "Orders (test)",
+		File: filepath.Join(dir, "bootstrap.properties"), NodeID: "orders-1", ClusterName: "Orders (test)", History: config.History{MaxAge: 48 * time.Hour, MaxSize: 2 << 20},
 		AdapterFile: filepath.Join(dir, "orders.yaml"), DataDir: "/var/lib/orders", LibDir: filepath.Join(dir, "plugins"),
 		WeaveFiles: []string{filepath.Join(dir, "config/weave.xml")}, LogFormat: config.LogJSON, LogLevel: slog.LevelWarn,
 		ConnectionTestInterval: time.Hour,

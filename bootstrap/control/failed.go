@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
+	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
 	"github.com/understudy-ha/understudy/internal/redact"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
@@ -90,10 +91,12 @@ func (s *Service) retryFailed(ctx context.Context, request *controlv1.RetryFaile
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(request.TimeoutNanos))
 		defer cancel()
 	}
+	began := time.Now()
 	outcome, err := a.RetryFailed(ctx, request.MessageId)
 	if err != nil {
 		return nil, failedError(err)
 	}
+	s.recordAction(began, request.Who, timeline.ActionRetry, request.MessageId)
 	return &controlv1.RetryFailedResponse{Outcome: string(outcome.State), Error: Text(outcome.Error)}, nil
 }
 
@@ -134,7 +137,7 @@ func (s *Service) retryFailedBatch(ctx context.Context, request *controlv1.Retry
 	}
 	ids := request.MessageIds
 	s.logCommand(request.Who, fmt.Sprintf("failed retry %s (the first of up to %d)", ShellWord(ids[0]), len(ids)))
-	out := &controlv1.RetryFailedBatchResponse{}
+	out, began := &controlv1.RetryFailedBatchResponse{}, time.Now()
 	for i, r := range a.RetryBatch(ctx, ids, time.Duration(request.TimeoutNanos)) {
 		if errors.Is(r.Refused, adapter.ErrNotRunning) {
 			return nil, failedError(r.Refused)
@@ -142,6 +145,8 @@ func (s *Service) retryFailedBatch(ctx context.Context, request *controlv1.Retry
 		result := &controlv1.RetryFailedResult{MessageId: ids[i], Outcome: string(r.State), Error: r.Error}
 		if r.Refused != nil {
 			result.Error = r.Refused.Error()
+		} else {
+			s.recordAction(began, request.Who, timeline.ActionRetry, ids[i])
 		}
 		result.Error = Text(redact.Shorten(result.Error, maxShownError))
 		out.Results = append(out.Results, result)
@@ -173,6 +178,7 @@ func (s *Service) editFailed(ctx context.Context, request *controlv1.EditFailedR
 	if err != nil {
 		return nil, failedError(err)
 	}
+	s.recordAction(time.Now(), request.Who, timeline.ActionEdit, request.MessageId)
 	return &controlv1.EditFailedResponse{Revision: revision(payload)}, nil
 }
 
@@ -196,9 +202,11 @@ func (s *Service) dropFailed(ctx context.Context, request *controlv1.DropFailedR
 		return nil, err
 	}
 	s.logCommand(request.Who, "failed drop "+ShellWord(request.MessageId))
+	began := time.Now()
 	if err := a.DropFailed(ctx, request.MessageId); err != nil {
 		return nil, failedError(err)
 	}
+	s.recordAction(began, request.Who, timeline.ActionDrop, request.MessageId)
 	return &controlv1.DropFailedResponse{}, nil
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
+	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
@@ -335,10 +336,12 @@ func (s *Service) releaseInflight(ctx context.Context, request *controlv1.Releas
 	}
 	ctx, cancel := context.WithTimeout(ctx, ReleaseTimeout+wait)
 	defer cancel()
+	began := time.Now()
 	outcome, err := a.Release(ctx, request.MessageId, wait, Text(request.Who))
 	if err != nil {
 		return nil, inflightError(err)
 	}
+	s.recordAction(began, request.Who, timeline.ActionRelease, request.MessageId)
 	return &controlv1.ReleaseInflightResponse{MessageId: request.MessageId, Outcome: string(outcome.State), Error: Text(outcome.Error)}, nil
 }
 
@@ -364,12 +367,14 @@ func (s *Service) dropInflight(ctx context.Context, request *controlv1.DropInfli
 	mirrored := err == nil && len(table.Entries) > 0
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
+	began := time.Now()
 	dropped, err := a.Drop(ctx, request.MessageId, adapter.DropOrder{
 		Force: request.Force, Mirrored: mirrored, Who: Text(request.Who), Why: Text(request.Reason),
 	})
 	if err != nil {
 		return nil, inflightError(err)
 	}
+	s.recordAction(began, request.Who, timeline.ActionDrop, request.MessageId)
 	return &controlv1.DropInflightResponse{
 		MessageId: request.MessageId, Dropped: !dropped.Pending, PossibleDuplicate: dropped.PossibleDuplicate, Workflow: Text(dropped.Workflow),
 	}, nil

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
 
 // handler serves one type of request.
@@ -23,6 +24,7 @@ var handlers = func() map[protoreflect.FullName]handler {
 		proto.MessageName(&controlv1.TakeoversRequest{}):      handle((*Service).Takeovers),
 		proto.MessageName(&controlv1.AdoptFailedRequest{}):    handle((*Service).adoptFailed),
 		proto.MessageName(&controlv1.ExchangeHealthRequest{}): handle((*Service).exchangeHealth),
+		proto.MessageName(&historyv1.ExchangeRequest{}):       handle((*Service).exchangeHistory),
 	}
 	methods := controlv1.File_understudy_control_v1_control_proto.Services().ByName("ControlService").Methods()
 	for _, method := range controlv1.ControlService_ServiceDesc.Methods {

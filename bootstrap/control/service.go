@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
 	"github.com/understudy-ha/understudy/bootstrap/config"
+	"github.com/understudy-ha/understudy/bootstrap/history"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/bootstrap/management"
 	"github.com/understudy-ha/understudy/plugins/contract"
@@ -65,6 +66,8 @@ type Service struct {
 	node   Node
 	engine Engine
 	log    *slog.Logger
+	// history is nil if the node keeps none.
+	history *history.History
 
 	offers    offers
 	adoptions adoptions

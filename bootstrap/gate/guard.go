@@ -30,6 +30,14 @@ func (f guardedFactory) Inspect(spec ports.Spec) ports.Inspection {
 	return ports.Inspection{}
 }
 
+// Tracker implements ports.TrackerFactory.
+func (f guardedFactory) Tracker(consumer ports.Spec) (ports.Tracker, error) {
+	if factory, is := f.Factory.(ports.TrackerFactory); is {
+		return factory.Tracker(consumer)
+	}
+	return nil, nil
+}
+
 // UseMemory implements ports.MemoryUser.
 func (f guardedFactory) UseMemory(memory *ports.Memory) {
 	if user, is := f.Factory.(ports.MemoryUser); is {

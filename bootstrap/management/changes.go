@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
 
 const (
@@ -44,6 +45,8 @@ func serveChanges(c changes, source HTTPSource) {
 		}
 	})
 	serveFailed(c, source)
+	post(c, "/history/resend", source.ResendHistory, func(r *historyv1.ResendHistoryRequest, who string) { r.Who = who })
+	post(c, "/history/erase", source.EraseHistory, func(r *historyv1.EraseHistoryRequest, who string) { r.Who = who })
 	show(c, "/failed/show", func(ctx context.Context, id string) (proto.Message, error) {
 		return source.ShowFailed(ctx, &controlv1.ShowFailedRequest{MessageId: id, OfMaster: true})
 	})

@@ -98,6 +98,8 @@ type HTTP struct {
 //	/replica  200: it stands by and could take over; else 503. /standby is the same
 //	/status, /failed, /inflight, /takeovers
 //	          what the subcommands of these names list with -o json, see serveAnswers
+//	/history, /history/show
+//	          the history of messages, see serveHistory
 //	/ui/      a page that shows all this to people
 //	/login, /logout, and what serveChanges adds
 //	          for operators, if there is a token file
@@ -181,6 +183,7 @@ func httpHandler(options HTTPOptions, source HTTPSource, log *slog.Logger) http.
 	if changed := serveAnswers(mux, source, operators); operators != nil {
 		serveChanges(changes{mux, operators, changed}, source)
 	}
+	serveHistory(mux, source, operators)
 	serveLogin(mux, operators)
 	servePage(mux)
 	probes.Handle("/", newHostCheck(options).guard(mux))

@@ -15,6 +15,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/failedstore"
 	"github.com/understudy-ha/understudy/bootstrap/control"
+	"github.com/understudy-ha/understudy/bootstrap/history"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/bootstrap/supervisor"
 	"github.com/understudy-ha/understudy/profiler"
@@ -32,6 +33,8 @@ type engine struct {
 	host func() *host.Node
 	// jobs starts the programs of workflows. It is set together with the host.
 	jobs supervisor.Launcher
+	// history is nil if the node keeps none.
+	history *history.History
 
 	adapter atomic.Pointer[adapter.Adapter]
 	// first is the factory that adapter was built with; nil before.
@@ -95,7 +98,7 @@ func (e *engine) buildAdapter(weaver *profiler.Weaver) (*workload, error) {
 	if err != nil {
 		return nil, err
 	}
-	options := adapter.Options{Failed: store, RemoveFinished: e.removeFinished, Memory: e.setup.budget, MaxMirrored: e.setup.maxMirrored()}
+	options := adapter.Options{Failed: store, RemoveFinished: e.removeFinished, Memory: e.setup.budget, MaxMirrored: e.setup.maxMirrored(), Recorder: e.recorder()}
 	a, err := adapter.New(cfg, e.host().Guard(factory), weaver, e.log, options)
 	if err != nil {
 		return nil, errors.Join(err, factory.Close(context.Background()))

@@ -73,6 +73,8 @@ func Run(ctx context.Context, options Options) (err error) {
 	s.limitMemory(r.log)
 	r.engine = &engine{setup: s, nodeID: nodeID, log: r.log, host: r.Host}
 	r.commands = control.New(nodeID, s.cfg, r, r.engine, r.log)
+	r.engine.history = r.newMessageHistory()
+	r.commands.UseHistory(r.engine.history)
 	r.engine.missing.Store(&s.missing)
 	r.monitor = r.newMonitor()
 	return s.secrets.Error(r.run(ctx, dir))
@@ -177,6 +179,7 @@ func (r *runner) run(ctx context.Context, dir *DataDir) (err error) {
 		return err
 	}
 	r.setup.keepFirstVersion(r.log)
+	defer r.startMessageHistory(ctx)()
 	r.startup.end()
 	defer func() { _ = closeControl() }() // before the plugins end: answers on the control socket need them
 	closeHTTP, err := r.listenHTTP()

@@ -56,6 +56,9 @@ func (r *runner) statusWithoutHealth(ctx context.Context) *controlv1.StatusRespo
 	if out.StrandedFailed = r.commands.StrandedWarning(); out.StrandedFailed != "" {
 		out.Warnings = append(out.Warnings, out.StrandedFailed)
 	}
+	if problem := r.engine.history.Problem(); problem != "" {
+		out.Warnings = append(out.Warnings, control.Text(problem))
+	}
 	if s.Fault != "" {
 		out.Reason = control.Text(s.Fault)
 	}

@@ -232,7 +232,7 @@ var importRules = []importRule{
 		ours: []string{
 			"bootstrap/node", "bootstrap/config", "bootstrap/control", "bootstrap/management", "bootstrap/scaffold", "bootstrap/components/pipelinetest", "bootstrap/supervisor",
 			"bootstrap/adapter/...", "bootstrap/host", "failover", "plugins/contract/...", "proto/gen/...", "internal/kubeapi", "internal/property",
-			"bootstrap/components", "bootstrap/components/catalog", "plugins/component", "internal/spelling",
+			"bootstrap/components", "bootstrap/components/catalog", "plugins/component", "internal/spelling", "bootstrap/history/timeline",
 		},
 		anyThird: true,
 		// Of adapter the ids of messages, of host the takeover reports, of failover the files of a node that is stopped.
@@ -244,6 +244,7 @@ var importRules = []importRule{
 			"bootstrap/config", "bootstrap/control", "bootstrap/host", "bootstrap/loader", "bootstrap/management", "bootstrap/adapter/...", "bootstrap/supervisor",
 			"internal/componentrpc", "plugins/component", "bootstrap/health", "bootstrap/monitor", "bootstrap/notify/...",
 			"bootstrap/budget", "bootstrap/versions", "bootstrap/components/...", "bootstrap/floating", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
+			"bootstrap/history/...", "internal/diskspace",
 			"proto/gen/...", "internal/boottime", "internal/durable", "internal/property",
 		},
 		anyThird: true,
@@ -271,7 +272,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/control"},
 		ours: []string{
-			"bootstrap/adapter/...", "bootstrap/components/failedstore", "bootstrap/config", "bootstrap/host", "bootstrap/management", "plugins/contract",
+			"bootstrap/adapter/...", "bootstrap/components/failedstore", "bootstrap/config", "bootstrap/history/...", "bootstrap/host", "bootstrap/management", "plugins/contract",
 			"proto/gen/...",
 		},
 		third: []string{"google.golang.org/...", "golang.org/x/sync/errgroup"},
@@ -294,6 +295,18 @@ var importRules = []importRule{
 		ours:     []string{"bootstrap/health", "bootstrap/notify", "proto/gen/...", "internal/durable"},
 		third:    []string{"golang.org/x/sys/..."},
 		why:      "the monitor observes its node through an interface of its own",
+	},
+	{
+		packages: []string{"bootstrap/history/timeline"},
+		ours:     []string{"bootstrap/adapter/ports", "proto/gen/..."},
+		std:      append([]string{"time"}, noIO...),
+		why:      "merging records is pure",
+	},
+	{
+		packages: []string{"bootstrap/history/..."},
+		ours:     []string{"bootstrap/history/...", "bootstrap/adapter/ports", "proto/gen/...", "internal/durable"},
+		third:    []string{"github.com/klauspost/compress/s2"},
+		why:      "the history gets events through a port of the engine, and reaches other nodes through an interface of its own",
 	},
 	{
 		packages: []string{"bootstrap/gate"},

@@ -22,6 +22,8 @@ type Spec struct {
 	Node *yaml.Node
 	// MessageID is the message-id expression of a consumer, as written in the file. It is nil if the consumer assigns its own ids, or none.
 	MessageID *yaml.Node
+	// Track maps the names of the business keys of a consumer's workflow to their expressions. It is nil if there are none.
+	Track *yaml.Node
 	// Marked is set for a service or a producer that can receive parts with errors, because no on-error removes the parts that failed in an
 	// earlier service.
 	Marked bool

@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// MetaResentFrom is the metadata in which a copy from the history has the id of its original.
+const MetaResentFrom = "resent-from"
+
 // Recorder keeps the history of messages. No method of it or of its trails waits for a disk or a network, or fails.
 type Recorder interface {
 	// Open begins the trail of one period of work on a message. A trail that gets no more events needs no closing.
@@ -60,9 +63,11 @@ const (
 	EventReceived EventKind = "received"
 	EventResumed  EventKind = "resumed"
 	// EventStarted is followed by an EventService or an EventProduce, which replaces it.
-	EventStarted  EventKind = "started"
-	EventService  EventKind = "service"
-	EventProduce  EventKind = "produce"
+	EventStarted EventKind = "started"
+	EventService EventKind = "service"
+	EventProduce EventKind = "produce"
+	// EventRetried is a failed attempt that the step which has started repeats itself.
+	EventRetried  EventKind = "retried"
 	EventSplit    EventKind = "split"
 	EventNote     EventKind = "note"
 	EventOperator EventKind = "operator"

@@ -181,6 +181,8 @@ type WorkflowConfig struct {
 	MaxTakeovers int
 	// Acknowledge says when the source is told that the message is safe.
 	Acknowledge Acknowledge
+	// History is what is recorded of each message. The business keys are in Consumer.Track.
+	History History
 	// Throttle bounds how fast messages are received; the zero value does not.
 	Throttle Throttle
 	// Metrics are kept per slice of time; the zero value keeps none.

@@ -79,7 +79,7 @@ func (r *reader) channel(n *yaml.Node, adapter string, i int, ids *names) Channe
 }
 
 func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) WorkflowConfig {
-	v := r.mapping(n, path, "id", "nodes", "pool", "window", "on-takeover", "max-takeovers", "acknowledge", "message-id", "retries", "retry", "restart", "throttle", "metrics", "health", "benthos", "consumer", "services", "producer", "on-error")
+	v := r.mapping(n, path, "id", "nodes", "pool", "window", "on-takeover", "max-takeovers", "acknowledge", "message-id", "retries", "retry", "restart", "throttle", "metrics", "health", "history", "track", "benthos", "consumer", "services", "producer", "on-error")
 	ids.count++
 	restoreFile := r.pipeline(v, n, path)
 	w := WorkflowConfig{
@@ -108,6 +108,7 @@ func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) Workflow
 	steps := map[string]int{}
 	w.Consumer = r.required(n, v, path, "consumer", profiler.KindConsumer, place, steps)
 	w.Consumer.MessageID = r.expression(v, path, "message-id")
+	r.history(&w, v, path)
 	for i, s := range r.optionalItems(v, path, "services") {
 		w.Services = append(w.Services, r.service(s, fmt.Sprintf("%s.services[%d]", path, i), i, place, steps))
 	}

@@ -25,6 +25,8 @@ type queue struct {
 type Replay struct {
 	Claim  *inflight.Claim
 	Record flow.Record
+	// Original is set if the record is a new copy of that message.
+	Original string
 }
 
 // Retry is a Replay that an operator has ordered.

@@ -40,6 +40,9 @@ type task struct {
 	content  content
 	progress progress
 	spans
+	// trail is nil unless the history records the message. original is Replay.Original.
+	trail    *trail
+	original string
 }
 
 // spans is what the open spans of a message need for their end.
@@ -67,6 +70,7 @@ func (l *Loop) deliveryTask(d *ports.Delivery) *task {
 func (l *Loop) replayTask(r Replay) *task {
 	t := l.newTask(r.Record.MessageID)
 	t.claim, t.record, t.digest = r.Claim, &r.Record, flow.Receipt(r.Record.Receipt).Digest()
+	t.original = r.Original
 	return t
 }
 
@@ -121,23 +125,31 @@ func (t *task) rejectIfReused() bool {
 		return false
 	}
 	t.note(&flow.Note{Kind: flow.NoteReused})
+	if t.openTrail(); t.trail != nil {
+		t.trail.reused = true
+		t.recordEnd(flow.Outcome{Kind: flow.Returned, Err: ports.ErrIDReused})
+	}
 	t.giveBack(ports.ErrIDReused)
 	return true
 }
 
 func (t *task) start(m *flow.Message) {
 	t.message = m
+	t.openTrail()
 	t.step(flow.Event{})
 }
 
 // step gives the state machine a result, and performs its effects.
 func (t *task) step(e flow.Event) {
 	e.Facts = t.facts()
+	t.recordResult(&e)
 	var effects []flow.Effect
 	effects, t.request = t.message.Step(e)
 	for _, effect := range effects {
+		t.recordEffect(effect)
 		t.apply(effect)
 	}
+	t.recordRequest()
 }
 
 // run performs requests until the message has ended.

@@ -24,6 +24,8 @@ type Options struct {
 	// Store is nil if this node keeps no failed messages. BeforeStore is called with the id of each message that a worker is about to store.
 	Store       ports.FailedStore
 	BeforeStore func(id string)
+	// Recorder is nil if this node keeps no history.
+	Recorder ports.Recorder
 	// Memory, MaxMirrored, RedeliveryWait and Grace are those of adapter.Options.
 	Memory                *budget.Budget
 	MaxMirrored           int64

@@ -25,6 +25,8 @@ type worker struct {
 	memory *budget.Reservation
 	// current is the task that components report to, see ports.TriesAgain.
 	current atomic.Pointer[task]
+	// answered is the trail that gets the answers of receivers, while a step runs.
+	answered atomic.Pointer[trail]
 	// pauses counts the pauses after failed messages since the last one that succeeded.
 	pauses int
 	// pooled says that the worker takes tasks from the feeder. next is the task that lookAhead has taken, or nil.
@@ -49,6 +51,9 @@ func (l *Loop) withWorker(do func(*worker)) {
 // renew gives the next messages a new context.
 func (w *worker) renew() {
 	ctx := ports.WithTriesAgain(budget.With(w.loop.ctx, w.memory), w.triesAgain)
+	if w.loop.term.Recorder != nil {
+		ctx = ports.WithAnswers(ctx, w.answer)
+	}
 	if w.loop.Workflow.Config.Retry.Services {
 		ctx = ports.WithRetriesServices(ctx)
 	}
@@ -58,6 +63,7 @@ func (w *worker) renew() {
 
 // triesAgain shows operators why the current step has not finished.
 func (w *worker) triesAgain(failure error, pause time.Duration) {
+	w.recordRetry(failure)
 	if t := w.current.Load(); t != nil {
 		t.progress.retry.Store(&pendingRetry{failure: failure, next: time.Now().Add(pause)})
 	}

@@ -33,6 +33,8 @@ type Workflow struct {
 	// Gathers is the trait of the producer.
 	Gathers     int
 	Credentials Credentials
+	// Tracker may be nil.
+	Tracker ports.Tracker
 }
 
 // Step is what agents have attached to a component.

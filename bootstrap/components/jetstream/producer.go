@@ -100,7 +100,7 @@ func (p *Producer) produce(ctx context.Context, part *component.Message, begun b
 	if err != nil {
 		return p.open.wrap("produce", "", err)
 	}
-	if err := p.open.publish(ctx, msg, part.Term.String(), begun); err != nil {
+	if err := p.open.publish(ctx, msg, part, begun); err != nil {
 		return p.open.wrap("produce", msg.Subject, err)
 	}
 	return nil
@@ -261,12 +261,12 @@ func (p *publisher) fits(found jetstream.StreamConfig) error {
 
 // publish sends a message until the stream has it, or ctx ends. What may have arrived is sent again only if the stream
 // recognises it. begun: a part that belongs to it has been published.
-func (p *publisher) publish(ctx context.Context, msg *nats.Msg, term string, begun bool) error {
+func (p *publisher) publish(ctx context.Context, msg *nats.Msg, part *component.Message, begun bool) error {
 	wait := backoff.NewExponentialBackOff()
 	wait.InitialInterval, wait.MaxInterval = 20*time.Millisecond, time.Second
 	var last error
 	for {
-		err := p.publishOnce(ctx, msg, term)
+		err := p.publishOnce(ctx, msg, part)
 		switch {
 		case err == nil:
 			return nil
@@ -329,7 +329,7 @@ func (p *publisher) again(err error) bool {
 // errNotSent marks what has surely not left this process.
 var errNotSent = errors.New("nothing was sent")
 
-func (p *publisher) publishOnce(ctx context.Context, msg *nats.Msg, term string) error {
+func (p *publisher) publishOnce(ctx context.Context, msg *nats.Msg, part *component.Message) error {
 	if err := p.conn.connected(); err != nil {
 		return fmt.Errorf("%w: %w", errNotSent, err)
 	}
@@ -342,14 +342,15 @@ func (p *publisher) publishOnce(ctx context.Context, msg *nats.Msg, term string)
 	}
 	ctx, done := p.conn.while(ctx)
 	defer done()
-	ack, err := p.fence.publish(ctx, p.conn.current.Load().js, stream, msg, term)
+	ack, err := p.fence.publish(ctx, p.conn.current.Load().js, stream, msg, part.Term.String())
 	if errors.Is(err, jetstream.ErrNoStreamResponse) || errors.Is(err, jetstream.ErrStreamNotFound) {
 		p.forget(stream)
 	}
 	if err != nil {
 		return orCause(ctx, err)
 	}
-	if ack.Duplicate {
+	if part.Answer = fmt.Sprintf("stream %s, sequence %d", ack.Stream, ack.Sequence); ack.Duplicate {
+		part.Answer += ", published before"
 		p.conn.log.Info("message was produced before, the stream has it", "message-id", msg.Header.Get(HeaderMessageID), "subject", msg.Subject)
 	}
 	return nil

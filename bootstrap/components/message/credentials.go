@@ -58,6 +58,11 @@ func checksum(value string) string {
 	return strconv.FormatUint(uint64(crc32.ChecksumIEEE([]byte(value))), 36)
 }
 
+// HasCredential reports whether a metadata value of the first part is marked as a credential of the sender.
+func HasCredential(batch ports.Batch, name string) bool {
+	return strings.Contains("&"+batch.Meta(metaCredentials), "&"+url.QueryEscape(name)+"=")
+}
+
 // DropCredentials implements ports.CredentialCarrier.
 func (b *Batch) DropCredentials(except map[string]bool) (dropped bool) {
 	for i := range b.messages {

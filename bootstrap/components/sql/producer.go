@@ -63,6 +63,11 @@ func (p *Producer) Produce(ctx context.Context, messages []*component.Message) e
 	if err != nil {
 		return fmt.Errorf("%s: produce: %w", p.config.Path, classified(err))
 	}
+	for i, m := range messages {
+		if m.Answer = "committed"; parts[i].known {
+			m.Answer = "committed before"
+		}
+	}
 	return nil
 }
 

@@ -25,6 +25,7 @@ var notRun = []excuse{
 	{"        node-1 (master)", "a picture", "", ""},
 	{"go test ./test/e2e/compat/... -run", "it takes minutes", ".ci/run", "make compat"},
 	{"memory budget limit-bytes=", "a log line", "", ""},
+	{"standby$ bootstrap history --key", "it needs a master that is killed during a request", "test/e2e/history_test.go", "func TestHistory("},
 	{"flowchart LR", "a picture", "", ""},
 	{"received + added =", "a formula", "bootstrap/components/workflow_test.go", "stats.Account{"},
 	{"workload.stop.timeout  ≤", "a formula", "bootstrap/supervisor/config_test.go", "func TestFit("},

@@ -15,6 +15,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"strconv"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
@@ -196,6 +197,7 @@ func (c *Client) once(ctx context.Context, address *url.URL, messages service.Me
 		return nil, fmt.Errorf("%s: %w", place, err)
 	}
 	got.address = address
+	ports.ReportAnswer(ctx, "HTTP "+strconv.Itoa(response.StatusCode))
 	return got, nil
 }
 

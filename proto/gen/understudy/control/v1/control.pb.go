@@ -9,9 +9,10 @@
 package controlv1
 
 import (
-	v12 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
-	v1 "github.com/understudy-ha/understudy/proto/gen/understudy/cluster/v1"
-	v11 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
+	v13 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
+	v11 "github.com/understudy-ha/understudy/proto/gen/understudy/cluster/v1"
+	v12 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
+	v1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -48,6 +49,8 @@ type ForwardedRequest struct {
 	//	*ForwardedRequest_EditFailed
 	//	*ForwardedRequest_Reload
 	//	*ForwardedRequest_ExchangeHealth
+	//	*ForwardedRequest_ExchangeHistory
+	//	*ForwardedRequest_ResendHistory
 	Request       isForwardedRequest_Request `protobuf_oneof:"request"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -243,6 +246,24 @@ func (x *ForwardedRequest) GetExchangeHealth() *ExchangeHealthRequest {
 	return nil
 }
 
+func (x *ForwardedRequest) GetExchangeHistory() *v1.ExchangeRequest {
+	if x != nil {
+		if x, ok := x.Request.(*ForwardedRequest_ExchangeHistory); ok {
+			return x.ExchangeHistory
+		}
+	}
+	return nil
+}
+
+func (x *ForwardedRequest) GetResendHistory() *v1.ResendHistoryRequest {
+	if x != nil {
+		if x, ok := x.Request.(*ForwardedRequest_ResendHistory); ok {
+			return x.ResendHistory
+		}
+	}
+	return nil
+}
+
 type isForwardedRequest_Request interface {
 	isForwardedRequest_Request()
 }
@@ -315,6 +336,14 @@ type ForwardedRequest_ExchangeHealth struct {
 	ExchangeHealth *ExchangeHealthRequest `protobuf:"bytes,60,opt,name=exchange_health,json=exchangeHealth,proto3,oneof"`
 }
 
+type ForwardedRequest_ExchangeHistory struct {
+	ExchangeHistory *v1.ExchangeRequest `protobuf:"bytes,50,opt,name=exchange_history,json=exchangeHistory,proto3,oneof"`
+}
+
+type ForwardedRequest_ResendHistory struct {
+	ResendHistory *v1.ResendHistoryRequest `protobuf:"bytes,51,opt,name=resend_history,json=resendHistory,proto3,oneof"`
+}
+
 func (*ForwardedRequest_ReleaseInflight) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_DropInflight) isForwardedRequest_Request() {}
@@ -349,6 +378,10 @@ func (*ForwardedRequest_Reload) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_ExchangeHealth) isForwardedRequest_Request() {}
 
+func (*ForwardedRequest_ExchangeHistory) isForwardedRequest_Request() {}
+
+func (*ForwardedRequest_ResendHistory) isForwardedRequest_Request() {}
+
 // ForwardedResponse is that node's answer: an error with its code, or one of the others.
 type ForwardedResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -373,6 +406,8 @@ type ForwardedResponse struct {
 	//	*ForwardedResponse_EditFailed
 	//	*ForwardedResponse_Reload
 	//	*ForwardedResponse_ExchangeHealth
+	//	*ForwardedResponse_ExchangeHistory
+	//	*ForwardedResponse_ResendHistory
 	Response      isForwardedResponse_Response `protobuf_oneof:"response"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -582,6 +617,24 @@ func (x *ForwardedResponse) GetExchangeHealth() *ExchangeHealthResponse {
 	return nil
 }
 
+func (x *ForwardedResponse) GetExchangeHistory() *v1.ExchangeResponse {
+	if x != nil {
+		if x, ok := x.Response.(*ForwardedResponse_ExchangeHistory); ok {
+			return x.ExchangeHistory
+		}
+	}
+	return nil
+}
+
+func (x *ForwardedResponse) GetResendHistory() *v1.ResendHistoryResponse {
+	if x != nil {
+		if x, ok := x.Response.(*ForwardedResponse_ResendHistory); ok {
+			return x.ResendHistory
+		}
+	}
+	return nil
+}
+
 type isForwardedResponse_Response interface {
 	isForwardedResponse_Response()
 }
@@ -654,6 +707,14 @@ type ForwardedResponse_ExchangeHealth struct {
 	ExchangeHealth *ExchangeHealthResponse `protobuf:"bytes,60,opt,name=exchange_health,json=exchangeHealth,proto3,oneof"`
 }
 
+type ForwardedResponse_ExchangeHistory struct {
+	ExchangeHistory *v1.ExchangeResponse `protobuf:"bytes,50,opt,name=exchange_history,json=exchangeHistory,proto3,oneof"`
+}
+
+type ForwardedResponse_ResendHistory struct {
+	ResendHistory *v1.ResendHistoryResponse `protobuf:"bytes,51,opt,name=resend_history,json=resendHistory,proto3,oneof"`
+}
+
 func (*ForwardedResponse_ReleaseInflight) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_DropInflight) isForwardedResponse_Response() {}
@@ -687,6 +748,10 @@ func (*ForwardedResponse_EditFailed) isForwardedResponse_Response() {}
 func (*ForwardedResponse_Reload) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_ExchangeHealth) isForwardedResponse_Response() {}
+
+func (*ForwardedResponse_ExchangeHistory) isForwardedResponse_Response() {}
+
+func (*ForwardedResponse_ResendHistory) isForwardedResponse_Response() {}
 
 // A message that waits for an operator.
 type FailedMessage struct {
@@ -2218,9 +2283,9 @@ type ListInflightResponse struct {
 	// Who works, if this node does not; empty if that is not known.
 	MasterId string `protobuf:"bytes,3,opt,name=master_id,json=masterId,proto3" json:"master_id,omitempty"`
 	// This node has a mirror; where in the log it is, and whether it lacks nothing that is committed.
-	Mirror   bool         `protobuf:"varint,4,opt,name=mirror,proto3" json:"mirror,omitempty"`
-	Position *v1.Position `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"`
-	InSync   bool         `protobuf:"varint,6,opt,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`
+	Mirror   bool          `protobuf:"varint,4,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	Position *v11.Position `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"`
+	InSync   bool          `protobuf:"varint,6,opt,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`
 	// In the order of reception.
 	Messages []*InflightMessage `protobuf:"bytes,7,rep,name=messages,proto3" json:"messages,omitempty"`
 	// What is not known of them, and why.
@@ -2289,7 +2354,7 @@ func (x *ListInflightResponse) GetMirror() bool {
 	return false
 }
 
-func (x *ListInflightResponse) GetPosition() *v1.Position {
+func (x *ListInflightResponse) GetPosition() *v11.Position {
 	if x != nil {
 		return x.Position
 	}
@@ -3393,9 +3458,9 @@ func (x *HandoverRequest) GetOfMaster() bool {
 type HandoverResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The term that was given up, who leads now, and in which term.
-	Term    *v1.Term `protobuf:"bytes,1,opt,name=term,proto3" json:"term,omitempty"`
-	To      string   `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
-	NewTerm *v1.Term `protobuf:"bytes,3,opt,name=new_term,json=newTerm,proto3" json:"new_term,omitempty"`
+	Term    *v11.Term `protobuf:"bytes,1,opt,name=term,proto3" json:"term,omitempty"`
+	To      string    `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	NewTerm *v11.Term `protobuf:"bytes,3,opt,name=new_term,json=newTerm,proto3" json:"new_term,omitempty"`
 	// How long finishing what was under way took, and how long after the resignation the other one led.
 	DrainNanos    int64 `protobuf:"varint,4,opt,name=drain_nanos,json=drainNanos,proto3" json:"drain_nanos,omitempty"`
 	TakeoverNanos int64 `protobuf:"varint,5,opt,name=takeover_nanos,json=takeoverNanos,proto3" json:"takeover_nanos,omitempty"`
@@ -3437,7 +3502,7 @@ func (*HandoverResponse) Descriptor() ([]byte, []int) {
 	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{38}
 }
 
-func (x *HandoverResponse) GetTerm() *v1.Term {
+func (x *HandoverResponse) GetTerm() *v11.Term {
 	if x != nil {
 		return x.Term
 	}
@@ -3451,7 +3516,7 @@ func (x *HandoverResponse) GetTo() string {
 	return ""
 }
 
-func (x *HandoverResponse) GetNewTerm() *v1.Term {
+func (x *HandoverResponse) GetNewTerm() *v11.Term {
 	if x != nil {
 		return x.NewTerm
 	}
@@ -3552,7 +3617,7 @@ type PauseResponse struct {
 	// Whose word that is.
 	PausedBy string `protobuf:"bytes,2,opt,name=paused_by,json=pausedBy,proto3" json:"paused_by,omitempty"`
 	// The nodes that have not confirmed it within two delays, and how long they have not been heard.
-	Unconfirmed   []*v11.HeardAge `protobuf:"bytes,3,rep,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	Unconfirmed   []*v12.HeardAge `protobuf:"bytes,3,rep,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3601,7 +3666,7 @@ func (x *PauseResponse) GetPausedBy() string {
 	return ""
 }
 
-func (x *PauseResponse) GetUnconfirmed() []*v11.HeardAge {
+func (x *PauseResponse) GetUnconfirmed() []*v12.HeardAge {
 	if x != nil {
 		return x.Unconfirmed
 	}
@@ -4992,8 +5057,8 @@ type StatusResponse struct {
 	UptimeNanos int64                  `protobuf:"varint,5,opt,name=uptime_nanos,json=uptimeNanos,proto3" json:"uptime_nanos,omitempty"`
 	// What the node does now: starting, standing by, promoted, running, stopping, or why it cannot.
 	Phase             string              `protobuf:"bytes,6,opt,name=phase,proto3" json:"phase,omitempty"`
-	Role              v11.Role            `protobuf:"varint,7,opt,name=role,proto3,enum=understudy.failover.v1.Role" json:"role,omitempty"`
-	Term              *v1.Term            `protobuf:"bytes,8,opt,name=term,proto3" json:"term,omitempty"`
+	Role              v12.Role            `protobuf:"varint,7,opt,name=role,proto3,enum=understudy.failover.v1.Role" json:"role,omitempty"`
+	Term              *v11.Term           `protobuf:"bytes,8,opt,name=term,proto3" json:"term,omitempty"`
 	MasterId          string              `protobuf:"bytes,9,opt,name=master_id,json=masterId,proto3" json:"master_id,omitempty"`
 	Reason            string              `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"`
 	RoleSinceNanos    int64               `protobuf:"varint,11,opt,name=role_since_nanos,json=roleSinceNanos,proto3" json:"role_since_nanos,omitempty"`
@@ -5003,8 +5068,8 @@ type StatusResponse struct {
 	AdapterState      string              `protobuf:"bytes,15,opt,name=adapter_state,json=adapterState,proto3" json:"adapter_state,omitempty"`
 	Workflows         []*WorkflowStatus   `protobuf:"bytes,16,rep,name=workflows,proto3" json:"workflows,omitempty"`
 	Plugins           []*PluginStatus     `protobuf:"bytes,17,rep,name=plugins,proto3" json:"plugins,omitempty"`
-	Election          *v11.StatusResponse `protobuf:"bytes,18,opt,name=election,proto3" json:"election,omitempty"`
-	Mirror            *v12.StatusResponse `protobuf:"bytes,19,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	Election          *v12.StatusResponse `protobuf:"bytes,18,opt,name=election,proto3" json:"election,omitempty"`
+	Mirror            *v13.StatusResponse `protobuf:"bytes,19,opt,name=mirror,proto3" json:"mirror,omitempty"`
 	Warnings          []string            `protobuf:"bytes,20,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	StepEvents        uint64              `protobuf:"varint,21,opt,name=step_events,json=stepEvents,proto3" json:"step_events,omitempty"`
 	StepEventsDropped uint64              `protobuf:"varint,22,opt,name=step_events_dropped,json=stepEventsDropped,proto3" json:"step_events_dropped,omitempty"`
@@ -5112,14 +5177,14 @@ func (x *StatusResponse) GetPhase() string {
 	return ""
 }
 
-func (x *StatusResponse) GetRole() v11.Role {
+func (x *StatusResponse) GetRole() v12.Role {
 	if x != nil {
 		return x.Role
 	}
-	return v11.Role(0)
+	return v12.Role(0)
 }
 
-func (x *StatusResponse) GetTerm() *v1.Term {
+func (x *StatusResponse) GetTerm() *v11.Term {
 	if x != nil {
 		return x.Term
 	}
@@ -5189,14 +5254,14 @@ func (x *StatusResponse) GetPlugins() []*PluginStatus {
 	return nil
 }
 
-func (x *StatusResponse) GetElection() *v11.StatusResponse {
+func (x *StatusResponse) GetElection() *v12.StatusResponse {
 	if x != nil {
 		return x.Election
 	}
 	return nil
 }
 
-func (x *StatusResponse) GetMirror() *v12.StatusResponse {
+func (x *StatusResponse) GetMirror() *v13.StatusResponse {
 	if x != nil {
 		return x.Mirror
 	}
@@ -5639,8 +5704,7 @@ var File_understudy_control_v1_control_proto protoreflect.FileDescriptor
 
 const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
-	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a%understudy/failover/v1/failover.proto\"\xed\n" +
-	"\n" +
+	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a%understudy/failover/v1/failover.proto\x1a#understudy/history/v1/history.proto\x1a!understudy/history/v1/store.proto\"\x98\f\n" +
 	"\x10ForwardedRequest\x12Z\n" +
 	"\x10release_inflight\x18\x01 \x01(\v2-.understudy.control.v1.ReleaseInflightRequestH\x00R\x0freleaseInflight\x12Q\n" +
 	"\rdrop_inflight\x18\x02 \x01(\v2*.understudy.control.v1.DropInflightRequestH\x00R\fdropInflight\x12N\n" +
@@ -5663,8 +5727,10 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\vedit_failed\x18\x1f \x01(\v2(.understudy.control.v1.EditFailedRequestH\x00R\n" +
 	"editFailed\x12>\n" +
 	"\x06reload\x18  \x01(\v2$.understudy.control.v1.ReloadRequestH\x00R\x06reload\x12W\n" +
-	"\x0fexchange_health\x18< \x01(\v2,.understudy.control.v1.ExchangeHealthRequestH\x00R\x0eexchangeHealthB\t\n" +
-	"\arequest\"\xaa\v\n" +
+	"\x0fexchange_health\x18< \x01(\v2,.understudy.control.v1.ExchangeHealthRequestH\x00R\x0eexchangeHealth\x12S\n" +
+	"\x10exchange_history\x182 \x01(\v2&.understudy.history.v1.ExchangeRequestH\x00R\x0fexchangeHistory\x12T\n" +
+	"\x0eresend_history\x183 \x01(\v2+.understudy.history.v1.ResendHistoryRequestH\x00R\rresendHistoryB\t\n" +
+	"\arequest\"\xd7\f\n" +
 	"\x11ForwardedResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12[\n" +
@@ -5689,7 +5755,9 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\vedit_failed\x18\x1f \x01(\v2).understudy.control.v1.EditFailedResponseH\x00R\n" +
 	"editFailed\x12?\n" +
 	"\x06reload\x18  \x01(\v2%.understudy.control.v1.ReloadResponseH\x00R\x06reload\x12X\n" +
-	"\x0fexchange_health\x18< \x01(\v2-.understudy.control.v1.ExchangeHealthResponseH\x00R\x0eexchangeHealthB\n" +
+	"\x0fexchange_health\x18< \x01(\v2-.understudy.control.v1.ExchangeHealthResponseH\x00R\x0eexchangeHealth\x12T\n" +
+	"\x10exchange_history\x182 \x01(\v2'.understudy.history.v1.ExchangeResponseH\x00R\x0fexchangeHistory\x12U\n" +
+	"\x0eresend_history\x183 \x01(\v2,.understudy.history.v1.ResendHistoryResponseH\x00R\rresendHistoryB\n" +
 	"\n" +
 	"\bresponse\"\xda\x03\n" +
 	"\rFailedMessage\x12\x1d\n" +
@@ -6131,7 +6199,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\brecorded\x18\x02 \x01(\x04R\brecorded\x12\x1a\n" +
 	"\bexported\x18\x03 \x01(\x04R\bexported\x12\x18\n" +
 	"\adropped\x18\x04 \x01(\x04R\adropped\x12\x18\n" +
-	"\apending\x18\x05 \x01(\x04R\apending2\x96\x0f\n" +
+	"\apending\x18\x05 \x01(\x04R\apending2\xbd\x12\n" +
 	"\x0eControlService\x12U\n" +
 	"\x06Status\x12$.understudy.control.v1.StatusRequest\x1a%.understudy.control.v1.StatusResponse\x12[\n" +
 	"\bHandover\x12&.understudy.control.v1.HandoverRequest\x1a'.understudy.control.v1.HandoverResponse\x12R\n" +
@@ -6150,7 +6218,11 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\fListInflight\x12*.understudy.control.v1.ListInflightRequest\x1a+.understudy.control.v1.ListInflightResponse\x12g\n" +
 	"\fShowInflight\x12*.understudy.control.v1.ShowInflightRequest\x1a+.understudy.control.v1.ShowInflightResponse\x12p\n" +
 	"\x0fReleaseInflight\x12-.understudy.control.v1.ReleaseInflightRequest\x1a..understudy.control.v1.ReleaseInflightResponse\x12g\n" +
-	"\fDropInflight\x12*.understudy.control.v1.DropInflightRequest\x1a+.understudy.control.v1.DropInflightResponse\x12s\n" +
+	"\fDropInflight\x12*.understudy.control.v1.DropInflightRequest\x1a+.understudy.control.v1.DropInflightResponse\x12j\n" +
+	"\rSearchHistory\x12+.understudy.history.v1.SearchHistoryRequest\x1a,.understudy.history.v1.SearchHistoryResponse\x12d\n" +
+	"\vShowHistory\x12).understudy.history.v1.ShowHistoryRequest\x1a*.understudy.history.v1.ShowHistoryResponse\x12j\n" +
+	"\rResendHistory\x12+.understudy.history.v1.ResendHistoryRequest\x1a,.understudy.history.v1.ResendHistoryResponse\x12g\n" +
+	"\fEraseHistory\x12*.understudy.history.v1.EraseHistoryRequest\x1a+.understudy.history.v1.EraseHistoryResponse\x12s\n" +
 	"\x10ControlWorkflows\x12..understudy.control.v1.ControlWorkflowsRequest\x1a/.understudy.control.v1.ControlWorkflowsResponse\x12j\n" +
 	"\rRestartPlugin\x12+.understudy.control.v1.RestartPluginRequest\x1a,.understudy.control.v1.RestartPluginResponse\x12U\n" +
 	"\x06Reload\x12$.understudy.control.v1.ReloadRequest\x1a%.understudy.control.v1.ReloadResponse\x12j\n" +
@@ -6238,132 +6310,154 @@ var file_understudy_control_v1_control_proto_goTypes = []any{
 	nil,                              // 63: understudy.control.v1.MessagePart.MetadataEntry
 	nil,                              // 64: understudy.control.v1.Figure.LabelsEntry
 	(*ExchangeHealthRequest)(nil),    // 65: understudy.control.v1.ExchangeHealthRequest
-	(*ExchangeHealthResponse)(nil),   // 66: understudy.control.v1.ExchangeHealthResponse
-	(*v1.Position)(nil),              // 67: understudy.cluster.v1.Position
-	(*v1.Term)(nil),                  // 68: understudy.cluster.v1.Term
-	(*v11.HeardAge)(nil),             // 69: understudy.failover.v1.HeardAge
-	(v11.Role)(0),                    // 70: understudy.failover.v1.Role
-	(*v11.StatusResponse)(nil),       // 71: understudy.failover.v1.StatusResponse
-	(*v12.StatusResponse)(nil),       // 72: understudy.cachesync.v1.StatusResponse
-	(*Health)(nil),                   // 73: understudy.control.v1.Health
+	(*v1.ExchangeRequest)(nil),       // 66: understudy.history.v1.ExchangeRequest
+	(*v1.ResendHistoryRequest)(nil),  // 67: understudy.history.v1.ResendHistoryRequest
+	(*ExchangeHealthResponse)(nil),   // 68: understudy.control.v1.ExchangeHealthResponse
+	(*v1.ExchangeResponse)(nil),      // 69: understudy.history.v1.ExchangeResponse
+	(*v1.ResendHistoryResponse)(nil), // 70: understudy.history.v1.ResendHistoryResponse
+	(*v11.Position)(nil),             // 71: understudy.cluster.v1.Position
+	(*v11.Term)(nil),                 // 72: understudy.cluster.v1.Term
+	(*v12.HeardAge)(nil),             // 73: understudy.failover.v1.HeardAge
+	(v12.Role)(0),                    // 74: understudy.failover.v1.Role
+	(*v12.StatusResponse)(nil),       // 75: understudy.failover.v1.StatusResponse
+	(*v13.StatusResponse)(nil),       // 76: understudy.cachesync.v1.StatusResponse
+	(*Health)(nil),                   // 77: understudy.control.v1.Health
+	(*v1.SearchHistoryRequest)(nil),  // 78: understudy.history.v1.SearchHistoryRequest
+	(*v1.ShowHistoryRequest)(nil),    // 79: understudy.history.v1.ShowHistoryRequest
+	(*v1.EraseHistoryRequest)(nil),   // 80: understudy.history.v1.EraseHistoryRequest
+	(*v1.SearchHistoryResponse)(nil), // 81: understudy.history.v1.SearchHistoryResponse
+	(*v1.ShowHistoryResponse)(nil),   // 82: understudy.history.v1.ShowHistoryResponse
+	(*v1.EraseHistoryResponse)(nil),  // 83: understudy.history.v1.EraseHistoryResponse
 }
 var file_understudy_control_v1_control_proto_depIdxs = []int32{
-	26, // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
-	28, // 1: understudy.control.v1.ForwardedRequest.drop_inflight:type_name -> understudy.control.v1.DropInflightRequest
-	9,  // 2: understudy.control.v1.ForwardedRequest.retry_failed:type_name -> understudy.control.v1.RetryFailedRequest
-	16, // 3: understudy.control.v1.ForwardedRequest.drop_failed:type_name -> understudy.control.v1.DropFailedRequest
-	3,  // 4: understudy.control.v1.ForwardedRequest.list_failed:type_name -> understudy.control.v1.ListFailedRequest
-	21, // 5: understudy.control.v1.ForwardedRequest.list_inflight:type_name -> understudy.control.v1.ListInflightRequest
-	43, // 6: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
-	45, // 7: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
-	6,  // 8: understudy.control.v1.ForwardedRequest.show_failed:type_name -> understudy.control.v1.ShowFailedRequest
-	23, // 9: understudy.control.v1.ForwardedRequest.show_inflight:type_name -> understudy.control.v1.ShowInflightRequest
-	37, // 10: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
-	30, // 11: understudy.control.v1.ForwardedRequest.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsRequest
-	18, // 12: understudy.control.v1.ForwardedRequest.adopt_failed:type_name -> understudy.control.v1.AdoptFailedRequest
-	11, // 13: understudy.control.v1.ForwardedRequest.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchRequest
-	14, // 14: understudy.control.v1.ForwardedRequest.edit_failed:type_name -> understudy.control.v1.EditFailedRequest
-	32, // 15: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
-	65, // 16: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
-	27, // 17: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
-	29, // 18: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
-	10, // 19: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
-	17, // 20: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
-	5,  // 21: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
-	22, // 22: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
-	58, // 23: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
-	46, // 24: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
-	8,  // 25: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
-	25, // 26: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
-	38, // 27: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
-	31, // 28: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
-	19, // 29: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
-	12, // 30: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
-	15, // 31: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
-	36, // 32: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	66, // 33: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
-	2,  // 34: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
-	4,  // 35: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
-	63, // 36: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
-	2,  // 37: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
-	7,  // 38: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
-	13, // 39: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
-	2,  // 40: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
-	67, // 41: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
-	20, // 42: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
-	20, // 43: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
-	24, // 44: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
-	7,  // 45: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
-	47, // 46: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	35, // 47: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	36, // 48: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
-	68, // 49: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
-	68, // 50: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
-	69, // 51: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
-	58, // 52: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
-	52, // 53: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
-	51, // 54: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
-	48, // 55: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
-	50, // 56: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
-	53, // 57: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
-	53, // 58: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
-	64, // 59: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
-	70, // 60: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
-	68, // 61: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
-	47, // 62: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	53, // 63: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
-	71, // 64: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
-	72, // 65: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
-	56, // 66: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	49, // 67: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
-	44, // 68: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
-	57, // 69: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	73, // 70: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
-	61, // 71: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	62, // 72: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	43, // 73: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	37, // 74: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	39, // 75: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	41, // 76: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,  // 77: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	6,  // 78: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	9,  // 79: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	11, // 80: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
-	14, // 81: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
-	16, // 82: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	21, // 83: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	23, // 84: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	26, // 85: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	28, // 86: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	30, // 87: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	54, // 88: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	32, // 89: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	33, // 90: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
-	59, // 91: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	58, // 92: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	38, // 93: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	40, // 94: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	42, // 95: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	5,  // 96: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	8,  // 97: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	10, // 98: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	12, // 99: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
-	15, // 100: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
-	17, // 101: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	22, // 102: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	25, // 103: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	27, // 104: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	29, // 105: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	31, // 106: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	55, // 107: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	36, // 108: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	34, // 109: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
-	60, // 110: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	92, // [92:111] is the sub-list for method output_type
-	73, // [73:92] is the sub-list for method input_type
-	73, // [73:73] is the sub-list for extension type_name
-	73, // [73:73] is the sub-list for extension extendee
-	0,  // [0:73] is the sub-list for field type_name
+	26,  // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
+	28,  // 1: understudy.control.v1.ForwardedRequest.drop_inflight:type_name -> understudy.control.v1.DropInflightRequest
+	9,   // 2: understudy.control.v1.ForwardedRequest.retry_failed:type_name -> understudy.control.v1.RetryFailedRequest
+	16,  // 3: understudy.control.v1.ForwardedRequest.drop_failed:type_name -> understudy.control.v1.DropFailedRequest
+	3,   // 4: understudy.control.v1.ForwardedRequest.list_failed:type_name -> understudy.control.v1.ListFailedRequest
+	21,  // 5: understudy.control.v1.ForwardedRequest.list_inflight:type_name -> understudy.control.v1.ListInflightRequest
+	43,  // 6: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
+	45,  // 7: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
+	6,   // 8: understudy.control.v1.ForwardedRequest.show_failed:type_name -> understudy.control.v1.ShowFailedRequest
+	23,  // 9: understudy.control.v1.ForwardedRequest.show_inflight:type_name -> understudy.control.v1.ShowInflightRequest
+	37,  // 10: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
+	30,  // 11: understudy.control.v1.ForwardedRequest.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsRequest
+	18,  // 12: understudy.control.v1.ForwardedRequest.adopt_failed:type_name -> understudy.control.v1.AdoptFailedRequest
+	11,  // 13: understudy.control.v1.ForwardedRequest.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 14: understudy.control.v1.ForwardedRequest.edit_failed:type_name -> understudy.control.v1.EditFailedRequest
+	32,  // 15: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
+	65,  // 16: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
+	66,  // 17: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
+	67,  // 18: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
+	27,  // 19: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
+	29,  // 20: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
+	10,  // 21: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
+	17,  // 22: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
+	5,   // 23: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
+	22,  // 24: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
+	58,  // 25: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
+	46,  // 26: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
+	8,   // 27: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
+	25,  // 28: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
+	38,  // 29: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
+	31,  // 30: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
+	19,  // 31: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
+	12,  // 32: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 33: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
+	36,  // 34: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	68,  // 35: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
+	69,  // 36: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
+	70,  // 37: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
+	2,   // 38: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
+	4,   // 39: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
+	63,  // 40: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
+	2,   // 41: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
+	7,   // 42: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
+	13,  // 43: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
+	2,   // 44: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
+	71,  // 45: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
+	20,  // 46: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
+	20,  // 47: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
+	24,  // 48: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
+	7,   // 49: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
+	47,  // 50: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	35,  // 51: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	36,  // 52: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
+	72,  // 53: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
+	72,  // 54: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
+	73,  // 55: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
+	58,  // 56: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
+	52,  // 57: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
+	51,  // 58: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
+	48,  // 59: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
+	50,  // 60: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
+	53,  // 61: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
+	53,  // 62: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
+	64,  // 63: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
+	74,  // 64: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
+	72,  // 65: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
+	47,  // 66: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	53,  // 67: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
+	75,  // 68: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
+	76,  // 69: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
+	56,  // 70: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	49,  // 71: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
+	44,  // 72: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
+	57,  // 73: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
+	77,  // 74: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	61,  // 75: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	62,  // 76: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	43,  // 77: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	37,  // 78: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	39,  // 79: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	41,  // 80: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,   // 81: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	6,   // 82: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	9,   // 83: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	11,  // 84: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 85: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
+	16,  // 86: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	21,  // 87: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	23,  // 88: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	26,  // 89: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	28,  // 90: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	78,  // 91: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
+	79,  // 92: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
+	67,  // 93: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
+	80,  // 94: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
+	30,  // 95: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	54,  // 96: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	32,  // 97: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	33,  // 98: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
+	59,  // 99: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	58,  // 100: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	38,  // 101: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	40,  // 102: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	42,  // 103: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	5,   // 104: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	8,   // 105: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	10,  // 106: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	12,  // 107: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 108: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
+	17,  // 109: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	22,  // 110: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	25,  // 111: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	27,  // 112: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	29,  // 113: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	81,  // 114: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
+	82,  // 115: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
+	70,  // 116: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
+	83,  // 117: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
+	31,  // 118: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	55,  // 119: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	36,  // 120: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	34,  // 121: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
+	60,  // 122: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	100, // [100:123] is the sub-list for method output_type
+	77,  // [77:100] is the sub-list for method input_type
+	77,  // [77:77] is the sub-list for extension type_name
+	77,  // [77:77] is the sub-list for extension extendee
+	0,   // [0:77] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }
@@ -6390,6 +6484,8 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedRequest_EditFailed)(nil),
 		(*ForwardedRequest_Reload)(nil),
 		(*ForwardedRequest_ExchangeHealth)(nil),
+		(*ForwardedRequest_ExchangeHistory)(nil),
+		(*ForwardedRequest_ResendHistory)(nil),
 	}
 	file_understudy_control_v1_control_proto_msgTypes[1].OneofWrappers = []any{
 		(*ForwardedResponse_ReleaseInflight)(nil),
@@ -6409,6 +6505,8 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedResponse_EditFailed)(nil),
 		(*ForwardedResponse_Reload)(nil),
 		(*ForwardedResponse_ExchangeHealth)(nil),
+		(*ForwardedResponse_ExchangeHistory)(nil),
+		(*ForwardedResponse_ResendHistory)(nil),
 	}
 	file_understudy_control_v1_control_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}

@@ -10,6 +10,7 @@ package controlv1
 
 import (
 	context "context"
+	v1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -35,6 +36,10 @@ const (
 	ControlService_ShowInflight_FullMethodName     = "/understudy.control.v1.ControlService/ShowInflight"
 	ControlService_ReleaseInflight_FullMethodName  = "/understudy.control.v1.ControlService/ReleaseInflight"
 	ControlService_DropInflight_FullMethodName     = "/understudy.control.v1.ControlService/DropInflight"
+	ControlService_SearchHistory_FullMethodName    = "/understudy.control.v1.ControlService/SearchHistory"
+	ControlService_ShowHistory_FullMethodName      = "/understudy.control.v1.ControlService/ShowHistory"
+	ControlService_ResendHistory_FullMethodName    = "/understudy.control.v1.ControlService/ResendHistory"
+	ControlService_EraseHistory_FullMethodName     = "/understudy.control.v1.ControlService/EraseHistory"
 	ControlService_ControlWorkflows_FullMethodName = "/understudy.control.v1.ControlService/ControlWorkflows"
 	ControlService_RestartPlugin_FullMethodName    = "/understudy.control.v1.ControlService/RestartPlugin"
 	ControlService_Reload_FullMethodName           = "/understudy.control.v1.ControlService/Reload"
@@ -81,6 +86,14 @@ type ControlServiceClient interface {
 	// DropInflight forgets a message in flight for good. One that is being worked on is refused (FAILED_PRECONDITION) without
 	// force. On the master, as RetryFailed.
 	DropInflight(ctx context.Context, in *DropInflightRequest, opts ...grpc.CallOption) (*DropInflightResponse, error)
+	// SearchHistory finds messages of the whole cluster. Every node that keeps a history answers it.
+	SearchHistory(ctx context.Context, in *v1.SearchHistoryRequest, opts ...grpc.CallOption) (*v1.SearchHistoryResponse, error)
+	// ShowHistory returns the timeline of one message (NOT_FOUND).
+	ShowHistory(ctx context.Context, in *v1.ShowHistoryRequest, opts ...grpc.CallOption) (*v1.ShowHistoryResponse, error)
+	// ResendHistory sends a copy of a message whose payload was kept. On the master, as RetryFailed.
+	ResendHistory(ctx context.Context, in *v1.ResendHistoryRequest, opts ...grpc.CallOption) (*v1.ResendHistoryResponse, error)
+	// EraseHistory removes the records of messages, and returns when the nodes that are alive have confirmed that.
+	EraseHistory(ctx context.Context, in *v1.EraseHistoryRequest, opts ...grpc.CallOption) (*v1.EraseHistoryResponse, error)
 	// ControlWorkflows starts or stops workflows of the running adapter, on the master as Handover.
 	ControlWorkflows(ctx context.Context, in *ControlWorkflowsRequest, opts ...grpc.CallOption) (*ControlWorkflowsResponse, error)
 	// RestartPlugin replaces a plugin's process by a new one of what lies in lib now, and returns when that works. It is
@@ -242,6 +255,46 @@ func (c *controlServiceClient) DropInflight(ctx context.Context, in *DropInfligh
 	return out, nil
 }
 
+func (c *controlServiceClient) SearchHistory(ctx context.Context, in *v1.SearchHistoryRequest, opts ...grpc.CallOption) (*v1.SearchHistoryResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(v1.SearchHistoryResponse)
+	err := c.cc.Invoke(ctx, ControlService_SearchHistory_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlServiceClient) ShowHistory(ctx context.Context, in *v1.ShowHistoryRequest, opts ...grpc.CallOption) (*v1.ShowHistoryResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(v1.ShowHistoryResponse)
+	err := c.cc.Invoke(ctx, ControlService_ShowHistory_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlServiceClient) ResendHistory(ctx context.Context, in *v1.ResendHistoryRequest, opts ...grpc.CallOption) (*v1.ResendHistoryResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(v1.ResendHistoryResponse)
+	err := c.cc.Invoke(ctx, ControlService_ResendHistory_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlServiceClient) EraseHistory(ctx context.Context, in *v1.EraseHistoryRequest, opts ...grpc.CallOption) (*v1.EraseHistoryResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(v1.EraseHistoryResponse)
+	err := c.cc.Invoke(ctx, ControlService_EraseHistory_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *controlServiceClient) ControlWorkflows(ctx context.Context, in *ControlWorkflowsRequest, opts ...grpc.CallOption) (*ControlWorkflowsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ControlWorkflowsResponse)
@@ -331,6 +384,14 @@ type ControlServiceServer interface {
 	// DropInflight forgets a message in flight for good. One that is being worked on is refused (FAILED_PRECONDITION) without
 	// force. On the master, as RetryFailed.
 	DropInflight(context.Context, *DropInflightRequest) (*DropInflightResponse, error)
+	// SearchHistory finds messages of the whole cluster. Every node that keeps a history answers it.
+	SearchHistory(context.Context, *v1.SearchHistoryRequest) (*v1.SearchHistoryResponse, error)
+	// ShowHistory returns the timeline of one message (NOT_FOUND).
+	ShowHistory(context.Context, *v1.ShowHistoryRequest) (*v1.ShowHistoryResponse, error)
+	// ResendHistory sends a copy of a message whose payload was kept. On the master, as RetryFailed.
+	ResendHistory(context.Context, *v1.ResendHistoryRequest) (*v1.ResendHistoryResponse, error)
+	// EraseHistory removes the records of messages, and returns when the nodes that are alive have confirmed that.
+	EraseHistory(context.Context, *v1.EraseHistoryRequest) (*v1.EraseHistoryResponse, error)
 	// ControlWorkflows starts or stops workflows of the running adapter, on the master as Handover.
 	ControlWorkflows(context.Context, *ControlWorkflowsRequest) (*ControlWorkflowsResponse, error)
 	// RestartPlugin replaces a plugin's process by a new one of what lies in lib now, and returns when that works. It is
@@ -393,6 +454,18 @@ func (UnimplementedControlServiceServer) ReleaseInflight(context.Context, *Relea
 }
 func (UnimplementedControlServiceServer) DropInflight(context.Context, *DropInflightRequest) (*DropInflightResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DropInflight not implemented")
+}
+func (UnimplementedControlServiceServer) SearchHistory(context.Context, *v1.SearchHistoryRequest) (*v1.SearchHistoryResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SearchHistory not implemented")
+}
+func (UnimplementedControlServiceServer) ShowHistory(context.Context, *v1.ShowHistoryRequest) (*v1.ShowHistoryResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ShowHistory not implemented")
+}
+func (UnimplementedControlServiceServer) ResendHistory(context.Context, *v1.ResendHistoryRequest) (*v1.ResendHistoryResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ResendHistory not implemented")
+}
+func (UnimplementedControlServiceServer) EraseHistory(context.Context, *v1.EraseHistoryRequest) (*v1.EraseHistoryResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method EraseHistory not implemented")
 }
 func (UnimplementedControlServiceServer) ControlWorkflows(context.Context, *ControlWorkflowsRequest) (*ControlWorkflowsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ControlWorkflows not implemented")
@@ -682,6 +755,78 @@ func _ControlService_DropInflight_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ControlService_SearchHistory_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(v1.SearchHistoryRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServiceServer).SearchHistory(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ControlService_SearchHistory_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServiceServer).SearchHistory(ctx, req.(*v1.SearchHistoryRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ControlService_ShowHistory_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(v1.ShowHistoryRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServiceServer).ShowHistory(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ControlService_ShowHistory_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServiceServer).ShowHistory(ctx, req.(*v1.ShowHistoryRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ControlService_ResendHistory_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(v1.ResendHistoryRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServiceServer).ResendHistory(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ControlService_ResendHistory_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServiceServer).ResendHistory(ctx, req.(*v1.ResendHistoryRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ControlService_EraseHistory_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(v1.EraseHistoryRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServiceServer).EraseHistory(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ControlService_EraseHistory_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServiceServer).EraseHistory(ctx, req.(*v1.EraseHistoryRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ControlService_ControlWorkflows_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ControlWorkflowsRequest)
 	if err := dec(in); err != nil {
@@ -834,6 +979,22 @@ var ControlService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DropInflight",
 			Handler:    _ControlService_DropInflight_Handler,
+		},
+		{
+			MethodName: "SearchHistory",
+			Handler:    _ControlService_SearchHistory_Handler,
+		},
+		{
+			MethodName: "ShowHistory",
+			Handler:    _ControlService_ShowHistory_Handler,
+		},
+		{
+			MethodName: "ResendHistory",
+			Handler:    _ControlService_ResendHistory_Handler,
+		},
+		{
+			MethodName: "EraseHistory",
+			Handler:    _ControlService_EraseHistory_Handler,
 		},
 		{
 			MethodName: "ControlWorkflows",

@@ -30,7 +30,7 @@ type Event struct {
 	// The node and its term. Both are stored once per record, and set here in a timeline. The term is empty without an election.
 	Node string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
 	Term string `protobuf:"bytes,3,opt,name=term,proto3" json:"term,omitempty"`
-	// received, resumed, started, service, produce, split, note, operator or end.
+	// received, resumed, started, retried, service, produce, split, note, operator or end.
 	Kind string `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"`
 	// The component; for resumed, the last service that had finished.
 	Step string `protobuf:"bytes,5,opt,name=step,proto3" json:"step,omitempty"`
@@ -488,7 +488,7 @@ func (x *Summary) GetHasPayload() bool {
 }
 
 // A message must match all fields that are set. Texts match exactly.
-type SearchRequest struct {
+type SearchHistoryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An id, a file name or the value of any business key.
 	Text string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
@@ -514,20 +514,20 @@ type SearchRequest struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *SearchRequest) Reset() {
-	*x = SearchRequest{}
+func (x *SearchHistoryRequest) Reset() {
+	*x = SearchHistoryRequest{}
 	mi := &file_understudy_history_v1_history_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *SearchRequest) String() string {
+func (x *SearchHistoryRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*SearchRequest) ProtoMessage() {}
+func (*SearchHistoryRequest) ProtoMessage() {}
 
-func (x *SearchRequest) ProtoReflect() protoreflect.Message {
+func (x *SearchHistoryRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_understudy_history_v1_history_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -539,96 +539,96 @@ func (x *SearchRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use SearchRequest.ProtoReflect.Descriptor instead.
-func (*SearchRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use SearchHistoryRequest.ProtoReflect.Descriptor instead.
+func (*SearchHistoryRequest) Descriptor() ([]byte, []int) {
 	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{4}
 }
 
-func (x *SearchRequest) GetText() string {
+func (x *SearchHistoryRequest) GetText() string {
 	if x != nil {
 		return x.Text
 	}
 	return ""
 }
 
-func (x *SearchRequest) GetKeys() []string {
+func (x *SearchHistoryRequest) GetKeys() []string {
 	if x != nil {
 		return x.Keys
 	}
 	return nil
 }
 
-func (x *SearchRequest) GetFile() string {
+func (x *SearchHistoryRequest) GetFile() string {
 	if x != nil {
 		return x.File
 	}
 	return ""
 }
 
-func (x *SearchRequest) GetIds() []string {
+func (x *SearchHistoryRequest) GetIds() []string {
 	if x != nil {
 		return x.Ids
 	}
 	return nil
 }
 
-func (x *SearchRequest) GetParentId() string {
+func (x *SearchHistoryRequest) GetParentId() string {
 	if x != nil {
 		return x.ParentId
 	}
 	return ""
 }
 
-func (x *SearchRequest) GetWorkflow() string {
+func (x *SearchHistoryRequest) GetWorkflow() string {
 	if x != nil {
 		return x.Workflow
 	}
 	return ""
 }
 
-func (x *SearchRequest) GetOutcome() string {
+func (x *SearchHistoryRequest) GetOutcome() string {
 	if x != nil {
 		return x.Outcome
 	}
 	return ""
 }
 
-func (x *SearchRequest) GetSinceUnixNano() int64 {
+func (x *SearchHistoryRequest) GetSinceUnixNano() int64 {
 	if x != nil {
 		return x.SinceUnixNano
 	}
 	return 0
 }
 
-func (x *SearchRequest) GetUntilUnixNano() int64 {
+func (x *SearchHistoryRequest) GetUntilUnixNano() int64 {
 	if x != nil {
 		return x.UntilUnixNano
 	}
 	return 0
 }
 
-func (x *SearchRequest) GetLimit() uint32 {
+func (x *SearchHistoryRequest) GetLimit() uint32 {
 	if x != nil {
 		return x.Limit
 	}
 	return 0
 }
 
-func (x *SearchRequest) GetCursor() string {
+func (x *SearchHistoryRequest) GetCursor() string {
 	if x != nil {
 		return x.Cursor
 	}
 	return ""
 }
 
-func (x *SearchRequest) GetWithoutKeys() bool {
+func (x *SearchHistoryRequest) GetWithoutKeys() bool {
 	if x != nil {
 		return x.WithoutKeys
 	}
 	return false
 }
 
-type SearchResponse struct {
+type SearchHistoryResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The newest first.
 	Messages []*Summary `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`
@@ -641,20 +641,20 @@ type SearchResponse struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *SearchResponse) Reset() {
-	*x = SearchResponse{}
+func (x *SearchHistoryResponse) Reset() {
+	*x = SearchHistoryResponse{}
 	mi := &file_understudy_history_v1_history_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *SearchResponse) String() string {
+func (x *SearchHistoryResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*SearchResponse) ProtoMessage() {}
+func (*SearchHistoryResponse) ProtoMessage() {}
 
-func (x *SearchResponse) ProtoReflect() protoreflect.Message {
+func (x *SearchHistoryResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_understudy_history_v1_history_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -666,40 +666,40 @@ func (x *SearchResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use SearchResponse.ProtoReflect.Descriptor instead.
-func (*SearchResponse) Descriptor() ([]byte, []int) {
+// Deprecated: Use SearchHistoryResponse.ProtoReflect.Descriptor instead.
+func (*SearchHistoryResponse) Descriptor() ([]byte, []int) {
 	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{5}
 }
 
-func (x *SearchResponse) GetMessages() []*Summary {
+func (x *SearchHistoryResponse) GetMessages() []*Summary {
 	if x != nil {
 		return x.Messages
 	}
 	return nil
 }
 
-func (x *SearchResponse) GetCursor() string {
+func (x *SearchHistoryResponse) GetCursor() string {
 	if x != nil {
 		return x.Cursor
 	}
 	return ""
 }
 
-func (x *SearchResponse) GetWarnings() []string {
+func (x *SearchHistoryResponse) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
 	}
 	return nil
 }
 
-func (x *SearchResponse) GetNodeId() string {
+func (x *SearchHistoryResponse) GetNodeId() string {
 	if x != nil {
 		return x.NodeId
 	}
 	return ""
 }
 
-type ShowRequest struct {
+type ShowHistoryRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	MessageId string                 `protobuf:"bytes,1,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
 	// Also return the payload, if it was kept.
@@ -708,20 +708,20 @@ type ShowRequest struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ShowRequest) Reset() {
-	*x = ShowRequest{}
+func (x *ShowHistoryRequest) Reset() {
+	*x = ShowHistoryRequest{}
 	mi := &file_understudy_history_v1_history_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ShowRequest) String() string {
+func (x *ShowHistoryRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ShowRequest) ProtoMessage() {}
+func (*ShowHistoryRequest) ProtoMessage() {}
 
-func (x *ShowRequest) ProtoReflect() protoreflect.Message {
+func (x *ShowHistoryRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_understudy_history_v1_history_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -733,19 +733,19 @@ func (x *ShowRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ShowRequest.ProtoReflect.Descriptor instead.
-func (*ShowRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use ShowHistoryRequest.ProtoReflect.Descriptor instead.
+func (*ShowHistoryRequest) Descriptor() ([]byte, []int) {
 	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{6}
 }
 
-func (x *ShowRequest) GetMessageId() string {
+func (x *ShowHistoryRequest) GetMessageId() string {
 	if x != nil {
 		return x.MessageId
 	}
 	return ""
 }
 
-func (x *ShowRequest) GetPayload() bool {
+func (x *ShowHistoryRequest) GetPayload() bool {
 	if x != nil {
 		return x.Payload
 	}
@@ -804,7 +804,7 @@ func (x *Part) GetMetadata() map[string]string {
 	return nil
 }
 
-type ShowResponse struct {
+type ShowHistoryResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Message *Summary               `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
 	Events  []*Event               `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`
@@ -819,20 +819,20 @@ type ShowResponse struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ShowResponse) Reset() {
-	*x = ShowResponse{}
+func (x *ShowHistoryResponse) Reset() {
+	*x = ShowHistoryResponse{}
 	mi := &file_understudy_history_v1_history_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ShowResponse) String() string {
+func (x *ShowHistoryResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ShowResponse) ProtoMessage() {}
+func (*ShowHistoryResponse) ProtoMessage() {}
 
-func (x *ShowResponse) ProtoReflect() protoreflect.Message {
+func (x *ShowHistoryResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_understudy_history_v1_history_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -844,61 +844,61 @@ func (x *ShowResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ShowResponse.ProtoReflect.Descriptor instead.
-func (*ShowResponse) Descriptor() ([]byte, []int) {
+// Deprecated: Use ShowHistoryResponse.ProtoReflect.Descriptor instead.
+func (*ShowHistoryResponse) Descriptor() ([]byte, []int) {
 	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{8}
 }
 
-func (x *ShowResponse) GetMessage() *Summary {
+func (x *ShowHistoryResponse) GetMessage() *Summary {
 	if x != nil {
 		return x.Message
 	}
 	return nil
 }
 
-func (x *ShowResponse) GetEvents() []*Event {
+func (x *ShowHistoryResponse) GetEvents() []*Event {
 	if x != nil {
 		return x.Events
 	}
 	return nil
 }
 
-func (x *ShowResponse) GetRelated() []*Summary {
+func (x *ShowHistoryResponse) GetRelated() []*Summary {
 	if x != nil {
 		return x.Related
 	}
 	return nil
 }
 
-func (x *ShowResponse) GetParts() []*Part {
+func (x *ShowHistoryResponse) GetParts() []*Part {
 	if x != nil {
 		return x.Parts
 	}
 	return nil
 }
 
-func (x *ShowResponse) GetTruncated() bool {
+func (x *ShowHistoryResponse) GetTruncated() bool {
 	if x != nil {
 		return x.Truncated
 	}
 	return false
 }
 
-func (x *ShowResponse) GetWarnings() []string {
+func (x *ShowHistoryResponse) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
 	}
 	return nil
 }
 
-func (x *ShowResponse) GetNodeId() string {
+func (x *ShowHistoryResponse) GetNodeId() string {
 	if x != nil {
 		return x.NodeId
 	}
 	return ""
 }
 
-type ResendRequest struct {
+type ResendHistoryRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	MessageId string                 `protobuf:"bytes,1,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
 	// The operator.
@@ -907,20 +907,20 @@ type ResendRequest struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ResendRequest) Reset() {
-	*x = ResendRequest{}
+func (x *ResendHistoryRequest) Reset() {
+	*x = ResendHistoryRequest{}
 	mi := &file_understudy_history_v1_history_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ResendRequest) String() string {
+func (x *ResendHistoryRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ResendRequest) ProtoMessage() {}
+func (*ResendHistoryRequest) ProtoMessage() {}
 
-func (x *ResendRequest) ProtoReflect() protoreflect.Message {
+func (x *ResendHistoryRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_understudy_history_v1_history_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -932,26 +932,26 @@ func (x *ResendRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ResendRequest.ProtoReflect.Descriptor instead.
-func (*ResendRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use ResendHistoryRequest.ProtoReflect.Descriptor instead.
+func (*ResendHistoryRequest) Descriptor() ([]byte, []int) {
 	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{9}
 }
 
-func (x *ResendRequest) GetMessageId() string {
+func (x *ResendHistoryRequest) GetMessageId() string {
 	if x != nil {
 		return x.MessageId
 	}
 	return ""
 }
 
-func (x *ResendRequest) GetWho() string {
+func (x *ResendHistoryRequest) GetWho() string {
 	if x != nil {
 		return x.Who
 	}
 	return ""
 }
 
-type ResendResponse struct {
+type ResendHistoryResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The id of the new message, which the mirror has committed.
 	MessageId     string `protobuf:"bytes,1,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
@@ -959,20 +959,20 @@ type ResendResponse struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ResendResponse) Reset() {
-	*x = ResendResponse{}
+func (x *ResendHistoryResponse) Reset() {
+	*x = ResendHistoryResponse{}
 	mi := &file_understudy_history_v1_history_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ResendResponse) String() string {
+func (x *ResendHistoryResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ResendResponse) ProtoMessage() {}
+func (*ResendHistoryResponse) ProtoMessage() {}
 
-func (x *ResendResponse) ProtoReflect() protoreflect.Message {
+func (x *ResendHistoryResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_understudy_history_v1_history_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -984,12 +984,12 @@ func (x *ResendResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ResendResponse.ProtoReflect.Descriptor instead.
-func (*ResendResponse) Descriptor() ([]byte, []int) {
+// Deprecated: Use ResendHistoryResponse.ProtoReflect.Descriptor instead.
+func (*ResendHistoryResponse) Descriptor() ([]byte, []int) {
 	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{10}
 }
 
-func (x *ResendResponse) GetMessageId() string {
+func (x *ResendHistoryResponse) GetMessageId() string {
 	if x != nil {
 		return x.MessageId
 	}
@@ -997,7 +997,7 @@ func (x *ResendResponse) GetMessageId() string {
 }
 
 // Exactly one of key and message_id is set.
-type EraseRequest struct {
+type EraseHistoryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// NAME=VALUE.
 	Key       string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -1008,20 +1008,20 @@ type EraseRequest struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *EraseRequest) Reset() {
-	*x = EraseRequest{}
+func (x *EraseHistoryRequest) Reset() {
+	*x = EraseHistoryRequest{}
 	mi := &file_understudy_history_v1_history_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *EraseRequest) String() string {
+func (x *EraseHistoryRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*EraseRequest) ProtoMessage() {}
+func (*EraseHistoryRequest) ProtoMessage() {}
 
-func (x *EraseRequest) ProtoReflect() protoreflect.Message {
+func (x *EraseHistoryRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_understudy_history_v1_history_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1033,33 +1033,33 @@ func (x *EraseRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use EraseRequest.ProtoReflect.Descriptor instead.
-func (*EraseRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use EraseHistoryRequest.ProtoReflect.Descriptor instead.
+func (*EraseHistoryRequest) Descriptor() ([]byte, []int) {
 	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{11}
 }
 
-func (x *EraseRequest) GetKey() string {
+func (x *EraseHistoryRequest) GetKey() string {
 	if x != nil {
 		return x.Key
 	}
 	return ""
 }
 
-func (x *EraseRequest) GetMessageId() string {
+func (x *EraseHistoryRequest) GetMessageId() string {
 	if x != nil {
 		return x.MessageId
 	}
 	return ""
 }
 
-func (x *EraseRequest) GetWho() string {
+func (x *EraseHistoryRequest) GetWho() string {
 	if x != nil {
 		return x.Who
 	}
 	return ""
 }
 
-type EraseResponse struct {
+type EraseHistoryResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How many messages were erased, with their parts and copies.
 	Messages uint32 `protobuf:"varint,1,opt,name=messages,proto3" json:"messages,omitempty"`
@@ -1069,20 +1069,20 @@ type EraseResponse struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *EraseResponse) Reset() {
-	*x = EraseResponse{}
+func (x *EraseHistoryResponse) Reset() {
+	*x = EraseHistoryResponse{}
 	mi := &file_understudy_history_v1_history_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *EraseResponse) String() string {
+func (x *EraseHistoryResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*EraseResponse) ProtoMessage() {}
+func (*EraseHistoryResponse) ProtoMessage() {}
 
-func (x *EraseResponse) ProtoReflect() protoreflect.Message {
+func (x *EraseHistoryResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_understudy_history_v1_history_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1094,19 +1094,19 @@ func (x *EraseResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use EraseResponse.ProtoReflect.Descriptor instead.
-func (*EraseResponse) Descriptor() ([]byte, []int) {
+// Deprecated: Use EraseHistoryResponse.ProtoReflect.Descriptor instead.
+func (*EraseHistoryResponse) Descriptor() ([]byte, []int) {
 	return file_understudy_history_v1_history_proto_rawDescGZIP(), []int{12}
 }
 
-func (x *EraseResponse) GetMessages() uint32 {
+func (x *EraseHistoryResponse) GetMessages() uint32 {
 	if x != nil {
 		return x.Messages
 	}
 	return 0
 }
 
-func (x *EraseResponse) GetWarnings() []string {
+func (x *EraseHistoryResponse) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
 	}
@@ -1165,8 +1165,8 @@ const file_understudy_history_v1_history_proto_rawDesc = "" +
 	"\voriginal_id\x18\x0e \x01(\tR\n" +
 	"originalId\x12\x1f\n" +
 	"\vhas_payload\x18\x0f \x01(\bR\n" +
-	"hasPayload\"\xd1\x02\n" +
-	"\rSearchRequest\x12\x12\n" +
+	"hasPayload\"\xd8\x02\n" +
+	"\x14SearchHistoryRequest\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\tR\x04keys\x12\x12\n" +
 	"\x04file\x18\x03 \x01(\tR\x04file\x12\x10\n" +
@@ -1179,13 +1179,13 @@ const file_understudy_history_v1_history_proto_rawDesc = "" +
 	"\x05limit\x18\n" +
 	" \x01(\rR\x05limit\x12\x16\n" +
 	"\x06cursor\x18\v \x01(\tR\x06cursor\x12!\n" +
-	"\fwithout_keys\x18\f \x01(\bR\vwithoutKeys\"\x99\x01\n" +
-	"\x0eSearchResponse\x12:\n" +
+	"\fwithout_keys\x18\f \x01(\bR\vwithoutKeys\"\xa0\x01\n" +
+	"\x15SearchHistoryResponse\x12:\n" +
 	"\bmessages\x18\x01 \x03(\v2\x1e.understudy.history.v1.SummaryR\bmessages\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x1a\n" +
 	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x12\x17\n" +
-	"\anode_id\x18\x04 \x01(\tR\x06nodeId\"F\n" +
-	"\vShowRequest\x12\x1d\n" +
+	"\anode_id\x18\x04 \x01(\tR\x06nodeId\"M\n" +
+	"\x12ShowHistoryRequest\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x18\n" +
 	"\apayload\x18\x02 \x01(\bR\apayload\"\xa4\x01\n" +
@@ -1194,28 +1194,28 @@ const file_understudy_history_v1_history_proto_rawDesc = "" +
 	"\bmetadata\x18\x02 \x03(\v2).understudy.history.v1.Part.MetadataEntryR\bmetadata\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbe\x02\n" +
-	"\fShowResponse\x128\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc5\x02\n" +
+	"\x13ShowHistoryResponse\x128\n" +
 	"\amessage\x18\x01 \x01(\v2\x1e.understudy.history.v1.SummaryR\amessage\x124\n" +
 	"\x06events\x18\x02 \x03(\v2\x1c.understudy.history.v1.EventR\x06events\x128\n" +
 	"\arelated\x18\x03 \x03(\v2\x1e.understudy.history.v1.SummaryR\arelated\x121\n" +
 	"\x05parts\x18\x04 \x03(\v2\x1b.understudy.history.v1.PartR\x05parts\x12\x1c\n" +
 	"\ttruncated\x18\x05 \x01(\bR\ttruncated\x12\x1a\n" +
 	"\bwarnings\x18\x06 \x03(\tR\bwarnings\x12\x17\n" +
-	"\anode_id\x18\a \x01(\tR\x06nodeId\"@\n" +
-	"\rResendRequest\x12\x1d\n" +
+	"\anode_id\x18\a \x01(\tR\x06nodeId\"G\n" +
+	"\x14ResendHistoryRequest\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x10\n" +
-	"\x03who\x18\x02 \x01(\tR\x03who\"/\n" +
-	"\x0eResendResponse\x12\x1d\n" +
+	"\x03who\x18\x02 \x01(\tR\x03who\"6\n" +
+	"\x15ResendHistoryResponse\x12\x1d\n" +
 	"\n" +
-	"message_id\x18\x01 \x01(\tR\tmessageId\"Q\n" +
-	"\fEraseRequest\x12\x10\n" +
+	"message_id\x18\x01 \x01(\tR\tmessageId\"X\n" +
+	"\x13EraseHistoryRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x02 \x01(\tR\tmessageId\x12\x10\n" +
-	"\x03who\x18\x03 \x01(\tR\x03who\"G\n" +
-	"\rEraseResponse\x12\x1a\n" +
+	"\x03who\x18\x03 \x01(\tR\x03who\"N\n" +
+	"\x14EraseHistoryResponse\x12\x1a\n" +
 	"\bmessages\x18\x01 \x01(\rR\bmessages\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarningsB\xee\x01\n" +
 	"\x19com.understudy.history.v1B\fHistoryProtoP\x01ZMgithub.com/understudy-ha/understudy/proto/gen/understudy/history/v1;historyv1\xa2\x02\x03UHX\xaa\x02\x15Understudy.History.V1\xca\x02\x15Understudy\\History\\V1\xe2\x02!Understudy\\History\\V1\\GPBMetadata\xea\x02\x17Understudy::History::V1b\x06proto3"
@@ -1234,30 +1234,30 @@ func file_understudy_history_v1_history_proto_rawDescGZIP() []byte {
 
 var file_understudy_history_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_understudy_history_v1_history_proto_goTypes = []any{
-	(*Event)(nil),          // 0: understudy.history.v1.Event
-	(*Fate)(nil),           // 1: understudy.history.v1.Fate
-	(*Key)(nil),            // 2: understudy.history.v1.Key
-	(*Summary)(nil),        // 3: understudy.history.v1.Summary
-	(*SearchRequest)(nil),  // 4: understudy.history.v1.SearchRequest
-	(*SearchResponse)(nil), // 5: understudy.history.v1.SearchResponse
-	(*ShowRequest)(nil),    // 6: understudy.history.v1.ShowRequest
-	(*Part)(nil),           // 7: understudy.history.v1.Part
-	(*ShowResponse)(nil),   // 8: understudy.history.v1.ShowResponse
-	(*ResendRequest)(nil),  // 9: understudy.history.v1.ResendRequest
-	(*ResendResponse)(nil), // 10: understudy.history.v1.ResendResponse
-	(*EraseRequest)(nil),   // 11: understudy.history.v1.EraseRequest
-	(*EraseResponse)(nil),  // 12: understudy.history.v1.EraseResponse
-	nil,                    // 13: understudy.history.v1.Part.MetadataEntry
+	(*Event)(nil),                 // 0: understudy.history.v1.Event
+	(*Fate)(nil),                  // 1: understudy.history.v1.Fate
+	(*Key)(nil),                   // 2: understudy.history.v1.Key
+	(*Summary)(nil),               // 3: understudy.history.v1.Summary
+	(*SearchHistoryRequest)(nil),  // 4: understudy.history.v1.SearchHistoryRequest
+	(*SearchHistoryResponse)(nil), // 5: understudy.history.v1.SearchHistoryResponse
+	(*ShowHistoryRequest)(nil),    // 6: understudy.history.v1.ShowHistoryRequest
+	(*Part)(nil),                  // 7: understudy.history.v1.Part
+	(*ShowHistoryResponse)(nil),   // 8: understudy.history.v1.ShowHistoryResponse
+	(*ResendHistoryRequest)(nil),  // 9: understudy.history.v1.ResendHistoryRequest
+	(*ResendHistoryResponse)(nil), // 10: understudy.history.v1.ResendHistoryResponse
+	(*EraseHistoryRequest)(nil),   // 11: understudy.history.v1.EraseHistoryRequest
+	(*EraseHistoryResponse)(nil),  // 12: understudy.history.v1.EraseHistoryResponse
+	nil,                           // 13: understudy.history.v1.Part.MetadataEntry
 }
 var file_understudy_history_v1_history_proto_depIdxs = []int32{
 	1,  // 0: understudy.history.v1.Event.fates:type_name -> understudy.history.v1.Fate
 	2,  // 1: understudy.history.v1.Summary.keys:type_name -> understudy.history.v1.Key
-	3,  // 2: understudy.history.v1.SearchResponse.messages:type_name -> understudy.history.v1.Summary
+	3,  // 2: understudy.history.v1.SearchHistoryResponse.messages:type_name -> understudy.history.v1.Summary
 	13, // 3: understudy.history.v1.Part.metadata:type_name -> understudy.history.v1.Part.MetadataEntry
-	3,  // 4: understudy.history.v1.ShowResponse.message:type_name -> understudy.history.v1.Summary
-	0,  // 5: understudy.history.v1.ShowResponse.events:type_name -> understudy.history.v1.Event
-	3,  // 6: understudy.history.v1.ShowResponse.related:type_name -> understudy.history.v1.Summary
-	7,  // 7: understudy.history.v1.ShowResponse.parts:type_name -> understudy.history.v1.Part
+	3,  // 4: understudy.history.v1.ShowHistoryResponse.message:type_name -> understudy.history.v1.Summary
+	0,  // 5: understudy.history.v1.ShowHistoryResponse.events:type_name -> understudy.history.v1.Event
+	3,  // 6: understudy.history.v1.ShowHistoryResponse.related:type_name -> understudy.history.v1.Summary
+	7,  // 7: understudy.history.v1.ShowHistoryResponse.parts:type_name -> understudy.history.v1.Part
 	8,  // [8:8] is the sub-list for method output_type
 	8,  // [8:8] is the sub-list for method input_type
 	8,  // [8:8] is the sub-list for extension type_name

@@ -422,7 +422,7 @@ func (m *Summary) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *SearchRequest) MarshalVT() (dAtA []byte, err error) {
+func (m *SearchHistoryRequest) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -435,12 +435,12 @@ func (m *SearchRequest) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *SearchRequest) MarshalToVT(dAtA []byte) (int, error) {
+func (m *SearchHistoryRequest) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *SearchRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *SearchHistoryRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -540,7 +540,7 @@ func (m *SearchRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *SearchResponse) MarshalVT() (dAtA []byte, err error) {
+func (m *SearchHistoryResponse) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -553,12 +553,12 @@ func (m *SearchResponse) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *SearchResponse) MarshalToVT(dAtA []byte) (int, error) {
+func (m *SearchHistoryResponse) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *SearchResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *SearchHistoryResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -608,7 +608,7 @@ func (m *SearchResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *ShowRequest) MarshalVT() (dAtA []byte, err error) {
+func (m *ShowHistoryRequest) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -621,12 +621,12 @@ func (m *ShowRequest) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *ShowRequest) MarshalToVT(dAtA []byte) (int, error) {
+func (m *ShowHistoryRequest) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *ShowRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *ShowHistoryRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -717,7 +717,7 @@ func (m *Part) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *ShowResponse) MarshalVT() (dAtA []byte, err error) {
+func (m *ShowHistoryResponse) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -730,12 +730,12 @@ func (m *ShowResponse) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *ShowResponse) MarshalToVT(dAtA []byte) (int, error) {
+func (m *ShowHistoryResponse) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *ShowResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *ShowHistoryResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -822,7 +822,7 @@ func (m *ShowResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *ResendRequest) MarshalVT() (dAtA []byte, err error) {
+func (m *ResendHistoryRequest) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -835,12 +835,12 @@ func (m *ResendRequest) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *ResendRequest) MarshalToVT(dAtA []byte) (int, error) {
+func (m *ResendHistoryRequest) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *ResendRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *ResendHistoryRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -869,7 +869,7 @@ func (m *ResendRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *ResendResponse) MarshalVT() (dAtA []byte, err error) {
+func (m *ResendHistoryResponse) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -882,12 +882,12 @@ func (m *ResendResponse) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *ResendResponse) MarshalToVT(dAtA []byte) (int, error) {
+func (m *ResendHistoryResponse) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *ResendResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *ResendHistoryResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -909,7 +909,7 @@ func (m *ResendResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *EraseRequest) MarshalVT() (dAtA []byte, err error) {
+func (m *EraseHistoryRequest) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -922,12 +922,12 @@ func (m *EraseRequest) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *EraseRequest) MarshalToVT(dAtA []byte) (int, error) {
+func (m *EraseHistoryRequest) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *EraseRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *EraseHistoryRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -963,7 +963,7 @@ func (m *EraseRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
-func (m *EraseResponse) MarshalVT() (dAtA []byte, err error) {
+func (m *EraseHistoryResponse) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -976,12 +976,12 @@ func (m *EraseResponse) MarshalVT() (dAtA []byte, err error) {
 	return dAtA[:n], nil
 }
 
-func (m *EraseResponse) MarshalToVT(dAtA []byte) (int, error) {
+func (m *EraseHistoryResponse) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
 }
 
-func (m *EraseResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+func (m *EraseHistoryResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m == nil {
 		return 0, nil
 	}
@@ -1195,7 +1195,7 @@ func (m *Summary) SizeVT() (n int) {
 	return n
 }
 
-func (m *SearchRequest) SizeVT() (n int) {
+func (m *SearchHistoryRequest) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -1253,7 +1253,7 @@ func (m *SearchRequest) SizeVT() (n int) {
 	return n
 }
 
-func (m *SearchResponse) SizeVT() (n int) {
+func (m *SearchHistoryResponse) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -1283,7 +1283,7 @@ func (m *SearchResponse) SizeVT() (n int) {
 	return n
 }
 
-func (m *ShowRequest) SizeVT() (n int) {
+func (m *ShowHistoryRequest) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -1322,7 +1322,7 @@ func (m *Part) SizeVT() (n int) {
 	return n
 }
 
-func (m *ShowResponse) SizeVT() (n int) {
+func (m *ShowHistoryResponse) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -1367,7 +1367,7 @@ func (m *ShowResponse) SizeVT() (n int) {
 	return n
 }
 
-func (m *ResendRequest) SizeVT() (n int) {
+func (m *ResendHistoryRequest) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -1385,7 +1385,7 @@ func (m *ResendRequest) SizeVT() (n int) {
 	return n
 }
 
-func (m *ResendResponse) SizeVT() (n int) {
+func (m *ResendHistoryResponse) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -1399,7 +1399,7 @@ func (m *ResendResponse) SizeVT() (n int) {
 	return n
 }
 
-func (m *EraseRequest) SizeVT() (n int) {
+func (m *EraseHistoryRequest) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -1421,7 +1421,7 @@ func (m *EraseRequest) SizeVT() (n int) {
 	return n
 }
 
-func (m *EraseResponse) SizeVT() (n int) {
+func (m *EraseHistoryResponse) SizeVT() (n int) {
 	if m == nil {
 		return 0
 	}
@@ -2692,7 +2692,7 @@ func (m *Summary) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *SearchRequest) UnmarshalVT(dAtA []byte) error {
+func (m *SearchHistoryRequest) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -2715,10 +2715,10 @@ func (m *SearchRequest) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: SearchRequest: wiretype end group for non-group")
+			return fmt.Errorf("proto: SearchHistoryRequest: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: SearchRequest: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: SearchHistoryRequest: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -3076,7 +3076,7 @@ func (m *SearchRequest) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *SearchResponse) UnmarshalVT(dAtA []byte) error {
+func (m *SearchHistoryResponse) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -3099,10 +3099,10 @@ func (m *SearchResponse) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: SearchResponse: wiretype end group for non-group")
+			return fmt.Errorf("proto: SearchHistoryResponse: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: SearchResponse: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: SearchHistoryResponse: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -3257,7 +3257,7 @@ func (m *SearchResponse) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *ShowRequest) UnmarshalVT(dAtA []byte) error {
+func (m *ShowHistoryRequest) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -3280,10 +3280,10 @@ func (m *ShowRequest) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: ShowRequest: wiretype end group for non-group")
+			return fmt.Errorf("proto: ShowHistoryRequest: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: ShowRequest: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: ShowHistoryRequest: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -3572,7 +3572,7 @@ func (m *Part) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *ShowResponse) UnmarshalVT(dAtA []byte) error {
+func (m *ShowHistoryResponse) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -3595,10 +3595,10 @@ func (m *ShowResponse) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: ShowResponse: wiretype end group for non-group")
+			return fmt.Errorf("proto: ShowHistoryResponse: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: ShowResponse: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: ShowHistoryResponse: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -3845,7 +3845,7 @@ func (m *ShowResponse) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *ResendRequest) UnmarshalVT(dAtA []byte) error {
+func (m *ResendHistoryRequest) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -3868,10 +3868,10 @@ func (m *ResendRequest) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: ResendRequest: wiretype end group for non-group")
+			return fmt.Errorf("proto: ResendHistoryRequest: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: ResendRequest: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: ResendHistoryRequest: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -3960,7 +3960,7 @@ func (m *ResendRequest) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *ResendResponse) UnmarshalVT(dAtA []byte) error {
+func (m *ResendHistoryResponse) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -3983,10 +3983,10 @@ func (m *ResendResponse) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: ResendResponse: wiretype end group for non-group")
+			return fmt.Errorf("proto: ResendHistoryResponse: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: ResendResponse: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: ResendHistoryResponse: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -4043,7 +4043,7 @@ func (m *ResendResponse) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *EraseRequest) UnmarshalVT(dAtA []byte) error {
+func (m *EraseHistoryRequest) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -4066,10 +4066,10 @@ func (m *EraseRequest) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: EraseRequest: wiretype end group for non-group")
+			return fmt.Errorf("proto: EraseHistoryRequest: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: EraseRequest: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: EraseHistoryRequest: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:
@@ -4190,7 +4190,7 @@ func (m *EraseRequest) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
-func (m *EraseResponse) UnmarshalVT(dAtA []byte) error {
+func (m *EraseHistoryResponse) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
 	for iNdEx < l {
@@ -4213,10 +4213,10 @@ func (m *EraseResponse) UnmarshalVT(dAtA []byte) error {
 		fieldNum := int32(wire >> 3)
 		wireType := int(wire & 0x7)
 		if wireType == 4 {
-			return fmt.Errorf("proto: EraseResponse: wiretype end group for non-group")
+			return fmt.Errorf("proto: EraseHistoryResponse: wiretype end group for non-group")
 		}
 		if fieldNum <= 0 {
-			return fmt.Errorf("proto: EraseResponse: illegal tag %d (wire type %d)", fieldNum, wire)
+			return fmt.Errorf("proto: EraseHistoryResponse: illegal tag %d (wire type %d)", fieldNum, wire)
 		}
 		switch fieldNum {
 		case 1:

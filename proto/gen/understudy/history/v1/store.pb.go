@@ -253,10 +253,10 @@ func (x *Chunk) GetData() []byte {
 	return nil
 }
 
-// Gap counts records that a node could not write between the record's two times.
+// Gap counts the events that a node could not write between the record's two times.
 type Gap struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Records       uint64                 `protobuf:"varint,1,opt,name=records,proto3" json:"records,omitempty"`
+	Events        uint64                 `protobuf:"varint,1,opt,name=events,proto3" json:"events,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -291,9 +291,9 @@ func (*Gap) Descriptor() ([]byte, []int) {
 	return file_understudy_history_v1_store_proto_rawDescGZIP(), []int{2}
 }
 
-func (x *Gap) GetRecords() uint64 {
+func (x *Gap) GetEvents() uint64 {
 	if x != nil {
-		return x.Records
+		return x.Events
 	}
 	return 0
 }
@@ -1035,9 +1035,9 @@ const file_understudy_history_v1_store_proto_rawDesc = "" +
 	"\x05Chunk\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\x12\x12\n" +
-	"\x04data\x18\x03 \x01(\fR\x04data\"\x1f\n" +
-	"\x03Gap\x12\x18\n" +
-	"\arecords\x18\x01 \x01(\x04R\arecords\"B\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\"\x1d\n" +
+	"\x03Gap\x12\x16\n" +
+	"\x06events\x18\x01 \x01(\x04R\x06events\"B\n" +
 	"\aRecords\x127\n" +
 	"\arecords\x18\x01 \x03(\v2\x1d.understudy.history.v1.RecordR\arecords\"\xeb\x01\n" +
 	"\x05Block\x12\x16\n" +

@@ -264,8 +264,8 @@ func (m *Gap) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.Records != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Records))
+	if m.Events != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Events))
 		i--
 		dAtA[i] = 0x8
 	}
@@ -1020,8 +1020,8 @@ func (m *Gap) SizeVT() (n int) {
 	}
 	var l int
 	_ = l
-	if m.Records != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.Records))
+	if m.Events != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Events))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1963,9 +1963,9 @@ func (m *Gap) UnmarshalVT(dAtA []byte) error {
 		switch fieldNum {
 		case 1:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field Records", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field Events", wireType)
 			}
-			m.Records = 0
+			m.Events = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -1975,7 +1975,7 @@ func (m *Gap) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				m.Records |= uint64(b&0x7F) << shift
+				m.Events |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

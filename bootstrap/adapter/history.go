@@ -1,0 +1,87 @@
+package adapter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+// tracker returns what reads the origin and the business keys of a workflow's messages; nil if nothing is recorded.
+func (b *builder) tracker(cfg *spec.WorkflowConfig) ports.Tracker {
+	factory, able := b.factory.(ports.TrackerFactory)
+	if !able || b.options.Recorder == nil || cfg.History == spec.HistoryOff {
+		return nil
+	}
+	tracker, err := factory.Tracker(cfg.Consumer)
+	if err != nil {
+		b.errs = append(b.errs, err)
+	}
+	return tracker
+}
+
+// recordEnd records in the history how a message without a worker has ended.
+func (r *run) recordEnd(record *flow.Record, outcome ports.Outcome, why string) {
+	if u := r.adapter.unit(record.WorkflowID); r.Recorder == nil || u != nil && u.cfg.History == spec.HistoryOff {
+		return
+	}
+	var tracker ports.Tracker
+	if l := r.loops.get(record.WorkflowID); l != nil {
+		tracker = l.Workflow.Tracker
+	}
+	r.RecordEnd(record, tracker, outcome, why)
+}
+
+// Resend gives a workflow a copy of a message from the history, under a new id. It returns that id when the mirror has the copy.
+func (a *Adapter) Resend(ctx context.Context, workflow, original string, payload []byte) (string, error) {
+	if err := a.lockUntil(ctx); err != nil {
+		return "", err
+	}
+	defer a.unlock()
+	r := a.run
+	if r == nil || r.Receiving.Err() != nil {
+		return "", ErrNotRunning
+	}
+	l := r.loops.get(workflow)
+	if l == nil {
+		return "", fmt.Errorf("workflow %s does not run: start it, then try again", workflow)
+	}
+	entry := ports.Entry{Entry: cluster.Entry{MessageID: uuid.NewString(), WorkflowID: workflow, State: cluster.EntryReceived, Received: time.Now()}}
+	var err error
+	if entry.Payload, err = r.copyOf(payload, entry.MessageID, original); err != nil {
+		return "", fmt.Errorf("the payload of message %s cannot be read: %w", original, err)
+	}
+	claim, _ := r.Table.TryClaim(entry.MessageID) // nobody else knows the id
+	// Only a stop interrupts the commit. If the caller could, the mirror might keep an entry that nobody works on.
+	if _, err := r.writer().Insert(r.Receiving, entry, false); err != nil { //nolint:contextcheck // see above
+		claim.Release()
+		if errors.Is(err, ports.ErrRefused) {
+			return "", fmt.Errorf("the mirror does not take the copy: %w", err)
+		}
+		return "", fmt.Errorf("the copy %s may or may not be sent by the next master; look for it before you try again: %w", entry.MessageID, err)
+	}
+	l.ReplayLater(worker.Replay{Claim: claim, Record: flow.Record{Entry: entry}, Original: original})
+	return entry.MessageID, nil
+}
+
+// copyOf returns a payload with the metadata of a copy.
+func (r *run) copyOf(payload []byte, id, original string) (_ []byte, err error) {
+	defer ports.Recover("decoding", &err)
+	batches, err := r.Codec.Unmarshal(payload)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range batches {
+		b.SetMeta(ports.MetaMessageID, id)
+		b.SetMeta(ports.MetaResentFrom, original)
+	}
+	return r.Codec.Marshal(batches, r.Understood())
+}

@@ -1,0 +1,59 @@
+package spec
+
+import (
+	"regexp"
+
+	"gopkg.in/yaml.v3"
+)
+
+// History says what the history keeps of a workflow's messages.
+type History uint8
+
+// The words of history.
+const (
+	// HistoryEvents is the default.
+	HistoryEvents History = iota
+	// HistoryPayloads also keeps each message as it was received.
+	HistoryPayloads
+	// HistoryOff keeps nothing.
+	HistoryOff
+)
+
+// maxTrackedKeys is how many business keys a workflow may have.
+const maxTrackedKeys = 16
+
+var keyName = regexp.MustCompile(`^[\pL\pN_][\pL\pN_.-]{0,63}$`)
+
+// history reads the settings history and track of a workflow whose consumer has been read.
+func (r *reader) history(w *WorkflowConfig, v values, path string) {
+	switch r.word(v, path, "history", "events", "payloads", "off") {
+	case "payloads":
+		w.History = HistoryPayloads
+	case "off":
+		w.History = HistoryOff
+	}
+	n, set := v["track"]
+	switch path += ".track"; {
+	case !set:
+		return
+	case w.History == HistoryOff:
+		r.fault(n, path, "has no effect with history: off; remove one of them")
+		return
+	case n.Kind != yaml.MappingNode || len(n.Content) == 0 || len(n.Content) > 2*maxTrackedKeys:
+		r.fault(n, path, "%s is not allowed; want 1 to %d business keys, each with an expression, say {order: this.order.id}", show(n), maxTrackedKeys)
+		return
+	}
+	track := *n
+	track.Content = nil
+	for i := 0; i+1 < len(n.Content); i += 2 {
+		name := n.Content[i]
+		if name.Kind != yaml.ScalarNode || !keyName.MatchString(name.Value) {
+			r.fault(name, path, "%s is not allowed as the name of a key; want at most 64 letters, digits, dots, - and _", show(name))
+			continue
+		}
+		if expression := r.expression(values{name.Value: r.setting(n.Content[i+1], path+"."+name.Value)}, path, name.Value); expression != nil {
+			track.Content = append(track.Content, name, expression)
+		}
+	}
+	w.Consumer.Track = &track
+}

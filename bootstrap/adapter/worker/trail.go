@@ -1,0 +1,256 @@
+package worker
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+)
+
+// This file translates the requests, results and effects of a task into the events of its history.
+
+// trail is the history of a task. The recorder keeps fates for a while, so this must not refer to the payload.
+type trail struct {
+	ports.Trail
+	// tracker may be nil. found has a bit for each business key that has a value; uncertain is Description.Uncertain.
+	tracker   ports.Tracker
+	found     uint64
+	uncertain bool
+	fates     [flow.Fates]int32
+	// running is the result of the step that has started, as far as it is known.
+	running ports.Event
+	// What the outcome of the message does not say.
+	split, reused, held bool
+}
+
+// openTrail begins the history of a task, if its workflow has one.
+func (t *task) openTrail() {
+	w, term := t.loop.Workflow, t.loop.term
+	if term.Recorder == nil || w.Config.History == spec.HistoryOff {
+		return
+	}
+	subject := ports.Subject{MessageID: t.id, Workflow: w.Config.ID, Term: term.name, Received: t.progress.received(), Original: t.original}
+	if t.record != nil && !t.record.Received.IsZero() {
+		subject.Received = t.record.Received
+	}
+	if part, is := flow.ParsePartID(t.id); is {
+		subject.Parent = part.Parent
+	}
+	t.trail = &trail{Trail: term.Recorder.Open(subject), tracker: w.Tracker}
+	received := ports.Event{Kind: ports.EventReceived, Step: w.Policy.Consumer, Rebuilt: t.record != nil && t.original == ""}
+	switch {
+	case t.parent != nil:
+		received.Step, received.Parts, received.Related = "", 1, subject.Parent
+		t.trail.describe(t.content.batches)
+	case t.original != "":
+		received.Step, received.Related = "", t.original
+	case t.delivery != nil && t.delivery.Batch != nil:
+		received.Parts = t.delivery.Batch.Parts()
+		t.trail.describe([]ports.Batch{t.delivery.Batch})
+	}
+	t.trail.Add(received)
+}
+
+// describe records where a message came from, and its business keys.
+func (r *trail) describe(batches []ports.Batch) {
+	if r.tracker == nil || len(batches) == 0 {
+		return
+	}
+	defer func() { _ = recover() }() // the history must not fail a message
+	d := ports.Description{Uncertain: r.uncertain}
+	d.File, d.Source = r.tracker.Origin(batches[0])
+	d.Keys, r.found = r.tracker.Keys(batches, r.found)
+	r.Describe(d)
+}
+
+// findKeys records the business keys that had no value before a service.
+func (r *trail) findKeys(batches []ports.Batch) {
+	if r.tracker == nil {
+		return
+	}
+	defer func() { _ = recover() }() // as above
+	d := ports.Description{Uncertain: r.uncertain}
+	if d.Keys, r.found = r.tracker.Keys(batches, r.found); len(d.Keys) > 0 {
+		r.Describe(d)
+	}
+}
+
+// answer records what the receiver of the worker's current step has answered.
+func (w *worker) answer(text string) {
+	if r := w.answered.Load(); r != nil {
+		if r.tracker != nil {
+			text = r.tracker.Hide(text)
+		}
+		r.Answer(text)
+	}
+}
+
+// recordRequest records the start of a step, or the end of the task.
+func (t *task) recordRequest() {
+	if t.trail == nil {
+		return
+	}
+	w := t.loop.Workflow
+	switch r := t.request.(type) {
+	case flow.Serve:
+		t.recordStart(ports.Event{Kind: ports.EventService, Step: w.Services[r.Service].ID})
+	case flow.ServePart:
+		t.recordStart(ports.Event{Kind: ports.EventService, Step: w.Services[r.Service].ID, Detail: fmt.Sprintf("part %d", r.Part.Number)})
+	case flow.Produce:
+		t.recordStart(ports.Event{Kind: ports.EventProduce, Step: t.producer.ID, Parts: t.content.batches[r.Batch].Parts(), Duplicate: r.Duplicate})
+	case flow.End:
+		t.recordEnd(r.Outcome)
+	}
+}
+
+func (t *task) recordStart(step ports.Event) {
+	t.trail.Add(ports.Event{Kind: ports.EventStarted, Step: step.Step})
+	t.trail.running = step
+	t.worker.answered.Store(t.trail)
+}
+
+// recordRetry records an attempt that a component has made, and repeats, within one call.
+func (w *worker) recordRetry(failure error) {
+	if r := w.answered.Load(); r != nil {
+		r.Add(ports.Event{Kind: ports.EventRetried, Err: failure})
+	}
+}
+
+var errDropped = errors.New("interrupted, because an operator drops the message")
+
+// recordResult records the result of the current request.
+func (t *task) recordResult(e *flow.Event) {
+	if t.trail == nil {
+		return
+	}
+	switch r := t.request.(type) {
+	case flow.Load:
+		if r.FromRecord && e.Result == flow.OK && t.delivery == nil {
+			t.trail.uncertain = t.record.Step != ""
+			t.trail.describe(t.content.batches)
+		}
+	case flow.Keep:
+		t.trail.findKeys(t.content.batches)
+	case flow.Serve, flow.ServePart, flow.Produce:
+		t.recordStep(e)
+	}
+}
+
+func (t *task) recordStep(e *flow.Event) {
+	event := t.trail.running
+	if event.Err, event.Parts = e.Err, max(event.Parts, e.Made.Parts); len(e.Made.Failed) > 0 {
+		if event.Err = e.Made.Failed[0].Err; e.Made.Parts > 1 {
+			event.Detail = fmt.Sprintf("%d of them failed", len(e.Made.Failed))
+		}
+	}
+	if e.Result == flow.DropOrdered {
+		event.Err = errDropped
+	} else if f, is := event.Err.(*flow.Failure); is { //nolint:errorlint // only the outermost repeats the step
+		event.Err = f.Err
+	}
+	t.worker.answered.Store(nil)
+	t.trail.Add(event)
+}
+
+// recordEffect records an effect of the state machine.
+func (t *task) recordEffect(effect flow.Effect) {
+	if t.trail == nil {
+		return
+	}
+	switch e := effect.(type) {
+	case flow.Count:
+		t.trail.fates[e.Fate] += int32(e.Parts)
+	case flow.Rest:
+		t.trail.held = e.Status == flow.OnHold
+	case flow.Begin:
+		if e.Span == flow.SpanWork && t.loop.Workflow.Config.History == spec.HistoryPayloads && t.content.step == "" && t.retry == nil {
+			t.keepPayload()
+		}
+	case flow.Note:
+		switch e.Kind {
+		case flow.NoteReused:
+			t.trail.reused = true
+		case flow.NoteTakenUp:
+			if t.original == "" {
+				t.trail.Add(ports.Event{Kind: ports.EventResumed, Step: e.Step, Duplicate: e.Duplicate})
+			}
+		case flow.NoteOnErrorFailed:
+			t.trail.Add(ports.Event{Kind: ports.EventNote, Detail: "the on-error " + e.Text + " did not take the message", Err: e.Err})
+		case flow.NoteLost:
+			t.trail.Add(ports.Event{Kind: ports.EventNote, Detail: LostText})
+		}
+	}
+}
+
+// keepPayload records the message as it was received, without the credentials of its sender.
+func (t *task) keepPayload() {
+	c, from := &t.content, t.content.saved
+	if from.none() {
+		from.batches = c.batches
+	}
+	payload, err := c.encode(from)
+	if codec, is := c.term.Codec.(ports.CredentialCodec); is && err == nil {
+		payload, err = codec.WithoutCredentials(payload)
+	}
+	if err != nil {
+		t.trail.Add(ports.Event{Kind: ports.EventNote, Detail: "the payload is not kept", Err: err})
+		return
+	}
+	t.trail.Keep(payload)
+}
+
+func (t *task) recordEnd(o flow.Outcome) {
+	outcome := t.outcome(o)
+	t.trail.Add(ports.Event{Kind: ports.EventEnd, Outcome: outcome, Err: o.Err, Fates: t.trail.fates[:]})
+	if t.parent != nil && t.parent.trail != nil && (o.Kind == flow.Stored || o.Kind == flow.OnError || o.Kind == flow.Held) {
+		t.parent.trail.split = true
+		t.parent.trail.Add(ports.Event{Kind: ports.EventSplit, Related: t.id, Detail: string(outcome)})
+	}
+}
+
+// outcome returns how a task has ended, in the words of the history.
+func (t *task) outcome(o flow.Outcome) ports.Outcome {
+	switch r := t.trail; {
+	case r.reused:
+		return ports.OutcomeRefused
+	case o.Kind == flow.Done && (r.split || r.fates[flow.PartRepeated] > 0):
+		return ports.OutcomePartial
+	case o.Kind == flow.Done && r.fates[flow.PartProduced] > 0:
+		return ports.OutcomeDelivered
+	case o.Kind == flow.Done:
+		return ports.OutcomeFiltered
+	case o.Kind == flow.Repeated:
+		return ports.OutcomeRepeat
+	case o.Kind == flow.OnError:
+		return ports.OutcomeOnError
+	case o.Kind == flow.Dropped:
+		return ports.OutcomeDropped
+	case o.Kind == flow.Stored, t.retry != nil && t.retry.Was.Status == flow.InStore: // a retry that does not succeed leaves it in the store
+		return ports.OutcomeFailed
+	case o.Kind == flow.Held, t.retry != nil, r.held:
+		return ports.OutcomeHeld
+	case o.Kind == flow.Returned, r.fates[flow.PartReturned] > 0, errors.Is(o.Err, ports.ErrNotTaken):
+		return ports.OutcomeReturned
+	}
+	return ports.OutcomeInFlight
+}
+
+// maxDescribed is the size of the largest payload that RecordEnd decodes. A takeover waits for that.
+const maxDescribed = 1 << 20
+
+// RecordEnd records the outcome of a message that no worker has. tracker may be nil.
+func (t *Term) RecordEnd(record *flow.Record, tracker ports.Tracker, outcome ports.Outcome, why string) {
+	subject := ports.Subject{MessageID: record.MessageID, Workflow: record.WorkflowID, Term: t.name, Received: record.Received}
+	if part, is := flow.ParsePartID(record.MessageID); is {
+		subject.Parent = part.Parent
+	}
+	r := trail{Trail: t.Recorder.Open(subject), tracker: tracker, uncertain: record.Step != ""}
+	if len(record.Payload) > 0 && len(record.Payload) <= maxDescribed {
+		batches, _ := (&content{term: t, saved: snapshot{encoded: record.Payload}}).savedBatches() // then it has no description
+		r.describe(batches)
+	}
+	r.Add(ports.Event{Kind: ports.EventReceived, Rebuilt: true})
+	r.Add(ports.Event{Kind: ports.EventEnd, Outcome: outcome, Detail: why})
+}

@@ -1,0 +1,202 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
+	"github.com/understudy-ha/understudy/bootstrap/management"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
+)
+
+const (
+	// historyTimeout bounds a query or a resend, and eraseTimeout an erasure, which may rewrite the whole history.
+	historyTimeout = 30 * time.Second
+	eraseTimeout   = 10 * time.Minute
+)
+
+func newHistoryCommand(dataDir func() (string, error)) *cobra.Command {
+	var (
+		output       outputFlag
+		request      historyv1.SearchHistoryRequest
+		since, until string
+	)
+	cmd := &cobra.Command{
+		Use:   "history [TEXT]",
+		Short: "find messages, and what happened to them",
+		Long: "Lists the messages of the whole cluster that match all conditions, the newest first. TEXT is the id of a message, the name of\n" +
+			"its file, or the value of one of its business keys. All texts must match exactly.",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 1 {
+				return usageError{errors.New("usage: bootstrap history [TEXT] [OPTIONS] | show ID | resend ID | erase --key NAME=VALUE")}
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if len(args) == 1 {
+				request.Text = args[0]
+			}
+			if request.SinceUnixNano, err = timeOption("since", since); err != nil {
+				return err
+			}
+			if request.UntilUnixNano, err = timeOption("until", until); err != nil {
+				return err
+			}
+			found, err := searchHistory(cmd.Context(), dataDir, &request)
+			if err != nil {
+				return err
+			}
+			return show(cmd.OutOrStdout(), output, found, printHistory)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringArrayVar(&request.Keys, "key", nil, "a business key, as `NAME=VALUE`; may be repeated")
+	flags.StringVar(&request.File, "file", "", "the `name` of the file, without its folder")
+	flags.StringArrayVar(&request.Ids, "id", nil, "the `id` of a message; may be repeated")
+	flags.StringVar(&request.ParentId, "parent", "", "the parts and copies of the message with this `id`")
+	flags.StringVar(&request.Workflow, "workflow", "", "the `id` of a workflow")
+	flags.StringVar(&request.Outcome, "outcome", "", "the `outcome`: "+strings.Join(timeline.Outcomes(), ", "))
+	flags.StringVar(&since, "since", "", "arrived at or after this `time`: 2h (ago), 2026-03-01 or 2026-03-01T14:30")
+	flags.StringVar(&until, "until", "", "arrived before this `time`")
+	flags.Uint32Var(&request.Limit, "limit", 0, "the `number` of messages to list, up to 1000 (default 50)")
+	flags.StringVar(&request.Cursor, "cursor", "", "continue after the `cursor` of an earlier search")
+	output.add(cmd)
+	cmd.AddCommand(newHistoryShowCommand(dataDir), newHistoryResendCommand(dataDir), newHistoryEraseCommand(dataDir))
+	return cmd
+}
+
+func timeOption(name, text string) (int64, error) {
+	if text == "" {
+		return 0, nil
+	}
+	nanos, err := management.ParseTime(text, time.Now())
+	if err != nil {
+		return 0, usageError{fmt.Errorf("--%s: %w", name, err)}
+	}
+	return nanos, nil
+}
+
+func searchHistory(ctx context.Context, dataDir func() (string, error), request *historyv1.SearchHistoryRequest) (*historyv1.SearchHistoryResponse, error) {
+	return ask(ctx, dataDir, historyTimeout, func(ctx context.Context, c controlv1.ControlServiceClient) (*historyv1.SearchHistoryResponse, error) {
+		return c.SearchHistory(ctx, request)
+	})
+}
+
+// historyID returns the id of the one message that a text names.
+func historyID(ctx context.Context, dataDir func() (string, error), text string) (string, error) {
+	if text == "" {
+		return "", usageError{errors.New("the id is empty")}
+	}
+	const mostListed = 10
+	found, err := searchHistory(ctx, dataDir, &historyv1.SearchHistoryRequest{Text: text, Limit: mostListed})
+	if err != nil {
+		return "", err
+	}
+	var ids, lines []string
+	for _, m := range found.Messages {
+		if m.MessageId == text {
+			return text, nil
+		}
+		ids, lines = append(ids, m.MessageId), append(lines, fmt.Sprintf("%s (%s, %s)", m.MessageId, historyTime(m.ReceivedUnixNano), m.Outcome))
+	}
+	switch len(ids) {
+	case 0:
+		return text, nil // the node reports that
+	case 1:
+		return ids[0], nil
+	}
+	return "", fmt.Errorf("several messages match %q; name one of them by its id:\n%s", text, strings.Join(lines, "\n"))
+}
+
+func newHistoryShowCommand(dataDir func() (string, error)) *cobra.Command {
+	var output outputFlag
+	var payload bool
+	cmd := &cobra.Command{
+		Use: "show ID", Short: "the timeline of one message", Args: argsExactly(1),
+		Long: "Prints everything that happened to a message, on all nodes. ID may also be a file name or the value of a business key, if only\n" +
+			"one message has it.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			id, err := historyID(cmd.Context(), dataDir, args[0])
+			if err != nil {
+				return err
+			}
+			shown, err := ask(cmd.Context(), dataDir, historyTimeout, func(ctx context.Context, c controlv1.ControlServiceClient) (*historyv1.ShowHistoryResponse, error) {
+				return c.ShowHistory(ctx, &historyv1.ShowHistoryRequest{MessageId: id, Payload: payload})
+			})
+			if err != nil {
+				return err
+			}
+			return show(cmd.OutOrStdout(), output, shown, printTimeline)
+		},
+	}
+	cmd.Flags().BoolVar(&payload, "payload", false, "also print the message as it was received, if the history has kept it")
+	output.add(cmd)
+	return cmd
+}
+
+func newHistoryResendCommand(dataDir func() (string, error)) *cobra.Command {
+	var output outputFlag
+	cmd := &cobra.Command{
+		Use: "resend ID", Short: "send a message again, as a new message", Args: argsExactly(1),
+		Long: "Sends the payload that the history has kept through its workflow again. The copy has a new id, so receivers do not take it for a\n" +
+			"duplicate. The workflow needs the setting history: payloads. ID is as for show.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			id, err := historyID(cmd.Context(), dataDir, args[0])
+			if err != nil {
+				return err
+			}
+			sent, err := ask(cmd.Context(), dataDir, historyTimeout, func(ctx context.Context, c controlv1.ControlServiceClient) (*historyv1.ResendHistoryResponse, error) {
+				return c.ResendHistory(ctx, &historyv1.ResendHistoryRequest{MessageId: id, Who: whoAmI()})
+			})
+			if errors.As(err, new(lateError)) {
+				return fmt.Errorf("%w; before you try again, look for the copy with bootstrap history --parent %s", err, id)
+			} else if err != nil {
+				return err
+			}
+			return show(cmd.OutOrStdout(), output, sent, func(w io.Writer, sent *historyv1.ResendHistoryResponse) error {
+				_, err := fmt.Fprintf(w, "the copy is under way as message %s\n", sent.MessageId)
+				return err
+			})
+		},
+	}
+	output.add(cmd)
+	return cmd
+}
+
+func newHistoryEraseCommand(dataDir func() (string, error)) *cobra.Command {
+	var output outputFlag
+	var keys, ids []string
+	cmd := &cobra.Command{
+		Use: "erase", Short: "remove the records of messages from all nodes", Args: argsExactly(0),
+		Long: "Removes the records and payloads of all messages with a business key, or of one message, and those of their parts and copies.\n" +
+			"A node that is down removes them when it returns. The failed-message store and the log are not changed.",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if len(keys)+len(ids) != 1 {
+				return usageError{errors.New("usage: bootstrap history erase --key NAME=VALUE | --id ID")}
+			}
+			request := &historyv1.EraseHistoryRequest{Key: cmp.Or(keys...), MessageId: cmp.Or(ids...), Who: whoAmI()}
+			erased, err := ask(cmd.Context(), dataDir, eraseTimeout, func(ctx context.Context, c controlv1.ControlServiceClient) (*historyv1.EraseHistoryResponse, error) {
+				return c.EraseHistory(ctx, request)
+			})
+			if err != nil {
+				return err
+			}
+			return show(cmd.OutOrStdout(), output, erased, func(w io.Writer, erased *historyv1.EraseHistoryResponse) error {
+				fmt.Fprintf(w, "messages erased: %d\n", erased.Messages)
+				return printHistoryWarnings(w, erased.Warnings)
+			})
+		},
+	}
+	cmd.Flags().StringArrayVar(&keys, "key", nil, "a business key, as `NAME=VALUE`")
+	cmd.Flags().StringArrayVar(&ids, "id", nil, "the `id` of a message")
+	output.add(cmd)
+	return cmd
+}

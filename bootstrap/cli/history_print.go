@@ -1,0 +1,150 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
+)
+
+func historyTime(unixNano int64) string { return time.Unix(0, unixNano).Format(time.DateTime) }
+
+func printHistory(w io.Writer, found *historyv1.SearchHistoryResponse) error {
+	if len(found.Messages) == 0 {
+		fmt.Fprintln(w, "no message matches")
+	} else if err := printSummaries(w, found.Messages); err != nil {
+		return err
+	}
+	if found.Cursor != "" {
+		fmt.Fprintf(w, "there may be more: add --cursor %s\n", found.Cursor)
+	}
+	return printHistoryWarnings(w, found.Warnings)
+}
+
+func printSummaries(w io.Writer, messages []*historyv1.Summary) error {
+	t := table{titles: []string{"RECEIVED", "MESSAGE", "WORKFLOW", "OUTCOME", "FROM", "KEYS"}, heads: 2}
+	for _, m := range messages {
+		t.add(historyTime(m.ReceivedUnixNano), m.MessageId, m.Workflow, m.Outcome, cmp.Or(m.File, m.Source, "-"), cmp.Or(keysText(m.Keys, 3), "-"))
+	}
+	return t.print(w, screenOf(w))
+}
+
+// keysText lists at most most values of each key.
+func keysText(keys []*historyv1.Key, most int) string {
+	var texts []string
+	for _, key := range keys {
+		text := key.Name + "=" + strings.Join(key.Values[:min(most, len(key.Values))], ",")
+		if len(key.Values) > most {
+			text += ",..."
+		}
+		texts = append(texts, text)
+	}
+	return strings.Join(texts, " ")
+}
+
+func printHistoryWarnings(w io.Writer, warnings []string) error {
+	for _, warning := range warnings {
+		if _, err := fmt.Fprintln(w, "warning:", warning); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func printTimeline(w io.Writer, shown *historyv1.ShowHistoryResponse) error {
+	m := shown.Message
+	rows := [][2]string{
+		{"message", m.MessageId}, {"workflow", m.Workflow}, {"outcome", m.Outcome}, {"from", m.Source}, {"keys", keysText(m.Keys, 20)},
+		{"part of", m.ParentId}, {"copy of", m.OriginalId},
+	}
+	if err := printRows(w, rows); err != nil {
+		return err
+	}
+	fmt.Fprintln(w)
+	t := table{titles: []string{"TIME", "NODE", "TERM", "STEP", "WHAT"}, heads: 1}
+	for _, e := range shown.Events {
+		t.add(time.Unix(0, e.UnixNano).Format(time.DateTime+".000"), cmp.Or(e.Node, "-"), cmp.Or(e.Term, "-"), cmp.Or(e.Step, "-"), eventText(m, e))
+	}
+	if err := t.print(w, screenOf(w)); err != nil {
+		return err
+	}
+	if len(shown.Related) > 0 {
+		fmt.Fprintln(w, "\nparts and copies:")
+		if err := printSummaries(w, shown.Related); err != nil {
+			return err
+		}
+	}
+	parts := make([]*controlv1.MessagePart, len(shown.Parts))
+	for i, p := range shown.Parts {
+		parts[i] = &controlv1.MessagePart{Content: p.Content, Metadata: p.Metadata}
+	}
+	if err := printParts(w, parts, shown.Truncated, "-o json has it", "a resend sends all of it"); err != nil {
+		return err
+	}
+	return printHistoryWarnings(w, shown.Warnings)
+}
+
+// eventText describes an event in one line.
+func eventText(m *historyv1.Summary, e *historyv1.Event) string {
+	texts := []string{eventHeadline(m, e)}
+	add := func(wanted bool, format string, args ...any) {
+		if wanted {
+			texts = append(texts, fmt.Sprintf(format, args...))
+		}
+	}
+	add(e.Attempt > 1, "attempt %d", e.Attempt)
+	add(e.Parts > 1, "%d parts", e.Parts)
+	add(e.PossibleDuplicate, "possible duplicate")
+	if len(e.Fates) > 2 || len(e.Fates) > 0 && e.Fates[0].Parts > 1 {
+		var fates []string
+		for _, fate := range e.Fates {
+			fates = append(fates, fmt.Sprintf("%d %s", fate.Parts, fate.Name))
+		}
+		add(true, "parts: %s", strings.Join(fates, ", "))
+	}
+	add(e.Detail != "" && e.Detail != texts[0], "%s", e.Detail)
+	add(e.Answer != "", "answer: %s", e.Answer)
+	add(e.Error != "", "%s", short(e.Error))
+	return strings.Join(texts, "; ")
+}
+
+func eventHeadline(m *historyv1.Summary, e *historyv1.Event) string {
+	switch kind := ports.EventKind(e.Kind); {
+	case kind == ports.EventReceived && e.Rebuilt:
+		return "received (according to the mirror)"
+	case kind == ports.EventReceived && e.RelatedId != "" && e.RelatedId == m.ParentId:
+		return "received as a part of " + e.RelatedId
+	case kind == ports.EventReceived && e.RelatedId != "":
+		return "received as a copy of " + e.RelatedId
+	case kind == ports.EventResumed && e.Step != "":
+		return "resumed after this step"
+	case kind == ports.EventStarted:
+		return "started, no result"
+	case (kind == ports.EventService || kind == ports.EventProduce) && e.Error != "":
+		return "failed after " + fine(e.TookNanos)
+	case kind == ports.EventRetried:
+		return "failed, and is tried again"
+	case kind == ports.EventService:
+		return "done in " + fine(e.TookNanos)
+	case kind == ports.EventProduce:
+		return "sent in " + fine(e.TookNanos)
+	case kind == ports.EventSplit:
+		return "split off " + e.RelatedId
+	case kind == ports.EventOperator && e.RelatedId != "":
+		return e.Action + " by " + e.Operator + " as " + e.RelatedId
+	case kind == ports.EventOperator:
+		return e.Action + " by " + e.Operator
+	case kind == ports.EventNote:
+		return e.Detail
+	case kind == ports.EventEnd && e.Outcome == string(ports.OutcomeInFlight):
+		return "left unfinished"
+	case kind == ports.EventEnd:
+		return e.Outcome
+	}
+	return e.Kind
+}

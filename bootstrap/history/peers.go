@@ -1,0 +1,273 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/history/store"
+	"github.com/understudy-ha/understudy/internal/wait"
+	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
+)
+
+const (
+	// sendInterval is the least time between two rounds of exchanges, and idleInterval the time between them if nothing is written.
+	sendInterval, idleInterval = 100 * time.Millisecond, 2 * time.Second
+	// listAge is how long the list of nodes is used before it is fetched again.
+	listAge = time.Second
+	// exchangeTimeout bounds one request, and failurePause is how long a node is left alone after a failure.
+	exchangeTimeout, failurePause = 5 * time.Second, 2 * time.Second
+	// maxExchanges is how many requests may be outstanding. A mirror allows eight, and operators need some of them.
+	maxExchanges = 3
+)
+
+// Cluster is how a History reaches those of the other nodes.
+type Cluster interface {
+	// HistoryPeers returns the other nodes that may keep a history: those that are alive, and those that are known to be down.
+	HistoryPeers(ctx context.Context) (alive, down []string)
+	// ExchangeHistory calls Exchange on another node.
+	ExchangeHistory(ctx context.Context, node string, request *historyv1.ExchangeRequest) (*historyv1.ExchangeResponse, error)
+}
+
+var (
+	errNoHistory = errors.New("it keeps no history")
+	errStuck     = errors.New("records cannot be stored there or here")
+)
+
+// peers exchanges blocks and erasures with the other nodes.
+type peers struct {
+	history *History
+	wake    chan struct{}
+	slots   chan struct{}
+	// writes counts the blocks of this node.
+	writes atomic.Uint64
+
+	mu     sync.Mutex
+	byNode map[string]*peer
+	down   []string
+	listed time.Time
+}
+
+// peer is another node.
+type peer struct {
+	node string
+	// sent is peers.writes at the start of the last complete exchange.
+	sent atomic.Uint64
+	// turn is a lock that can be awaited with a context. It guards progress, which the node reported last, and failed.
+	turn     chan struct{}
+	progress *historyv1.Progress
+	failed   time.Time
+}
+
+func (p *peers) init(h *History) {
+	p.history, p.wake, p.slots, p.byNode = h, make(chan struct{}, 1), make(chan struct{}, maxExchanges), map[string]*peer{}
+}
+
+func (p *peers) written() {
+	p.writes.Add(1)
+	p.signal()
+}
+
+func (p *peers) signal() {
+	select {
+	case p.wake <- struct{}{}:
+	default:
+	}
+}
+
+// list returns the nodes that are alive, and the ids of those that are down, from a list that is at most maxAge old.
+func (p *peers) list(ctx context.Context, maxAge time.Duration) (alive []*peer, down []string) {
+	cluster := p.history.options.Cluster
+	if cluster == nil {
+		return nil, nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if time.Since(p.listed) >= maxAge {
+		var nodes []string
+		nodes, p.down = cluster.HistoryPeers(ctx)
+		p.listed = time.Now()
+		maps.DeleteFunc(p.byNode, func(node string, _ *peer) bool { return !slices.Contains(nodes, node) })
+		for _, node := range nodes {
+			if p.byNode[node] == nil {
+				p.byNode[node] = &peer{node: node, turn: make(chan struct{}, 1)}
+			}
+		}
+	}
+	for _, node := range slices.Sorted(maps.Keys(p.byNode)) {
+		alive = append(alive, p.byNode[node])
+	}
+	return alive, p.down
+}
+
+// run starts an exchange with each node after every write, and at intervals. A slow node does not delay the others.
+func (p *peers) run(ctx context.Context) {
+	var exchanges sync.WaitGroup
+	defer exchanges.Wait()
+	for {
+		alive, _ := p.list(ctx, listAge)
+		for _, other := range alive {
+			select {
+			case other.turn <- struct{}{}:
+				exchanges.Go(func() {
+					defer func() { <-other.turn }()
+					if time.Since(other.failed) < failurePause {
+						return
+					}
+					if err := p.converge(ctx, other); err != nil {
+						other.failed = time.Now()
+					}
+				})
+			default:
+				p.signal() // the exchange under way may miss the last block
+			}
+		}
+		if !wait.Sleep(ctx, sendInterval) {
+			return
+		}
+		select {
+		case <-p.wake:
+		case <-time.After(idleInterval):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// converge exchanges with a node until neither lacks anything. The caller has the node's turn.
+func (p *peers) converge(ctx context.Context, other *peer) (err error) {
+	defer ports.Recover("the exchange", &err)
+	s := p.history.store.Load()
+	if s == nil {
+		return errStuck
+	}
+	// One round without progress is normal if a node has lost its files or has learned of an erasure.
+	for fetched, stalls := false, 0; stalls < 2; {
+		writes := p.writes.Load()
+		offer := s.Offer(other.progress)
+		if fetched && isEmpty(offer) {
+			other.sent.Store(writes)
+			return nil
+		}
+		reply, err := p.ask(ctx, other.node, offer)
+		if err != nil {
+			return err
+		}
+		p.history.accept(ctx, s, reply)
+		if stalls++; isEmpty(offer) && isEmpty(reply) || store.Advanced(other.progress, reply.Sender) || store.Advanced(offer.Sender, s.Progress()) {
+			stalls = 0
+		}
+		fetched, other.progress = isEmpty(reply), reply.Sender
+	}
+	return errStuck
+}
+
+func isEmpty(t *historyv1.Transfer) bool { return len(t.Frames) == 0 && len(t.Erasures) == 0 }
+
+func (p *peers) ask(ctx context.Context, node string, offer *historyv1.Transfer) (*historyv1.Transfer, error) {
+	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
+	defer cancel()
+	select {
+	case p.slots <- struct{}{}:
+		defer func() { <-p.slots }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	response, err := p.history.options.Cluster.ExchangeHistory(ctx, node, &historyv1.ExchangeRequest{Transfer: offer})
+	if err == nil && response.GetTransfer().GetSender() == nil {
+		err = errNoHistory
+	}
+	return response.GetTransfer(), err
+}
+
+// withEach calls do for several nodes at once, each with its turn, and returns a text for each failure.
+func withEach(ctx context.Context, nodes []*peer, format string, do func(*peer) error) []string {
+	failures := make([]string, len(nodes))
+	var all sync.WaitGroup
+	for i, other := range nodes {
+		all.Go(func() {
+			var err error
+			select {
+			case other.turn <- struct{}{}:
+				err = do(other)
+				<-other.turn
+			case <-ctx.Done():
+				err = ctx.Err()
+			}
+			if err != nil && ctx.Err() != nil {
+				err = errors.New("the exchange with it did not finish in time")
+			}
+			if err != nil {
+				failures[i] = fmt.Sprintf(format, other.node, err)
+			}
+		})
+	}
+	all.Wait()
+	return slices.DeleteFunc(failures, func(text string) bool { return text == "" })
+}
+
+// catchUp fetches what the other nodes have, and returns a warning for each one that may have more.
+func (p *peers) catchUp(ctx context.Context, timeout time.Duration) []string {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	alive, _ := p.list(ctx, sendInterval)
+	return withEach(ctx, alive, "records of node %s may be missing: %v", func(other *peer) error { return p.converge(ctx, other) })
+}
+
+// sendLast sends the blocks that other nodes may lack, before this node stops.
+func (p *peers) sendLast(ctx context.Context) {
+	if p.writes.Load() == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout/2)
+	defer cancel()
+	alive, _ := p.list(ctx, listAge)
+	alive = slices.DeleteFunc(alive, func(other *peer) bool { return other.sent.Load() == p.writes.Load() })
+	_ = withEach(ctx, alive, "%s: %v", func(other *peer) error { return p.converge(ctx, other) }) // they catch up when this node returns
+}
+
+// confirmErasures waits until the other nodes have applied all erasures, and returns a warning for each one that has not.
+func (p *peers) confirmErasures(ctx context.Context, s *store.Store) []string {
+	const format = "node %s has not erased its records yet, and does so when it is reached: %v"
+	alive, down := p.list(ctx, 0)
+	warnings := withEach(ctx, alive, format, func(other *peer) error {
+		for {
+			if err := p.converge(ctx, other); err != nil || s.Confirms(other.progress) {
+				return err
+			}
+			if !wait.Sleep(ctx, sendInterval) {
+				return ctx.Err()
+			}
+		}
+	})
+	for _, node := range down {
+		warnings = append(warnings, fmt.Sprintf(format, node, "it is down"))
+	}
+	return warnings
+}
+
+// Exchange serves the request of another node. h may be nil.
+func (h *History) Exchange(ctx context.Context, request *historyv1.ExchangeRequest) (*historyv1.ExchangeResponse, error) {
+	if h == nil {
+		return &historyv1.ExchangeResponse{}, nil
+	}
+	s, err := h.ready(ctx)
+	if err != nil {
+		return nil, err
+	}
+	h.accept(ctx, s, request.GetTransfer())
+	return &historyv1.ExchangeResponse{Transfer: s.Offer(request.GetTransfer().GetSender())}, nil
+}
+
+func (h *History) accept(ctx context.Context, s *store.Store, t *historyv1.Transfer) {
+	if t == nil || isEmpty(t) || len(t.Erasures) > 0 && !h.writer.flush(ctx) { // an erasure finds only records that have been written
+		return
+	}
+	h.problems.attempt(taskCopy, func() error { return s.Accept(t) })
+}

@@ -1,0 +1,221 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/history/store"
+	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
+	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
+)
+
+const (
+	// catchUpTimeout is how long a query waits for the latest records of other nodes.
+	catchUpTimeout = time.Second
+	// searchTimeout is how long a search reads before it returns what it has, with a cursor.
+	searchTimeout = 5 * time.Second
+	// confirmTimeout is how long an erasure waits for the other nodes.
+	confirmTimeout = 20 * time.Second
+	// The limits of an answer: related messages, events of a timeline, and values of one key in a list.
+	maxRelated, maxShownEvents, maxListedValues = 100, 5000, 20
+)
+
+// read calls do with a view. With fresh, that has the latest records of all nodes. It returns why the view may be incomplete.
+func (h *History) read(ctx context.Context, fresh bool, do func(*store.View)) (warnings []string, err error) {
+	defer ports.Recover("reading of the history", &err)
+	s, err := h.ready(ctx)
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case h.queries <- struct{}{}:
+		defer func() { <-h.queries }()
+	case <-ctx.Done():
+		return nil, fmt.Errorf("the history is busy with other searches: %w", ctx.Err())
+	}
+	if fresh {
+		warnings = h.peers.catchUp(ctx, catchUpTimeout)
+	}
+	view := s.View()
+	defer view.Close()
+	do(view)
+	if err := view.Err(); err != nil {
+		warnings = append(warnings, "some records cannot be read: "+err.Error())
+	}
+	if problem := h.Problem(); problem != "" {
+		warnings = append(warnings, problem)
+	}
+	return warnings, nil
+}
+
+// Search returns the newest messages that match a request.
+func (h *History) Search(ctx context.Context, request *historyv1.SearchHistoryRequest) (*historyv1.SearchHistoryResponse, error) {
+	s, err := newSearch(request)
+	if err != nil {
+		return nil, err
+	}
+	out := &historyv1.SearchHistoryResponse{NodeId: h.options.Node}
+	warnings, err := h.read(ctx, true, func(view *store.View) {
+		ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+		defer cancel()
+		if out.Messages, out.Cursor = s.run(ctx, view); out.Cursor != "" && len(out.Messages) < s.limit {
+			out.Warnings = append(out.Warnings, "the search has used up its time; continue with its cursor, or add conditions")
+		}
+		out.Warnings = append(out.Warnings, gaps(view, request.SinceUnixNano, cmp.Or(request.UntilUnixNano, math.MaxInt64))...)
+	})
+	if err != nil {
+		return nil, err
+	}
+	shortenKeys(out.Messages...)
+	out.Warnings = append(out.Warnings, warnings...)
+	return out, nil
+}
+
+func shortenKeys(messages ...*historyv1.Summary) {
+	for _, m := range messages {
+		for _, key := range m.Keys {
+			key.Values = key.Values[:min(len(key.Values), maxListedValues)]
+		}
+	}
+}
+
+// gaps returns a warning for each node that lost events in a range of time.
+func gaps(view *store.View, since, until int64) (warnings []string) {
+	type loss struct {
+		events   uint64
+		from, to int64
+	}
+	losses := map[string]loss{}
+	view.Find([]store.Term{store.GapTerm}, func(r *historyv1.Record) {
+		if l := losses[r.Node]; r.Gap != nil && r.UnixNano >= since && r.ReceivedUnixNano <= until {
+			losses[r.Node] = loss{l.events + r.Gap.Events, min(cmp.Or(l.from, math.MaxInt64), r.ReceivedUnixNano), max(l.to, r.UnixNano)}
+		}
+	})
+	format := func(nanos int64) string { return time.Unix(0, nanos).Format(time.RFC3339) }
+	for _, node := range slices.Sorted(maps.Keys(losses)) {
+		l := losses[node]
+		warnings = append(warnings, fmt.Sprintf("node %s could not record %d events between %s and %s", node, l.events, format(l.from), format(l.to)))
+	}
+	return warnings
+}
+
+// Summaries returns the summaries of the messages that this node has records of, by their ids. It asks no other node, and returns nil if h
+// is nil or cannot be read.
+func (h *History) Summaries(ctx context.Context, ids []string) (summaries map[string]*historyv1.Summary) {
+	if h == nil || len(ids) == 0 {
+		return nil
+	}
+	texts := make([]string, len(ids))
+	for i, id := range ids {
+		texts[i] = idText(id)
+	}
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	_, _ = h.read(ctx, false, func(view *store.View) { // the caller can do without them
+		records := recordsOf(view, texts)
+		summaries = make(map[string]*historyv1.Summary, len(records))
+		for i, id := range ids {
+			if found := records[texts[i]]; len(found) > 0 && summaries[id] == nil {
+				summaries[id], _ = timeline.Merge(found)
+				shortenKeys(summaries[id])
+			}
+		}
+	})
+	return summaries
+}
+
+// Show returns the timeline of a message. With withPayload it also returns the encoded message, or nil if that was not kept.
+func (h *History) Show(ctx context.Context, id string, withPayload bool) (out *historyv1.ShowHistoryResponse, payload []byte, err error) {
+	id, out = idText(id), &historyv1.ShowHistoryResponse{NodeId: h.options.Node}
+	related, err := newSearch(&historyv1.SearchHistoryRequest{ParentId: id, Limit: maxRelated})
+	if err != nil {
+		return nil, nil, err
+	}
+	warnings, err := h.read(ctx, true, func(view *store.View) {
+		records := recordsOf(view, []string{id})[id]
+		if len(records) == 0 {
+			return
+		}
+		out.Message, out.Events = timeline.Merge(records)
+		out.Related, _ = related.run(ctx, view)
+		until := out.Message.UpdatedUnixNano
+		if out.Message.Outcome == string(ports.OutcomeInFlight) {
+			until = math.MaxInt64
+		}
+		if out.Warnings = gaps(view, out.Message.ReceivedUnixNano, until); withPayload {
+			payload = payloadOf(view, id)
+		}
+	})
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case out.Message == nil && len(warnings) > 0:
+		return nil, nil, fmt.Errorf("message %q is %w; %s", id, ErrNotFound, warnings[0])
+	case out.Message == nil:
+		return nil, nil, fmt.Errorf("message %q is %w", id, ErrNotFound)
+	}
+	if excess := len(out.Events) - maxShownEvents; excess > 0 {
+		out.Events = slices.Delete(out.Events, maxShownEvents/2, maxShownEvents/2+excess)
+		out.Warnings = append(out.Warnings, fmt.Sprintf("%d events in the middle of the timeline are not shown", excess))
+	}
+	shortenKeys(out.Related...)
+	out.Warnings = append(out.Warnings, warnings...)
+	return out, payload, nil
+}
+
+// payloadOf returns the latest payload of a message of which all chunks are there; nil if there is none.
+func payloadOf(view *store.View, id string) (latest []byte) {
+	type copyID struct {
+		node string
+		at   int64
+	}
+	partial := map[copyID][]byte{}
+	var latestAt int64
+	view.Find([]store.Term{store.PayloadTerm(store.TextTerm(id))}, func(r *historyv1.Record) {
+		c := copyID{r.Node, r.UnixNano}
+		if r.MessageId != id || r.Chunk == nil || r.Chunk.Offset != uint64(len(partial[c])) {
+			return
+		}
+		if partial[c] = append(partial[c], r.Chunk.Data...); uint64(len(partial[c])) == r.Chunk.Total {
+			if c.at >= latestAt {
+				latest, latestAt = partial[c], c.at
+			}
+			delete(partial, c)
+		}
+	})
+	return latest
+}
+
+// Erase removes the records and payloads of messages on all nodes.
+func (h *History) Erase(ctx context.Context, request *historyv1.EraseHistoryRequest) (*historyv1.EraseHistoryResponse, error) {
+	if (request.Key == "") == (request.MessageId == "") {
+		return nil, fmt.Errorf("%w: want either a business key or the id of a message", ErrInvalid)
+	}
+	name, value, err := splitKey(request.Key)
+	if err != nil && request.Key != "" {
+		return nil, err
+	}
+	s, err := h.ready(ctx)
+	if err != nil {
+		return nil, err
+	}
+	_ = h.peers.catchUp(ctx, catchUpTimeout) // only for the count: each node also looks for the key itself
+	var messages int
+	if request.Key != "" {
+		messages, err = s.EraseKey(name, value, request.Who)
+	} else {
+		messages, err = s.EraseMessage(idText(request.MessageId), request.Who)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w; this node keeps trying, and bootstrap status warns until it succeeds", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	return &historyv1.EraseHistoryResponse{Messages: uint32(messages), Warnings: h.peers.confirmErasures(ctx, s)}, nil
+}

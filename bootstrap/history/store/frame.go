@@ -1,0 +1,118 @@
+package store
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"iter"
+	"math"
+	"slices"
+
+	"github.com/klauspost/compress/s2"
+
+	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
+)
+
+// A frame is a block as files and transfers have it: the magic, the length and the CRC-32C of the block (little-endian), and the block.
+const (
+	magic      = "UHB1"
+	headerSize = len(magic) + 8
+	// maxDecoded bounds the memory for the records of one block. Writers stay far below it.
+	maxDecoded = 64 << 20
+)
+
+var errDamaged = errors.New("the data is damaged")
+
+func checksum(data []byte) uint32 { return crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)) }
+
+// pack puts records into a block, whose stream, sequence and time of writing stay as they are.
+func pack(block *historyv1.Block, records []*historyv1.Record) error {
+	plain, err := (&historyv1.Records{Records: records}).MarshalVT()
+	if err != nil {
+		return err
+	}
+	block.Records, block.Terms = s2.Encode(nil, plain), termsOf(records)
+	block.OldestUnixNano, block.NewestUnixNano = math.MaxInt64, 0
+	for _, r := range records {
+		block.OldestUnixNano, block.NewestUnixNano = min(block.OldestUnixNano, r.ReceivedUnixNano), max(block.NewestUnixNano, r.ReceivedUnixNano)
+	}
+	return nil
+}
+
+func unpack(block *historyv1.Block) ([]*historyv1.Record, error) {
+	if size, err := s2.DecodedLen(block.Records); err != nil || size > maxDecoded {
+		return nil, errDamaged
+	}
+	plain, err := s2.Decode(nil, block.Records)
+	var records historyv1.Records
+	if err == nil {
+		err = records.UnmarshalVT(plain)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errDamaged, err)
+	}
+	return records.Records, nil
+}
+
+func encodeFrame(block *historyv1.Block) ([]byte, error) {
+	frame := make([]byte, headerSize+block.SizeVT())
+	body := frame[headerSize:]
+	if _, err := block.MarshalToSizedBufferVT(body); err != nil {
+		return nil, err
+	}
+	copy(frame, magic)
+	binary.LittleEndian.PutUint32(frame[4:], uint32(len(body)))
+	binary.LittleEndian.PutUint32(frame[8:], checksum(body))
+	return frame, nil
+}
+
+// frameSize returns the size of the frame that data begins with; 0 if it begins with no header.
+func frameSize(data []byte) int64 {
+	if len(data) < headerSize || string(data[:len(magic)]) != magic {
+		return 0
+	}
+	return int64(headerSize) + int64(binary.LittleEndian.Uint32(data[4:]))
+}
+
+// decodeFrame returns the block that data begins with, and its frame.
+func decodeFrame(data []byte) (*historyv1.Block, []byte, error) {
+	size := frameSize(data)
+	if size == 0 || size > int64(len(data)) || checksum(data[headerSize:size]) != binary.LittleEndian.Uint32(data[8:]) {
+		return nil, nil, errDamaged
+	}
+	block := &historyv1.Block{}
+	if err := block.UnmarshalVT(data[headerSize:size]); err != nil {
+		return nil, nil, fmt.Errorf("%w: %w", errDamaged, err)
+	}
+	return block, slices.Clip(data[:size]), nil
+}
+
+// located is a block of a segment file.
+type located struct {
+	block  *historyv1.Block
+	frame  []byte
+	offset int64
+}
+
+// frames yields the intact blocks of a segment file. After damaged bytes it continues at the next magic.
+func frames(file []byte) iter.Seq[located] {
+	return func(yield func(located) bool) {
+		for offset := 0; offset < len(file); {
+			block, frame, err := decodeFrame(file[offset:])
+			if err == nil {
+				if !yield(located{block, frame, int64(offset)}) {
+					return
+				}
+				offset += len(frame)
+				continue
+			}
+			next := bytes.Index(file[offset+1:], []byte(magic))
+			if next < 0 {
+				return
+			}
+			offset += 1 + next
+		}
+	}
+}

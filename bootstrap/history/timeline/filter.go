@@ -1,0 +1,36 @@
+package timeline
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
+)
+
+// Matches reports whether a message meets the conditions of a search, apart from those on its time of arrival. The outcomes repeat and
+// refused also match a message that has another outcome, if one of its deliveries ended that way.
+func Matches(q *historyv1.SearchHistoryRequest, s *historyv1.Summary, events []*historyv1.Event) bool {
+	switch {
+	case q.Workflow != "" && q.Workflow != s.Workflow,
+		q.File != "" && q.File != s.File,
+		len(q.Ids) > 0 && !slices.Contains(q.Ids, s.MessageId),
+		q.ParentId != "" && q.ParentId != s.ParentId && q.ParentId != s.OriginalId,
+		q.Text != "" && q.Text != s.MessageId && q.Text != s.File && (q.WithoutKeys || !HasKey(s.Keys, "", q.Text)):
+		return false
+	}
+	for _, key := range q.Keys {
+		if name, value, _ := strings.Cut(key, "="); !HasKey(s.Keys, name, value) {
+			return false
+		}
+	}
+	if q.Outcome == string(ports.OutcomeRepeat) || q.Outcome == string(ports.OutcomeRefused) {
+		return slices.ContainsFunc(events, func(e *historyv1.Event) bool { return e.Outcome == q.Outcome })
+	}
+	return q.Outcome == "" || q.Outcome == s.Outcome
+}
+
+// HasKey reports whether the key with a name has a value. An empty name stands for any key.
+func HasKey(keys []*historyv1.Key, name, value string) bool {
+	return slices.ContainsFunc(keys, func(k *historyv1.Key) bool { return (name == "" || k.Name == name) && slices.Contains(k.Values, value) })
+}

@@ -1,0 +1,204 @@
+// Package timeline merges the records of one message, which several nodes may have written, into one timeline. It is pure, and the result
+// does not depend on the order in which the records of different nodes are given.
+package timeline
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
+)
+
+// The actions of operators. The values are stored.
+const (
+	ActionRetry   = "retry"
+	ActionRelease = "release"
+	ActionDrop    = "drop"
+	ActionEdit    = "edit"
+	ActionResend  = "resend"
+)
+
+// Outcomes returns all outcomes.
+func Outcomes() []string {
+	return []string{
+		string(ports.OutcomeInFlight), string(ports.OutcomeDelivered), string(ports.OutcomePartial), string(ports.OutcomeFiltered),
+		string(ports.OutcomeFailed), string(ports.OutcomeOnError), string(ports.OutcomeHeld), string(ports.OutcomeDropped),
+		string(ports.OutcomeReturned), string(ports.OutcomeRefused), string(ports.OutcomeRepeat),
+	}
+}
+
+// OutcomeOf returns the outcome that a record alone gives its message.
+func OutcomeOf(r *historyv1.Record) string {
+	if len(r.Events) > 0 {
+		if last := r.Events[len(r.Events)-1]; last.Outcome != "" {
+			return last.Outcome
+		}
+	}
+	return string(ports.OutcomeInFlight)
+}
+
+// HasSplit reports whether a record shows that a part was split off. The message then ends as partial, whichever node finishes it.
+func HasSplit(r *historyv1.Record) bool {
+	return slices.ContainsFunc(r.Events, func(e *historyv1.Event) bool { return is(e, ports.EventSplit) })
+}
+
+func is(e *historyv1.Event, kind ports.EventKind) bool { return e.Kind == string(kind) }
+
+// Merge returns the summary and the events of a message. It takes the records over, of which there must be at least one.
+func Merge(records []*historyv1.Record) (*historyv1.Summary, []*historyv1.Event) {
+	slices.SortStableFunc(records, func(a, b *historyv1.Record) int {
+		return cmp.Or(cmp.Compare(a.UnixNano, b.UnixNano), cmp.Compare(a.Node, b.Node))
+	})
+	s := &historyv1.Summary{MessageId: records[0].MessageId, Keys: mergeKeys(records)}
+	var events []*historyv1.Event
+	for _, r := range records {
+		s.Workflow, s.File, s.Source = cmp.Or(s.Workflow, r.Workflow), cmp.Or(s.File, r.File), cmp.Or(s.Source, r.Source)
+		s.ParentId, s.OriginalId, s.HasPayload = cmp.Or(s.ParentId, r.ParentId), cmp.Or(s.OriginalId, r.OriginalId), s.HasPayload || r.HasPayload
+		for _, e := range r.Events {
+			e.Node, e.Term = r.Node, r.Term
+		}
+		events = append(events, r.Events...)
+	}
+	events = withoutFinishedStarts(order(withOneRebuilt(events)))
+	s.ReceivedUnixNano = records[0].ReceivedUnixNano
+	if first := slices.IndexFunc(events, func(e *historyv1.Event) bool { return is(e, ports.EventReceived) }); first >= 0 {
+		s.ReceivedUnixNano = events[first].UnixNano
+	}
+	summarize(s, events)
+	return s, events
+}
+
+// mirrorPrecision is how far the time of arrival in the mirror can be from the exact one, in nanoseconds.
+const mirrorPrecision = 1e6
+
+// withOneRebuilt keeps a reconstructed reception only if no node has recorded that reception or an earlier one.
+func withOneRebuilt(events []*historyv1.Event) []*historyv1.Event {
+	var rebuilt *historyv1.Event
+	events = slices.DeleteFunc(events, func(e *historyv1.Event) bool {
+		if e.Rebuilt && (rebuilt == nil || e.UnixNano < rebuilt.UnixNano) {
+			rebuilt = e
+		}
+		return e.Rebuilt
+	})
+	if rebuilt == nil || slices.ContainsFunc(events, func(e *historyv1.Event) bool {
+		return is(e, ports.EventReceived) && e.UnixNano <= rebuilt.UnixNano+mirrorPrecision
+	}) {
+		return events
+	}
+	rebuilt.Node, rebuilt.Term = "", "" // they are those of the node that has reconstructed it
+	return slices.Insert(events, 0, rebuilt)
+}
+
+// order sorts events by their terms, because the clocks of nodes differ, and then by time. If an event has no term, time alone decides.
+func order(events []*historyv1.Event) []*historyv1.Event {
+	byTerm := !slices.ContainsFunc(events, func(e *historyv1.Event) bool { return e.Term == "" && !e.Rebuilt })
+	slices.SortStableFunc(events, func(a, b *historyv1.Event) int {
+		if byTerm && a.Term != b.Term {
+			return cmp.Or(cmp.Compare(termNumber(a.Term), termNumber(b.Term)), cmp.Compare(a.Term, b.Term))
+		}
+		return cmp.Compare(a.UnixNano, b.UnixNano)
+	})
+	return events
+}
+
+func termNumber(term string) uint64 {
+	text, _, _ := strings.Cut(term, ":")
+	number, _ := strconv.ParseUint(text, 10, 64) // 0 for no term
+	return number
+}
+
+// withoutFinishedStarts removes the start of each step whose result is known.
+func withoutFinishedStarts(events []*historyv1.Event) []*historyv1.Event {
+	type attempt struct {
+		node, step string
+		began      int64
+	}
+	finished := map[attempt]bool{}
+	for _, e := range events {
+		if is(e, ports.EventService) || is(e, ports.EventProduce) {
+			finished[attempt{e.Node, e.Step, e.UnixNano - e.TookNanos}] = true
+		}
+	}
+	return slices.DeleteFunc(events, func(e *historyv1.Event) bool {
+		return is(e, ports.EventStarted) && finished[attempt{e.Node, e.Step, e.UnixNano}]
+	})
+}
+
+// summarize sets what the events say about a message.
+func summarize(s *historyv1.Summary, events []*historyv1.Event) {
+	var outcome ports.Outcome
+	var turnedAway ports.Outcome // the outcome of a delivery that changed nothing
+	split := false
+	for _, e := range events {
+		s.UpdatedUnixNano = max(s.UpdatedUnixNano, e.UnixNano)
+		if e.Node != "" && !slices.Contains(s.Nodes, e.Node) {
+			s.Nodes = append(s.Nodes, e.Node)
+		}
+		switch ended := ports.Outcome(e.Outcome); {
+		case ended == ports.OutcomeRepeat:
+			turnedAway = ended
+			s.Repeats++
+			continue
+		case ended == ports.OutcomeRefused:
+			turnedAway = ended
+			continue
+		case ended == ports.OutcomeInFlight, ended == ports.OutcomeReturned && outcome != "" && outcome != ports.OutcomeInFlight:
+			outcome = cmp.Or(outcome, ended) // a node that stops also leaves or returns the repeat of a message that has ended
+			continue
+		case ended != "":
+			outcome = ended
+		case is(e, ports.EventSplit):
+			split = true
+		case is(e, ports.EventResumed), is(e, ports.EventStarted), is(e, ports.EventRetried), is(e, ports.EventService), is(e, ports.EventProduce):
+			if outcome != ports.OutcomeDropped { // a forced drop interrupts a step
+				outcome = ports.OutcomeInFlight
+			}
+		}
+		s.Error = cmp.Or(e.Error, s.Error)
+		if is(e, ports.EventProduce) {
+			s.Answer = cmp.Or(e.Answer, s.Answer)
+		}
+	}
+	if outcome == ports.OutcomeInFlight && events[len(events)-1].Outcome == string(ports.OutcomeRepeat) {
+		outcome = ports.OutcomeRepeat // the mirror has it as ended, but the record of that end is missing
+	}
+	switch {
+	case outcome != ports.OutcomeDelivered && outcome != ports.OutcomeFiltered && outcome != ports.OutcomePartial:
+	case split:
+		outcome = ports.OutcomePartial
+	default:
+		s.Error = ""
+	}
+	s.Outcome = string(cmp.Or(outcome, turnedAway, ports.OutcomeInFlight))
+}
+
+// mergeKeys returns the distinct values of each key, sorted by the names of the keys.
+func mergeKeys(records []*historyv1.Record) (keys []*historyv1.Key) {
+	certain := map[string]bool{}
+	for _, r := range records {
+		for _, key := range r.Keys {
+			certain[key.Name] = certain[key.Name] || !r.KeysUncertain
+		}
+	}
+	seen := map[[2]string]bool{}
+	for _, r := range records {
+		for _, key := range r.Keys {
+			if r.KeysUncertain && certain[key.Name] {
+				continue
+			}
+			i, found := slices.BinarySearchFunc(keys, key.Name, func(k *historyv1.Key, name string) int { return cmp.Compare(k.Name, name) })
+			if !found {
+				keys = slices.Insert(keys, i, &historyv1.Key{Name: key.Name})
+			}
+			for _, value := range key.Values {
+				if pair := [2]string{key.Name, value}; !seen[pair] {
+					seen[pair], keys[i].Values = true, append(keys[i].Values, value)
+				}
+			}
+		}
+	}
+	return keys
+}

@@ -1,0 +1,134 @@
+package management
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
+)
+
+// historyPatience is how long a query of the history may take.
+const historyPatience = 20 * time.Second
+
+// serveHistory adds the queries of the history. Business keys and payloads need a login; operators is nil on a node without a token file.
+func serveHistory(mux *http.ServeMux, source Source, operators *login) {
+	mux.HandleFunc("GET /history", func(w http.ResponseWriter, r *http.Request) {
+		request, err := searchRequest(r.URL.Query(), time.Now())
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		queryHistory(w, r, operators, len(request.Keys) > 0, func(ctx context.Context, known bool) (proto.Message, error) {
+			request.WithoutKeys = !known
+			response, err := source.SearchHistory(ctx, request)
+			if !known {
+				withhold(response.GetMessages()...)
+			}
+			return response, err
+		})
+	})
+	mux.HandleFunc("GET /history/show", func(w http.ResponseWriter, r *http.Request) {
+		request := &historyv1.ShowHistoryRequest{MessageId: r.URL.Query().Get("id"), Payload: r.URL.Query().Get("payload") == "true"}
+		if request.MessageId == "" {
+			http.Error(w, "want /history/show?id=ID", http.StatusBadRequest)
+			return
+		}
+		queryHistory(w, r, operators, request.Payload, func(ctx context.Context, known bool) (proto.Message, error) {
+			response, err := source.ShowHistory(ctx, request)
+			if !known && err == nil {
+				withhold(response.Message)
+				withhold(response.Related...)
+				for _, e := range response.Events {
+					e.Error, e.Detail, e.Answer, e.Operator = summary(e.Error), "", "", ""
+				}
+			}
+			return response, err
+		})
+	})
+}
+
+// queryHistory answers a query. A client that presents a wrong token is refused, so that it does not mistake the answer for a complete one.
+func queryHistory(w http.ResponseWriter, r *http.Request, operators *login, needsLogin bool, ask func(context.Context, bool) (proto.Message, error)) {
+	refused := &refusal{code: http.StatusUnauthorized, text: "business keys and payloads need a login, and this node has no management.token.file"}
+	if operators != nil {
+		_, refused = operators.identify(r, false)
+	}
+	if refused != nil && (needsLogin || operators != nil && r.Header.Get("Authorization") != "") {
+		refused.write(w)
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), historyPatience)
+	defer cancel()
+	answer, err := ask(ctx, refused == nil)
+	respond(w, answer, err)
+}
+
+// withhold removes what may come from the content of messages.
+func withhold(messages ...*historyv1.Summary) {
+	for _, m := range messages {
+		m.Keys, m.Source, m.Answer, m.Error = nil, "", "", summary(m.Error)
+	}
+}
+
+func searchRequest(query url.Values, now time.Time) (*historyv1.SearchHistoryRequest, error) {
+	r := &historyv1.SearchHistoryRequest{}
+	texts := map[string]*string{"q": &r.Text, "file": &r.File, "parent": &r.ParentId, "workflow": &r.Workflow, "outcome": &r.Outcome, "cursor": &r.Cursor}
+	for name, values := range query {
+		var err error
+		switch value := values[0]; {
+		case len(values) == 1 && value == "": // an empty field of a form
+		case name == "key":
+			r.Keys = values
+		case name == "id":
+			r.Ids = values
+		case len(values) > 1:
+			return nil, fmt.Errorf("the parameter %q is given more than once", name)
+		case texts[name] != nil:
+			*texts[name] = value
+		case name == "since":
+			r.SinceUnixNano, err = ParseTime(value, now)
+		case name == "until":
+			r.UntilUnixNano, err = ParseTime(value, now)
+		case name == "limit":
+			var limit uint64
+			limit, err = strconv.ParseUint(value, 10, 32)
+			r.Limit = uint32(limit)
+		default:
+			return nil, fmt.Errorf("unknown parameter %q; want q, key, file, id, parent, workflow, outcome, since, until, limit or cursor", name)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return r, nil
+}
+
+// ParseTime returns the Unix nanoseconds of a time in a search: a duration before now, or a date or a time in RFC 3339, which is local
+// if it has no zone.
+func ParseTime(text string, now time.Time) (int64, error) {
+	nanos := func(t time.Time) (int64, error) {
+		if t.After(time.Unix(0, math.MaxInt64)) {
+			return math.MaxInt64, nil
+		}
+		if t.Unix() <= 0 {
+			return 1, nil // 0 means that no time is given
+		}
+		return t.UnixNano(), nil
+	}
+	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
+		return nanos(now.Add(-ago))
+	}
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateTime, "2006-01-02 15:04", time.DateOnly} {
+		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
+			return nanos(t)
+		}
+	}
+	return 0, fmt.Errorf("%q is not a time; want a duration such as 2h, a date such as 2026-03-01, or a time such as 2026-03-01T14:30:00Z", text)
+}

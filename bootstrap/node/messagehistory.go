@@ -1,0 +1,60 @@
+package node
+
+import (
+	"context"
+	"path/filepath"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/history"
+	"github.com/understudy-ha/understudy/bootstrap/history/store"
+	"github.com/understudy-ha/understudy/internal/diskspace"
+)
+
+const (
+	// historyFolder, in the data folder, has the history of messages in the format of that version.
+	historyFolder = "history/v1"
+	// historyReserve is the free space below which the history stops growing, so that the mirror and the failed messages keep some.
+	historyReserve = 512 << 20
+	// maxHistoryQueue is the most memory for records that wait for the disk.
+	maxHistoryQueue = 32 << 20
+)
+
+// newMessageHistory returns nil for a node that keeps no history.
+func (r *runner) newMessageHistory() *history.History {
+	s := r.setup
+	if !s.cfg.History.Enabled || s.adapter == nil || s.cfg.Witness {
+		return nil
+	}
+	options := history.Options{
+		Options: store.Options{
+			Dir: filepath.Join(s.cfg.DataDir, historyFolder), MaxAge: s.cfg.History.MaxAge, MaxSize: s.cfg.History.MaxSize, Log: r.log,
+			LowSpace: func() bool {
+				space, err := diskspace.Of(s.cfg.DataDir)
+				return err == nil && space.Free < min(historyReserve, space.Total/2)
+			},
+		},
+		Node: r.nodeID, MaxQueued: maxHistoryQueue, Hide: s.secrets.Hide, Cluster: r.commands,
+	}
+	if s.memory.bytes > 0 {
+		options.MaxQueued = min(maxHistoryQueue, s.memory.bytes/16)
+	}
+	return history.New(options)
+}
+
+// startMessageHistory starts the history, once the host exists. stop must be called before the plugins end.
+func (r *runner) startMessageHistory(ctx context.Context) (stop func()) {
+	h := r.engine.history
+	if h == nil {
+		return func() {}
+	}
+	h.Start(ctx)
+	return func() { h.Stop(ctx) }
+}
+
+// recorder returns what adapters record their messages with; nil if the node keeps no history.
+func (e *engine) recorder() ports.Recorder {
+	if e.history == nil {
+		return nil
+	}
+	return e.history
+}
