@@ -39,6 +39,8 @@ type Options struct {
 	MaxQueued int64
 	// Hide removes secrets from errors and answers.
 	Hide func(string) string
+	// Report is called every few seconds with whether History.Problem describes a problem. It may be nil.
+	Report func(hasProblem bool)
 	// Cluster is nil on a node that has no other nodes.
 	Cluster Cluster
 }
@@ -130,6 +132,9 @@ func (h *History) maintain(ctx context.Context) {
 		case <-ticker.C:
 			if h.store.Load() == nil {
 				h.open()
+			}
+			if h.options.Report != nil {
+				h.options.Report(h.Problem() != "")
 			}
 			h.queue.signal() // a gap may be waiting to be recorded
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/health"
+	"github.com/understudy-ha/understudy/internal/diskspace"
 )
 
 const (
@@ -31,9 +32,9 @@ type CertificateFile struct {
 // checkResources measures the disk and reads the certificates. It leaves out what it cannot read: the part that uses a file reports that.
 func (m *Monitor) checkResources() {
 	var disks []health.Disk
-	if free, total, err := diskSpace(m.options.DataDir); err == nil && total > 0 {
-		minFree := cmp.Or(m.options.MinFree, min(total/10, largestDefaultMinFree))
-		disks = append(disks, health.Disk{Path: m.options.DataDir, Free: free, Total: total, MinFree: minFree})
+	if space, err := diskspace.Of(m.options.DataDir); err == nil && space.Total > 0 {
+		minFree := cmp.Or(m.options.MinFree, min(space.Total/10, largestDefaultMinFree))
+		disks = append(disks, health.Disk{Path: m.options.DataDir, Free: space.Free, Total: space.Total, MinFree: minFree})
 	}
 	var certificates []health.Certificate
 	seen := map[string]bool{}

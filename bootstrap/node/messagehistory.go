@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/history"
 	"github.com/understudy-ha/understudy/bootstrap/history/store"
 	"github.com/understudy-ha/understudy/internal/diskspace"
@@ -33,12 +34,25 @@ func (r *runner) newMessageHistory() *history.History {
 				return err == nil && space.Free < min(historyReserve, space.Total/2)
 			},
 		},
-		Node: r.nodeID, MaxQueued: maxHistoryQueue, Hide: s.secrets.Hide, Cluster: r.commands,
+		Node: r.nodeID, MaxQueued: maxHistoryQueue, Hide: s.secrets.Hide, Cluster: r.commands, Report: r.reportHistory,
 	}
 	if s.memory.bytes > 0 {
 		options.MaxQueued = min(maxHistoryQueue, s.memory.bytes/16)
 	}
 	return history.New(options)
+}
+
+// reportHistory adds a problem of the history to the verdict on health.
+func (r *runner) reportHistory(hasProblem bool) {
+	const code = "history"
+	var reasons []health.Reason
+	if hasProblem {
+		reasons = []health.Reason{{
+			Code: code, Level: health.Degraded, Text: "the history of messages on " + r.nodeID + " is incomplete or cannot be maintained",
+			Remedy: "check the disk of its data.dir; bootstrap status on that node has the cause",
+		}}
+	}
+	r.problems.Set(code, reasons)
 }
 
 // startMessageHistory starts the history, once the host exists. stop must be called before the plugins end.

@@ -292,7 +292,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/monitor"},
-		ours:     []string{"bootstrap/health", "bootstrap/notify", "proto/gen/...", "internal/durable"},
+		ours:     []string{"internal/diskspace", "bootstrap/health", "bootstrap/notify", "proto/gen/...", "internal/durable"},
 		third:    []string{"golang.org/x/sys/..."},
 		why:      "the monitor observes its node through an interface of its own",
 	},
