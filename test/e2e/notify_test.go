@@ -95,7 +95,7 @@ func TestIncidentAcrossATakeover(t *testing.T) {
 
 	dir := t.TempDir()
 	key, url := filepath.Join(dir, "cluster.key"), filepath.Join(dir, "webhook.key")
-	keygen := exec.CommandContext(t.Context(), binaries(t).Bootstrap, "keygen", key)
+	keygen := exec.CommandContext(t.Context(), binaries(t).Bootstrap, "keygen", "-o", key)
 	if err := errors.Join(keygen.Run(), os.WriteFile(url, []byte(server.URL+"/hook/s3cr3t\n"), 0o600)); err != nil {
 		t.Fatal(err)
 	}

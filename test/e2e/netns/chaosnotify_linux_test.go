@@ -63,7 +63,7 @@ func (c *chaos) recordNotifications(s *stage) {
 	url, key := filepath.Join(s.Dir, "webhook.key"), filepath.Join(s.Dir, "cluster.key")
 	binaries, err := built()
 	if err == nil {
-		keygen := exec.CommandContext(t.Context(), binaries.Bootstrap, "keygen", key)
+		keygen := exec.CommandContext(t.Context(), binaries.Bootstrap, "keygen", "-o", key)
 		err = errors.Join(keygen.Run(), os.WriteFile(url, []byte("http://127.0.0.1:9001/\n"), 0o600))
 	}
 	if err != nil {
