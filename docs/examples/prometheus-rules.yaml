@@ -41,6 +41,46 @@ groups:
           summary: Prometheus knows no node of Understudy
           description: Its scrape configuration has no job whose name begins with understudy, or that job has no targets.
 
+      # The cluster's own verdict; its limits are in the adapter file and the properties. Every node exports it, so max removes the copies.
+      - alert: UnderstudyWorkflowStalled
+        expr: max by (job, workflow) (understudy_health_reason{code="stalled"})
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.workflow }} of {{ $labels.job }} makes no progress while messages wait"
+          description: "`understudy health` names the step and the cause."
+      - alert: UnderstudyWorkflowSilent
+        expr: max by (job, workflow) (understudy_health_reason{code="silence"})
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.workflow }} of {{ $labels.job }} has not received an expected message"
+      - alert: UnderstudyWorkflowBehind
+        expr: max by (job, workflow) (understudy_health_reason{code=~"old-message|backlog"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.workflow }} of {{ $labels.job }} has a large backlog or an old message"
+      - alert: UnderstudyDiskFilling
+        expr: max by (job, node) (understudy_health_reason{code="disk"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.node }} in {{ $labels.job }} is filling up"
+      - alert: UnderstudyCertificateExpires
+        expr: max by (job, node) (understudy_health_reason{code="certificate"})
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of {{ $labels.node }} in {{ $labels.job }} expires soon, or has expired"
+      # The reasons that no other rule covers.
+      - alert: UnderstudyUnhealthy
+        expr: >-
+          max by (job, code, workflow, node) (understudy_health_reason{
+          code!~"stalled|silence|old-message|backlog|disk|certificate|no-master|not-working|no-standby|cannot-lead|paused|failed-messages|workflow-stopped"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} reports {{ $labels.code }}"
+          description: "`understudy health` has the details and the remedy."
+
       # The next fault would cost more than it should.
       - alert: UnderstudyNodeDoesNotAnswer
         expr: up{job=~"understudy.*"} == 0 or understudy_status_up == 0

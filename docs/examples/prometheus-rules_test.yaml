@@ -97,3 +97,55 @@ tests:
             exp_annotations:
               summary: 3 messages of files/in wait for a person
               description: "`understudy failed list` on the master says why."
+
+  - name: the receiver is down for a minute, and both nodes report it
+    interval: 5s
+    input_series:
+      - {series: 'understudy_health_reason{job="understudy", instance="a", code="stalled", workflow="orders", step="producer"}', values: 2x12 stale}
+      - {series: 'understudy_health_reason{job="understudy", instance="b", code="stalled", workflow="orders", step="producer"}', values: 2x12 stale}
+    alert_rule_test:
+      - eval_time: 60s
+        alertname: UnderstudyWorkflowStalled
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy, workflow: orders}
+            exp_annotations:
+              summary: orders of understudy makes no progress while messages wait
+              description: "`understudy health` names the step and the cause."
+      - {eval_time: 60s, alertname: UnderstudyUnhealthy, exp_alerts: []}
+      - {eval_time: 70s, alertname: UnderstudyWorkflowStalled, exp_alerts: []}
+
+  - name: each of the other reasons has one alert
+    interval: 5s
+    input_series:
+      - {series: 'understudy_health_reason{job="understudy", instance="a", code="silence", workflow="prices"}', values: 2x24}
+      - {series: 'understudy_health_reason{job="understudy", instance="a", code="backlog", workflow="orders"}', values: 1x24}
+      - {series: 'understudy_health_reason{job="understudy", instance="a", code="old-message", workflow="orders"}', values: 1x24}
+      - {series: 'understudy_health_reason{job="understudy", instance="a", code="disk", node="b"}', values: 1x24}
+      - {series: 'understudy_health_reason{job="understudy", instance="a", code="certificate", node="a"}', values: 1x24}
+      - {series: 'understudy_health_reason{job="understudy", instance="a", code="disconnected", workflow="orders", step="consumer"}', values: 2x24}
+    alert_rule_test:
+      - eval_time: 90s
+        alertname: UnderstudyWorkflowSilent
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy, workflow: prices}
+            exp_annotations: {summary: prices of understudy has not received an expected message}
+      - eval_time: 90s
+        alertname: UnderstudyWorkflowBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, workflow: orders}
+            exp_annotations: {summary: orders of understudy has a large backlog or an old message}
+      - eval_time: 90s
+        alertname: UnderstudyDiskFilling
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, node: b}
+            exp_annotations: {summary: The disk of b in understudy is filling up}
+      - eval_time: 90s
+        alertname: UnderstudyCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, node: a}
+            exp_annotations: {summary: "A certificate of a in understudy expires soon, or has expired"}
+      - eval_time: 90s
+        alertname: UnderstudyUnhealthy
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, code: disconnected, workflow: orders}
+            exp_annotations: {summary: understudy reports disconnected, description: "`understudy health` has the details and the remedy."}

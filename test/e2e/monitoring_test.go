@@ -97,7 +97,10 @@ var metricName = regexp.MustCompile(`understudy_[a-z_]+`)
 func TestMonitoringOfRealNodes(t *testing.T) {
 	t.Parallel()
 	whole := binaries(t)
-	c := newCluster(t, cluster.Options{Nodes: 2, Binaries: cluster.Binaries{Bootstrap: whole.Bootstrap, Lib: t.TempDir()}})
+	c := newCluster(t, cluster.Options{
+		Nodes: 2, Binaries: cluster.Binaries{Bootstrap: whole.Bootstrap, Lib: t.TempDir()},
+		Properties: map[string]string{"health.disk.min.free": "1000000GiB"}, // understudy_health_reason exists only while there is a reason
+	})
 	var targets []string
 	for _, node := range c.Nodes {
 		if err := node.Start("-agent:metrics=listen=127.0.0.1:0"); err != nil {

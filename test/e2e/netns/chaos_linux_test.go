@@ -175,6 +175,9 @@ func newChaos(t *testing.T, seed uint64, kind chaosKind) *chaos {
 		}
 	}
 	c.sink.serve(t, s.net)
+	if *chaosNotify {
+		c.recordNotifications(s)
+	}
 	if err := s.Start(); err != nil {
 		t.Fatal(err)
 	}
