@@ -6,6 +6,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -50,9 +51,29 @@ func hasStream(parts []*component.Message) bool {
 	return slices.ContainsFunc(parts, func(part *component.Message) bool { return part.Stream != nil })
 }
 
-// readsContent matches the templates that may depend on the content: those with an expression that does not begin with metadata, a
-// literal or a well-known function, or that mentions the content later.
-var readsContent = regexp.MustCompile(`(?s)\$\{!(\s*[a-z_]\w*\s*[^\w\s(]|.*\b(this|root|content|json)\b\s*[^\w\s"'])`)
+var (
+	// inTemplate matches the expressions of a template.
+	inTemplate = regexp.MustCompile(`\$\{!([^}]*)\}`)
+	// notContent matches string literals, metadata, methods, fields of other values, and numbers.
+	notContent = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|[@.]\w+|\b\d+`)
+	// word matches what remains: functions, and paths into the content.
+	word = regexp.MustCompile(`\w+\s*\(?`)
+)
+
+// mayReadContent reports whether a template has anything but metadata, literals and functions other than content and json.
+func mayReadContent(template string) bool {
+	for _, expression := range inTemplate.FindAllStringSubmatch(template, -1) {
+		if strings.Contains(expression[1], "{") { // its end is not known
+			return true
+		}
+		for _, name := range word.FindAllString(notContent.ReplaceAllString(expression[1], " "), -1) {
+			if name, called := strings.CutSuffix(name, "("); !called || slices.Contains([]string{"content", "json"}, strings.TrimSpace(name)) {
+				return true
+			}
+		}
+	}
+	return false
+}
 
 // TraitsOf returns the traits of a component. A producer accepts no streams if one of its templates would see their empty content.
 func TraitsOf(definition component.Definition, config *component.Config) (traits component.Traits) {
@@ -61,7 +82,7 @@ func TraitsOf(definition component.Definition, config *component.Config) (traits
 	}
 	traits = definition.Traits(config)
 	config.Walk(func(_ string, option component.Option, owner *component.Config) {
-		if option.Type == component.TypeTemplate && readsContent.MatchString(owner.String(option.Name)) ||
+		if option.Type == component.TypeTemplate && mayReadContent(owner.String(option.Name)) ||
 			option.Type == component.TypeExpressions && owner.Has(option.Name) {
 			traits.Streams = false
 		}

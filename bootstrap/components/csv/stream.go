@@ -89,6 +89,9 @@ func (s *Splitter) Open(from func(offset int64) io.Reader, at Position, log *slo
 	} else {
 		t.file.source = func() io.Reader { return from(start) }
 	}
+	if !utf8.Valid(head[:start]) {
+		return nil, notUTF8(1, head[:start])
+	}
 	if at.Line == 0 {
 		at = Position{Offset: start, Line: t.file.line}
 	}
@@ -180,6 +183,8 @@ func (r *Rows) Next() (Row, error) {
 			}
 		}
 		switch {
+		case (footer || r.at.Rows <= units) && !utf8.Valid(next.raw):
+			return Row{}, notUTF8(next.line, next.raw)
 		case blank && footer:
 			t.left.addEmpty(next.line)
 		case !blank && r.at.Rows <= units:

@@ -48,6 +48,8 @@ type ticket struct {
 	written chan struct{}
 	// withdrawn is set when the Produce has returned. Its records are not written: the message is stored, dropped, or comes again.
 	withdrawn atomic.Bool
+	// file is the name of the last file that one of its records went to. It is set before written is closed.
+	file string
 }
 
 func newCollector(out *output) *collector {
@@ -61,6 +63,11 @@ func (c *collector) produce(ctx context.Context, parts []*component.Message) err
 	if len(records) > 0 {
 		if err := c.deliver(ctx, records, own); err != nil {
 			return err
+		}
+	}
+	for i, part := range parts {
+		if own.file != "" && refused[i] == nil {
+			part.Answer = "file " + own.file
 		}
 	}
 	if len(refused) > 0 {
@@ -208,6 +215,9 @@ func (c *collector) flush(ctx context.Context, term component.Term) error {
 		return err
 	}
 	if c.ledger.current {
+		for waiting := range messages {
+			waiting.file = join(c.out.dir, c.ledger.entries[len(c.ledger.entries)-1].Name)
+		}
 		c.prune()
 	}
 	return nil

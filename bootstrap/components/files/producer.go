@@ -116,12 +116,17 @@ var errOccupied = errors.New("waiting until it is collected")
 // largeFile is the size from which a name is checked before the content is sent.
 const largeFile = 1 << 20
 
-func (o *output) produce(ctx context.Context, part *component.Message) error {
+func (o *output) produce(ctx context.Context, part *component.Message) (err error) {
 	name, err := o.config.name(part, component.HostFrom(ctx).Format())
 	if err != nil {
 		return component.Content(err)
 	}
 	name = join(o.dir, name)
+	defer func() {
+		if err == nil {
+			part.Answer = "file " + name
+		}
+	}()
 	switch o.config.IfExists {
 	case ExistsAppend:
 		return o.fenced(ctx, part.Term, func(staging string) error { return o.config.Append(ctx, part, name, staging) })

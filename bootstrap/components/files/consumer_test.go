@@ -1,0 +1,330 @@
+package files_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+func TestFileReplacedAfterReading(t *testing.T) {
+	for _, options := range []string{"", "archive: old", "after: keep"} {
+		t.Run(options, func(t *testing.T) {
+			onEach(t, func(t *testing.T, s *server) {
+				consumer := openConsumer(t, s, options)
+				s.put("in/a", "one")
+				first := expect(t, consumer, "one")
+				s.put("in/a", "two")
+				if poll(t, consumer) != nil {
+					t.Fatal("the second file has overtaken the first")
+				}
+				must(t, first.Settle(t.Context(), nil))
+				second := expect(t, consumer, "two")
+				must(t, second.Settle(t.Context(), nil))
+				s.put("in/a", "two")
+				if third := expect(t, consumer, "two"); first.ID == second.ID || second.ID == third.ID {
+					t.Errorf("ids %s, %s, %s", first.ID, second.ID, third.ID)
+				}
+			})
+		})
+	}
+}
+
+func TestClaimedFileIsWrittenTo(t *testing.T) {
+	onEach(t, func(t *testing.T, s *server) {
+		consumer := openConsumer(t, s, "")
+		s.put("in/a", "half")
+		delivery := expect(t, consumer, "half")
+		for name := range s.visible("in") {
+			s.put("in/"+name, "half and the rest")
+		}
+		must(t, delivery.Settle(t.Context(), nil))
+		consume(t, consumer, "half and the rest")
+		expectFiles(t, s, "in", nil)
+	}, "sftp")
+}
+
+func TestCompleteFilesOnly(t *testing.T) {
+	t.Run("marker", func(t *testing.T) {
+		onEach(t, func(t *testing.T, s *server) {
+			consumer := openConsumer(t, s, "marker: .done")
+			for _, content := range []string{"first", "second"} {
+				s.put("in/a", content)
+				consume(t, consumer)
+				s.put("in/a.done", "")
+				consume(t, consumer, content)
+				expectFiles(t, s, "in", nil)
+			}
+		})
+	})
+	t.Run("temporary", func(t *testing.T) {
+		onEach(t, func(t *testing.T, s *server) {
+			for _, name := range []string{"a.part", "b", ".hidden", "c.wip", "sub/d"} {
+				s.put("in/"+name, name)
+			}
+			consume(t, openConsumer(t, s, "temporary: [.tmp, .part]"), "b")
+		})
+	})
+	t.Run("quiet", func(t *testing.T) {
+		onEach(t, func(t *testing.T, s *server) {
+			go func() {
+				for size := range 10 {
+					s.put("in/a", strings.Repeat("x", size+1))
+					time.Sleep(2 * time.Second)
+				}
+			}()
+			consume(t, openConsumer(t, s, "poll: 1s, quiet: 3s"), "xxxxxxxxxx")
+		})
+	})
+}
+
+func TestOrderSurvivesAnOutage(t *testing.T) {
+	onEach(t, func(t *testing.T, s *server) {
+		var until time.Time
+		storage := &client{s, func(string, string) fault { return map[bool]fault{true: refused}[time.Now().Before(until)] }}
+		consumer := open[*files.Consumer](t.Context(), t, storage, component.KindConsumer, "", "recursive: true, order: size, direction: down")
+		for _, name := range []string{"a", "bbb", "sub/c", "dd"} {
+			s.put("in/"+name, name)
+		}
+		must(t, expect(t, consumer, "sub/c").Settle(t.Context(), nil))
+		until = time.Now().Add(90 * time.Second)
+		if poll(t, consumer) != nil || !errors.Is(consumer.Unconnected(), errConnection) {
+			t.Fatalf("during the outage: %v", consumer.Unconnected())
+		}
+		consume(t, consumer, "bbb", "dd", "a")
+		must(t, consumer.Unconnected())
+	})
+}
+
+// Without a mirror, a file that is delivered again is processed again.
+func TestFileThatCannotBeDeletedIsDeliveredOnce(t *testing.T) {
+	onEach(t, func(t *testing.T, s *server) {
+		until := time.Now().Add(90 * time.Second)
+		storage := &client{s, func(op, _ string) fault {
+			return map[bool]fault{true: refused}[op == "remove" && time.Now().Before(until)]
+		}}
+		consumer := open[*files.Consumer](t.Context(), t, storage, component.KindConsumer, "", "")
+		s.put("in/a", "one")
+		if expect(t, consumer, "one").Settle(t.Context(), nil) == nil {
+			t.Error("the failure was not reported")
+		}
+		consume(t, consumer)
+		consume(t, consumer)
+		expectFiles(t, s, "in", nil)
+	})
+}
+
+func TestRetentionRemovesOnlyWhatItHasArchived(t *testing.T) {
+	onEach(t, func(t *testing.T, s *server) {
+		consumer := openConsumer(t, s, "archive: old, retention: 48h, recursive: true")
+		s.put("old/2000-01-01/taken", "same")
+		s.put("old/1999-01-01/foreign", "foreign")
+		for name, content := range map[string]string{"edited": "edited", "sub/plain": "plain", "taken": "same"} {
+			s.put("in/"+name, content)
+		}
+		consume(t, consumer, "edited", "plain", "same")
+		s.put("old/2000-01-01/edited", "by an operator")
+		time.Sleep(47 * time.Hour)
+		s.put("in/young", "young")
+		consume(t, consumer, "young")
+		if got := s.visible("old"); len(got) != 6 || got["2000-01-01/sub/plain"] != "plain" {
+			t.Fatalf("the archive has %q", got)
+		}
+		time.Sleep(2 * time.Hour)
+		expectFiles(t, s, "old", map[string]string{
+			"1999-01-01/foreign": "foreign", "2000-01-01/taken": "same", "2000-01-01/edited": "by an operator", "2000-01-02/young": "young",
+		})
+	})
+}
+
+func TestKeptFilesAreRemembered(t *testing.T) {
+	count := 100_000
+	if testing.Short() {
+		count = 1000
+	}
+	onEach(t, func(t *testing.T, s *server) {
+		for i := range count {
+			s.put(fmt.Sprint("in/", i), "x")
+		}
+		shared, first, second := &mirror{}, t.TempDir(), t.TempDir()
+		run := func(host component.Host, stateDir string, want int) {
+			t.Helper()
+			ctx := component.WithHost(t.Context(), host)
+			consumer := open[*files.Consumer](ctx, t, &client{server: s}, component.KindConsumer, stateDir, "after: keep, poll: 1h")
+			got := 0
+			for delivery := poll(t, consumer); delivery != nil; delivery = poll(t, consumer) {
+				got++
+				must(t, delivery.Settle(ctx, nil))
+			}
+			if must(t, consumer.Close(ctx)); got != want {
+				t.Fatalf("%d messages, want %d", got, want)
+			}
+		}
+		run(shared, first, count)
+		if size := len(shared.state); size > 25*count {
+			t.Errorf("the state has %d bytes", size)
+		}
+		s.put("in/7", "changed")
+		run(shared, second, 1)                 // a takeover
+		run(component.Standalone{}, second, 0) // a restart without a mirror
+		unmounted := s.files
+		s.files = map[string]stored{}
+		run(shared, first, 0)
+		s.files = unmounted
+		run(shared, first, 0)
+	}, "sftp")
+}
+
+func TestBacklog(t *testing.T) {
+	onEach(t, func(t *testing.T, s *server) {
+		began := time.Now()
+		for _, name := range []string{"a", "b", "c", "d.part"} {
+			s.put("in/"+name, name)
+		}
+		consumer := openConsumer(t, s, "temporary: .part")
+		expect(t, consumer, "a")
+		s.put("in/e", "e") // the workflow is stuck, and does not call Receive
+		consumer.Backlog()
+		synctest.Wait()
+		if backlog, known := consumer.Backlog(); !known || backlog.Messages != 3 || !backlog.Oldest.Equal(began) {
+			t.Errorf("backlog %+v, %t", backlog, known)
+		}
+	})
+}
+
+func TestStreamOfAChangedFileFails(t *testing.T) {
+	onEach(t, func(t *testing.T, s *server) {
+		consumer := openConsumer(t, s, "stream: true, max-size: 2")
+		s.put("in/a", "before")
+		delivery := expect(t, consumer, "")
+		source, err := delivery.Parts[0].Stream.Open(t.Context(), 0)
+		must(t, err)
+		time.Sleep(time.Second)
+		for name := range s.visible("in") {
+			s.put("in/"+name, "behind")
+		}
+		if got, err := io.ReadAll(source); !component.IsContent(err) || len(got) == len("before") {
+			t.Fatalf("got %q, %v", got, err)
+		}
+		must(t, delivery.Settle(t.Context(), errors.New("failed")))
+		again := expect(t, consumer, "").Parts[0]
+		again.ID, again.Key = "id", "id"
+		must(t, openProducer(t, s, "").Produce(t.Context(), []*component.Message{again}))
+		expectFiles(t, s, "out", map[string]string{"id-a": "behind"})
+	})
+}
+
+func TestRecordThatFails(t *testing.T) {
+	onEach(t, func(t *testing.T, s *server) {
+		ctx := component.WithHost(t.Context(), &mirror{})
+		start := func() *files.Consumer {
+			return open[*files.Consumer](ctx, t, &client{server: s}, component.KindConsumer, "", "records: lines")
+		}
+		s.put("in/a", "1\n2\n3\n4\n")
+		consumer := start()
+		must(t, expect(t, consumer, "1").Settle(ctx, nil))
+		second := expect(t, consumer, "2")
+		must(t, second.Settle(ctx, errors.New("refused")))
+		must(t, expect(t, consumer, "3").Settle(ctx, nil))
+		expect(t, consumer, "4")
+		if again := expect(t, consumer, "2"); again.ID != second.ID {
+			t.Errorf("id %s, was %s", again.ID, second.ID)
+		}
+		must(t, consumer.Close(ctx))
+
+		consumer = start() // this mirror has forgotten the ids
+		again := expect(t, consumer, "2")
+		if again.ID != second.ID || again.Parts[0].Meta("fs_record") != "2" {
+			t.Errorf("id %s, was %s; metadata %v", again.ID, second.ID, again.Parts[0].Metadata)
+		}
+		consume(t, consumer, "4")
+		if len(s.visible("in")) != 1 {
+			t.Fatal("the file is gone, although a record is not done")
+		}
+		must(t, again.Settle(ctx, nil))
+		expectFiles(t, s, "in", nil)
+	})
+}
+
+func TestTruncatedFileIsSetAside(t *testing.T) {
+	onEach(t, func(t *testing.T, s *server) {
+		content := "id,name\n" + strings.Repeat("1,a\n", 200) + "2,b,c\n3,d\n4,\"e"
+		s.put("in/a.csv", content)
+		consumer := openConsumer(t, s, "records: csv, batch: 500, csv: {header-row: 1}")
+		var got []string
+		for delivery := poll(t, consumer); delivery != nil; delivery = poll(t, consumer) {
+			got = append(got, fmt.Sprintf("%s %t", delivery.Parts[0].Content, component.IsContent(delivery.Fault)))
+			must(t, delivery.Settle(t.Context(), nil))
+		}
+		if want := []string{`{"id":"1","name":"a"} false`, "2,b,c true", `{"id":"3","name":"d"} false`, " true"}; !slices.Equal(got, want) {
+			t.Errorf("got %q", got)
+		}
+		left := s.visible("in")
+		for name := range left {
+			if !strings.HasSuffix(name, ".csv.unreadable") {
+				t.Errorf("left as %s", name)
+			}
+		}
+		if !slices.Equal(contentsOf(s, "in"), []string{content}) {
+			t.Errorf("left %q", left)
+		}
+	})
+}
+
+func TestCancelledReceiveLosesNoRecord(t *testing.T) {
+	onEach(t, func(t *testing.T, s *server) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		storage := &client{s, func(op, _ string) fault {
+			if op == "read" {
+				cancel()
+			}
+			return noFault
+		}}
+		s.put("in/a", "1\n2\n")
+		consumer := open[*files.Consumer](t.Context(), t, storage, component.KindConsumer, "", "records: lines")
+		want := []string{"1", "2"}
+		if delivery, err := consumer.Receive(ctx); err == nil {
+			must(t, delivery.Settle(t.Context(), nil))
+			want = want[1:]
+		}
+		consume(t, consumer, want...)
+	})
+}
+
+func TestWrongOptions(t *testing.T) {
+	for kind, cases := range map[component.Kind]map[string]string{
+		component.KindConsumer: {
+			"after: archive":                    "needs a folder",
+			"after: keep, archive: old":         "cannot be combined",
+			"retention: 1h":                     "is for an archive",
+			"archive: in":                       "part of what is consumed",
+			"archive: in/old, recursive: true":  "part of what is consumed",
+			"archive: in/.old, recursive: true": "",
+			"archive: in/old":                   "",
+			"marker: '*.done'":                  "without wildcards",
+			"temporary: .wip":                   "reserved",
+			"batch: 2":                          "is for records",
+			"stream: true, records: lines":      "unchanged",
+			"records: xml":                      "name of an element",
+			"records: xml, element: 'a[1]'":     "name of an element",
+			"records: lines, csv: {trim: true}": "is for records: csv",
+			"records: csv, csv: {footer: x}":    "footer",
+		},
+		component.KindProducer: {"collect: {}, if-exists: fail": "keep-both, wait or replace", "collect: {}": "can rename", "marker: a/b": "end of a file name"},
+	} {
+		for options, want := range cases {
+			if _, err := build(&client{server: newServer("no rename")}, kind, "", options); (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("%s: %v, want %q", options, err, want)
+			}
+		}
+	}
+}
