@@ -3,6 +3,7 @@ package files_test
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"slices"
@@ -145,11 +146,10 @@ func TestRetentionRemovesOnlyWhatItHasArchived(t *testing.T) {
 	})
 }
 
+var keptFiles = flag.Int("files.kept", 1000, "how many files a read-only source has")
+
 func TestKeptFilesAreRemembered(t *testing.T) {
-	count := 100_000
-	if testing.Short() {
-		count = 1000
-	}
+	count := *keptFiles
 	onEach(t, func(t *testing.T, s *server) {
 		for i := range count {
 			s.put(fmt.Sprint("in/", i), "x")

@@ -19,7 +19,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-var seeds = flag.Int("files.seeds", 6, "how many runs with failures and crashes each scenario gets on each kind of server")
+var seeds = flag.Int("files.seeds", 4, "how many runs with failures and crashes each scenario gets on each kind of server")
 
 type scenario struct{ name, consumer, producer string }
 

@@ -49,9 +49,10 @@ type inbox struct {
 
 	// Only next's goroutine uses these.
 	queue []*candidate
-	// listings counts those that have succeeded; due is the time of the next.
-	listings int
-	due      time.Time
+	// listings counts those that have succeeded. due is the time of the next, and rested the earliest time for it while there is no work,
+	// so that listing a large folder does not take all the time.
+	listings    int
+	due, rested time.Time
 	// worked is set if the present listing had something to deliver, and isRescanned once rescanned is closed.
 	worked, isRescanned bool
 
@@ -158,7 +159,7 @@ func (in *inbox) wait(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(time.Until(until)):
+		case <-time.After(max(time.Until(until), time.Until(in.rested))):
 			return nil
 		case <-in.wake:
 		}
@@ -201,7 +202,10 @@ func (in *inbox) wants(name string) bool {
 // list fills the queue with the files that are ready.
 func (in *inbox) list(ctx context.Context) error {
 	began := time.Now()
-	defer func() { in.due = time.Now().Add(max(in.config.Poll, 4*min(time.Since(began), 5*time.Second))) }()
+	defer func() {
+		now := time.Now()
+		in.due, in.rested = now.Add(in.config.Poll), now.Add(4*min(now.Sub(began), 5*time.Second))
+	}()
 	if in.listings == 0 || in.Unconnected() != nil {
 		if err := in.ensure(ctx); err != nil {
 			return err
