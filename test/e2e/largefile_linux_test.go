@@ -63,7 +63,11 @@ func BenchmarkLargeFile(b *testing.B) {
 
 func largeFileOverATakeover(b *testing.B, workflow string, halfway func(dir string) bool) (dir string) {
 	b.Helper()
-	dir = shortDir(b)
+	dir, err := os.MkdirTemp("", "us") //nolint:usetesting // that of the benchmark is too long for the sockets
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() { _ = os.RemoveAll(dir) })
 	c := newCluster(b, cluster.Options{Dir: dir, Nodes: 2, Adapter: fmt.Sprintf(`adapter:
   id: e2e
   channels:

@@ -215,6 +215,7 @@ func Check(cfg *Config, factory ports.Factory) error {
 	if errors.Join(faults...) != nil {
 		return errors.Join(faults...)
 	}
+	faults = checkStreams(cfg, factory)
 	for _, spec := range cfg.ForAllNodes().outerHandlers() {
 		found, err := checkSpec(factory, spec)
 		faults = append(append(faults, found...), err)

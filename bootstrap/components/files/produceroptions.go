@@ -85,7 +85,7 @@ func ProducerOptions(appends bool) []component.Option {
 			{Name: "footer", Type: component.TypeTemplate, NotNull: true, Doc: "The last line of each file, evaluated like `header`."},
 			{Name: "separator", Type: component.TypeString, Default: "\n", Doc: "What follows each record, the header and the footer, unless they end with it."},
 		}},
-		{Name: "create", Type: component.TypeBool, Default: "false", Doc: "Create the folder if it is missing."},
+		{Name: "create", Type: component.TypeBool, Default: "false", Doc: "Create the output folder if it is missing."},
 	}
 }
 
