@@ -75,6 +75,8 @@ func (p Process) dispatch(ctx context.Context) error {
 	toolOptions, _ := p.Env(ToolOptions)
 	args, err := Parse(p.Args, toolOptions)
 	switch {
+	case err != nil && len(p.Args) > 0 && p.Args[0] == healthCommand:
+		return p.unknownHealth(err)
 	case err != nil:
 		return usageError{err}
 	case args.Version:

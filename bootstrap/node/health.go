@@ -76,10 +76,7 @@ func (m *monitored) Status(ctx context.Context) *controlv1.StatusResponse {
 }
 
 func (m *monitored) Workflows() []health.Workflow {
-	if a := m.runner.engine.Adapter(); a != nil {
-		return a.Measure()
-	}
-	return nil
+	return adapter.Measure(m.runner.engine.Adapter(), nil)
 }
 
 func (m *monitored) Arrivals() map[string]time.Time {

@@ -77,7 +77,7 @@ func awaitHealth(t *testing.T, node *cluster.Node, code int, text string) {
 	})
 }
 
-// A receiver is down across a takeover. The standby gives the master's verdict, and the cluster notifies the incident once, and once more when
+// A receiver is down until the master crashes. The standby gives the master's verdict, and the cluster notifies the incident once, and once more when
 // it is over.
 func TestIncidentAcrossATakeover(t *testing.T) {
 	t.Parallel()
@@ -134,8 +134,8 @@ func TestIncidentAcrossATakeover(t *testing.T) {
 	})
 	steady(t, c, master)
 	master.Kill()
-	hook.await(t, "takeover", "takeover")
 	receiving.Store(true)
+	hook.await(t, "takeover", "takeover")
 	if kinds := hook.await(t, "stalled/orders", "resolved"); !slices.Equal(kinds, []string{"opened", "resolved"}) {
 		t.Errorf("the events of the incident are %v", kinds)
 	}

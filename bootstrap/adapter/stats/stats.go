@@ -20,6 +20,7 @@ type Workflow struct {
 	times       timeSlices
 	hour        lastHour
 	steps       steps
+	queued      atomic.Int64
 	// lastMessage is when the newest message arrived, in Unix nanoseconds.
 	lastMessage atomic.Int64
 }
@@ -71,6 +72,12 @@ func (w *Workflow) Delivered(now time.Time) {
 	w.hour.add(now)
 	w.lastMessage.Store(now.UnixNano())
 }
+
+// Queue changes the number of delivered messages that wait for a worker.
+func (w *Workflow) Queue(change int64) { w.queued.Add(change) }
+
+// Queued returns that number.
+func (w *Workflow) Queued() int64 { return w.queued.Load() }
 
 // LastMessage returns when the source delivered the newest message, or the zero time.
 func (w *Workflow) LastMessage() time.Time {

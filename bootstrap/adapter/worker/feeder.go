@@ -140,6 +140,8 @@ func (f *feeder) dispatch(d *ports.Delivery) bool {
 		return true
 	}
 	l.term.Table.Arrive(t.id)
+	l.Workflow.Stats.Queue(1)
+	defer l.Workflow.Stats.Queue(-1)
 	overtakes := f.left && l.Workflow.Config.Pool == 1
 	if !overtakes && f.handOut(t) {
 		return true

@@ -321,6 +321,9 @@ func (c *chaos) rest() error {
 		return err
 	}
 	entries := int(c.gates.status(master.ID).GetMirror().GetEntries())
+	if *chaosNotify {
+		entries-- // the mark with the incidents
+	}
 	all, err := waitingFor(c.t.Context(), master)
 	c.held, c.refused = nil, nil
 	for _, m := range all {

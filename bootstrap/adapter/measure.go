@@ -12,9 +12,30 @@ import (
 	"github.com/understudy-ha/understudy/internal/redact"
 )
 
-// Measure returns the counters and gauges from which the health of the workflows is judged, or nil if the adapter is not running. It may
-// be called at any time. Rates and durations need a history, and are left to the caller.
-func (a *Adapter) Measure() []health.Workflow {
+// Measure returns the counters and gauges from which the health of a node's workflows is judged. The node has the adapter of a master, and
+// one with Options.AllNodes; each may be nil or not running. Rates and durations need a history, and are left to the caller.
+func Measure(master, allNodes *Adapter) []health.Workflow {
+	return combine(master.measureAll(), allNodes.measureAll())
+}
+
+// combine replaces the master's copy of a workflow with nodes: all, which only keeps the failed messages, by the one that does the work.
+func combine(master, allNodes []health.Workflow) []health.Workflow {
+	for _, w := range allNodes {
+		w.Failed, w.Held = 0, 0
+		if i := slices.IndexFunc(master, func(m health.Workflow) bool { return m.ID == w.ID }); i >= 0 {
+			w.Failed, w.Held = master[i].Failed, master[i].Held
+			master[i] = w
+		} else {
+			master = append(master, w)
+		}
+	}
+	return master
+}
+
+func (a *Adapter) measureAll() []health.Workflow {
+	if a == nil {
+		return nil
+	}
 	r := cmp.Or(a.current.Load(), a.draining.Load())
 	if r == nil {
 		return nil
@@ -48,13 +69,13 @@ func (a *Adapter) Measure() []health.Workflow {
 	return all
 }
 
-// measure returns everything about a workflow except its messages in flight.
+// measure returns everything about a workflow except the messages in the table.
 func (a *Adapter) measure(u *unit, now time.Time) health.Workflow {
 	s, built := a.statusOf(u), u.shown.Load()
 	progress := s.Account.Produced + s.Account.Filtered + s.Account.OnError + s.Account.Stored + s.Account.Dropped
 	w := health.Workflow{
 		ID: s.ID, Channel: s.Channel, State: healthState(s.State), Finished: progress + s.Account.Repeated, Progressed: progress > 0,
-		Failed: int64(s.Stored), Held: int64(s.Held), DivertedTotal: s.Diverted, LastMessage: s.LastMessage,
+		InFlight: u.stats.Queued(), Failed: int64(s.Stored), Held: int64(s.Held), DivertedTotal: s.Diverted, LastMessage: s.LastMessage,
 	}
 	addStep := func(kind string, spec ports.Spec) *health.Step {
 		done, errors, lastError := u.stats.Step(spec.ID).Counts()
