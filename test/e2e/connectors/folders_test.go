@@ -1,0 +1,143 @@
+//go:build unix
+
+package connectors_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/understudy-ha/understudy/internal/testserver"
+	"github.com/understudy-ha/understudy/test/e2e/cluster"
+)
+
+// This file has what the tests of sftp, ftp and s3 share.
+
+// moverPool is how many files the workflow, and the bare client, move at a time.
+const moverPool = 4
+
+// moverAdapter returns a workflow from one folder of a server to another. connection has the options that both ends share.
+func moverAdapter(component, connection, in, out string) cluster.Options {
+	return cluster.Options{Adapter: fmt.Sprintf(`adapter:
+  id: mover
+  channels:
+    - workflows:
+        - id: move
+          pool: %d
+          consumer: {%[2]s: {%[3]s, %[4]s, poll: 50ms, quiet: 0s}}
+          producer: {%[2]s: {%[3]s, %[5]s}}
+`, moverPool, component, connection, in, out)}
+}
+
+// nameFor returns the name of the file for a content.
+func nameFor(content string) string {
+	name, _, _ := strings.Cut(content, "\n")
+	return name
+}
+
+// inTurns calls move for each name, from moverPool goroutines with the numbers 0 and up.
+func inTurns(names []string, move func(worker int, name string) error) error {
+	errs := make([]error, moverPool)
+	var workers sync.WaitGroup
+	for worker := range errs {
+		workers.Go(func() {
+			for i := worker; i < len(names) && errs[worker] == nil; i += moverPool {
+				errs[worker] = move(worker, names[i])
+			}
+		})
+	}
+	workers.Wait()
+	return errors.Join(errs...)
+}
+
+// servedFolders are two local folders, which an SFTP or FTP server serves.
+type servedFolders struct {
+	in, out string
+	// read has the content of each file in out as it was first seen, so a file that appears incomplete counts as never sent.
+	read map[string]string
+}
+
+func newServedFolders(tb testing.TB) *servedFolders {
+	tb.Helper()
+	return &servedFolders{in: tb.TempDir(), out: tb.TempDir(), read: map[string]string{}}
+}
+
+func (f *servedFolders) adapter(component, connection string) cluster.Options {
+	return moverAdapter(component, connection, fmt.Sprintf("directory: %q", f.in), fmt.Sprintf("directory: %q", f.out))
+}
+
+func (f *servedFolders) put(_ context.Context, contents []string) error {
+	hidden := filepath.Join(f.in, ".partial")
+	for _, content := range contents {
+		if err := errors.Join(os.WriteFile(hidden, []byte(content), 0o600), os.Rename(hidden, filepath.Join(f.in, nameFor(content)))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func visibleFiles(dir string) (names []string, err error) {
+	entries, err := os.ReadDir(dir)
+	for _, entry := range entries {
+		if !strings.HasPrefix(entry.Name(), ".") {
+			names = append(names, entry.Name())
+		}
+	}
+	return names, err
+}
+
+func (f *servedFolders) received(context.Context) (arrivals []arrival, err error) {
+	names, err := visibleFiles(f.out)
+	for _, name := range names {
+		if _, known := f.read[name]; !known {
+			content, err := os.ReadFile(filepath.Join(f.out, name))
+			if err != nil {
+				return nil, err
+			}
+			f.read[name] = string(content)
+		}
+		arrivals = append(arrivals, arrival{Content: f.read[name], Key: name})
+	}
+	return arrivals, err
+}
+
+func (f *servedFolders) count(t *testing.T, component, connection string, proxy *testserver.Proxy, restart func()) {
+	t.Helper()
+	count{
+		Cluster: f.adapter(component, connection+", timeout: 3s"), Put: f.put, Received: f.received, Proxy: proxy, Restart: restart, Duplicates: noDuplicates,
+		Drained: func(context.Context) error {
+			names, err := visibleFiles(f.in)
+			if len(names) > 0 {
+				return fmt.Errorf("%d files are left, such as %s", len(names), names[0])
+			}
+			return err
+		},
+	}.run(t)
+}
+
+// throughput compares a workflow with move, which moves the file from to the name to by way of a temporary name.
+func (f *servedFolders) throughput(b *testing.B, component, connection string, move func(worker int, from, temporary, to string) error) {
+	b.Helper()
+	throughput{
+		Cluster: f.adapter(component, connection), Workflow: "move", Put: f.put,
+		Arrived: func(context.Context) (int, error) {
+			names, err := visibleFiles(f.out)
+			return len(names), err
+		},
+		Bare: func(ctx context.Context, contents []string) (func() error, error) {
+			bare := newServedFolders(b)
+			err := bare.put(ctx, contents)
+			names, failed := visibleFiles(bare.in)
+			return func() error {
+				return inTurns(names, func(worker int, name string) error {
+					return move(worker, filepath.Join(bare.in, name), filepath.Join(bare.out, "."+name), filepath.Join(bare.out, name))
+				})
+			}, errors.Join(err, failed)
+		},
+	}.run(b)
+}

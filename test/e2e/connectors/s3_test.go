@@ -1,0 +1,122 @@
+//go:build unix
+
+package connectors_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/understudy-ha/understudy/internal/testserver"
+	"github.com/understudy-ha/understudy/test/e2e/cluster"
+)
+
+// s3Bucket is the test's own access to the server.
+type s3Bucket struct{ *minio.Client }
+
+func newS3Bucket(tb testing.TB, server *testserver.SeaweedFS) s3Bucket {
+	tb.Helper()
+	client, err := minio.New(server.Address, &minio.Options{Creds: credentials.NewStaticV4(testserver.S3AccessKey, testserver.S3SecretKey, ""), Region: "us-east-1"})
+	must(tb, err)
+	return s3Bucket{client}
+}
+
+func s3Adapter(address, more string) cluster.Options {
+	return moverAdapter("s3", fmt.Sprintf("url: 'http://%s', bucket: %s, access-key: %s, secret-key: %s%s",
+		address, testserver.S3Bucket, testserver.S3AccessKey, testserver.S3SecretKey, more), "prefix: in", "prefix: out")
+}
+
+func (b s3Bucket) write(ctx context.Context, key, content string) error {
+	_, err := b.PutObject(ctx, testserver.S3Bucket, key, strings.NewReader(content), int64(len(content)), minio.PutObjectOptions{})
+	return err
+}
+
+func (b s3Bucket) read(ctx context.Context, key string) (string, error) {
+	object, err := b.GetObject(ctx, testserver.S3Bucket, key, minio.GetObjectOptions{})
+	if err != nil {
+		return "", err
+	}
+	content, err := io.ReadAll(object)
+	return string(content), errors.Join(err, object.Close())
+}
+
+func (b s3Bucket) keys(ctx context.Context, prefix string) (keys []string, err error) {
+	for object := range b.ListObjectsIter(ctx, testserver.S3Bucket, minio.ListObjectsOptions{Prefix: prefix}) {
+		if object.Err != nil {
+			return nil, object.Err
+		}
+		if !strings.HasSuffix(object.Key, "/") {
+			keys = append(keys, object.Key)
+		}
+	}
+	return keys, ctx.Err()
+}
+
+func (b s3Bucket) putInto(prefix string) func(context.Context, []string) error {
+	return func(ctx context.Context, contents []string) error {
+		return inTurns(contents, func(_ int, content string) error { return b.write(ctx, prefix+nameFor(content), content) })
+	}
+}
+
+func TestS3Count(t *testing.T) {
+	t.Parallel()
+	server := testserver.StartSeaweedFS(t)
+	proxy, bucket, read := testserver.NewProxy(t, server.Address), newS3Bucket(t, server), map[string]string{}
+	count{
+		Cluster: s3Adapter(proxy.Address(), ", timeout: 3s"), Put: bucket.putInto("in/"), Proxy: proxy, Restart: server.Restart, Duplicates: noDuplicates,
+		Received: func(ctx context.Context) (arrivals []arrival, err error) {
+			keys, err := bucket.keys(ctx, "out/")
+			for _, key := range keys {
+				if _, known := read[key]; !known {
+					content, err := bucket.read(ctx, key)
+					if err != nil {
+						return nil, err
+					}
+					read[key] = content
+				}
+				arrivals = append(arrivals, arrival{Content: read[key], Key: key})
+			}
+			return arrivals, err
+		},
+		Drained: func(ctx context.Context) error {
+			keys, err := bucket.keys(ctx, "in/")
+			if len(keys) > 0 {
+				return fmt.Errorf("%d objects are left, such as %s", len(keys), keys[0])
+			}
+			return err
+		},
+	}.run(t)
+}
+
+func BenchmarkS3(b *testing.B) {
+	server := testserver.StartSeaweedFS(b)
+	bucket := newS3Bucket(b, server)
+	throughput{
+		Cluster: s3Adapter(server.Address, ""), Workflow: "move",
+		Put: bucket.putInto("in/"),
+		// A full listing would take the server's time from the workflow. An object is deleted only after it has arrived.
+		Arrived: func(ctx context.Context) (int, error) {
+			for object := range bucket.ListObjectsIter(ctx, testserver.S3Bucket, minio.ListObjectsOptions{Prefix: "in/message", MaxKeys: 1}) {
+				return 0, object.Err
+			}
+			keys, err := bucket.keys(ctx, "out/")
+			return len(keys), err
+		},
+		Bare: func(ctx context.Context, contents []string) (func() error, error) {
+			return func() error {
+				keys, err := bucket.keys(ctx, "bare-in/")
+				return errors.Join(err, inTurns(keys, func(_ int, key string) error {
+					content, err := bucket.read(ctx, key)
+					return errors.Join(err, bucket.write(ctx, "bare-out/"+nameFor(content), content),
+						bucket.RemoveObject(ctx, testserver.S3Bucket, key, minio.RemoveObjectOptions{}))
+				}))
+			}, bucket.putInto("bare-in/")(ctx, contents)
+		},
+	}.run(b)
+}
