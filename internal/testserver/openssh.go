@@ -45,6 +45,7 @@ func StartOpenSSH(t testing.TB, options OpenSSHOptions) *OpenSSH {
 	if options.Deny != "" {
 		subsystem += " -P " + options.Deny
 	}
+	// HOME keeps the shell from running the start-up files of the user.
 	config := writeServerFile(t, s.dir, "sshd_config", fmt.Sprintf(`ListenAddress %s
 HostKey %s
 HostKey %s
@@ -54,6 +55,7 @@ AuthenticationMethods publickey
 Subsystem sftp internal-sftp
 ForceCommand %s
 DisableForwarding yes
+SetEnv HOME=%s
 PermitTTY no
 PermitUserRC no
 PidFile none
@@ -61,7 +63,7 @@ StrictModes no
 UsePAM no
 MaxStartups 200
 LogLevel ERROR
-`, s.Address, s.NewKey("ed25519", "ed25519", ""), s.NewKey("ecdsa", "ecdsa", ""), s.KeyFile, s.User, withFileLimit(options.FileLimit, subsystem)))
+`, s.Address, s.NewKey("ed25519", "ed25519", ""), s.NewKey("ecdsa", "ecdsa", ""), s.KeyFile, s.User, withFileLimit(options.FileLimit, subsystem), s.dir))
 	s.start(t, fmt.Sprintf("exec %s -D -e -f '%s'", sshd, config))
 	return s
 }

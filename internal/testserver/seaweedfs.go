@@ -1,10 +1,8 @@
 package testserver
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"mime/multipart"
 	"net/http"
 	"os"
 	"strings"
@@ -38,8 +36,8 @@ func StartSeaweedFS(t testing.TB) *SeaweedFS {
 		t.Fatal("weed is not installed: see .ci/servers/s3.mk")
 	}
 	dir, s := t.TempDir(), &SeaweedFS{}
-	identities := fmt.Sprintf(`{"identities": [{"name": "test", "credentials": [{"accessKey": %q, "secretKey": %q}], "actions": ["Read", "Write", "List"]}]}`,
-		S3AccessKey, S3SecretKey)
+	identities := fmt.Sprintf(`{"identities": [{"name": "test", "credentials": [{"accessKey": %q, "secretKey": %q}], "actions": ["Read", "Write", "List"]},
+		{"name": "anonymous", "actions": ["Write:%s"]}]}`, S3AccessKey, S3SecretKey, S3Bucket)
 	var key string
 	s.CAFile, key = loopbackCertificate(t, dir)
 	args := []string{
@@ -63,10 +61,10 @@ func StartSeaweedFS(t testing.TB) *SeaweedFS {
 	return s
 }
 
-// Ready returns when the server stores objects. The file that it writes to find that out creates the bucket.
+// Ready returns when the server stores objects.
 func (s *SeaweedFS) Ready() {
 	s.t.Helper()
-	for ctx := bounded(s.t); get(ctx, "http://"+s.Address+"/"+S3Bucket) == "" || !s.stores(ctx); pause(ctx) {
+	for ctx := bounded(s.t); !s.stores(ctx); pause(ctx) {
 		select {
 		case <-s.Ended():
 			s.t.Fatalf("SeaweedFS has exited:\n%s", s.Output())
@@ -85,24 +83,22 @@ func (s *SeaweedFS) Restart() {
 	s.Ready()
 }
 
+// stores creates the bucket as a folder of the filer, and writes an object anonymously.
 func (s *SeaweedFS) stores(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
-	var body bytes.Buffer
-	form := multipart.NewWriter(&body)
-	if file, err := form.CreateFormFile("file", "ready"); err == nil {
-		_, _ = file.Write([]byte("ready"))
+	send := func(method, url, body string) int {
+		request, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
+		if err != nil {
+			return 0
+		}
+		request.Close = true
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			return 0
+		}
+		_ = response.Body.Close()
+		return response.StatusCode
 	}
-	_ = form.Close()
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.filer+"/buckets/"+S3Bucket+"/ready", &body)
-	if err != nil {
-		return false
-	}
-	request.Header.Set("Content-Type", form.FormDataContentType())
-	request.Close = true
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return false
-	}
-	return response.Body.Close() == nil && response.StatusCode == http.StatusCreated
+	return send(http.MethodPost, s.filer+"/buckets/"+S3Bucket+"/", "") != 0 && send(http.MethodPut, "http://"+s.Address+"/"+S3Bucket+"/ready", "ready") == http.StatusOK
 }

@@ -22,7 +22,7 @@ const exampleURL = "https://s3.eu-central-1.amazonaws.com"
 func Components() []component.Definition { return backend().Components() }
 
 func backend() files.Backend {
-	return files.Backend{Name: "s3", Noun: "a bucket of Amazon S3 or a compatible store", New: newLocation, Options: slices.Concat([]component.Option{
+	return files.Backend{Name: "s3", Noun: "a bucket of Amazon S3 or a compatible store", Unfenced: true, New: newLocation, Options: slices.Concat([]component.Option{
 		{Name: "url", Type: component.TypeString, Required: true, Example: exampleURL, Doc: "The endpoint, without the bucket."},
 		{Name: "bucket", Type: component.TypeString, Required: true, Example: "orders", Doc: "The bucket. It must exist."},
 		{Name: "prefix", Type: component.TypeString, Doc: "The folder in the bucket, such as `partner/in`; by default its top."},

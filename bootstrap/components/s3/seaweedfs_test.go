@@ -34,6 +34,7 @@ func (s *store) locate(t *testing.T, more string) files.Location {
 
 func TestSeaweedFS(t *testing.T) {
 	s := &store{SeaweedFS: testserver.StartSeaweedFS(t)}
+	t.Run("conformance", s.testConformance)
 	t.Run("errors", s.testErrors)
 	t.Run("conditions", s.testConditions)
 	t.Run("pages", s.testPages)

@@ -9,20 +9,17 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
-	"maps"
 	"math/rand/v2"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"testing/iotest"
-	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/plugins/component"
+	"github.com/understudy-ha/understudy/plugins/component/componenttest"
 )
 
 // Locate builds a back end from options in YAML. It is closed with the test.
@@ -115,6 +112,24 @@ func Probe(ctx context.Context, at files.Location) error {
 	return err
 }
 
+// Fixture returns a conformance fixture without Put and Received. options and denied lead through the proxy, and end with a comma.
+func Fixture(definition component.Definition, proxy *componenttest.Proxy, options, denied string) componenttest.Fixture {
+	fixture := componenttest.Fixture{Outage: proxy.Outage, Stall: proxy.Stall}
+	own := "poll: 10ms, quiet: 0s"
+	if definition.Spec.Kind == component.KindProducer {
+		own = `name: '${! meta("message-id") }'`
+		fixture.Bad = []byte("a name that no server accepts")
+		fixture.Evaluate = func(part *component.Message) map[string][]any {
+			if bytes.Equal(part.Content, fixture.Bad) {
+				return map[string][]any{"name": {strings.Repeat("n", 1100)}}
+			}
+			return map[string][]any{"name": {strings.ReplaceAll(part.Key, "/", "-")}}
+		}
+	}
+	fixture.Options, fixture.Denied = "{"+options+own+"}", "{"+denied+own+"}"
+	return fixture
+}
+
 // Folder returns Put and Received of a conformance fixture, for a server that serves the local folder dir.
 func Folder(dir string) (put func([]byte) error, received func() ([][]byte, error)) {
 	count := 0
@@ -130,162 +145,5 @@ func Folder(dir string) (put func([]byte) error, received func() ([][]byte, erro
 			contents, err = append(contents, content), errors.Join(err, failed)
 		}
 		return contents, err
-	}
-}
-
-// Server is a real server for [Faults].
-type Server struct {
-	// Locate returns a new, empty folder. more are further options, each followed by a comma.
-	Locate func(t *testing.T, more string) files.Location
-	// Freeze stops the server's processes. Restart kills them, and returns when the server answers again.
-	Freeze  func() (end func())
-	Restart func()
-}
-
-// large is more than the buffers between the client and a server on the same machine can hold.
-const large = 24 << 20
-
-// Faults tests a back end with unusual names and sizes, and with a server that freezes or crashes.
-func Faults(t *testing.T, server Server) {
-	t.Helper()
-	t.Run("names and sizes", server.namesAndSizes)
-	t.Run("failing source", server.failingSource)
-	t.Run("frozen server", server.frozen)
-	t.Run("crash during transfers", server.crash)
-}
-
-func (s Server) namesAndSizes(t *testing.T) {
-	at := s.Locate(t, "")
-	want := map[string]int{
-		"empty": 0, "-la": 1, "two  spaces": 32<<10 - 1, "trailing ": 32 << 10, "[a-z]*?{x}": 32<<10 + 1, "Größe €": 1 << 20, `%41+&#;"'`: 1<<20 + 1,
-		".hidden": 2, "a -> b": 3, "permission denied": 4,
-	}
-	for name, size := range want {
-		if _, err := Read(t.Context(), at, name); !errors.Is(err, fs.ErrNotExist) {
-			t.Errorf("%q is missing, but reading it gives: %v", name, err)
-		}
-		Must(t, Write(t.Context(), at, name, Random(size)))
-		if got, err := Read(t.Context(), at, name); err != nil || !bytes.Equal(got, Random(size)) {
-			t.Errorf("%q: wrote %d bytes, read %d others: %v", name, size, len(got), err)
-		}
-	}
-	if names, err := Names(t.Context(), at); err != nil || !slices.Equal(names, slices.Sorted(maps.Keys(want))) {
-		t.Errorf("listed %q: %v", names, err)
-	}
-	for _, name := range []string{strings.Repeat("n", 1100), "null\x00"} {
-		if err := Write(t.Context(), at, name, nil); !component.IsContent(err) {
-			t.Errorf("want a content failure for the name %.20q, got %v", name, err)
-		}
-	}
-}
-
-func (s Server) failingSource(t *testing.T) {
-	at, broken := s.Locate(t, ""), errors.New("the source is broken")
-	const size = 9 << 20
-	for name, source := range map[string]io.Reader{
-		"fails":            io.MultiReader(bytes.NewReader(Random(size/2)), iotest.ErrReader(broken)),
-		"fails at its end": io.MultiReader(bytes.NewReader(Random(size)), iotest.ErrReader(broken)),
-		"is short":         bytes.NewReader(Random(size - 1)),
-		"is long":          bytes.NewReader(Random(size + 1)),
-	} {
-		err := at.Storage.Write(t.Context(), path.Join(at.Directory, "file"), source, size, false)
-		if WantError(t, err); strings.HasPrefix(name, "fails") && !errors.Is(err, broken) {
-			t.Errorf("a source that %s: got %v", name, err)
-		}
-		if names, err := Names(t.Context(), at); err != nil || len(names) > 0 {
-			t.Fatalf("a source that %s leaves %q: %v", name, names, err)
-		}
-	}
-}
-
-// persist repeats a call that a stall of the machine, or a connection from before a fault, may fail.
-func persist(t *testing.T, call func() error) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-		if err := call(); err == nil {
-			return
-		} else if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-	}
-}
-
-func (s Server) frozen(t *testing.T) {
-	patient := s.Locate(t, "timeout: 1h,")
-	hasty := s.Locate(t, "timeout: 2s,")
-	hasty.Directory = patient.Directory
-	Must(t, Write(t.Context(), patient, "large", Random(large)))
-	var reader io.ReadCloser
-	persist(t, func() (err error) {
-		reader, err = Open(t.Context(), hasty, "large")
-		return err
-	})
-	defer reader.Close()
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	cancelled, err := Open(ctx, patient, "large")
-	Must(t, err)
-	defer cancelled.Close()
-
-	end := sync.OnceFunc(s.Freeze())
-	defer end()
-	var calls sync.WaitGroup
-	var timedOut [3]error
-	calls.Go(func() { _, timedOut[0] = io.Copy(io.Discard, reader) })
-	calls.Go(func() { timedOut[1] = Probe(t.Context(), hasty) })
-	calls.Go(func() { timedOut[2] = Write(t.Context(), hasty, "new", nil) })
-	calls.Wait()
-	for _, err := range timedOut {
-		WantError(t, err, "has not responded for 2s")
-	}
-	defer time.AfterFunc(100*time.Millisecond, cancel).Stop()
-	_, err = io.Copy(io.Discard, cancelled)
-	WantError(t, err, "canceled")
-	ctx, cancel = context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
-	WantError(t, Probe(ctx, patient), "deadline")
-	Must(t, patient.Storage.Close())
-
-	end()
-	persist(t, func() error { return Probe(t.Context(), hasty) })
-}
-
-func (s Server) crash(t *testing.T) {
-	at, content := s.Locate(t, ""), Random(large)
-	Must(t, Write(t.Context(), at, "large", content))
-	reader, err := Open(t.Context(), at, "large")
-	Must(t, err)
-	defer reader.Close()
-	_, err = io.CopyN(io.Discard, reader, 100_000)
-	Must(t, err)
-
-	source, feed := io.Pipe()
-	written := make(chan error, 1)
-	go func() {
-		written <- at.Storage.Write(t.Context(), path.Join(at.Directory, "cut"), source, large, false)
-		_ = source.Close()
-	}()
-	_, err = feed.Write(content[:large/2])
-	Must(t, err)
-	s.Restart()
-	_, _ = feed.Write(content[large/2:])
-	Must(t, feed.Close())
-
-	_, err = io.Copy(io.Discard, reader)
-	WantError(t, err)
-	cut := <-written
-	for _, name := range []string{"large", "cut"} {
-		if name == "cut" && cut != nil { // an upload in parts may survive
-			WantError(t, cut)
-			continue
-		}
-		var got []byte
-		persist(t, func() (err error) {
-			got, err = Read(t.Context(), at, name)
-			return err
-		})
-		if !bytes.Equal(got, content) {
-			t.Errorf("%s was written successfully, but has %d other bytes", name, len(got))
-		}
 	}
 }
