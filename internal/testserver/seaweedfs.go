@@ -41,7 +41,6 @@ func StartSeaweedFS(t testing.TB) *SeaweedFS {
 	var key string
 	s.CAFile, key = loopbackCertificate(t, dir)
 	args := []string{
-		// With more than one volume for a bucket, writes wait during the first 15 s.
 		"WEED_MASTER_VOLUME_GROWTH_COPY_1=1", weed, "-logtostderr", "server", "-dir=" + t.TempDir(), "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-master.peers=none",
 		"-master.volumeSizeLimitMB=1024", "-volume.max=64", "-volume.minFreeSpace=1MiB", "-volume.preStopSeconds=0",
 		"-filer", "-filer.localSocket=" + dir + "/f", "-s3", "-s3.localSocket=" + dir + "/s", "-s3.port.iceberg=0",
@@ -100,5 +99,9 @@ func (s *SeaweedFS) stores(ctx context.Context) bool {
 		_ = response.Body.Close()
 		return response.StatusCode
 	}
-	return send(http.MethodPost, s.filer+"/buckets/"+S3Bucket+"/", "") != 0 && send(http.MethodPut, "http://"+s.Address+"/"+S3Bucket+"/ready", "ready") == http.StatusOK
+	write := func(key string) bool {
+		return send(http.MethodPut, "http://"+s.Address+"/"+S3Bucket+"/"+key, "ready") == http.StatusOK
+	}
+	// The very first write succeeds at once, but the next ones wait or fail during the first 15 s.
+	return send(http.MethodPost, s.filer+"/buckets/"+S3Bucket+"/", "") != 0 && write("first") && write("second")
 }

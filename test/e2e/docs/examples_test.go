@@ -428,9 +428,13 @@ func complete(content any) (whole map[string]any, ours bool) {
 }
 
 var (
-	folder  = regexp.MustCompile(`directory: *"?([^\s,"}]+)`)
-	unknown = regexp.MustCompile(`(?m)^.*(not a key|did you mean).*$`)
+	folder = regexp.MustCompile(`directory: *"?([^\s,"}]+)`)
+	// password matches a variable that the reader is meant to set.
+	password = regexp.MustCompile(`\$\{(\w+_PASSWORD)\}`)
+	unknown  = regexp.MustCompile(`(?m)^.*(not a key|did you mean).*$`)
 )
+
+const exampleHostKey = "sftp.example.com ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEB\n"
 
 // check has a configuration checked in the scratch folder. An adapter file that is empty stays as it was.
 func (s *stage) check(t *testing.T, properties, adapter string, options ...string) {
@@ -453,7 +457,14 @@ func (s *stage) check(t *testing.T, properties, adapter string, options ...strin
 			t.Fatal(err)
 		}
 	}
-	out, err := shell(t, s.scratch, "bin/bootstrap "+strings.Join(options, " ")+" -configcheck bootstrap.properties")
+	var passwords string
+	for _, found := range password.FindAllStringSubmatch(adapter, -1) {
+		passwords += found[1] + "=example "
+	}
+	if strings.Contains(adapter, "known-hosts: known_hosts") {
+		writeFile(t, filepath.Join(s.scratch, "known_hosts"), exampleHostKey)
+	}
+	out, err := shell(t, s.scratch, passwords+"bin/bootstrap "+strings.Join(options, " ")+" -configcheck bootstrap.properties")
 	if err != nil || unknown.MatchString(out) {
 		t.Errorf("%v: %s\n%s%s", err, out, properties, adapter)
 	}
