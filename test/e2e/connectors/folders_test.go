@@ -21,18 +21,22 @@ import (
 // moverPool is how many files the workflow, and the bare client, move at a time.
 const moverPool = 4
 
-// moverAdapter returns a workflow from one folder of a server to another. connection has the options that both ends share.
-func moverAdapter(component, connection, in, out string) cluster.Options {
-	return cluster.Options{Adapter: fmt.Sprintf(`adapter:
-  id: mover
-  channels:
-    - workflows:
-        - id: move
+// moverAdapter returns workflows from one folder of a server to another, each for the names with certain last digits. connection has the
+// options that both ends share. The first workflow is move-0.
+func moverAdapter(workflows int, component, connection, in, out string) cluster.Options {
+	adapter := "adapter:\n  id: mover\n  channels:\n    - workflows:\n"
+	for i := range workflows {
+		adapter += fmt.Sprintf(`        - id: move-%d
           pool: %d
-          consumer: {%[2]s: {%[3]s, %[4]s, poll: 50ms, quiet: 0s}}
-          producer: {%[2]s: {%[3]s, %[5]s}}
-`, moverPool, component, connection, in, out)}
+          consumer: {%[3]s: {%[4]s, %[5]s, filter: "*[%[7]s]", poll: 50ms, quiet: 0s}}
+          producer: {%[3]s: {%[4]s, %[6]s}}
+`, i, moverPool, component, connection, in, out, "0123456789"[i*10/workflows:(i+1)*10/workflows])
+	}
+	return cluster.Options{Adapter: adapter}
 }
+
+// countWorkflows is how many workflows share a count. Each reads one file at a time, so one alone would take long for a large count.
+func countWorkflows() int { return min(5, 1+*messagesFlag/2000) }
 
 // nameFor returns the name of the file for a content.
 func nameFor(content string) string {
@@ -67,8 +71,8 @@ func newServedFolders(tb testing.TB) *servedFolders {
 	return &servedFolders{in: tb.TempDir(), out: tb.TempDir(), read: map[string]string{}}
 }
 
-func (f *servedFolders) adapter(component, connection string) cluster.Options {
-	return moverAdapter(component, connection, fmt.Sprintf("directory: %q", f.in), fmt.Sprintf("directory: %q", f.out))
+func (f *servedFolders) adapter(workflows int, component, connection string) cluster.Options {
+	return moverAdapter(workflows, component, connection, fmt.Sprintf("directory: %q", f.in), fmt.Sprintf("directory: %q", f.out))
 }
 
 func (f *servedFolders) put(_ context.Context, contents []string) error {
@@ -109,7 +113,8 @@ func (f *servedFolders) received(context.Context) (arrivals []arrival, err error
 func (f *servedFolders) count(t *testing.T, component, connection string, proxy *testserver.Proxy, restart func()) {
 	t.Helper()
 	count{
-		Cluster: f.adapter(component, connection+", timeout: 3s"), Put: f.put, Received: f.received, Proxy: proxy, Restart: restart, Duplicates: noDuplicates,
+		Cluster: f.adapter(countWorkflows(), component, connection+", timeout: 3s"),
+		Put:     f.put, Received: f.received, Proxy: proxy, Restart: restart, Duplicates: noDuplicates,
 		Drained: func(context.Context) error {
 			names, err := visibleFiles(f.in)
 			if len(names) > 0 {
@@ -124,7 +129,7 @@ func (f *servedFolders) count(t *testing.T, component, connection string, proxy 
 func (f *servedFolders) throughput(b *testing.B, component, connection string, move func(worker int, from, temporary, to string) error) {
 	b.Helper()
 	throughput{
-		Cluster: f.adapter(component, connection), Workflow: "move", Put: f.put,
+		Cluster: f.adapter(1, component, connection), Workflow: "move-0", Put: f.put,
 		Arrived: func(context.Context) (int, error) {
 			names, err := visibleFiles(f.out)
 			return len(names), err

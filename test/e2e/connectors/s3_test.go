@@ -27,8 +27,8 @@ func newS3Bucket(tb testing.TB, server *testserver.SeaweedFS) s3Bucket {
 	return s3Bucket{client}
 }
 
-func s3Adapter(address, more string) cluster.Options {
-	return moverAdapter("s3", fmt.Sprintf("url: 'http://%s', bucket: %s, access-key: %s, secret-key: %s%s",
+func s3Adapter(workflows int, address, more string) cluster.Options {
+	return moverAdapter(workflows, "s3", fmt.Sprintf("url: 'http://%s', bucket: %s, access-key: %s, secret-key: %s%s",
 		address, testserver.S3Bucket, testserver.S3AccessKey, testserver.S3SecretKey, more), "prefix: in", "prefix: out")
 }
 
@@ -69,7 +69,8 @@ func TestS3Count(t *testing.T) {
 	server := testserver.StartSeaweedFS(t)
 	proxy, bucket, read := testserver.NewProxy(t, server.Address), newS3Bucket(t, server), map[string]string{}
 	count{
-		Cluster: s3Adapter(proxy.Address(), ", timeout: 3s"), Put: bucket.putInto("in/"), Proxy: proxy, Restart: server.Restart, Duplicates: noDuplicates,
+		Cluster: s3Adapter(countWorkflows(), proxy.Address(), ", timeout: 3s"),
+		Put:     bucket.putInto("in/"), Proxy: proxy, Restart: server.Restart, Duplicates: noDuplicates,
 		Received: func(ctx context.Context) (arrivals []arrival, err error) {
 			keys, err := bucket.keys(ctx, "out/")
 			for _, key := range keys {
@@ -98,7 +99,7 @@ func BenchmarkS3(b *testing.B) {
 	server := testserver.StartSeaweedFS(b)
 	bucket := newS3Bucket(b, server)
 	throughput{
-		Cluster: s3Adapter(server.Address, ""), Workflow: "move",
+		Cluster: s3Adapter(1, server.Address, ""), Workflow: "move-0",
 		Put: bucket.putInto("in/"),
 		// A full listing would take the server's time from the workflow. An object is deleted only after it has arrived.
 		Arrived: func(ctx context.Context) (int, error) {
