@@ -16,8 +16,11 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
+	"github.com/understudy-ha/understudy/bootstrap/components/ftp"
 	"github.com/understudy-ha/understudy/bootstrap/components/jetstream"
 	"github.com/understudy-ha/understudy/bootstrap/components/kafka"
+	"github.com/understudy-ha/understudy/bootstrap/components/s3"
+	"github.com/understudy-ha/understudy/bootstrap/components/sftp"
 	"github.com/understudy-ha/understudy/bootstrap/components/sql"
 	"github.com/understudy-ha/understudy/bootstrap/components/xml"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -31,7 +34,10 @@ func Builtin() []component.Definition {
 
 // bridged returns the built-in components that run through package bridge, like those of users.
 func bridged() []component.Definition {
-	return slices.Concat(amqp.Components(), cron.Components(), fs.Components(), jetstream.Components(), kafka.Components(), sql.Components())
+	return slices.Concat(
+		amqp.Components(), cron.Components(), fs.Components(), ftp.Components(), jetstream.Components(),
+		kafka.Components(), s3.Components(), sftp.Components(), sql.Components(),
+	)
 }
 
 // nativeServices returns the built-in services that run as processors; see package native.
