@@ -147,10 +147,10 @@ func readNote(ctx context.Context, storage Storage, name string) ([]byte, error)
 	return io.ReadAll(source)
 }
 
-// holds reports whether a file has exactly this content.
-func holds(ctx context.Context, storage Storage, name string, content *component.Stream) (bool, error) {
+// holds reports whether a file has exactly this content or, with partly, a beginning of it.
+func holds(ctx context.Context, storage Storage, name string, content *component.Stream, partly bool) (bool, error) {
 	file, err := storage.Stat(ctx, name)
-	if err != nil || file.Dir || file.Irregular || file.Size != content.Size {
+	if err != nil || file.Dir || file.Irregular || file.Size > content.Size || file.Size < content.Size && !partly {
 		return false, err
 	}
 	var sums [2][]byte
@@ -160,7 +160,7 @@ func holds(ctx context.Context, storage Storage, name string, content *component
 			return false, err
 		}
 		hash := sha256.New()
-		_, err = io.Copy(hash, source)
+		_, err = io.CopyN(hash, source, file.Size)
 		if _ = source.Close(); err != nil {
 			return false, err
 		}

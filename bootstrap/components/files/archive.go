@@ -193,9 +193,11 @@ func (d *Disposal) sweep(ctx context.Context, before time.Time) (failure error) 
 				failure = err
 			}
 		}
-		if d.mover.features.Folders && time.Since(begin) > 25*time.Hour { // nothing is archived there any more
+		if !d.mover.features.Folders {
+			continue
+		}
+		if d.removeEmpty(ctx, folders); time.Since(begin) > 25*time.Hour { // no receipt is written there any more
 			_ = storage.Remove(ctx, Entry{Name: dir, Dir: true}) // only if it is empty
-			d.removeEmpty(ctx, folders)
 		}
 	}
 	return failure

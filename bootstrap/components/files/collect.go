@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -48,6 +47,8 @@ type ticket struct {
 	written chan struct{}
 	// withdrawn is set when the Produce has returned. Its records are not written: the message is stored, dropped, or comes again.
 	withdrawn atomic.Bool
+	// since is the number of the first entry of the ledger that has, or will have, one of its records; guarded by collector.lock.
+	since uint64
 	// file is the name of the last file that one of its records went to. It is set before written is closed.
 	file string
 }
@@ -134,12 +135,15 @@ func (c *collector) add(ctx context.Context, records []collected, own *ticket) e
 	}
 	defer c.lock.release()
 	term := records[0].part.Term
-	if err := persist(ctx, func() error { return c.ledger.update(ctx, term) }); err != nil {
+	if err := c.flushWhile(ctx, term, func() bool { return !c.ledger.current }); err != nil {
 		return err
 	}
+	own.since = c.ledger.last() + 1
 	for _, r := range records {
-		if !c.ledger.has(r.key) {
-			c.queue, c.bytes = append(c.queue, r), c.bytes+c.sizeOf(r)
+		if number, written := c.ledger.keys[r.key]; written {
+			own.since = min(own.since, number)
+		} else {
+			c.queue, c.bytes = append(c.queue, r), c.bytes+c.sizeOf(&r)
 			own.left++
 		}
 	}
@@ -152,91 +156,106 @@ func (c *collector) add(ctx context.Context, records []collected, own *ticket) e
 		return len(c.queue) >= c.config.Count || c.bytes >= c.config.Size || c.messages >= maxWaiting
 	}
 	if full() {
-		c.prune()
+		c.prune(len(c.queue))
 	}
 	return c.flushWhile(ctx, term, full)
 }
 
-// persist repeats a step as the workflow says. That happens here, because messages that came again by themselves would come in any order.
-func persist(ctx context.Context, step func() error) error {
-	for tries := 0; ; tries++ {
-		err := step()
-		if err == nil || ctx.Err() != nil || component.ClassOf(err) != component.ClassTemporary || errors.Is(err, component.ErrNotLeading) {
+// flushWhile retries as the workflow says. That happens here, because messages that came again by themselves would come in any order.
+func (c *collector) flushWhile(ctx context.Context, term component.Term, due func() bool) error {
+	for tries := 0; due(); {
+		err := c.flush(ctx, term)
+		if err == nil {
+			continue
+		}
+		if ctx.Err() != nil || component.ClassOf(err) != component.ClassTemporary || errors.Is(err, component.ErrNotLeading) {
 			return err
 		}
 		if err := component.GatheringFrom(ctx).Repeat(ctx, err, tries); err != nil {
 			return err
 		}
-	}
-}
-
-func (c *collector) flushWhile(ctx context.Context, term component.Term, due func() bool) error {
-	return persist(ctx, func() error {
-		for due() {
-			if err := c.flush(ctx, term); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-// flush writes the next file. After a failure it is unknown whether the file was committed; the next call finds that out.
-func (c *collector) flush(ctx context.Context, term component.Term) error {
-	unsure := !c.ledger.current
-	if err := c.ledger.update(ctx, term); err != nil {
-		return err
-	}
-	if before := len(c.queue); c.prune() == 0 || unsure && len(c.queue) < before {
-		return nil
-	}
-	first := c.queue[0]
-	var pieces [][]byte
-	var size int64
-	keys := map[recordKey]struct{}{}
-	messages := map[*ticket]struct{}{}
-	if first.header != "" {
-		pieces = c.appendLine(pieces, []byte(first.header))
-	}
-	for _, r := range c.queue {
-		if len(keys) == c.config.Count || len(keys) > 0 && size+c.sizeOf(r) > c.config.Size {
-			break
-		}
-		if _, twice := keys[r.key]; !twice {
-			keys[r.key], messages[r.ticket] = struct{}{}, struct{}{}
-			pieces, size = c.appendLine(pieces, r.part.Content), size+c.sizeOf(r)
-		}
-	}
-	if first.footer != "" {
-		pieces = c.appendLine(pieces, []byte(first.footer))
-	}
-	first.part.Term = term
-	if err := unless(c.ledger.commit(ctx, &first.part, first.name, streamOf(pieces...), keys, len(messages)), errOvertaken); err != nil {
-		return err
-	}
-	if c.ledger.current {
-		for waiting := range messages {
-			waiting.file = join(c.out.dir, c.ledger.entries[len(c.ledger.entries)-1].Name)
-		}
-		c.prune()
+		tries++
 	}
 	return nil
 }
 
-// prune removes the records that are in a file, or are not wanted any more. It returns how many are left.
-func (c *collector) prune() int {
-	c.queue = slices.DeleteFunc(c.queue, func(r collected) bool {
-		if !r.ticket.withdrawn.Load() && !c.ledger.has(r.key) {
-			return false
+// flush writes the next file. After a failure it is unknown whether the file was committed; the next call finds that out.
+func (c *collector) flush(ctx context.Context, term component.Term) error {
+	if !c.ledger.current {
+		err := c.ledger.update(ctx, term)
+		if err == nil {
+			c.prune(len(c.queue))
+		}
+		return err
+	}
+	records, end := c.cut()
+	if len(records) == 0 {
+		c.prune(end)
+		return nil
+	}
+	first := records[0]
+	entry, tickets := &ledgerEntry{Name: first.name, Since: first.ticket.since}, map[*ticket]struct{}{}
+	var pieces [][]byte
+	if first.header != "" {
+		pieces = c.appendLine(pieces, []byte(first.header))
+	}
+	for _, r := range records {
+		pieces, tickets[r.ticket] = c.appendLine(pieces, r.part.Content), struct{}{}
+		entry.Keys, entry.Since = append(entry.Keys, r.key[:]...), min(entry.Since, r.ticket.since)
+	}
+	if first.footer != "" {
+		pieces = c.appendLine(pieces, []byte(first.footer))
+	}
+	entry.Messages, first.part.Term = len(tickets), term
+	if err := c.ledger.commit(ctx, entry, &first.part, streamOf(pieces...)); err != nil {
+		return unless(err, errOvertaken)
+	}
+	for waiting := range tickets {
+		waiting.file = join(c.out.dir, entry.Name)
+	}
+	c.prune(end)
+	return nil
+}
+
+// cut returns the records of the next file, which are among the first end ones of the queue.
+func (c *collector) cut() (records []*collected, end int) {
+	keys := map[recordKey]bool{}
+	for size := int64(0); end < len(c.queue) && len(records) < c.config.Count; end++ {
+		r := &c.queue[end]
+		if keys[r.key] || c.isSettled(r) {
+			continue
+		}
+		if size += c.sizeOf(r); size > c.config.Size && len(records) > 0 {
+			break
+		}
+		keys[r.key], records = true, append(records, r)
+	}
+	return records, end
+}
+
+// isSettled reports whether a record is in a file, or is not wanted any more.
+func (c *collector) isSettled(r *collected) bool {
+	return r.ticket.withdrawn.Load() || c.ledger.has(r.key)
+}
+
+// prune removes the settled records among the first end ones of the queue.
+func (c *collector) prune(end int) {
+	start := end
+	for i := end - 1; i >= 0; i-- {
+		r := &c.queue[i]
+		if !c.isSettled(r) {
+			start--
+			c.queue[start] = *r
+			continue
 		}
 		c.bytes -= c.sizeOf(r)
 		if r.ticket.left--; r.ticket.left == 0 {
 			c.messages--
 			close(r.ticket.written)
 		}
-		return true
-	})
-	return len(c.queue)
+	}
+	clear(c.queue[:start])
+	c.queue = c.queue[start:]
 }
 
 // appendLine appends a record, and the separator unless the record ends with it.
@@ -247,7 +266,7 @@ func (c *collector) appendLine(pieces [][]byte, content []byte) [][]byte {
 	return append(pieces, content, c.config.Separator)
 }
 
-func (c *collector) sizeOf(r collected) int64 {
+func (c *collector) sizeOf(r *collected) int64 {
 	if bytes.HasSuffix(r.part.Content, c.config.Separator) {
 		return int64(len(r.part.Content))
 	}

@@ -53,8 +53,9 @@ type inbox struct {
 	// so that listing a large folder does not take all the time.
 	listings    int
 	due, rested time.Time
-	// worked is set if the present listing had something to deliver, and isRescanned once rescanned is closed.
-	worked, isRescanned bool
+	// worked is set if the present listing had something to deliver, and unbroken while no outage has cut it short. isRescanned is set
+	// once rescanned is closed.
+	worked, unbroken, isRescanned bool
 
 	mu sync.Mutex
 	// files are those of the last listing that are not done, and those in flight, by their names. Guarded by mu, as are their fields.
@@ -123,7 +124,7 @@ func (in *inbox) next(ctx context.Context) (*component.Delivery, error) {
 				return delivery, nil
 			}
 		}
-		if in.listings > 0 && !in.isRescanned {
+		if in.unbroken && !in.isRescanned {
 			in.isRescanned = true
 			close(in.rescanned)
 		}
@@ -273,7 +274,7 @@ func (in *inbox) enqueue(found []Entry, markers map[string]Entry, names map[uint
 	recovered := in.Unconnected() != nil
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.listings++
+	in.listings, in.unbroken = in.listings+1, true
 	now := time.Now()
 	for _, entry := range found {
 		c := in.files[entry.Name]

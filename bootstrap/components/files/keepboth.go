@@ -114,7 +114,7 @@ func (o *output) takeFirstName(ctx context.Context, part *component.Message, nam
 	// Another program may have taken the name after the note was written, so the content has to match too.
 	ours, err := o.owners.owns(ctx, name, part.Key)
 	if ours && err == nil {
-		ours, err = holds(ctx, o.storage, name, contentOf(part))
+		ours, err = holds(ctx, o.storage, name, contentOf(part), o.inPlace())
 	}
 	switch {
 	case err != nil:

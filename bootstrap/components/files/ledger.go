@@ -39,7 +39,8 @@ type ledger struct {
 	// current is set if entries are those on the storage, and all their files have their names.
 	current bool
 	entries []*ledgerEntry
-	keys    map[recordKey]struct{}
+	// keys has the number of the entry of each record.
+	keys map[recordKey]uint64
 }
 
 type recordKey [16]byte
@@ -60,6 +61,9 @@ type ledgerEntry struct {
 	// ID is that of the first message.
 	ID       string `json:"id"`
 	Messages int    `json:"messages"`
+	// Since is the number of the first entry with a record of one of these messages. A message is repeated as a whole, so that entry is
+	// kept as long as this one.
+	Since uint64 `json:"since"`
 	// Keys are the recordKeys, one after the other.
 	Keys []byte `json:"keys"`
 }
@@ -68,7 +72,7 @@ type ledgerEntry struct {
 var errOvertaken = errors.New("another master has written a file")
 
 func newLedger(out *output) *ledger {
-	return &ledger{out: out, dir: join(out.dir, collectRoot+"/"+digest(out.config.Path)[:16]), keys: map[recordKey]struct{}{}}
+	return &ledger{out: out, dir: join(out.dir, collectRoot+"/"+digest(out.config.Path)[:16]), keys: map[recordKey]uint64{}}
 }
 
 func (l *ledger) has(key recordKey) bool {
@@ -145,22 +149,15 @@ func (l *ledger) read(ctx context.Context, number uint64) error {
 func (l *ledger) add(entry *ledgerEntry) {
 	l.entries = append(l.entries, entry)
 	for key := range slices.Chunk(entry.Keys, len(recordKey{})) {
-		l.keys[recordKey(key)] = struct{}{}
+		l.keys[recordKey(key)] = entry.number
 	}
 }
 
-// commit writes a file with these records. first is the first of them. The ledger must be current.
-func (l *ledger) commit(
-	ctx context.Context, first *component.Message, name string, content *component.Stream, keys map[recordKey]struct{}, messages int,
-) error {
-	config, storage := l.out.config, l.out.storage
-	entry := &ledgerEntry{
-		number: l.last() + 1, Name: name, Marker: config.Marker, Replace: config.IfExists == ExistsReplace, ID: first.ID, Messages: messages,
-	}
+// commit writes a file. entry describes its records, and first is the first of them. The ledger must be current.
+func (l *ledger) commit(ctx context.Context, entry *ledgerEntry, first *component.Message, content *component.Stream) error {
+	config, storage, name := l.out.config, l.out.storage, entry.Name
+	entry.number, entry.Marker, entry.Replace, entry.ID = l.last()+1, config.Marker, config.IfExists == ExistsReplace, first.ID
 	entry.Staged = fmt.Sprintf("%012d-%s", entry.number, RandomName())
-	for key := range keys {
-		entry.Keys = append(entry.Keys, key[:]...)
-	}
 	if !entry.Replace {
 		switch taken, err := exists(ctx, storage, join(l.out.dir, name)); {
 		case err != nil:
@@ -256,14 +253,15 @@ func (l *ledger) release(ctx context.Context, entry *ledgerEntry, staged, name s
 
 // trim removes the oldest entries.
 func (l *ledger) trim(ctx context.Context) {
-	keep, messages, records := 0, 0, 0
+	keep, messages, records, since := 0, 0, 0, l.last()
 	for _, entry := range slices.Backward(l.entries) {
 		if keep >= 2 && (messages >= keptMessages || records >= keptRecords || keep >= keptFiles) {
 			break
 		}
 		keep, messages, records = keep+1, messages+entry.Messages, records+len(entry.Keys)/len(recordKey{})
+		since = min(since, entry.Since)
 	}
-	for len(l.entries) > keep && remove(ctx, l.out.storage, l.entryName(l.entries[0].number)) == nil {
+	for len(l.entries) > keep && l.entries[0].number < since && remove(ctx, l.out.storage, l.entryName(l.entries[0].number)) == nil {
 		for key := range slices.Chunk(l.entries[0].Keys, len(recordKey{})) {
 			delete(l.keys, recordKey(key))
 		}

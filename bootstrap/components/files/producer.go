@@ -86,7 +86,7 @@ func (p *Producer) Produce(ctx context.Context, parts []*component.Message) erro
 		return ErrNotOpen
 	}
 	if !out.ready.Load() {
-		if err := p.observe(ctx, p.ensure(ctx)); err != nil {
+		if err := p.observe(ctx, unless(p.ensure(ctx), fs.ErrPermission)); err != nil { // a partner may allow writing, but not listing
 			return err
 		}
 		out.ready.Store(true)
@@ -187,8 +187,11 @@ func (o *output) create(ctx context.Context, part *component.Message, name strin
 	if o.config.Idempotent {
 		return o.repeat(ctx, part, name)
 	}
-	if unmarked, err := o.lacksOnlyMarker(ctx, part, name); unmarked || err != nil {
+	switch unmarked, err := o.lacksMarker(ctx, part, name); {
+	case err != nil:
 		return err
+	case unmarked:
+		return o.repeat(ctx, part, name)
 	}
 	if o.config.IfExists == ExistsWait {
 		return fmt.Errorf("%s already exists; %w", name, errOccupied)
@@ -197,15 +200,15 @@ func (o *output) create(ctx context.Context, part *component.Message, name strin
 		"the same message: move it away and retry, put ${! meta(\"message-id\") } into name, or set if-exists", name))
 }
 
-// lacksOnlyMarker reports whether an earlier attempt has written the file of a part, but not its marker.
-func (o *output) lacksOnlyMarker(ctx context.Context, part *component.Message, name string) (bool, error) {
+// lacksMarker reports whether an earlier attempt has created the file of a part, but not its marker.
+func (o *output) lacksMarker(ctx context.Context, part *component.Message, name string) (bool, error) {
 	if o.config.Marker == "" || !part.PossibleDuplicate {
 		return false, nil
 	}
 	if marked, err := exists(ctx, o.storage, name+o.config.Marker); marked || err != nil {
 		return false, err
 	}
-	return holds(ctx, o.storage, name, contentOf(part))
+	return holds(ctx, o.storage, name, contentOf(part), o.inPlace())
 }
 
 // repeat handles a file that an earlier attempt for the same part has created.

@@ -126,8 +126,17 @@ func TestLedgerIsBounded(t *testing.T) {
 		t.Skip("it writes many files")
 	}
 	onEach(t, func(t *testing.T, s *server) {
+		// A message is remembered as a whole, however many files it fills.
+		var parts []*component.Message
+		for i := range 520 {
+			parts = append(parts, part(fmt.Sprint("part-", i), "", "x", 1)...)
+		}
+		must(t, openProducer(t, s, "collect: {count: 1}").Produce(t.Context(), parts))
 		producer := openProducer(t, s, "collect: {count: 1}")
-		for i := range 600 {
+		if must(t, producer.Produce(t.Context(), parts)); len(s.visible("out")) != len(parts) {
+			t.Errorf("%d files", len(s.visible("out")))
+		}
+		for i := range 510 {
 			must(t, producer.Produce(t.Context(), part(fmt.Sprint(i), "", "x", 1)))
 		}
 		notes := 0

@@ -114,7 +114,7 @@ func (p *publisher) move(ctx context.Context, file Entry, name string, replace, 
 		}
 	}
 	if own && errors.Is(err, fs.ErrExist) {
-		if same, failed := holds(ctx, p.storage, name, content); same || failed != nil {
+		if same, failed := holds(ctx, p.storage, name, content, false); same || failed != nil {
 			err = failed
 		}
 	}

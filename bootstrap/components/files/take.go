@@ -184,7 +184,7 @@ func (in *inbox) postpone(ctx context.Context, c *candidate, reason error) {
 	// If the server is down, the rest of the listing must not fail file by file, nor overtake this one when the server is back.
 	if !gone {
 		if err := probe(ctx, in.storage, in.at.Directory); err != nil {
-			in.queue, in.worked = in.queue[:1], true
+			in.queue, in.worked, in.unbroken = in.queue[:1], true, false
 			return
 		}
 	}
