@@ -214,7 +214,8 @@ func (c *consumer) deliver(s *session, p *partition, r *kgo.Record, again bool) 
 		c.ready.send()
 		return nil
 	}
-	return &component.Delivery{ID: id, Parts: []*component.Message{messageOf(r)}, Redelivered: again, Settle: settle}
+	// On a master the mirror knows the id, and whether a receiver may have the message.
+	return &component.Delivery{ID: id, Parts: []*component.Message{messageOf(r)}, Redelivered: again && c.allNodes, Settle: settle}
 }
 
 // Backlog implements component.Backlogger. It covers the partitions of this node, and counts offsets as Kafka's lag does.

@@ -38,7 +38,9 @@ type producer struct {
 	links                  *links
 	// gaveUp is set when a call has returned without the result of its transaction.
 	gaveUp atomic.Bool
-	queued signal
+	// throttledUntil is the end of the last pause that a broker has imposed, in Unix milliseconds.
+	throttledUntil atomic.Int64
+	queued         signal
 
 	mu      sync.Mutex // guards running and calls
 	running *running
@@ -217,7 +219,7 @@ func (p *producer) await(ctx context.Context, c *call) (err error) {
 		case <-ctx.Done():
 			err = ctx.Err()
 		case <-limit.C:
-			err = cmp.Or(p.Unconnected(), p.explain(fmt.Errorf("no confirmation within %v", p.produceTimeout)))
+			err = cmp.Or(p.Unconnected(), p.explain(p.timedOut()))
 		case <-stopping:
 			if stopping = nil; !p.allNodes && p.Unconnected() != nil {
 				err = component.ErrNotSent
@@ -232,6 +234,18 @@ func (p *producer) await(ctx context.Context, c *call) (err error) {
 		p.gaveUp.Store(true)
 	}
 	return err
+}
+
+// OnBrokerThrottle implements kgo.HookBrokerThrottle.
+func (p *producer) OnBrokerThrottle(_ kgo.BrokerMetadata, pause time.Duration, _ bool) {
+	p.throttledUntil.Store(time.Now().Add(pause).UnixMilli())
+}
+
+func (p *producer) timedOut() error {
+	if time.Since(time.UnixMilli(p.throttledUntil.Load())) < p.produceTimeout {
+		return fmt.Errorf("no confirmation within %v, because the quota of this client is used up; raise the quota or timeout", p.produceTimeout)
+	}
+	return fmt.Errorf("no confirmation within %v", p.produceTimeout)
 }
 
 // run serves the calls until ctx ends. While there are none, it checks the connection.

@@ -194,6 +194,32 @@ func testForeignStateTopic(t *testing.T, b *broker) {
 	out.expect()
 }
 
+func testQuota(t *testing.T, b *broker) {
+	out := b.newTopic(t, 1)
+	setQuota := func(remove bool) {
+		entry := kmsg.AlterClientQuotasRequestEntry{
+			Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "client-id", Name: &out.name}},
+			Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: 1000, Remove: remove}},
+		}
+		response := request[*kmsg.AlterClientQuotasResponse](out, &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{entry}})
+		must(t, kerr.ErrorForCode(response.Entries[0].ErrorCode))
+	}
+	setQuota(false)
+	s := newNode(t, false).producer(out, 1, out.direct()+", timeout: 3s, client-id: "+out.name)
+	var sent []string
+	var err error
+	eventually(t, "the error names the quota", func() bool {
+		if err == nil {
+			sent = append(sent, fmt.Sprint(len(sent), strings.Repeat("x", 100_000)))
+		}
+		err = s.Produce(within(t), s.parts(sent[len(sent)-1]))
+		return strings.Contains(fmt.Sprint(err), "quota of this client is used up")
+	})
+	setQuota(true)
+	s.send(sent[len(sent)-1])
+	out.expect(sent...)
+}
+
 func testCompression(t *testing.T, b *broker) {
 	out := b.newTopic(t, 1)
 	codecs := []string{"none", "gzip", "snappy", "lz4", "zstd"} // in the order of their numbers in the protocol

@@ -40,7 +40,7 @@ var codecs = map[string]kgo.CompressionCodec{
 func (p *producer) newTransactor(ctx context.Context, limits topicLimits) (*transactor, error) {
 	made, err := p.newClient(ctx,
 		kgo.TransactionalID(p.transactionalID), kgo.TransactionTimeout(p.produceTimeout), kgo.ConcurrentTransactionsBackoff(busyPause),
-		kgo.ProducerBatchCompression(codecs[p.compression]), kgo.RecordRetries(6),
+		kgo.ProducerBatchCompression(codecs[p.compression]), kgo.RecordRetries(6), kgo.WithHooks(p),
 		// Records with a key go where the Java client puts them: murmur2 of the key, modulo the partitions.
 		kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)),
 		kgo.ProducerBatchMaxBytesFn(func(topic string) int32 {

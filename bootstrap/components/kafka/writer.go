@@ -142,7 +142,7 @@ func (w *writer) retry(ctx context.Context, items []*item) error {
 		case errors.Is(err, component.ErrFenced), errors.Is(err, component.ErrNotLeading), errors.Is(err, errRefusedRecord), isRefusal(err):
 			return err
 		case ctx.Err() != nil:
-			return fmt.Errorf("no confirmation within %v", w.produceTimeout)
+			return w.timedOut()
 		case failures == 3, errors.Is(err, errUnconfirmed) && w.allNodes && !w.linked(items[0]):
 			return err
 		}
