@@ -50,7 +50,8 @@ func testLogins(t *testing.T, b *broker) {
 	} {
 		created := &topic{name: fmt.Sprint("created-", i)}
 		n := newNode(t, false)
-		n.producer(created, 1, options+", create-topic: true, partitions: 3").send("hello")
+		options += ", connect-timeout: 30s" // SCRAM takes long under the race detector
+		n.producer(created, 1, options+", timeout: 1m, create-topic: true, partitions: 3").send("hello")
 		n.consumer(created, options).done("hello")
 	}
 }
