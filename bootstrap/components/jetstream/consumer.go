@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -12,6 +13,8 @@ import (
 // Consumer is a durable pull consumer of a stream. It is safe for concurrent use.
 type Consumer struct {
 	config ConsumerConfig
+	// backlog is the latest measurement, or nil.
+	backlog atomic.Pointer[component.Backlog]
 
 	mu   sync.Mutex
 	open *puller // guarded by mu; nil when not open
@@ -49,6 +52,7 @@ func (c *Consumer) Open(ctx context.Context) error {
 		}
 	}
 	p.start()
+	p.work.Go(func() { c.measure(p) })
 	c.open = p
 	return nil
 }

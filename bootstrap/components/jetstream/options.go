@@ -41,7 +41,7 @@ var commonOptions = []component.Option{
 
 var consumerSpec = component.Spec{
 	Name: "jetstream", Summary: "Reads a NATS JetStream stream through a durable pull consumer.",
-	Capabilities: component.Capabilities{Redelivers: true, Requeues: true},
+	Capabilities: component.Capabilities{Redelivers: true, Requeues: true, SharesWork: true},
 	QualifiedIDs: true,
 	Options: slices.Concat(commonOptions, []component.Option{
 		{Name: "durable", Type: component.TypeString, Required: true, Example: "orders", Doc: "The name of the consumer on the server."},
