@@ -3,7 +3,6 @@ package components_test
 import (
 	"context"
 	"errors"
-	"maps"
 	"strconv"
 	"sync"
 
@@ -17,57 +16,43 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// This file puts components that are built on Benthos behind the public API, so that the conformance suite can drive them.
+// This file puts services that are built on Benthos behind the public API, so that the conformance suite can drive them.
 
 func init() {
-	componenttest.ServeIfPlugin(append(components.Builtin(), asPublic(component.KindConsumer), asPublic(component.KindService), asPublic(component.KindProducer))...)
+	componenttest.ServeIfPlugin(append(components.Builtin(), asPublic())...)
 }
 
-// asPublic returns a definition whose option step is any component of an adapter file.
-func asPublic(kind component.Kind) component.Definition {
-	spec := component.Spec{Kind: kind, Name: "step", Summary: "Any built-in component.", Options: []component.Option{
+// asPublic returns a definition whose option step is any service of an adapter file.
+func asPublic() component.Definition {
+	spec := component.Spec{Kind: component.KindService, Name: "step", Summary: "Any built-in component.", Options: []component.Option{
 		{Name: "step", Type: component.TypeString, Doc: "The component, as YAML."},
 	}}
-	spec.Capabilities.Pure = kind == component.KindService
+	spec.Capabilities.Pure = true
 	return component.Definition{Spec: spec, New: func(config *component.Config, env component.Env) (component.Component, error) {
-		return &publicStep{kind: kind, text: config.String("step"), env: env}, nil
+		return &publicStep{text: config.String("step"), env: env}, nil
 	}}
 }
 
 // publicStep builds its component in Open, as the engine builds a new one for each start of a workflow.
 type publicStep struct {
-	kind component.Kind
 	text string
 	env  component.Env
 
-	factory  *components.Factory
-	consumer ports.Consumer
-	service  ports.Service
-	producer ports.Producer
-	mu       sync.Mutex
-	pure     bool // guarded by mu
+	factory *components.Factory
+	service ports.Service
+	mu      sync.Mutex
+	pure    bool // guarded by mu
 }
 
 func (s *publicStep) Open(ctx context.Context) (err error) {
 	if s.factory, err = components.New(components.Options{File: "adapter.yaml", Dir: s.env.Dir, Logger: s.env.Logger}); err != nil {
 		return err
 	}
-	switch node := tryParse(s.text); s.kind {
-	case component.KindConsumer:
-		if s.consumer, err = s.factory.Consumer(specOf(profiler.KindConsumer, node)); err == nil {
-			err = s.consumer.Open(ctx)
-		}
-	case component.KindProducer:
-		if s.producer, err = s.factory.Producer(specOf(profiler.KindProducer, node)); err == nil { //nolint:contextcheck // building takes no context
-			err = s.producer.Open(ctx)
-		}
-	case component.KindService:
-		s.service, err = s.factory.Service(specOf(profiler.KindService, node)) //nolint:contextcheck // building takes no context
-		pure, declares := s.service.(ports.PureService)
-		s.mu.Lock()
-		s.pure = declares && pure.Pure()
-		s.mu.Unlock()
-	}
+	s.service, err = s.factory.Service(specOf(profiler.KindService, tryParse(s.text))) //nolint:contextcheck // building takes no context
+	pure, declares := s.service.(ports.PureService)
+	s.mu.Lock()
+	s.pure = declares && pure.Pure()
+	s.mu.Unlock()
 	if err != nil {
 		return component.Content(errors.Join(err, s.Close(ctx))) // so that the suite does not retry it
 	}
@@ -76,15 +61,13 @@ func (s *publicStep) Open(ctx context.Context) (err error) {
 
 func (s *publicStep) Close(ctx context.Context) error {
 	var errs []error
-	for _, part := range []interface{ Close(context.Context) error }{s.consumer, s.service, s.producer} {
-		if part != nil {
-			errs = append(errs, part.Close(ctx))
-		}
+	if s.service != nil {
+		errs = append(errs, s.service.Close(ctx))
 	}
 	if s.factory != nil {
 		errs = append(errs, s.factory.Close(ctx))
 	}
-	s.factory, s.consumer, s.service, s.producer = nil, nil, nil, nil
+	s.factory, s.service = nil, nil
 	return errors.Join(errs...)
 }
 
@@ -92,19 +75,6 @@ func (s *publicStep) Restrict(component.Capabilities) component.Capabilities {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return component.Capabilities{Pure: s.pure}
-}
-
-func (s *publicStep) Receive(ctx context.Context) (*component.Delivery, error) {
-	delivery, err := s.consumer.Receive(ctx)
-	if err != nil {
-		return nil, publicFailure(err)
-	}
-	parts, err := publicParts(delivery.Batch, &component.Message{})
-	return &component.Delivery{ID: delivery.MessageID, Parts: parts, Digest: delivery.Digest, Fault: delivery.Fault, Settle: delivery.Settle}, err
-}
-
-func (s *publicStep) Produce(ctx context.Context, parts []*component.Message) error {
-	return publicFailure(s.producer.Produce(ctx, engineBatch(parts)))
 }
 
 // originKey is the metadata by which a result is traced to its argument.
@@ -154,18 +124,8 @@ func publicParts(from ports.Batch, model *component.Message) (parts []*component
 }
 
 func publicFailure(err error) error {
-	if parts, is := errors.AsType[*ports.PartErrors](err); is {
-		failed := maps.Clone(parts.Failed)
-		for i, reason := range failed {
-			failed[i] = publicFailure(reason)
-		}
-		return &component.PartErrors{Failed: failed}
-	}
-	switch {
-	case ports.IsContent(err):
+	if ports.IsContent(err) {
 		return component.Content(err)
-	case errors.Is(err, ports.ErrEndOfInput):
-		return component.ErrEndOfInput
 	}
 	return err
 }

@@ -38,7 +38,7 @@ func serviceUnderTest(step string) (component.Definition, string) {
 			return definition, options
 		}
 	}
-	return asPublic(component.KindService), stepOptions("%s", step)
+	return asPublic(), stepOptions("%s", step)
 }
 
 func skipSuiteIfShort(t *testing.T) {
@@ -68,9 +68,9 @@ func httpReceiverFixture(t *testing.T) componenttest.Fixture {
 	}))
 	t.Cleanup(server.Close)
 	proxy := componenttest.NewProxy(t, server.Listener.Addr().String())
-	const step = "http: {url: 'http://%s/', verb: POST, bearer_token: %s, retries: 0, timeout: 1m}"
+	const step = "{url: 'http://%s/', verb: POST, bearer_token: %s, retries: 0, timeout: 1m}"
 	return componenttest.Fixture{
-		Options: stepOptions(step, proxy.Address(), rightToken), Denied: stepOptions(step, proxy.Address(), wrongToken),
+		Options: fmt.Sprintf(step, proxy.Address(), rightToken), Denied: fmt.Sprintf(step, proxy.Address(), wrongToken), ConnectsOnly: true,
 		Secrets: []string{rightToken, wrongToken}, Outage: proxy.Outage, Stall: proxy.Stall, Bad: []byte("bad"),
 		Result: func(content []byte) [][]byte { return [][]byte{content} },
 		Received: func() ([][]byte, error) {
@@ -81,13 +81,20 @@ func httpReceiverFixture(t *testing.T) componenttest.Fixture {
 	}
 }
 
-// httpSenderFixture has senders that repeat a request under its key until it is answered with 200.
+// httpSenderFixture has senders that repeat a request under its key until it is answered with 200. Like a load balancer, they
+// try the nodes in turn.
 func httpSenderFixture(t *testing.T) componenttest.Fixture {
-	address := fmt.Sprint("127.0.0.1:", freeport.For(t))
+	var addresses [4]string
+	for i := range addresses {
+		addresses[i] = fmt.Sprint("127.0.0.1:", freeport.For(t))
+	}
+	options := func(node int) string {
+		return fmt.Sprintf("{address: '%s', login: {bearer_token: %s}}", addresses[node-1], rightToken)
+	}
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	var senders sync.WaitGroup
 	t.Cleanup(senders.Wait)
-	accepted := func(ctx context.Context, key string, content []byte) bool {
+	accepted := func(ctx context.Context, address, key string, content []byte) bool {
 		request, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+"/post", bytes.NewReader(content))
 		request.Header.Set("Authorization", "Bearer "+rightToken)
 		request.Header.Set("Idempotency-Key", key)
@@ -95,10 +102,10 @@ func httpSenderFixture(t *testing.T) componenttest.Fixture {
 		return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
 	}
 	return componenttest.Fixture{
-		Options: stepOptions("http: {address: '%s', login: {bearer_token: %s}}", address, rightToken), Secrets: []string{rightToken},
+		Options: options(1), SharedBy: options, Secrets: []string{rightToken},
 		Put: func(content []byte) error {
 			senders.Go(func() {
-				for key := rand.Text(); t.Context().Err() == nil && !accepted(t.Context(), key, content); {
+				for key, i := rand.Text(), 0; t.Context().Err() == nil && !accepted(t.Context(), addresses[i%len(addresses)], key, content); i++ {
 					time.Sleep(5 * time.Millisecond)
 				}
 			})
@@ -107,11 +114,33 @@ func httpSenderFixture(t *testing.T) componenttest.Fixture {
 	}
 }
 
+// TestHTTPConformance covers the registered components, and the service as a processor of Benthos.
 func TestHTTPConformance(t *testing.T) {
 	skipSuiteIfShort(t)
-	t.Run("consumer", func(t *testing.T) { componenttest.Run(t, asPublic(component.KindConsumer), httpSenderFixture) })
-	t.Run("service", func(t *testing.T) { componenttest.Run(t, asPublic(component.KindService), httpReceiverFixture) })
-	t.Run("producer", func(t *testing.T) { componenttest.Run(t, asPublic(component.KindProducer), httpReceiverFixture) })
+	for _, definition := range components.Builtin() {
+		if definition.Spec.Name != "http" {
+			continue
+		}
+		kind, fixture := definition.Spec.Kind, httpReceiverFixture
+		if kind == component.KindConsumer {
+			fixture = httpSenderFixture
+		}
+		t.Run(string(kind), func(t *testing.T) {
+			t.Parallel()
+			componenttest.Run(t, definition, fixture)
+		})
+		if kind != component.KindService {
+			continue
+		}
+		t.Run("processor", func(t *testing.T) {
+			t.Parallel()
+			componenttest.Run(t, asPublic(), func(t *testing.T) componenttest.Fixture {
+				f := fixture(t)
+				f.Options, f.Denied = stepOptions("http: %s", f.Options), stepOptions("http: %s", f.Denied)
+				return f
+			})
+		})
+	}
 }
 
 // TestServiceConformance covers the services that are implemented or replaced here, and mapping for those of Benthos. In samples and

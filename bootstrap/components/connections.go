@@ -3,6 +3,8 @@ package components
 import (
 	"context"
 	"errors"
+	"slices"
+	"strconv"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -17,8 +19,8 @@ type ConnectionTest struct {
 	Run func(ctx context.Context) error
 }
 
-// ConnectionTests returns a test for a component that has passed Check. For an all it returns one for each member, and for a processor
-// of Benthos one for each registered service inside it, if there are any.
+// ConnectionTests returns a test for a component that has passed Check. For an all it returns one for each member, and for a component
+// of Benthos one for each registered service and HTTP client inside it, if there are any.
 func (f *Factory) ConnectionTests(spec ports.Spec) (tests []ConnectionTest) {
 	specs := []ports.Spec{spec}
 	if isAll(spec) {
@@ -33,6 +35,18 @@ func (f *Factory) ConnectionTests(spec ports.Spec) (tests []ConnectionTest) {
 			sites[0].definition, sites[0].Node = definition, node
 		} else if _, inside := f.layout(spec, node); len(inside) > 0 {
 			sites = inside
+		}
+		if clients := f.httpTests(spec, node); len(clients) > 0 && spec.Kind != profiler.KindConsumer {
+			sites = slices.DeleteFunc(sites, func(site inner) bool { return site.Node == nil })
+			for i, test := range clients {
+				path := spec.Path
+				if len(clients) > 1 {
+					path += "#" + strconv.Itoa(i+1)
+				}
+				tests = append(tests, ConnectionTest{Kind: spec.Kind, Path: path, Type: typeHTTP, Run: func(ctx context.Context) error {
+					return f.secrets.Error(test(ctx))
+				}})
+			}
 		}
 		for _, site := range sites {
 			tests = append(tests, ConnectionTest{Kind: site.spec.Kind, Path: site.spec.Path, Type: site.spec.Type, Run: func(ctx context.Context) error {

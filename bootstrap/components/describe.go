@@ -1,6 +1,7 @@
 package components
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -14,9 +15,11 @@ import (
 func (f *Factory) Catalog() ([]catalog.Entry, error) {
 	var entries []catalog.Entry
 	for _, definition := range f.registry.Definitions() {
-		entries = append(entries, catalog.Entry{
-			Spec: definition.Spec, Value: component.TypeObject, Registered: true, Benthos: f.isNative(definition.Spec.Kind, definition.Spec.Name),
-		})
+		if definition.Spec.Name != typeHTTP { // see below
+			entries = append(entries, catalog.Entry{
+				Spec: definition.Spec, Value: component.TypeObject, Registered: true, Benthos: f.inBenthos(definition.Spec.Kind, definition.Spec.Name),
+			})
+		}
 	}
 	entries = append(entries, catalog.Entry{Value: catalog.TypeProducers, Spec: component.Spec{
 		Kind: component.KindProducer, Name: typeAll, Summary: "Gives each message to a list of producers, in order. A retry resumes at the one that failed.",
@@ -27,12 +30,20 @@ func (f *Factory) Catalog() ([]catalog.Entry, error) {
 			return nil, err
 		}
 		for _, entry := range described {
-			if entry.Kind = kinds[kind].public; f.isNative(entry.Kind, entry.Name) {
-				continue
+			entry.Kind = kinds[kind].public
+			if entry.Name == cmp.Or(aliases[kind], typeHTTP) {
+				definition, _ := f.registry.Lookup(entry.Kind, typeHTTP)
+				registered := withOptions(entry, definition.Spec)
+				registered.Name, registered.Capabilities, registered.Registered = typeHTTP, definition.Spec.Capabilities, true
+				entries = append(entries, registered)
 			}
-			entries = append(entries, entry)
-			if entry.Name == aliases[kind] {
-				entries = append(entries, asHTTP(entry))
+			for _, spec := range f.http.Described() {
+				if spec.Kind == entry.Kind && spec.Name == entry.Name {
+					entry = withOptions(entry, spec)
+				}
+			}
+			if !f.inBenthos(entry.Kind, entry.Name) {
+				entries = append(entries, entry)
 			}
 		}
 	}
@@ -40,14 +51,12 @@ func (f *Factory) Catalog() ([]catalog.Entry, error) {
 	return entries, nil
 }
 
-// asHTTP returns the entry of an alias of http under that name, with the default that unpack sets.
-func asHTTP(entry catalog.Entry) catalog.Entry {
-	entry.Name, entry.Options = typeHTTP, slices.Clone(entry.Options)
-	for i, option := range entry.Options {
-		if entry.Kind == component.KindConsumer && option.Name == "decompress" {
-			entry.Options[i].Default = "true"
-		}
-	}
+// withOptions returns an entry of Benthos with the options of a Spec in place of its own of the same names, which lack the defaults.
+func withOptions(entry catalog.Entry, spec component.Spec) catalog.Entry {
+	others := slices.DeleteFunc(slices.Clone(entry.Options), func(option component.Option) bool {
+		return slices.ContainsFunc(spec.Options, func(own component.Option) bool { return own.Name == option.Name })
+	})
+	entry.Options = slices.Concat(spec.Options, others)
 	return entry
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs/fileoutput"
 	"github.com/understudy-ha/understudy/bootstrap/components/guard"
+	"github.com/understudy-ha/understudy/bootstrap/components/http/httpbenthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpclient"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
@@ -71,6 +72,8 @@ type Factory struct {
 	registry component.Registry
 	// native are the services in the registry that the runtime runs.
 	native []component.Definition
+	// http has the HTTP components under their names in Benthos.
+	http httpbenthos.Types
 	// process is shared with the factories of earlier and later files; scope is that of this file.
 	process *component.Scope
 	scope   component.Scope
@@ -108,7 +111,7 @@ func New(options Options) (*Factory, error) {
 		options.LookupEnv = os.LookupEnv
 	}
 	factory := &Factory{options: options, process: &component.Scope{}, mux: options.Mux, secrets: &secrets.Secrets{}}
-	factory.native = nativeServices(options.Launcher)
+	factory.native, factory.http = nativeServices(options.Launcher), httpbenthos.NewTypes()
 	factory.clients = &httpclient.Shared{TokenDir: options.TokenDir, Hide: factory.secrets.Error}
 	var before *benthos.Runtime
 	if after := options.After; after != nil {
@@ -123,10 +126,13 @@ func New(options Options) (*Factory, error) {
 	if factory.mux == nil {
 		factory.mux = &httpserver.Mux{}
 	}
+	component.Shared(factory.process, func() *httpserver.Mux { return factory.mux })
+	component.Shared(factory.process, func() *httpclient.Shared { return factory.clients })
 	faults := factory.readHTTP(options.After)
 	config := benthos.Config{
 		Source: factory.source(options.File), Logger: options.Logger, Dir: options.Dir, Mux: factory.mux,
 		Served: options.Mux != nil || factory.server != nil, Native: factory.native, Extend: factory.register,
+		Wrapped: factory.http.Specs(), Registry: &factory.registry,
 	}
 	if options.Resources != nil {
 		var wrong []error
@@ -350,8 +356,10 @@ func (f *Factory) producer(spec ports.Spec) (ports.Producer, error) {
 // output makes a producer that Benthos describes, and that does not gather messages.
 func (f *Factory) output(spec ports.Spec, node *yaml.Node, served bool) (ports.Producer, error) {
 	checked := guard.Interpolations(node)
-	if options, alone := f.alone(checked, "http_client", "rate_limit", "batching"); alone {
-		return httpclient.NewProducer(spec.Path, options, benthos.Files(f.options.Dir), f.clients, f.options.Logger)
+	if instance, err := f.direct(f.http.Client, spec, checked); err != nil {
+		return nil, err
+	} else if instance != nil {
+		return instance.Producer(), nil
 	}
 	if options, alone := f.alone(checked, "file"); alone {
 		return fileoutput.NewProducer(spec.Path, options, benthos.Files(f.options.Dir))

@@ -1,30 +1,37 @@
 package components
 
 import (
+	"context"
 	"errors"
-	"io/fs"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs/fileoutput"
+	"github.com/understudy-ha/understudy/bootstrap/components/http/httpbenthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpclient"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
 	"github.com/understudy-ha/understudy/bootstrap/components/processors"
+	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// typeHTTP is the consumer, the service and the producer for HTTP. The service is called so by Benthos, too; the other two are also
-// known by the names that aliases has.
+// The HTTP components are in the registry, and Benthos has them too (package httpbenthos). Their options are checked by Benthos, because
+// they may include its rate limits, batching and processors. A consumer or a producer that uses none of these runs without a stream.
+
+// typeHTTP is the consumer, the service and the producer for HTTP. aliases has the names of the first and the last in Benthos.
 const typeHTTP = "http"
 
 var aliases = map[profiler.Kind]string{profiler.KindConsumer: "http_server", profiler.KindProducer: "http_client"}
+
+func httpComponents() []component.Definition {
+	return append(httpclient.Components(), httpserver.Definition(true))
+}
 
 // typeOf is the type of a component as its resolved node has it.
 func typeOf(spec ports.Spec) string {
@@ -42,16 +49,34 @@ func (f *Factory) resolve(spec ports.Spec) (*yaml.Node, []error) {
 			key.Value = typeOf(spec)
 		}
 	}
+	if spec.Kind == profiler.KindProducer {
+		renameOutputs("output", node)
+	}
 	return node, faults
 }
 
+// renameOutputs gives each producer http inside of other outputs its name in Benthos. node is the value of key.
+func renameOutputs(key string, node *yaml.Node) {
+	if node.Kind == yaml.SequenceNode {
+		for _, item := range node.Content {
+			renameOutputs(key, item)
+		}
+	}
+	for name, value := range document.Pairs(node) {
+		if name.Value == typeHTTP && slices.Contains([]string{"output", "outputs", "fallback", "reject_errored"}, key) {
+			name.Value = aliases[profiler.KindProducer]
+		} else if name.Value != "processors" && name.Value != aliases[profiler.KindProducer] {
+			renameOutputs(name.Value, value)
+		}
+	}
+}
+
 // extend puts components of ours in the place of Benthos's.
-func (f *Factory) extend(environment *service.Environment, files fs.FS) error {
+func (f *Factory) extend(environment *service.Environment, env component.Env) error {
 	return errors.Join(
 		processors.Register(environment, f.options.Launcher),
 		fileoutput.Register(environment),
-		httpclient.Register(environment, files, f.clients, f.options.Logger),
-		httpserver.Register(environment, f.mux, f.options.Memory, f.options.Logger))
+		f.http.Register(environment, env, f.options.Memory))
 }
 
 var _ ports.MemoryUser = (*Factory)(nil)
@@ -70,23 +95,55 @@ func (f *Factory) input(spec ports.Spec, node *yaml.Node) (ports.Consumer, error
 	if spec.Type == typeHTTP {
 		unpack(node.Content[1])
 	}
-	consumer, err := f.unnamedInput(spec, node)
-	if err != nil || spec.Type != typeHTTP || spec.MessageID != nil {
+	named := spec.Type == typeHTTP && spec.MessageID == nil
+	instance, err := f.direct(f.http.Server, spec, node)
+	switch {
+	case err != nil:
+		return nil, err
+	case instance != nil:
+		instance.Unnamed = !named
+		return instance.Consumer(f.options.Memory), nil
+	}
+	consumer, err := benthos.NewConsumer(f.runtime, spec.Path, node)
+	if err != nil || !named {
 		return consumer, err
 	}
-	return httpserver.Named{Consumer: consumer, Path: spec.Path}, nil
+	return benthos.Named{Consumer: consumer, Path: spec.Path}, nil
 }
 
-func (f *Factory) unnamedInput(spec ports.Spec, node *yaml.Node) (ports.Consumer, error) {
-	options, alone := f.alone(node, "http_server", "rate_limit")
+// direct builds a component of an HTTP type if it can run without a stream. Otherwise it returns nil.
+func (f *Factory) direct(of httpbenthos.Type, spec ports.Spec, node *yaml.Node) (*bridge.Instance, error) {
+	options, alone := f.alone(node, of.Spec.Name, "rate_limit", "batching")
 	if !alone {
-		return benthos.NewConsumer(f.runtime, spec.Path, node)
+		return nil, nil
 	}
-	consumer, err := httpserver.NewConsumer(spec.Path, options, f.mux, f.options.Memory, f.options.Logger)
+	instance, err := of.Parse(options, f.env(spec))
 	if err != nil {
 		return nil, f.source(spec.File).Fault(node.Line, "%s: %v", spec.Path, err)
 	}
-	return consumer, nil
+	return instance, nil
+}
+
+// httpTests returns a connection test for each HTTP client in a service or a producer.
+func (f *Factory) httpTests(spec ports.Spec, node *yaml.Node) (tests []func(context.Context) error) {
+	of := f.http.Service
+	if spec.Kind == profiler.KindProducer {
+		of = f.http.Client
+	}
+	for _, options := range benthos.OptionsOf(of.Spec.Name, node) {
+		tests = append(tests, func(ctx context.Context) error {
+			text, err := yaml.Marshal(options)
+			if err != nil {
+				return err
+			}
+			instance, err := of.Parse(string(text), f.env(spec))
+			if err != nil {
+				return err
+			}
+			return component.TestConnection(ctx, instance.Component)
+		})
+	}
+	return tests
 }
 
 // unpack has a consumer take compressed content by default, which its name in Benthos leaves to the workflow.
@@ -112,19 +169,6 @@ func (f *Factory) alone(node *yaml.Node, name string, without ...string) (option
 			return "", false
 		}
 	}
-	f.locate(node.Content[1])
 	text, err := yaml.Marshal(node.Content[1])
 	return string(text), err == nil
-}
-
-// locate makes the names of files absolute.
-func (f *Factory) locate(node *yaml.Node) {
-	for key, value := range document.Pairs(node) {
-		if f.options.Dir != "" && strings.HasSuffix(key.Value, "_file") && value.Value != "" && !filepath.IsAbs(value.Value) {
-			value.Value = filepath.Join(f.options.Dir, value.Value)
-		}
-	}
-	for _, child := range node.Content {
-		f.locate(child)
-	}
 }

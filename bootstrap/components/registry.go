@@ -29,7 +29,7 @@ import (
 
 // Builtin returns the definitions of the built-in components. To add one, add its package to bridged.
 func Builtin() []component.Definition {
-	return slices.Concat(bridged(), nativeServices(child.Direct()))
+	return slices.Concat(bridged(), httpComponents(), nativeServices(child.Direct()))
 }
 
 // bridged returns the built-in components that run through package bridge, like those of users.
@@ -45,8 +45,9 @@ func nativeServices(launcher child.Launcher) []component.Definition {
 	return slices.Concat(csv.Components(), formats.Components(), xml.Components(launcher))
 }
 
-func (f *Factory) isNative(kind component.Kind, name string) bool {
-	return slices.ContainsFunc(f.native, func(d component.Definition) bool { return d.Spec.Kind == kind && d.Spec.Name == name })
+// inBenthos reports whether Benthos has a registered type too, and checks its options.
+func (f *Factory) inBenthos(kind component.Kind, name string) bool {
+	return name == typeHTTP || slices.ContainsFunc(f.native, func(d component.Definition) bool { return d.Spec.Kind == kind && d.Spec.Name == name })
 }
 
 // kinds has the names that the public API and Benthos use for each kind of component.
@@ -61,7 +62,7 @@ var kinds = map[profiler.Kind]struct {
 
 // fillRegistry registers the built-in components, those that are compiled into the program, and those of Options.Registry.
 func (f *Factory) fillRegistry() (faults []error) {
-	definitions := slices.Concat(bridged(), f.native, component.Default.Definitions())
+	definitions := slices.Concat(bridged(), httpComponents(), f.native, component.Default.Definitions())
 	if extra := f.options.Registry; extra != nil && extra != component.Default {
 		definitions = append(definitions, extra.Definitions()...)
 	}
@@ -84,10 +85,7 @@ func (f *Factory) fillRegistry() (faults []error) {
 
 // unregisteredTypes are the types that Benthos runs, and the producer that combines others.
 func (f *Factory) unregisteredTypes(kind profiler.Kind) []string {
-	names := slices.DeleteFunc(f.runtime.Names(kinds[kind].benthos), func(name string) bool { return f.isNative(kinds[kind].public, name) })
-	if aliases[kind] != "" {
-		names = append(names, typeHTTP)
-	}
+	names := slices.DeleteFunc(f.runtime.Names(kinds[kind].benthos), func(name string) bool { return f.inBenthos(kinds[kind].public, name) })
 	if kind == profiler.KindProducer {
 		names = append(names, typeAll)
 	}
@@ -107,7 +105,7 @@ func (f *Factory) Types(kind profiler.Kind) []string {
 
 // definition returns the definition of a component that runs through package bridge.
 func (f *Factory) definition(spec ports.Spec) (component.Definition, bool) {
-	if f.isNative(kinds[spec.Kind].public, spec.Type) {
+	if f.inBenthos(kinds[spec.Kind].public, spec.Type) {
 		return component.Definition{}, false
 	}
 	return f.registry.Lookup(kinds[spec.Kind].public, spec.Type)
@@ -130,11 +128,15 @@ func (f *Factory) parse(definition component.Definition, spec ports.Spec, node *
 func (f *Factory) instance(definition component.Definition, spec ports.Spec, node *yaml.Node) (*bridge.Instance, []error) {
 	source := f.source(spec.File)
 	faults := keysBeside(source, spec, node)
-	built, err := bridge.Build(definition, f.parse(definition, spec, node), component.Env{
+	built, err := bridge.Build(definition, f.parse(definition, spec, node), f.env(spec))
+	return built, append(faults, optionFaults(source, fmt.Sprintf("%s %s", spec.Kind, spec.Type), err, node.Line)...)
+}
+
+func (f *Factory) env(spec ports.Spec) component.Env {
+	return component.Env{
 		Path: spec.Path, Step: spec.ID, Dir: f.options.Dir, StateDir: f.options.StateDir, MaxContent: f.maxContent(),
 		Logger: f.options.Logger, Process: f.process, Adapter: &f.scope,
-	})
-	return built, append(faults, optionFaults(source, fmt.Sprintf("%s %s", spec.Kind, spec.Type), err, node.Line)...)
+	}
 }
 
 // optionFaults gives the errors in the options of a component the name of their file. what names the component.
@@ -165,6 +167,7 @@ func (f *Factory) registeredTraits(definition component.Definition, spec ports.S
 			traits.Uses += f.content(owner.String(option.Name), 1)
 		}
 	})
-	traits.Transient = spec.Kind == profiler.KindConsumer && !definition.Spec.Capabilities.Requeues
+	traits.Forgets = definition.Spec.Capabilities.SenderWaits
+	traits.Transient = spec.Kind == profiler.KindConsumer && !definition.Spec.Capabilities.Requeues && !traits.Forgets
 	return traits
 }

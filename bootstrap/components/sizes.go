@@ -14,8 +14,6 @@ import (
 var sizeOptions = []string{"max-size", "max_size", "max_buffer", "max_buffer_size"}
 
 const (
-	// defaultMessageSize is the default limit of the consumer http.
-	defaultMessageSize = 60 << 20
 	// metadataRoom is about what the metadata of a message needs in the mirror.
 	metadataRoom = 64 << 10
 	// messageCopies is about how often a message is in memory on its way through the node and its mirror.
@@ -29,16 +27,15 @@ func (f *Factory) maxContent() int64 { return max(f.options.MaxMirrored-metadata
 func (f *Factory) surveySizes(source document.Source, spec ports.Spec, node *yaml.Node) (warnings []error) {
 	sizes := statedSizes(node)
 	definition, registered := f.definition(spec)
-	switch {
-	case len(sizes) > 0:
-	case registered:
+	if typeOf(spec) == f.http.Server.Spec.Name {
+		definition, registered = f.http.Server.Definition, true
+	}
+	if registered && len(sizes) == 0 {
 		for _, option := range definition.Spec.Options {
 			if bytes, valid := component.ParseSize(option.Default); valid && slices.Contains(sizeOptions, option.Name) {
 				sizes = append(sizes, statedSize{option.Name, bytes, node.Line})
 			}
 		}
-	case typeOf(spec) == "http_server":
-		sizes = []statedSize{{"max_size", defaultMessageSize, node.Line}}
 	}
 	for _, size := range sizes {
 		if limit := f.maxContent(); limit > 0 && size.bytes > limit {

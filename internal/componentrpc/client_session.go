@@ -136,8 +136,30 @@ func (s *clientSession) askHost(ctx context.Context, host component.Host, call *
 		if reservation, found := s.reservations.take(method.Release); found {
 			reservation.Release()
 		}
+	case *componentv1.Call_Grow:
+		if reservation, found := s.reservations.get(method.Grow.GetReservation()); found {
+			err = reservation.Grow(ctx, method.Grow.GetBytes())
+		}
+	case *componentv1.Call_Retrying:
+		host.Retrying(decodeFailure(method.Retrying.GetFailure()), time.Duration(method.Retrying.GetPauseNanos()))
+	case *componentv1.Call_Render:
+		answer.Texts, err = render(host, method.Render)
+	case *componentv1.Call_AddReply:
+		err = host.Reply(decodeParts(method.AddReply))
 	default:
 		err = errUnknownCall
 	}
 	return err
+}
+
+func render(host component.Host, request *componentv1.Render) (encoded [][]byte, err error) {
+	parts := make([]*component.Message, len(request.GetOrigins()))
+	for i, origin := range request.GetOrigins() {
+		parts[i] = &component.Message{Origin: int(origin)}
+	}
+	texts, err := host.Render(string(request.GetTemplate()), parts, int(request.GetCount()))
+	for _, text := range texts {
+		encoded = append(encoded, []byte(text))
+	}
+	return encoded, err
 }

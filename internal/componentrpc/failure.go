@@ -18,6 +18,8 @@ var conditions = map[componentv1.Condition]error{
 	componentv1.Condition_CONDITION_HANDOVER:           component.ErrHandover,
 	componentv1.Condition_CONDITION_ID_REUSED:          component.ErrIDReused,
 	componentv1.Condition_CONDITION_NOT_LEADING:        component.ErrNotLeading,
+	componentv1.Condition_CONDITION_NOT_STARTED:        component.ErrNotStarted,
+	componentv1.Condition_CONDITION_CONTINUES:          component.ErrContinues,
 	componentv1.Condition_CONDITION_NO_CONNECTION_TEST: component.ErrNoConnectionTest,
 }
 
@@ -33,6 +35,9 @@ func encodeFailure(err error) *componentv1.Failure {
 	}
 	if retry, is := errors.AsType[*component.RetryError](err); is {
 		failure.RetryAfterNanos = int64(retry.After)
+	}
+	if explained, is := errors.AsType[*component.ExplainedError](err); is {
+		failure.Reason = []byte(explained.Reason)
 	}
 	for condition, value := range conditions {
 		if errors.Is(err, value) {
@@ -71,6 +76,9 @@ func decodeFailure(failure *componentv1.Failure) error {
 	var err error = remote
 	if after := failure.GetRetryAfterNanos(); after > 0 {
 		err = &component.RetryError{After: time.Duration(after), Err: err}
+	}
+	if reason := failure.GetReason(); len(reason) > 0 {
+		err = &component.ExplainedError{Reason: string(reason), Err: err}
 	}
 	if failure.GetContent() {
 		err = component.Content(err)

@@ -29,6 +29,7 @@ func decodeEnv(instance *componentv1.Instance, scopes *scopes) component.Env {
 func encodeNode(node component.Node) *componentv1.Node {
 	out := &componentv1.Node{
 		Shape: string(node.Shape), Line: int32(node.Line), Text: []byte(node.Text), Key: []byte(node.Key), KeyLine: int32(node.KeyLine),
+		Typed: node.Typed,
 	}
 	for _, item := range node.Items {
 		out.Items = append(out.Items, encodeNode(item))
@@ -39,7 +40,7 @@ func encodeNode(node component.Node) *componentv1.Node {
 func decodeNode(node *componentv1.Node) component.Node {
 	out := component.Node{
 		Shape: component.Shape(node.GetShape()), Line: int(node.GetLine()), Text: string(node.GetText()),
-		Key: string(node.GetKey()), KeyLine: int(node.GetKeyLine()),
+		Key: string(node.GetKey()), KeyLine: int(node.GetKeyLine()), Typed: node.GetTyped(),
 	}
 	for _, item := range node.GetItems() {
 		out.Items = append(out.Items, decodeNode(item))

@@ -90,6 +90,7 @@ func (p *proxy) Restrict(declared component.Capabilities) component.Capabilities
 		Redelivers:        declared.Redelivers && now.Redelivers,
 		Requeues:          declared.Requeues && now.Requeues && now.Redelivers, // see decodeSpecs
 		SharesWork:        declared.SharesWork && now.SharesWork,
+		SenderWaits:       declared.SenderWaits && now.SenderWaits,
 		RemovesDuplicates: declared.RemovesDuplicates && now.RemovesDuplicates,
 		Fences:            declared.Fences && now.Fences,
 		Pure:              declared.Pure && now.Pure,

@@ -47,6 +47,17 @@ func (c consumerProxy) receive(ctx context.Context) (*component.Delivery, error)
 			return err
 		},
 	}
+	if from.GetReplies() {
+		delivery.Reply = func(ctx context.Context, parts []*component.Message) {
+			encoded, err := encodeParts(parts)
+			if err == nil {
+				_, err = session.call(ctx, &componentv1.Call{Method: &componentv1.Call_Reply{Reply: &componentv1.Reply{Handle: handle, Parts: encoded}}})
+			}
+			if err != nil {
+				c.log.Warn("a reply could not be passed to its consumer", "error", err)
+			}
+		}
+	}
 	delivery.Reservation, _ = session.reservations.take(from.GetReservation())
 	return delivery, nil
 }

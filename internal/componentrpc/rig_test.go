@@ -216,7 +216,8 @@ func (h *fakeHost) Reserve(_ context.Context, bytes int64) (component.Reservatio
 
 type release func()
 
-func (r release) Release() { r() }
+func (release) Grow(context.Context, int64) error { return nil }
+func (r release) Release()                        { r() }
 
 func must(t *testing.T, err error) {
 	t.Helper()

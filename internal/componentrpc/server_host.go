@@ -2,6 +2,7 @@ package componentrpc
 
 import (
 	"context"
+	"time"
 
 	"github.com/understudy-ha/understudy/plugins/component"
 	componentv1 "github.com/understudy-ha/understudy/proto/gen/understudy/component/v1"
@@ -74,10 +75,41 @@ func (h *remoteHost) Reserve(ctx context.Context, bytes int64) (component.Reserv
 	return &remoteReservation{host: h, handle: answer.GetNumber()}, nil
 }
 
+// Retrying ignores a failure: the report is only for the status.
+func (h *remoteHost) Retrying(failure error, pause time.Duration) {
+	retrying := &componentv1.Retrying{Failure: encodeFailure(failure), PauseNanos: int64(pause)}
+	_, _ = h.ask(context.Background(), &componentv1.Call{Method: &componentv1.Call_Retrying{Retrying: retrying}})
+}
+
+func (h *remoteHost) Render(template string, parts []*component.Message, n int) (texts []string, err error) {
+	render := &componentv1.Render{Template: []byte(template), Count: int64(n)}
+	for _, part := range parts {
+		render.Origins = append(render.Origins, int64(part.Origin))
+	}
+	answer, err := h.ask(context.Background(), &componentv1.Call{Method: &componentv1.Call_Render{Render: render}})
+	for _, text := range answer.GetTexts() {
+		texts = append(texts, string(text))
+	}
+	return texts, err
+}
+
+func (h *remoteHost) Reply(parts []*component.Message) error {
+	encoded, err := encodeParts(parts)
+	if err == nil {
+		_, err = h.ask(context.Background(), &componentv1.Call{Method: &componentv1.Call_AddReply{AddReply: encoded}})
+	}
+	return err
+}
+
 // remoteReservation stands for a reservation in the node.
 type remoteReservation struct {
 	host   *remoteHost
 	handle uint64
+}
+
+func (r *remoteReservation) Grow(ctx context.Context, bytes int64) error {
+	_, err := r.host.ask(ctx, &componentv1.Call{Method: &componentv1.Call_Grow{Grow: &componentv1.Grow{Reservation: r.handle, Bytes: bytes}}})
+	return err
 }
 
 // Release ignores a failure: the node releases all reservations of a session that has ended.

@@ -105,6 +105,12 @@ func (s *serverSession) dispatch(ctx context.Context, call *componentv1.Call, an
 	if settle := call.GetSettle(); settle != nil {
 		return s.settle(ctx, settle.GetHandle(), decodeFailure(settle.GetFailure()))
 	}
+	if reply := call.GetReply(); reply != nil {
+		if delivery, found := s.unsettled.get(reply.GetHandle()); found && delivery.Reply != nil {
+			delivery.Reply(ctx, decodeParts(reply.GetParts()))
+		}
+		return nil
+	}
 	if test := call.GetTestConnection(); test != nil { // a standby tests too
 		return s.testConnection(ctx, test)
 	}
@@ -193,7 +199,7 @@ func (s *serverSession) receive(ctx context.Context, consumer component.Consumer
 	if delivery == nil {
 		return nil, errors.New("the consumer returned no message and no error")
 	}
-	handle := s.unsettled.add(&component.Delivery{Settle: delivery.Settle, Reservation: delivery.Reservation})
+	handle := s.unsettled.add(&component.Delivery{Settle: delivery.Settle, Reply: delivery.Reply, Reservation: delivery.Reservation})
 	parts, err := encodeParts(delivery.Parts)
 	if err != nil {
 		s.refuse(ctx, handle, err)
@@ -202,6 +208,7 @@ func (s *serverSession) receive(ctx context.Context, consumer component.Consumer
 	out := &componentv1.Delivery{
 		Handle: handle, Id: []byte(delivery.ID), Parts: parts, Digest: []byte(delivery.Digest), Fault: encodeFailure(delivery.Fault),
 	}
+	out.Replies = delivery.Reply != nil
 	if reservation, is := delivery.Reservation.(*remoteReservation); is {
 		out.Reservation = reservation.handle
 	}

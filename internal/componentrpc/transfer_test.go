@@ -21,10 +21,10 @@ import (
 )
 
 // allSet fails if a field is zero, so that a field that is added to the API is not forgotten here.
-func allSet(t *testing.T, value any) {
+func allSet(t *testing.T, value any, except ...string) {
 	t.Helper()
 	for field, v := range reflect.ValueOf(value).Fields() {
-		if v.IsZero() {
+		if v.IsZero() && !slices.Contains(except, field.Name) {
 			t.Errorf("%T.%s is not set; add it to the protocol and to this test", value, field.Name)
 		}
 	}
@@ -46,7 +46,7 @@ func TestPartsArriveUnchanged(t *testing.T) {
 			Term: component.Term{Number: 3, Node: "n"}, PossibleDuplicate: true, Origin: 4, Field: "f", Err: &remoteError{text: "e\xff"},
 			Evaluated: map[string]component.Evaluation{"a.b": {Values: values, Err: component.Content(&remoteError{text: "null"})}},
 		}
-		allSet(t, *full)
+		allSet(t, *full, "Stream", "Answer") // a stream is refused, and an answer belongs to the result of Produce
 		parts := []*component.Message{full, component.NewMessage(nil), component.NewMessage([]byte{})}
 		r := newRig[component.Service](t.Context(), t, echo().define(component.KindService), component.Env{})
 		got, err := r.instance.Process(t.Context(), parts)
@@ -139,7 +139,7 @@ func TestFailuresKeepTheirClass(t *testing.T) {
 }
 
 func TestCapabilitiesAreThoseOfTheInstance(t *testing.T) {
-	all := component.Capabilities{Redelivers: true, Requeues: true, SharesWork: true, RemovesDuplicates: true, Fences: true, Pure: true}
+	all := component.Capabilities{Redelivers: true, Requeues: true, SharesWork: true, SenderWaits: true, RemovesDuplicates: true, Fences: true, Pure: true}
 	allSet(t, all)
 	p := &proxy{}
 	p.setStatus((&instance{Component: &fake{}, spec: component.Spec{Capabilities: all}}).status(false))

@@ -53,6 +53,9 @@ type Delivery struct {
 	// Settle is called once, from any goroutine. A nil failure acknowledges the message: remove it from the source. Any other returns
 	// it to the source; see [ErrHandover]. Settle is not called if the node crashes. It may be nil.
 	Settle func(ctx context.Context, failure error) error
+	// Reply, if not nil, takes the reply that the workflow has made for the sender, as with sync_response. It is called before an
+	// acknowledgement, and not at all without a reply. [Render] works for the parts during the call.
+	Reply func(ctx context.Context, parts []*Message)
 	// Reservation is the result of [Host.Reserve] for this message, or nil. The node releases it.
 	Reservation Reservation
 }

@@ -141,6 +141,12 @@ func (c *Config) Bool(name string) bool { return valueOf[bool](c, name, TypeBool
 // Int returns an int.
 func (c *Config) Int(name string) int { return valueOf[int](c, name, TypeInt) }
 
+// Ints returns a list of ints.
+func (c *Config) Ints(name string) []int { return valueOf[[]int](c, name, TypeInts) }
+
+// Any returns a value as it stands in the file, or null if the option is not set.
+func (c *Config) Any(name string) Node { return valueOf[Node](c, name, TypeAny) }
+
 // Duration returns a duration.
 func (c *Config) Duration(name string) time.Duration {
 	return valueOf[time.Duration](c, name, TypeDuration)
@@ -154,9 +160,9 @@ func (c *Config) Permissions(name string) fs.FileMode {
 	return valueOf[fs.FileMode](c, name, TypePermissions)
 }
 
-// Map returns a map.
+// Map returns a map, or the sources of templates.
 func (c *Config) Map(name string) map[string]string {
-	return valueOf[map[string]string](c, name, TypeMap)
+	return valueOf[map[string]string](c, name, TypeMap, TypeTemplates)
 }
 
 // Object returns the options of an object. If the object is not set, they have their defaults.

@@ -54,6 +54,10 @@ var (
 	// ErrIDReused matches the failure in [Delivery.Settle] if the ID belongs to a message with another digest. The delivery was not
 	// processed.
 	ErrIDReused = errors.New("the id belongs to a message with different content")
+	// ErrNotStarted matches the failure in [Delivery.Settle] if nothing was done with the message, because its workflow is stopping.
+	ErrNotStarted = errors.New("nothing was done with the message")
+	// ErrContinues matches the failure in [Delivery.Settle] if the mirror has the message, so that it may still be delivered.
+	ErrContinues = errors.New("the message continues from the mirror")
 	// ErrNotLeading matches the error of [Host.Leads].
 	ErrNotLeading = errors.New("this node does not lead")
 )
@@ -80,6 +84,19 @@ func (e *ContentError) Error() string { return e.Err.Error() }
 
 // Unwrap returns Err.
 func (e *ContentError) Unwrap() error { return e.Err }
+
+// ExplainedError is a failure in [Delivery.Settle] with a reason that the sender may see. The text of any other failure may reveal
+// internal servers and their data.
+type ExplainedError struct {
+	Reason string
+	Err    error
+}
+
+// Error returns the text of Err.
+func (e *ExplainedError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *ExplainedError) Unwrap() error { return e.Err }
 
 // FencedError is a failure of [ClassFenced].
 type FencedError struct {

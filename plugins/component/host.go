@@ -2,7 +2,10 @@ package component
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -57,8 +60,17 @@ type Host interface {
 	Stopping() context.Context
 	// Draining reports whether this Receive is one of the last before Close. Return what has been read ahead, and then any error.
 	Draining() bool
-	// Reserve waits until the node's memory budget has room. A consumer calls it before it reads a large message.
+	// Reserve waits until the node's memory budget has room. Call it before reading a large message or response. In Process and
+	// Produce the share belongs to the message in work, and the node releases it.
 	Reserve(ctx context.Context, bytes int64) (Reservation, error)
+	// Retrying reports that Process or Produce repeats a failed attempt itself after a pause. Operators see both in the message's status.
+	Retrying(failure error, pause time.Duration)
+	// Render evaluates a template for the first n of some parts of this call, which its expressions see as one batch, and as they came
+	// from the node. template is the source of a template option, or a piece of one. The error is a content failure. See also [Render].
+	Render(template string, parts []*Message, n int) ([]string, error)
+	// Reply adds parts to the reply for the sender of the message in Process or Produce. They are parts of this call, or made with
+	// [Message.Derive]. It fails if the message has no sender that waits.
+	Reply(parts []*Message) error
 
 	// Format returns the newest data format that all nodes can read. In Produce it is the format of the message.
 	Format() Format
@@ -83,6 +95,8 @@ type Awaiter interface {
 
 // Reservation is a share of the memory budget.
 type Reservation interface {
+	// Grow waits until the budget has room for so many bytes more.
+	Grow(ctx context.Context, bytes int64) error
 	// Release returns the share. Call it only if the reservation does not go into a [Delivery].
 	Release()
 }
@@ -125,6 +139,18 @@ func HostFrom(ctx context.Context) Host {
 	return Standalone{}
 }
 
+// Render evaluates a template for the first of some parts of a call; see [Host.Render] and Spec.RendersTemplates.
+func Render(ctx context.Context, template string, parts []*Message) (string, error) {
+	if !strings.Contains(template, "${") {
+		return template, nil
+	}
+	texts, err := HostFrom(ctx).Render(template, parts, 1)
+	if err != nil {
+		return "", err
+	}
+	return texts[0], nil
+}
+
 // Standalone is a Host that always leads, and has no mirror and no memory limit. Embed it to implement a Host in a test.
 type Standalone struct{}
 
@@ -139,6 +165,20 @@ func (Standalone) Draining() bool { return false }
 
 // Reserve never waits.
 func (Standalone) Reserve(context.Context, int64) (Reservation, error) { return unlimited{}, nil }
+
+// Retrying does nothing.
+func (Standalone) Retrying(error, time.Duration) {}
+
+// Render fails for a template with an expression.
+func (Standalone) Render(template string, _ []*Message, n int) ([]string, error) {
+	if strings.Contains(template, "${!") {
+		return nil, Content(errors.New("only a node evaluates expressions"))
+	}
+	return slices.Repeat([]string{template}, n), nil
+}
+
+// Reply fails.
+func (Standalone) Reply([]*Message) error { return errors.New("no sender waits for a reply") }
 
 // Format returns [FormatNewest].
 func (Standalone) Format() Format { return FormatNewest }
@@ -160,4 +200,5 @@ func (Standalone) SaveState(context.Context, string) error { return nil }
 
 type unlimited struct{}
 
-func (unlimited) Release() {}
+func (unlimited) Grow(context.Context, int64) error { return nil }
+func (unlimited) Release()                          {}

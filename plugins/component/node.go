@@ -3,6 +3,7 @@ package component
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"gopkg.in/yaml.v3"
 )
@@ -25,6 +26,8 @@ type Node struct {
 	Line int `json:"line,omitempty"`
 	// Text is the value of a scalar.
 	Text string `json:"text,omitempty"`
+	// Typed is set for a scalar that YAML reads as a number or a bool.
+	Typed bool `json:"typed,omitempty"`
 	// Items are the elements of a list, or the values of a mapping.
 	Items []Node `json:"items,omitempty"`
 	// Key and KeyLine are set for a value of a mapping.
@@ -62,8 +65,32 @@ func FromYAML(from *yaml.Node) Node {
 		}
 	case from.Kind == yaml.ScalarNode && from.ShortTag() != "!!null":
 		node.Shape, node.Text = ShapeScalar, from.Value
+		node.Typed = slices.Contains([]string{"!!int", "!!float", "!!bool"}, from.ShortTag())
 	}
 	return node
+}
+
+// Value returns the node as nil, a string, a number, a bool, or []any and map[string]any of these.
+func (n Node) Value() (value any) {
+	switch n.Shape {
+	case ShapeMapping:
+		values := make(map[string]any, len(n.Items))
+		for _, item := range n.Items {
+			values[item.Key] = item.Value()
+		}
+		return values
+	case ShapeList:
+		values := make([]any, len(n.Items))
+		for i, item := range n.Items {
+			values[i] = item.Value()
+		}
+		return values
+	case ShapeScalar:
+		if !n.Typed || yaml.Unmarshal([]byte(n.Text), &value) != nil {
+			return n.Text
+		}
+	}
+	return value
 }
 
 // get returns a value of a mapping.

@@ -19,7 +19,8 @@ var expected = map[Type]string{
 	TypeStrings: "text, or a list of texts", TypeExpressions: "text, or a list of texts",
 	TypeBool: "true or false", TypeInt: "a whole number", TypeDuration: "a duration, say 200ms", TypeSize: "a size, say 64MiB",
 	TypePermissions: `permissions, say "0640"`,
-	TypeMap:         "a mapping of names to texts", TypeObject: "a mapping", TypeObjects: "a list of mappings",
+	TypeInts:        "a list of whole numbers", TypeTemplates: "a mapping of names to texts", TypeAny: "a value",
+	TypeMap: "a mapping of names to texts", TypeObject: "a mapping", TypeObjects: "a list of mappings",
 }
 
 // Parse checks a mapping against the description of its options. The result is always usable: an option that has an error gets its
@@ -83,7 +84,12 @@ func (c *Config) parseOption(option Option) any {
 func (c *Config) parseValue(option Option, node Node) any {
 	list := option.Type == TypeStrings || option.Type == TypeExpressions
 	empty := node.Shape != ShapeNull && node.Text == "" && len(node.Items) == 0
+	mapping := option.Type == TypeMap || option.Type == TypeTemplates
 	switch {
+	case option.Type == TypeAny:
+		return node
+	case option.Type == TypeInts && node.Shape == ShapeList:
+		return c.parseInts(option, node)
 	case option.Type == TypeObject && node.Shape == ShapeMapping:
 		return c.nested(option, node, false)
 	case option.Required && empty && (list || node.Shape == ShapeScalar):
@@ -94,7 +100,7 @@ func (c *Config) parseValue(option Option, node Node) any {
 			objects = append(objects, c.nested(option, item, false))
 		}
 		return objects
-	case option.Type == TypeMap && node.Shape == ShapeMapping:
+	case mapping && node.Shape == ShapeMapping:
 		texts := map[string]string{}
 		for _, item := range c.itemsOf(option, node, ShapeScalar, expected[TypeMap]) {
 			texts[item.Key] = item.Text
@@ -106,7 +112,7 @@ func (c *Config) parseValue(option Option, node Node) any {
 			texts = append(texts, item.Text)
 		}
 		return texts
-	case node.Shape == ShapeScalar && option.Type != TypeMap && len(option.Options) == 0:
+	case node.Shape == ShapeScalar && !mapping && len(option.Options) == 0:
 		if node.Text == "" && option.Type == TypeInt {
 			return nil // an empty variable means the default
 		}
@@ -119,6 +125,17 @@ func (c *Config) parseValue(option Option, node Node) any {
 		c.errorAt(node.Line, option.Name, "want "+option.want())
 	}
 	return nil
+}
+
+func (c *Config) parseInts(option Option, node Node) (numbers []int) {
+	for _, item := range c.itemsOf(option, node, ShapeScalar, expected[TypeInts]) {
+		number, err := option.parseInt(item.Text)
+		if err != nil {
+			c.errorAt(item.Line, option.Name, err.Error())
+		}
+		numbers = append(numbers, number)
+	}
+	return numbers
 }
 
 // itemsOf returns the items that have this shape, and reports the others.
@@ -162,6 +179,12 @@ func (o Option) parseScalar(text string) (any, error) {
 		return value, nil
 	case TypeInt:
 		return o.parseInt(text)
+	case TypeInts:
+		number, err := o.parseInt(text)
+		return []int{number}, err
+	case TypeTemplates:
+		name, template, _ := strings.Cut(text, ": ")
+		return map[string]string{name: template}, nil
 	case TypeDuration:
 		return o.parseDuration(text)
 	case TypeSize:
@@ -183,17 +206,17 @@ func (o Option) parseScalar(text string) (any, error) {
 	return text, nil
 }
 
-func (o Option) parseInt(text string) (any, error) {
+func (o Option) parseInt(text string) (int, error) {
 	value, err := strconv.Atoi(text)
 	least, noMin := strconv.Atoi(o.Min)
 	most, noMax := strconv.Atoi(o.Max)
 	switch {
 	case err == nil && noMax == nil && value > most:
-		return nil, fmt.Errorf("%q: want a whole number, at most %d", text, most)
+		return 0, fmt.Errorf("%q: want a whole number, at most %d", text, most)
 	case noMin == nil && (err != nil || value < least):
-		return nil, fmt.Errorf("%q: want a whole number, %d or more", text, least)
+		return 0, fmt.Errorf("%q: want a whole number, %d or more", text, least)
 	case err != nil:
-		return nil, fmt.Errorf("%q: want a whole number", text)
+		return 0, fmt.Errorf("%q: want a whole number", text)
 	}
 	return value, nil
 }

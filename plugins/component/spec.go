@@ -30,6 +30,9 @@ type Spec struct {
 	// IgnoresContent is set for a service or a producer that needs only metadata and evaluated options. Message.Content is then nil,
 	// which saves encoding it. A service that leaves it nil keeps the content.
 	IgnoresContent bool `json:"ignoresContent,omitempty"`
+	// RendersTemplates is set for a component that evaluates its templates when it needs them, with [Render]: for each attempt, or for a
+	// reply. Message.Evaluated then has no templates, and they may also be options of a consumer, or stand in maps and lists.
+	RendersTemplates bool `json:"rendersTemplates,omitempty"`
 	// Merges is set for a service that combines parts. The node then counts the parts that it leaves out as merged, not as filtered.
 	Merges bool `json:"merges,omitempty"`
 	// KeyMetadata is the name of a metadata value under which the templates and expressions of a producer find Message.Key.
@@ -46,6 +49,9 @@ type Capabilities struct {
 	Redelivers bool `json:"redelivers,omitempty"`
 	// Requeues: the source delivers a message again that was settled with a failure. Otherwise the node keeps the message and retries it.
 	Requeues bool `json:"requeues,omitempty"`
+	// SenderWaits: the sender of a message waits for [Delivery.Settle], and is responsible for a message that has failed. By default the
+	// node acknowledges such a message as soon as a standby has it, unless the workflow makes a reply; see [Delivery.Reply].
+	SenderWaits bool `json:"senderWaits,omitempty"`
 	// SharesWork: the source distributes its messages among consumers on several nodes, and delivers those of a failed node to the
 	// others. Only such a consumer may be in a workflow with "nodes: all"; see [Env.AllNodes].
 	SharesWork bool `json:"sharesWork,omitempty"`
@@ -70,6 +76,8 @@ const (
 	TypeBool Type = "bool"
 	// TypeInt is a whole number: Int.
 	TypeInt Type = "int"
+	// TypeInts is a list of whole numbers, or one: Ints.
+	TypeInts Type = "ints"
 	// TypeDuration is a duration such as 200ms: Duration.
 	TypeDuration Type = "duration"
 	// TypeSize is a number of bytes above 0, such as 4096 or 64MiB: Size.
@@ -86,6 +94,10 @@ const (
 	TypeExpressions Type = "expressions"
 	// TypeMap is a mapping of any names to texts: Map.
 	TypeMap Type = "map"
+	// TypeTemplates is a mapping of any names to templates: Map. It needs Spec.RendersTemplates.
+	TypeTemplates Type = "templates"
+	// TypeAny is any value, which the component checks itself: Any.
+	TypeAny Type = "any"
 	// TypeObject is a mapping with the nested Options: Object.
 	TypeObject Type = "object"
 	// TypeObjects is a list of such mappings: Objects.
@@ -98,7 +110,8 @@ type Option struct {
 	Type Type   `json:"type"`
 	// Doc is a sentence or two of Markdown.
 	Doc string `json:"doc"`
-	// Default is written as in the adapter file, without quotes. For a list it is the only element.
+	// Default is written as in the adapter file, without quotes. For a list it is the only element, and for templates the only
+	// "name: template".
 	Default string `json:"default,omitempty"`
 	// Example is shown when a required option is missing.
 	Example string `json:"example,omitempty"`
@@ -128,19 +141,19 @@ func (s Spec) Validate() error {
 	if !validName.MatchString(s.Name) {
 		errs = append(errs, errors.New("the name must consist of lower-case letters, digits, - and _"))
 	}
-	errs = append(errs, validateOptions(s.Options, s.Kind != KindConsumer)...)
+	errs = append(errs, validateOptions(s.Options, s.Kind != KindConsumer, s.RendersTemplates)...)
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("%s %q: %w", s.Kind, s.Name, err)
 	}
 	return nil
 }
 
-func validateOptions(options []Option, evaluates bool) []error {
+func validateOptions(options []Option, evaluates, renders bool) []error {
 	var errs []error
 	seen := map[string]bool{}
 	for _, option := range options {
-		problems := validateOptions(option.Options, evaluates && option.Type == TypeObject)
-		if err := option.validate(evaluates); err != nil {
+		problems := validateOptions(option.Options, evaluates && option.Type == TypeObject, renders)
+		if err := option.validate(evaluates, renders); err != nil {
 			problems = append(problems, err)
 		}
 		if seen[option.Name] {
@@ -154,7 +167,7 @@ func validateOptions(options []Option, evaluates bool) []error {
 	return errs
 }
 
-func (o Option) validate(evaluates bool) error {
+func (o Option) validate(evaluates, renders bool) error {
 	nested := o.Type == TypeObject || o.Type == TypeObjects
 	switch {
 	case !validName.MatchString(o.Name):
@@ -163,13 +176,15 @@ func (o Option) validate(evaluates bool) error {
 		return fmt.Errorf("unknown type %q", o.Type)
 	case nested != (len(o.Options) > 0):
 		return errors.New("objects, and only objects, have nested options")
-	case o.Default != "" && (o.Required || nested || o.Type == TypeMap):
+	case o.Default != "" && (o.Required || nested || o.Type == TypeMap || o.Type == TypeAny):
 		return errors.New("a required option, an object and a map cannot have a default")
 	case len(o.Choices) > 0 && o.Type != TypeString:
 		return errors.New("only a string can have choices")
 	case o.Min+o.Max != "" && o.Type != TypeInt && o.Type != TypeDuration:
 		return errors.New("only an int and a duration can have bounds")
-	case !evaluates && (o.Type == TypeTemplate || o.Type == TypeExpressions):
+	case !renders && o.Type == TypeTemplates:
+		return errors.New("a mapping of templates needs RendersTemplates")
+	case !evaluates && (o.Type == TypeTemplate && !renders || o.Type == TypeExpressions):
 		return errors.New("templates and expressions are not evaluated for a consumer or in a list of objects")
 	}
 	for _, text := range []string{o.Min, o.Max, o.Default} {

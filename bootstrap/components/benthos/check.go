@@ -14,6 +14,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/internal/spelling"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Kind is what Benthos calls a kind of component.
@@ -114,7 +115,7 @@ func (r *Runtime) Check(
 			lints[i].What += "; " + spelling.Allowed(field, fieldNames(view))
 		}
 	}
-	faults := lintFaults(source, what+" "+name, lints, text)
+	faults := r.lintFaults(source, kind, what+" "+name, lints, text)
 	faults = append(faults, r.missing(source, what, node)...)
 	faults = append(faults, unusable(source, what, node)...)
 	if !r.config.Served {
@@ -148,15 +149,15 @@ func (r *Runtime) lintResources() []error {
 	case err == nil:
 		return nil
 	case errors.As(err, &lints):
-		return lintFaults(source, "resources", lints, text)
+		return r.lintFaults(source, "", "resources", lints, text)
 	case errors.As(err, &lint):
-		return lintFaults(source, "resources", service.LintError{lint}, text)
+		return r.lintFaults(source, "", "resources", service.LintError{lint}, text)
 	}
 	return []error{source.Fault(node.Line, "resources: %v", err)}
 }
 
-// lintFaults gives lints the lines of the file. Benthos reports some twice, and in no order.
-func lintFaults(source document.Source, what string, lints []service.Lint, text *document.Text) []error {
+// lintFaults gives lints the lines of the file. Benthos reports some twice, and in no order. kind is "" for resources.
+func (r *Runtime) lintFaults(source document.Source, kind Kind, what string, lints []service.Lint, text *document.Text) []error {
 	var found []document.Fault
 	for _, lint := range lints {
 		if lint.Type == service.LintShouldOmit {
@@ -165,7 +166,7 @@ func lintFaults(source document.Source, what string, lints []service.Lint, text 
 		reason := strings.Join(strings.Fields(lint.What), " ")
 		switch lint.Type {
 		case service.LintComponentMissing, service.LintComponentNotFound:
-			reason = cmp.Or(standaloneFault(reason), reason)
+			reason = cmp.Or(r.standaloneFault(kind, reason), reason)
 		case service.LintBadBloblang:
 			reason = bloblangFault(lint.What)
 		case service.LintDuplicateLabel: // the line is that of the text
@@ -185,23 +186,39 @@ func lintFaults(source document.Source, what string, lints []service.Lint, text 
 	return faults
 }
 
-// standaloneTypes are the component types of this product that Benthos does not know, each with advice on what to use inside of a
-// component of Benthos.
-var standaloneTypes = map[string]string{
-	"fs":        "; or take file, which is Benthos's own",
-	"jetstream": "",
-	"kafka":     "",
-	"amqp":      "",
-	"cron":      "; or take generate, which is Benthos's own, with the schedule as interval",
+// substitutes has advice on what to use inside of a component of Benthos in place of a registered type.
+var substitutes = map[string]string{
+	"fs":   "; or take file, which is Benthos's own",
+	"cron": "; or take generate, which is Benthos's own, with the schedule as interval",
 }
 
-// standaloneFault returns a better reason if the type that Benthos does not know is one of standaloneTypes; else "".
-func standaloneFault(reason string) string {
-	for _, word := range strings.Fields(strings.NewReplacer("[", " ", "]", " ").Replace(reason)) {
-		if instead, ours := standaloneTypes[word]; ours {
-			return fmt.Sprintf("%s stands by itself, as a workflow's consumer or producer, and cannot be inside of another component or a resource; "+
-				"make a workflow for each%s", word, instead)
+// standaloneFault returns a better reason if the type that Benthos does not know is a registered consumer or producer; else "".
+func (r *Runtime) standaloneFault(kind Kind, reason string) string {
+	if r.config.Registry == nil {
+		return ""
+	}
+	words := strings.Fields(strings.NewReplacer("[", " ", "]", " ").Replace(reason))
+	for _, definition := range r.config.Registry.Definitions() {
+		name, of := definition.Spec.Name, definition.Spec.Kind
+		if of == component.KindService || kind == KindInput && of != component.KindConsumer || kind == KindOutput && of != component.KindProducer ||
+			!slices.Contains(words, name) {
+			continue
 		}
+		var names []string
+		for _, spec := range r.config.Wrapped {
+			if (spec.Kind == of || kind == "") && strings.HasPrefix(spec.Name, name+"_") {
+				names = append(names, spec.Name)
+			}
+		}
+		if len(names) > 0 {
+			return fmt.Sprintf("%s is called %s in this place", name, strings.Join(names, " or "))
+		}
+		advice := "make a workflow for each"
+		if kind == KindOutput {
+			advice = "list several producers in all, as in producer: {all: [...]}"
+		}
+		return fmt.Sprintf("%s stands by itself, as a workflow's consumer or producer, and cannot be inside of another component or a resource; %s%s",
+			name, advice, substitutes[name])
 	}
 	return ""
 }

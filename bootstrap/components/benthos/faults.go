@@ -22,21 +22,31 @@ import (
 // of the component and from the type or the text of the error.
 
 // externalProcessors are the unregistered processors whose failures may lie outside of the message: in a server, a cache, a program.
-var externalProcessors = []string{"cache", "cached", "command", "dedupe", "http", "rate_limit", "subprocess", nested.Placeholder}
+var externalProcessors = []string{"cache", "cached", "command", "dedupe", "rate_limit", "subprocess", nested.Placeholder}
 
-// declared returns the description of a native service, or the zero value for any other type.
-func (r *Runtime) declared(name string) component.Spec {
+// declared returns the description of a native or a wrapped component, or the zero value for any other type.
+func (r *Runtime) declared(kind component.Kind, name string) component.Spec {
 	for _, definition := range r.config.Native {
-		if definition.Spec.Name == name {
+		if definition.Spec.Kind == kind && definition.Spec.Name == name {
 			return definition.Spec
+		}
+	}
+	for _, spec := range r.config.Wrapped {
+		if spec.Kind == kind && spec.Name == name {
+			return spec
 		}
 	}
 	return component.Spec{}
 }
 
+// isProducer reports whether an output is a producer of the API, which connects only in Open and ends a write when it is cancelled.
+func (r *Runtime) isProducer(name string) bool {
+	return r.declared(component.KindProducer, name).Name != ""
+}
+
 // worksOutside reports whether the failures of a type of processor may lie outside of the message.
 func (r *Runtime) worksOutside(name string) bool {
-	spec := r.declared(name)
+	spec := r.declared(component.KindService, name)
 	return slices.Contains(externalProcessors, name) || spec.Name != "" && !spec.Capabilities.Pure
 }
 
@@ -172,5 +182,5 @@ func asksForErrors(node *yaml.Node) bool {
 
 // mergesParts reports whether a processor, or one inside of it, makes one part of several.
 func (r *Runtime) mergesParts(node *yaml.Node) bool {
-	return r.uses(node, "", map[string]bool{}, func(key string) bool { return key == "archive" || r.declared(key).Merges })
+	return r.uses(node, "", map[string]bool{}, func(key string) bool { return key == "archive" || r.declared(component.KindService, key).Merges })
 }

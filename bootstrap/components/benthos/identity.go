@@ -17,7 +17,6 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
-	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -151,6 +150,40 @@ func (c *Identified) Receive(ctx context.Context) (*ports.Delivery, error) {
 		c.log.Warn("a message has no id by message-id: it is taken for a new one, should it come again", "component", c.path, "error", err)
 		return delivery, nil
 	}
-	delivery.MessageID, delivery.Digest = c.path+"@"+id, httpserver.Digest(batch, id)
+	delivery.MessageID, delivery.Digest = c.path+"@"+id, digestFor(batch, id)
 	return delivery, nil
 }
+
+// digestFor returns the ports.Delivery.Digest for a batch that a workflow's message-id has given this id. Only the sender's own key
+// promises the same content: a webhook may well redeliver an event with a new time in it.
+func digestFor(batch ports.Batch, id string) string {
+	switch request, is := message.RequestOf(batch); {
+	case !is:
+		return ""
+	case request.ID == id:
+		return request.Digest
+	}
+	return ports.AnyContent
+}
+
+// Named is an input of requests whose messages have the ids that their senders gave them.
+type Named struct {
+	ports.Consumer
+	// Path is the consumer's place in the adapter, with which the ids begin.
+	Path string
+}
+
+// Receive waits for the next request.
+func (n Named) Receive(ctx context.Context) (*ports.Delivery, error) {
+	delivery, err := n.Consumer.Receive(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if request, _ := message.RequestOf(delivery.Batch); request.ID != "" {
+		delivery.MessageID, delivery.Digest = n.Path+"@"+request.ID, request.Digest
+	}
+	return delivery, nil
+}
+
+// Unconnected returns why the input does not listen, nil if it does.
+func (n Named) Unconnected() error { return ports.MissingConnection(n.Consumer) }

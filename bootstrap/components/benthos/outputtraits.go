@@ -29,7 +29,7 @@ type outputTraits struct {
 
 func (r *Runtime) outputTraits(node *yaml.Node) outputTraits {
 	return outputTraits{
-		writes: outputWrites(node), reach: r.outputReach(node), withdrawable: isWithdrawable(node), stopsOnCancel: stopsOnCancel(node),
+		writes: outputWrites(node), reach: r.outputReach(node), withdrawable: isWithdrawable(node), stopsOnCancel: r.stopsOnCancel(node),
 		failsWhole: r.mergesParts(node) || slices.ContainsFunc(r.withResources(node), isSequential),
 		repacks:    r.mergesParts(node) || r.Has(node, "unarchive"), receipts: r.receiptUse(node), drops: onlyKey(node) == "drop",
 	}
@@ -71,20 +71,20 @@ func retriesForEver(node *yaml.Node) bool {
 	return false
 }
 
-// stopsOnCancel reports whether an output is an http_client, or a broker that gives each message to one http_client and does not repeat
-// it.
-func stopsOnCancel(node *yaml.Node) bool {
-	switch onlyKey(node) {
-	case "http_client":
+// stopsOnCancel reports whether an output is a producer of the API, or a broker that gives each message to one such producer and does not
+// repeat it.
+func (r *Runtime) stopsOnCancel(node *yaml.Node) bool {
+	switch name := onlyKey(node); {
+	case r.isProducer(name):
 		return true
-	case "broker":
+	case name == "broker":
 		toOne := false
 		for key, value := range document.Pairs(node.Content[1]) {
 			switch key.Value {
 			case "pattern":
 				toOne = value.Value == "greedy" || value.Value == "round_robin"
 			case "outputs":
-				if slices.ContainsFunc(value.Content, func(output *yaml.Node) bool { return !stopsOnCancel(output) }) {
+				if slices.ContainsFunc(value.Content, func(output *yaml.Node) bool { return !r.stopsOnCancel(output) }) {
 					return false
 				}
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/guard"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Service is a Benthos processor.
@@ -47,7 +48,7 @@ func NewService(runtime *Runtime, path string, node *yaml.Node) (*Service, error
 	return &Service{
 		path: path, processor: processor, guard: guard.ForProcessor(node, Files(runtime.config.Dir)), release: release,
 		writes: processorWrites(node), maps: isMapping(node),
-		pure:          onlyMaps(node) || runtime.declared(onlyKey(node)).Capabilities.Pure,
+		pure:          onlyMaps(node) || runtime.declared(component.KindService, onlyKey(node)).Capabilities.Pure,
 		ignoresCancel: runtime.Has(node, "http"),
 		merges:        runtime.mergesParts(node), reach: runtime.processorReach(node), subprocess: onlyKey(node) == "subprocess",
 	}, nil

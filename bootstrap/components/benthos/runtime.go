@@ -51,6 +51,10 @@ type Config struct {
 	Served bool
 	// Native are registered services that run as processors; see package native.
 	Native []component.Definition
+	// Wrapped describes the registered components that Extend adds, under their names in Benthos.
+	Wrapped []component.Spec
+	// Registry has the types that can stand only by themselves. It may be nil.
+	Registry *component.Registry
 	// Extend puts components of ours in the place of Benthos's, wherever a file has them; relative paths begin in files. nil: none.
 	Extend func(environment *service.Environment, files fs.FS) error
 }

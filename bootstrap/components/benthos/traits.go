@@ -6,12 +6,10 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// forgettingInputs are the inputs whose sender hears how its message has ended, and does not send it again after a success.
-var forgettingInputs = []string{"http_server"}
-
-// transientInputs are all other inputs: their source gets no acknowledgement. Benthos keeps a message that was given back in memory, as
+// transientInputs are the inputs whose source gets no acknowledgement. Benthos keeps a message that was given back in memory, as
 // long as the input is open, and the last messages of a file are not even safe there. dynamic is listed because its inputs are not
 // known.
 var transientInputs = []string{
@@ -20,7 +18,11 @@ var transientInputs = []string{
 
 // Forgets says whether the source of an input, or of an input inside of it, is told of the end of its message, and cannot
 // deliver it again.
-func (r *Runtime) Forgets(node *yaml.Node) bool { return r.reads(node, forgettingInputs) }
+func (r *Runtime) Forgets(node *yaml.Node) bool {
+	return r.uses(node, "processors", map[string]bool{}, func(key string) bool {
+		return r.declared(component.KindConsumer, key).Capabilities.SenderWaits
+	})
+}
 
 // Transient says whether an input, or an input inside of it, may lose what is given back to it.
 func (r *Runtime) Transient(node *yaml.Node) bool { return r.reads(node, transientInputs) }
@@ -64,7 +66,18 @@ func (r *Runtime) reads(node *yaml.Node, types []string) bool {
 }
 
 // Answers says whether a processor or an output, or a component inside of it, answers a request.
-func (r *Runtime) Answers(node *yaml.Node) bool { return r.Has(node, "sync_response") }
+func (r *Runtime) Answers(node *yaml.Node) bool {
+	return r.Has(node, "sync_response") || slices.ContainsFunc(r.withResources(node), propagates)
+}
+
+func propagates(node *yaml.Node) (enabled bool) {
+	for key, value := range within(node) {
+		if key.Value == "propagate_response" && value.Decode(&enabled) == nil && enabled {
+			return true
+		}
+	}
+	return false
+}
 
 // Has says whether a component, or a component inside of it, is of a type, or has a list that is called so.
 func (r *Runtime) Has(node *yaml.Node, name string) bool {

@@ -17,6 +17,16 @@ func within(node *yaml.Node) iter.Seq2[*yaml.Node, *yaml.Node] {
 	return func(yield func(key, value *yaml.Node) bool) { walk(node, yield) }
 }
 
+// OptionsOf returns the options of each component of this type in a resolved node.
+func OptionsOf(name string, node *yaml.Node) (options []*yaml.Node) {
+	for key, value := range within(node) {
+		if key.Value == name && value.Kind == yaml.MappingNode {
+			options = append(options, value)
+		}
+	}
+	return options
+}
+
 // walk returns false if yield has ended the iteration.
 func walk(node *yaml.Node, yield func(key, value *yaml.Node) bool) bool {
 	for key, value := range document.Pairs(node) {

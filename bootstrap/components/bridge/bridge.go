@@ -17,20 +17,29 @@ type Instance struct {
 	Component component.Component
 	// Config has the options, with their positions.
 	Config *component.Config
+	// Unnamed drops the ids of a consumer's deliveries. See message.Request.
+	Unnamed bool
 
 	env         component.Env
 	expressions []evaluator
 	traits      component.Traits
+	// templates is nil unless the component renders them itself.
+	templates *templates
 }
 
 // Build makes an instance from parsed options. The error joins all *component.OptionError.
 func Build(definition component.Definition, config *component.Config, env component.Env) (*Instance, error) {
-	expressions := compile(config)
+	in := &Instance{Spec: definition.Spec, Config: config, env: env}
+	if in.Spec.RendersTemplates {
+		in.templates = compileTemplates(config)
+	}
+	in.expressions = compile(config, in.templates == nil)
 	built, err := definition.BuildParsed(config, env)
 	if err != nil {
 		return nil, err
 	}
-	return &Instance{Spec: definition.Spec, Component: built, Config: config, env: env, expressions: expressions, traits: TraitsOf(definition, config)}, nil
+	in.Component, in.traits = built, TraitsOf(definition, config)
+	return in, nil
 }
 
 // Consumer returns the port of a consumer. memory may be nil.
@@ -50,10 +59,10 @@ func (in *Instance) Service() *Service {
 }
 
 // Producer returns the port of a producer.
-func (in *Instance) Producer() ports.Producer {
-	receiver, _ := in.Component.(component.Producer) // Build has checked the kind
-	return &producer{port: port{in}, receiver: receiver}
-}
+func (in *Instance) Producer() ports.Producer { return &producer{port{in}} }
+
+// evaluates reports whether expressions may run on the messages of a call, and so write to them.
+func (in *Instance) evaluates() bool { return len(in.expressions) > 0 || in.templates != nil }
 
 // port is what the three kinds of ports have in common.
 type port struct{ in *Instance }
@@ -64,7 +73,7 @@ func (p port) capabilities() component.Capabilities {
 
 // Open opens the component.
 func (p port) Open(ctx context.Context) error {
-	return p.failure(p.in.Component.Open(p.withHost(ctx)))
+	return p.failure(p.in.Component.Open(p.in.newHost(ctx, nil).attach(ctx)))
 }
 
 // Close closes the component.

@@ -68,12 +68,17 @@ func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 		delivery.Memory.Release()
 		return nil, errors.Join(err, delivery.Settle(ctx, err))
 	}
-	parts := make(service.MessageBatch, len(from.Parts))
-	for i, part := range from.Parts {
-		parts[i] = service.NewMessage(part.Content)
-		for key, value := range part.Metadata {
-			parts[i].MetaSetMut(key, value)
-		}
+	parts := Import(from.Parts)
+	if c.in.Spec.Capabilities.SenderWaits {
+		message.Request{ID: from.ID, Digest: from.Digest}.AttachTo(parts) //nolint:contextcheck // parts have contexts of their own
+	}
+	if c.in.Unnamed {
+		delivery.MessageID, delivery.Digest = "", ""
+	}
+	if from.Reply != nil {
+		var replies *service.SyncResponseStore
+		parts, replies = parts.WithSyncResponseStore()
+		delivery.Settle = c.replier(replies, from.Reply, delivery.Settle)
 	}
 	if stream := from.Parts[0].Stream; stream != nil {
 		parts[0].MetaSetMut(message.MetaByReference, true)
@@ -81,6 +86,30 @@ func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 	}
 	delivery.Batch = message.NewBatch(parts)
 	return delivery, nil
+}
+
+// Import converts the content and the metadata of parts.
+func Import(parts []*component.Message) service.MessageBatch {
+	messages := make(service.MessageBatch, len(parts))
+	for i, part := range parts {
+		messages[i] = service.NewMessage(part.Content)
+		for key, value := range part.Metadata {
+			messages[i].MetaSetMut(key, value)
+		}
+	}
+	return messages
+}
+
+// replier passes the replies to a consumer before it acknowledges a message.
+func (c *consumer) replier(
+	replies *service.SyncResponseStore, reply func(context.Context, []*component.Message), settle func(context.Context, error) error,
+) func(context.Context, error) error {
+	return func(ctx context.Context, failure error) error {
+		if messages := slices.Concat(replies.Read()...); failure == nil && len(messages) > 0 {
+			reply(c.in.Export(ctx, messages))
+		}
+		return settle(ctx, failure)
+	}
 }
 
 func (c *consumer) settler(settle func(context.Context, error) error) func(context.Context, error) error {

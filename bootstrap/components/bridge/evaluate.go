@@ -24,11 +24,11 @@ type evaluator struct {
 	bind func(batch service.MessageBatch) func(i int) ([]any, error)
 }
 
-// compile parses the templates and expressions in a configuration, and reports their errors to it.
-func compile(config *component.Config) (all []evaluator) {
+// compile parses the expressions in a configuration, optionally with its templates, and reports their errors to it.
+func compile(config *component.Config, withTemplates bool) (all []evaluator) {
 	config.Walk(func(path string, option component.Option, owner *component.Config) {
 		switch {
-		case option.Type == component.TypeTemplate && owner.String(option.Name) != "":
+		case withTemplates && option.Type == component.TypeTemplate && owner.String(option.Name) != "":
 			text := owner.String(option.Name)
 			template, err := parseTemplate(text, option.NotNull)
 			if err != nil {

@@ -71,16 +71,21 @@ func (p port) produceFailure(err error, parts int) error {
 
 // settlement converts the reason why the engine returns a message to its source.
 func settlement(failure error) error {
-	if errors.Is(failure, ports.ErrIDReused) {
-		return &alsoError{failure, component.ErrIDReused}
+	public := failure
+	if reason := ports.ReasonForSender(failure); reason != "" {
+		public = &component.ExplainedError{Reason: reason, Err: public}
 	}
-	for _, left := range []error{ports.ErrGateShut, ports.ErrNotLeading, ports.ErrStopping, ports.ErrFenced} {
-		if errors.Is(failure, left) {
-			return &alsoError{failure, component.ErrHandover}
+	for _, pair := range [][2]error{
+		{ports.ErrIDReused, component.ErrIDReused}, {ports.ErrNotTaken, component.ErrNotStarted}, {ports.ErrMirrored, component.ErrContinues},
+		{ports.ErrGateShut, component.ErrHandover}, {ports.ErrNotLeading, component.ErrHandover},
+		{ports.ErrStopping, component.ErrHandover}, {ports.ErrFenced, component.ErrHandover},
+	} {
+		if errors.Is(failure, pair[0]) {
+			public = &alsoError{public, pair[1]}
 		}
 	}
-	if ports.IsContent(failure) {
-		return component.Content(failure)
+	if ports.IsContent(failure) && !errors.Is(public, component.ErrHandover) && !errors.Is(public, component.ErrIDReused) {
+		return component.Content(public)
 	}
-	return failure
+	return public
 }

@@ -11,23 +11,26 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-type producer struct {
-	port
-	receiver component.Producer
-}
+type producer struct{ port }
 
 // Produce implements ports.Producer.
 func (p *producer) Produce(ctx context.Context, batch ports.Batch) error {
 	// Copies, because an expression may write to what it reads, and encoding the content changes a message.
 	writes := message.WritesNowhere
-	if len(p.in.expressions) > 0 {
+	if p.in.evaluates() {
 		writes = message.WritesInside
 	}
 	messages, err := message.Lend(batch, writes)
 	if err != nil {
 		return p.failure(err)
 	}
-	parts := make([]*component.Message, len(messages))
+	return p.in.Write(ctx, messages, nil)
+}
+
+// Write calls a producer with messages that are the caller's own. adjust, if not nil, may change each part first.
+func (in *Instance) Write(ctx context.Context, messages service.MessageBatch, adjust func(*component.Message)) (err error) {
+	p, parts := port{in}, make([]*component.Message, len(messages))
+	receiver, _ := in.Component.(component.Producer) // Build has checked the kind
 	var metadata map[string]any
 	for i, m := range messages {
 		if metadata == nil || !hasMetadata(m, metadata) { // the parts of a large split have the same, and a producer only reads it
@@ -39,7 +42,7 @@ func (p *producer) Produce(ctx context.Context, batch ports.Batch) error {
 		}
 		part.Key, part.PossibleDuplicate = key, message.MetaText(m, ports.MetaPossibleDuplicate) == "true"
 		part.Index, part.Total = message.PlaceOf(messages, i)
-		if part.Term, err = parseTerm(message.MetaText(m, ports.MetaTerm)); err != nil {
+		if part.Term, err = parseTerm(message.MetaText(m, ports.MetaTerm)); err != nil && adjust == nil { // processors in an output may change it
 			return p.failure(err)
 		}
 		if p.in.traits.Streams && message.IsByReference(m) { // package guard keeps such a part from other producers
@@ -47,23 +50,30 @@ func (p *producer) Produce(ctx context.Context, batch ports.Batch) error {
 				return p.failure(err)
 			}
 		}
+		if adjust != nil {
+			adjust(part)
+		}
 		parts[i] = part
 	}
 	if workflow := ports.GatheringOf(ctx); workflow != nil && p.in.traits.Gathers > 0 {
 		ctx = component.WithGathering(ctx, workflow)
 	}
 	p.in.evaluate(messages, parts)
-	err = p.receiver.Produce(p.withHost(ctx), parts)
-	for _, part := range parts {
-		if part.Answer != "" {
-			ports.ReportAnswer(ctx, part.Answer)
-		}
-	}
+	err = receiver.Produce(in.newHost(ctx, messages).attach(ctx), parts)
+	reportAnswers(ctx, parts)
 	return p.produceFailure(err, len(parts))
 }
 
 // Streams reports whether the producer accepts a component.Stream.
 func (p *producer) Streams() bool { return p.in.traits.Streams }
+
+func reportAnswers(ctx context.Context, parts []*component.Message) {
+	for _, part := range parts {
+		if part != nil && part.Answer != "" {
+			ports.ReportAnswer(ctx, part.Answer)
+		}
+	}
+}
 
 // Idempotent implements ports.Producer.
 func (p *producer) Idempotent() bool { return p.capabilities().RemovesDuplicates }

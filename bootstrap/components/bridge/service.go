@@ -2,6 +2,7 @@ package bridge
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -64,7 +65,7 @@ func (s *Service) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch
 		return nil, s.failure(err)
 	}
 	writes := message.WritesNowhere
-	if len(s.in.expressions) > 0 {
+	if s.in.evaluates() {
 		writes = message.WritesAnywhere
 	}
 	given := message.Numbered(own.MessagesFor(writes)) //nolint:contextcheck // parts have contexts of their own
@@ -93,11 +94,13 @@ func (s *Service) Run(
 	if err != nil {
 		return nil, s.failure(err)
 	}
-	results, err := s.step.Process(s.withHost(ctx), parts)
+	h := s.in.newHost(ctx, given)
+	results, err := s.step.Process(h.attach(ctx), parts)
+	reportAnswers(ctx, parts)
 	if err != nil {
 		return nil, s.failure(err)
 	}
-	return s.importAll(ctx, given, results, convert)
+	return s.importAll(ctx, h, results, convert)
 }
 
 func (s *Service) exportAll(attempt ports.Attempt, given service.MessageBatch, indexes []int, total int) ([]*component.Message, error) {
@@ -114,7 +117,7 @@ func (s *Service) exportAll(attempt ports.Attempt, given service.MessageBatch, i
 		}
 		part.Term, part.PossibleDuplicate = term, attempt.Repeated
 		if attempt.MessageID != "" {
-			part.ID, part.Key = attempt.MessageID, attempt.MessageID+"!"+s.in.env.Step+"/"+strconv.Itoa(part.Index+1)
+			part.ID, part.Key = attempt.MessageID, attempt.MessageID+"!"+cmp.Or(s.in.env.Step, attempt.Step)+"/"+strconv.Itoa(part.Index+1)
 		}
 		parts[i] = part
 	}
@@ -124,8 +127,9 @@ func (s *Service) exportAll(attempt ports.Attempt, given service.MessageBatch, i
 
 // importAll makes each result from a copy of its origin, so that it keeps what the engine and the consumer have attached to that.
 func (s *Service) importAll(
-	ctx context.Context, given service.MessageBatch, results []*component.Message, convert func(error) error,
+	ctx context.Context, h *host, results []*component.Message, convert func(error) error,
 ) (service.MessageBatch, error) {
+	given := h.messages
 	if len(results) > len(given) {
 		if err := budget.CheckParts(len(results)); err != nil {
 			return nil, s.failure(err)
@@ -144,12 +148,11 @@ func (s *Service) importAll(
 		}
 		if failure != nil {
 			m.SetError(convert(s.failure(failure)))
-		} else {
-			setMetadata(m, result.Metadata)
 		}
+		setMetadata(m, result.Metadata)
 		made[i] = m
 	}
-	return made, s.failure(budget.Grow(ctx, int64(grown)))
+	return made, s.failure(budget.Grow(ctx, int64(grown)-h.grown.Load()))
 }
 
 // changesContent lets an unchanged part keep its parsed content.

@@ -25,8 +25,8 @@ type Entry struct {
 
 // Types of options beside those of the public API.
 const (
-	// TypeAny is not described further.
-	TypeAny    component.Type = "any"
+	// TypeAny is that of the API. Here it also stands for what is not described further.
+	TypeAny                   = component.TypeAny
 	TypeNumber component.Type = "number"
 	// TypeInput, TypeProcessor and TypeOutput are components inside one that runs in Benthos. With an "s" they are lists.
 	TypeInput     component.Type = "input"
@@ -44,6 +44,8 @@ func Guarantees(can component.Capabilities) (words []string) {
 	}{
 		{can.Redelivers, "redelivers with the same id after a crash"},
 		{can.Requeues, "requeues a failed message"},
+		{can.SenderWaits, "its sender waits for the result"},
+		{can.SharesWork, "can run on all nodes"},
 		{can.RemovesDuplicates, "removes duplicates"},
 		{can.Fences, "fences old masters"},
 		{can.Pure, "has no side effects"},

@@ -120,7 +120,9 @@ func valueSchema(option component.Option, strict bool) object {
 		return orVariable(object{"type": "string", "pattern": `^\d+ *([KMGT]iB|[kKMGT]?B)?$`}, object{"type": "integer", "minimum": 1})
 	case component.TypeStrings, component.TypeExpressions:
 		return object{"anyOf": []any{scalar, listOf(scalar)}}
-	case component.TypeMap:
+	case component.TypeInts:
+		return orVariable(listOf(valueSchema(component.Option{Type: component.TypeInt}, strict)), object{"type": "integer"})
+	case component.TypeMap, component.TypeTemplates:
 		return object{"type": "object", "additionalProperties": scalar}
 	case component.TypeObject:
 		schema := optionsSchema(option.Options, strict)

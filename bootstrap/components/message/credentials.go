@@ -2,71 +2,37 @@ package message
 
 import (
 	"bytes"
-	"hash/crc32"
 	"net/url"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/credential"
 )
-
-// metaCredentials is the metadata that lists which other metadata are credentials of the sender. It has the form of a URL's query: each
-// name with a checksum of its value, so that a value which the workflow has replaced is not taken for the sender's.
-const metaCredentials = "http_server_credentials"
 
 var (
 	_ ports.CredentialCarrier = (*Batch)(nil)
 	_ ports.CredentialCodec   = Codec{}
 )
 
-// credentialEndings end the names of headers and parameters that carry a credential, in lower case and without - and _.
-var credentialEndings = []string{
-	"authorization", "authentication", "auth", "cookie", "password", "passwd", "pwd", "passphrase", "secret", "token", "jwt", "assertion",
-	"credential", "credentials", "signature", "signature256", "hmacsha256", "sig", "sessionid",
-	"apikey", "accesskey", "authkey", "secretkey", "privatekey", "subscriptionkey", "functionskey",
-}
-
-var withoutSeparators = strings.NewReplacer("-", "", "_", "")
-
-// IsCredential reports whether a header or a parameter with this name carries a credential.
-func IsCredential(name string) bool {
-	plain := withoutSeparators.Replace(strings.ToLower(name))
-	return slices.ContainsFunc(credentialEndings, func(ending string) bool { return strings.HasSuffix(plain, ending) })
-}
-
-// MarkCredentials declares that the metadata with these names, and no others, are credentials of the sender.
-func MarkCredentials(part *service.Message, names []string) {
-	marks := url.Values{}
-	for _, name := range names {
-		marks.Set(name, checksum(MetaText(part, name)))
-	}
-	setMarks(part, marks)
-}
-
 func setMarks(part *service.Message, marks url.Values) {
 	if len(marks) == 0 {
-		part.MetaDelete(metaCredentials)
+		part.MetaDelete(credential.MetaKey)
 		return
 	}
-	part.MetaSetMut(metaCredentials, marks.Encode())
-}
-
-func checksum(value string) string {
-	return strconv.FormatUint(uint64(crc32.ChecksumIEEE([]byte(value))), 36)
+	part.MetaSetMut(credential.MetaKey, marks.Encode())
 }
 
 // HasCredential reports whether a metadata value of the first part is marked as a credential of the sender.
 func HasCredential(batch ports.Batch, name string) bool {
-	return strings.Contains("&"+batch.Meta(metaCredentials), "&"+url.QueryEscape(name)+"=")
+	return strings.Contains("&"+batch.Meta(credential.MetaKey), "&"+url.QueryEscape(name)+"=")
 }
 
 // DropCredentials implements ports.CredentialCarrier.
 func (b *Batch) DropCredentials(except map[string]bool) (dropped bool) {
 	for i := range b.messages {
-		marked := MetaText(b.messages[i], metaCredentials)
+		marked := MetaText(b.messages[i], credential.MetaKey)
 		if marked == "" {
 			continue
 		}
@@ -76,7 +42,7 @@ func (b *Batch) DropCredentials(except map[string]bool) (dropped bool) {
 				continue
 			}
 			b.unshare()
-			if checksum(MetaText(b.messages[i], name)) == marks.Get(name) {
+			if credential.Checksum(MetaText(b.messages[i], name)) == marks.Get(name) {
 				b.messages[i].MetaDelete(name)
 			}
 			marks.Del(name)
@@ -89,7 +55,7 @@ func (b *Batch) DropCredentials(except map[string]bool) (dropped bool) {
 
 // WithoutCredentials implements ports.CredentialCodec.
 func (c Codec) WithoutCredentials(payload []byte) ([]byte, error) {
-	if !bytes.Contains(payload, []byte(metaCredentials)) {
+	if !bytes.Contains(payload, []byte(credential.MetaKey)) {
 		return payload, nil
 	}
 	batches, err := c.Unmarshal(payload)

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
-	"slices"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
@@ -39,73 +37,21 @@ func Register(environment *service.Environment, dir string, definitions ...compo
 	return errors.Join(errs...)
 }
 
-// ConfigSpec describes the options to the parser and the linter of Benthos.
-func ConfigSpec(spec component.Spec) (*service.ConfigSpec, error) {
-	described := service.NewConfigSpec()
-	for _, option := range spec.Options {
-		var field *service.ConfigField
-		switch {
-		case len(option.Choices) > 0:
-			field = service.NewStringEnumField(option.Name, option.Choices...)
-		case option.Type == component.TypeString, option.Type == component.TypeDuration:
-			field = service.NewStringField(option.Name)
-		case option.Type == component.TypeBool:
-			field = service.NewBoolField(option.Name)
-		case option.Type == component.TypeStrings:
-			field = service.NewStringListField(option.Name)
-		case option.Type == component.TypeMap:
-			field = service.NewStringMapField(option.Name)
-		default:
-			return nil, fmt.Errorf("service %s: option %s: the type %s is not supported in a processor", spec.Name, option.Name, option.Type)
-		}
-		if !option.Required {
-			field = field.Optional() // component.Parse sets the default
-		}
-		described.Field(field)
-	}
-	return described, nil
-}
-
 // Build makes an instance from options that Benthos has parsed by ConfigSpec.
 func Build(definition component.Definition, parsed *service.ParsedConfig, env component.Env) (*Service, error) {
-	options, err := parsed.FieldAny()
+	options, err := Options(definition.Spec, parsed)
 	if err != nil {
 		return nil, err
 	}
-	built, err := definition.Build(nodeOf(options), env)
+	built, err := definition.Build(options, env)
 	if err != nil {
-		var errs []error
-		for _, wrong := range component.OptionErrors(err, 0) { // without lines, which the caller has
-			errs = append(errs, errors.New(wrong.Message))
-		}
-		return nil, errors.Join(errs...)
+		return nil, WithoutLines(err)
 	}
 	instance, is := built.(*Service)
 	if !is {
 		return nil, fmt.Errorf("service %s was not defined with package native", definition.Spec.Name)
 	}
 	return instance, nil
-}
-
-func nodeOf(value any) (node component.Node) {
-	switch value := value.(type) {
-	case nil:
-	case map[string]any:
-		node.Shape = component.ShapeMapping
-		for _, key := range slices.Sorted(maps.Keys(value)) {
-			item := nodeOf(value[key])
-			item.Key = key
-			node.Items = append(node.Items, item)
-		}
-	case []any:
-		node.Shape = component.ShapeList
-		for _, item := range value {
-			node.Items = append(node.Items, nodeOf(item))
-		}
-	default:
-		node.Shape, node.Text = component.ShapeScalar, fmt.Sprint(value)
-	}
-	return node
 }
 
 // processor is a Service as Benthos calls it.

@@ -5,13 +5,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/credential"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/bootstrap/components/track"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func tracker(t *testing.T, consumer, keys string) (*track.Tracker, []error) {
@@ -25,16 +27,16 @@ func tracker(t *testing.T, consumer, keys string) (*track.Tracker, []error) {
 }
 
 func batch(meta map[string]string, credentials []string, contents ...string) *message.Batch {
-	var parts service.MessageBatch
+	var parts []*component.Message
 	for _, content := range contents {
-		part := service.NewMessage([]byte(content))
+		part := component.NewMessage([]byte(content))
 		for name, value := range meta {
-			part.MetaSetMut(name, value)
+			part.Metadata[name] = value
 		}
-		message.MarkCredentials(part, credentials)
+		credential.Mark(part, credentials)
 		parts = append(parts, part)
 	}
-	return message.NewBatch(parts)
+	return message.NewBatch(bridge.Import(parts))
 }
 
 func TestKeys(t *testing.T) {

@@ -20,7 +20,7 @@ func checkDescription(b *bench) {
 	}
 	b.checkDocs(spec.Options)
 	can, consumes := spec.Capabilities, spec.Kind == component.KindConsumer
-	if (can.Redelivers || can.Requeues || can.SharesWork) && !consumes || (can.RemovesDuplicates || can.Fences) && consumes || can.Pure && spec.Kind != component.KindService {
+	if (can.Redelivers || can.Requeues || can.SharesWork || can.SenderWaits) && !consumes || (can.RemovesDuplicates || can.Fences) && consumes || can.Pure && spec.Kind != component.KindService {
 		b.Errorf("a %s cannot have these capabilities: %+v", spec.Kind, can)
 	}
 }

@@ -37,6 +37,9 @@ type node struct {
 // build makes a node that is not open.
 func (b *bench) build(definition component.Definition, options string) (*node, error) {
 	b.Helper()
+	if b.allNodes && b.SharedBy != nil {
+		options = b.SharedBy(len(b.nodes) + 1)
+	}
 	parsed, err := component.ParseYAML(cmp.Or(options, "{}"))
 	if err != nil {
 		b.Fatalf("the fixture's %v", err)

@@ -36,6 +36,9 @@ func checkConnectionTest(b *bench) {
 	master.work(2)
 	master.close()
 
+	if b.ConnectsOnly {
+		return
+	}
 	if b.Denied != "" {
 		if n, err := b.build(b.definition, b.Denied); err == nil && b.briefly("TestConnection returns", 20*attempt, n.testConnection) == nil {
 			b.Fatalf("TestConnection succeeded with a wrong login")

@@ -31,6 +31,8 @@ type Fixture struct {
 	Options string
 	// Shared replaces Options where a consumer that declares SharesWork runs on all nodes. Optional.
 	Shared string
+	// SharedBy replaces Shared if each node needs other options, such as a port. Nodes count from 1 to 4. Optional.
+	SharedBy func(node int) string
 	// Dir is Env.Dir. Optional.
 	Dir string
 
@@ -64,6 +66,8 @@ type Fixture struct {
 	Secrets []string
 	// Denied are options with a login that the server refuses. Optional.
 	Denied string
+	// ConnectsOnly is set if TestConnection sends nothing, so that it detects neither Denied nor the Outage of a [Proxy].
+	ConnectsOnly bool
 }
 
 // check is one test of the suite.

@@ -10,7 +10,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -19,11 +18,10 @@ import (
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
-	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/credential"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Client sends requests made from messages. It is safe for concurrent use.
@@ -32,18 +30,8 @@ type Client struct {
 	http   *http.Client
 	tokens *tokens // nil without OAuth 2
 	shared *Shared
-	files  fs.FS
+	sign   func(*http.Request) error
 	log    *slog.Logger
-	// access waits until the rate limit lets a request pass; nil without one.
-	access func(ctx context.Context) error
-	// redirectIsAnswer: a 3xx is an answer like any other, as the service has it that does not follow redirects.
-	redirectIsAnswer bool
-	// wantsBody: the answer is used, so an answer that breaks off is a failure.
-	wantsBody bool
-	// streams: the body of the answer is passed on unread, and no timeout applies to it.
-	streams bool
-	// failsOver: a request to a receiver that has asked for a pause fails without being sent, so that a fallback can take the message.
-	failsOver bool
 }
 
 const (
@@ -52,11 +40,15 @@ const (
 	maxRedirects    = 10
 )
 
-func newClient(c config, files fs.FS, shared *Shared, log *slog.Logger) *Client {
+func newClient(c config, shared *Shared, log *slog.Logger) (*Client, error) {
+	settings, sign, err := c.security.load()
+	if err != nil {
+		return nil, err
+	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.MaxIdleConns, transport.MaxIdleConnsPerHost = 0, idleConnections
-	if c.tls != nil {
-		transport.TLSClientConfig = c.tls
+	if settings != nil {
+		transport.TLSClientConfig = settings
 	}
 	if c.proxy != nil {
 		transport.Proxy = http.ProxyURL(c.proxy)
@@ -65,10 +57,10 @@ func newClient(c config, files fs.FS, shared *Shared, log *slog.Logger) *Client 
 		transport.ForceAttemptHTTP2 = false
 		transport.TLSNextProto = map[string]func(string, *tls.Conn) http.RoundTripper{}
 	}
-	client := &Client{config: c, shared: shared, files: files, log: log, http: &http.Client{Transport: transport}}
+	client := &Client{config: c, shared: shared, sign: sign, log: log, http: &http.Client{Transport: transport}}
 	client.http.CheckRedirect = client.checkRedirect
 	client.tokens = newTokens(&c, transport, shared, log)
-	return client
+	return client, nil
 }
 
 // checkRedirect follows a redirect only if the same request goes there. For 301, 302 and 303 net/http turns a POST into a GET without a
@@ -97,21 +89,21 @@ type delivery struct {
 }
 
 // send sends a message until the receiver has it, or repeating is over.
-func (c *Client) send(ctx context.Context, messages service.MessageBatch, d delivery) (*answer, error) {
+func (c *Client) send(ctx context.Context, messages []*component.Message, d delivery) (*answer, error) {
 	pauses := backoff.NewExponentialBackOff()
 	pauses.InitialInterval, pauses.MaxInterval, pauses.Multiplier, pauses.RandomizationFactor = c.retryPeriod, c.maxPause, 2, 0
 	for attempt := 0; ; attempt++ {
 		got, err := c.attempt(ctx, messages, d)
 		err = c.shared.hide(err)
-		if err == nil || ports.IsContent(err) || errors.Is(err, ports.ErrNotSent) {
+		if err == nil || component.IsContent(err) || errors.Is(err, component.ErrNotSent) {
 			return got, err
 		}
 		if attempt >= c.retries || ctx.Err() != nil {
-			return nil, &message.ExternalError{Err: err}
+			return nil, err
 		}
 		d.repeated = true
-		pause := max(min(pauses.NextBackOff(), c.maxPause), ports.RetryAfter(err))
-		ports.TriesAgain(ctx, err, pause)
+		pause := max(min(pauses.NextBackOff(), c.maxPause), pauseAfter(err))
+		component.HostFrom(ctx).Retrying(err, pause)
 		c.log.Debug("the request failed, trying again", "error", err, "pause", pause)
 		if stopped := wait(ctx, d.leave, pause); stopped != nil {
 			return nil, fmt.Errorf("%w, after: %w", stopped, err)
@@ -130,31 +122,38 @@ func wait(ctx, leave context.Context, pause time.Duration) error {
 	case <-timer.C:
 		return nil
 	case <-left:
-		return ports.ErrNotSent
+		return component.ErrNotSent
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
 // attempt sends one request as soon as the receiver and the rate limit allow it.
-func (c *Client) attempt(ctx context.Context, messages service.MessageBatch, d delivery) (*answer, error) {
-	address, err := c.address.expand(messages)
+func (c *Client) attempt(ctx context.Context, messages []*component.Message, d delivery) (*answer, error) {
+	address, err := c.address.expand(ctx, messages)
 	if err != nil {
-		return nil, &ports.ContentError{Err: err}
+		return nil, &component.ContentError{Err: err}
 	}
 	for held := c.shared.holds.postpone(address, errHeld); held != nil; held = c.shared.holds.postpone(address, errHeld) {
 		held = c.shared.hide(fmt.Errorf("%s %s: %w", c.verb, plainURL(address), held))
 		if c.failsOver {
 			return nil, held
 		}
-		pause := ports.RetryAfter(held)
-		ports.TriesAgain(ctx, held, pause)
+		pause := pauseAfter(held)
+		component.HostFrom(ctx).Retrying(held, pause)
 		if stopped := wait(ctx, d.leave, pause); stopped != nil {
 			return nil, fmt.Errorf("%w, after: %w", stopped, held)
 		}
 	}
-	if c.access != nil {
-		if err := c.access(ctx); err != nil {
+	for c.access != nil {
+		pause, err := c.access(ctx)
+		if err == nil && pause <= 0 {
+			break
+		}
+		if err == nil {
+			err = wait(ctx, nil, pause)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -162,7 +161,7 @@ func (c *Client) attempt(ctx context.Context, messages service.MessageBatch, d d
 }
 
 // once sends one request.
-func (c *Client) once(ctx context.Context, address *url.URL, messages service.MessageBatch, d delivery) (*answer, error) {
+func (c *Client) once(ctx context.Context, address *url.URL, messages []*component.Message, d delivery) (*answer, error) {
 	if c.timeout > 0 && !c.streams {
 		limited, cancel := context.WithTimeout(ctx, c.timeout)
 		defer cancel()
@@ -197,7 +196,7 @@ func (c *Client) once(ctx context.Context, address *url.URL, messages service.Me
 		return nil, fmt.Errorf("%s: %w", place, err)
 	}
 	got.address = address
-	ports.ReportAnswer(ctx, "HTTP "+strconv.Itoa(response.StatusCode))
+	messages[0].Answer = "HTTP " + strconv.Itoa(response.StatusCode)
 	return got, nil
 }
 
@@ -214,6 +213,6 @@ var dumpLevels = map[string]slog.Level{
 // dump writes a request or an answer into the log, without its credentials.
 func (c *Client) dump(ctx context.Context, what, place string, header http.Header, content []byte) {
 	shown := header.Clone()
-	maps.DeleteFunc(shown, func(name string, _ []string) bool { return message.IsCredential(name) })
+	maps.DeleteFunc(shown, func(name string, _ []string) bool { return credential.Is(name) })
 	c.log.Log(ctx, dumpLevels[c.dumpLevel], "HTTP "+what, "url", place, "headers", shown, "content", string(content))
 }

@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -19,7 +17,9 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // seen is a request as the receiver has got it.
@@ -80,13 +80,48 @@ func produce(t *testing.T, to http.RoundTripper, options string, parts ...string
 	t.Helper()
 	made := newTestSender(t, options)
 	made.http.Transport = to
+	return made.deliver(t, "m1", parts...)
+}
+
+// sender is an open component with its Client.
+type sender struct {
+	*Client
+	instance *bridge.Instance
+}
+
+func (s *sender) deliver(t *testing.T, id string, parts ...string) error {
+	t.Helper()
 	var messages service.MessageBatch
 	for _, part := range parts {
 		messages = append(messages, service.NewMessage([]byte(part)))
 	}
 	batch := message.NewBatch(messages)
-	batch.SetMeta(ports.MetaMessageID, "m1")
-	return (&Producer{path: "here", open: made}).Produce(t.Context(), batch)
+	batch.SetMeta(ports.MetaMessageID, id)
+	return s.instance.Producer().Produce(t.Context(), batch)
+}
+
+func build(t *testing.T, definition component.Definition, shared *Shared, options string) (*bridge.Instance, error) {
+	t.Helper()
+	node, err := component.ParseYAML(options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	env := component.Env{Path: "here", Process: &component.Scope{}}
+	component.Shared(env.Process, func() *Shared { return shared })
+	return bridge.Build(definition, component.Parse(definition.Spec.Options, node, ""), env)
+}
+
+func openSender(t *testing.T, definition component.Definition, shared *Shared, options string) *sender {
+	t.Helper()
+	instance, err := build(t, definition, shared, options)
+	if err == nil {
+		err = instance.Component.Open(t.Context())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	client, _ := instance.Component.(interface{ client() (*Client, error) }).client()
+	return &sender{client, instance}
 }
 
 func newTestSender(t *testing.T, options string) *sender {
@@ -94,15 +129,7 @@ func newTestSender(t *testing.T, options string) *sender {
 	if !strings.Contains(options, "url:") {
 		options = "url: http://bob:SECRET@there/orders?token=HIDDEN\n" + options
 	}
-	parsed, err := producerSpec().ParseYAML(options, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	made, err := newSender(parsed, os.DirFS("/"), &Shared{}, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return made
+	return openSender(t, ProducerDefinition(), &Shared{}, options)
 }
 
 // Only 2xx is delivery, and only what can succeed is repeated. Whatever is repeated is marked, under the same key.
@@ -162,7 +189,7 @@ func TestFaults(t *testing.T) {
 		"{url: 'http://there', proxy_url: 'u:SECRET@proxy'}":                    "proxy_url: want the address of a proxy",
 		"{url: 'http://there', oauth2: {enabled: true, client_secret: SECRET}}": "token_url: want the address",
 	} {
-		_, err := NewProducer("here", options, os.DirFS("/"), &Shared{}, slog.New(slog.DiscardHandler))
+		_, err := build(t, ProducerDefinition(), &Shared{}, options)
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "SECRET") {
 			t.Errorf("%s: %v", options, err)
 		}
@@ -255,7 +282,7 @@ func TestOAuth2(t *testing.T) {
 	made := newTestSender(t, "url: "+server.URL+"\nretries: 0\noauth2: {enabled: true, client_key: k, client_secret: s, token_url: '"+server.URL+"/token'}")
 	defer made.close()
 	for range 2 {
-		if err := made.deliver(t.Context(), service.MessageBatch{service.NewMessage([]byte("x"))}); err != nil {
+		if err := made.deliver(t, "", "x"); err != nil {
 			t.Error(err)
 		}
 	}
@@ -289,7 +316,7 @@ func TestTokenIsWithdrawn(t *testing.T) {
 			made := newTestSender(t, "url: "+server.URL+"\nretry_period: 1ms\noauth2: {enabled: true, client_key: k, client_secret: s, token_url: '"+server.URL+"/token'"+grant+"}")
 			defer made.close()
 			for range 2 {
-				if err := made.deliver(t.Context(), service.MessageBatch{service.NewMessage([]byte("x"))}); err != nil {
+				if err := made.deliver(t, "", "x"); err != nil {
 					t.Error(err)
 				}
 			}
@@ -310,10 +337,9 @@ func TestMaxInFlight(t *testing.T) {
 		}}
 		made := newTestSender(t, "max_in_flight: 1")
 		made.http.Transport = to
-		producer := &Producer{path: "here", open: made}
 		for range 2 {
 			go func() {
-				if err := producer.Produce(t.Context(), message.NewBatch(service.MessageBatch{service.NewMessage([]byte("x"))})); err != nil {
+				if err := made.deliver(t, "", "x"); err != nil {
 					t.Error(err)
 				}
 			}()
@@ -359,9 +385,7 @@ func lostAnswerIsMarked(t *testing.T, options string) {
 	made := newTestSender(t, "url: "+server.URL+"\nretry_period: 1ms\n"+options)
 	defer made.close()
 	for _, id := range []string{"a", "b"} {
-		part := service.NewMessage([]byte("x"))
-		part.MetaSetMut(ports.MetaMessageID, id)
-		if err := made.deliver(t.Context(), service.MessageBatch{part}); err != nil {
+		if err := made.deliver(t, id, "x"); err != nil {
 			t.Error(err)
 		}
 	}

@@ -10,9 +10,10 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/redpanda-data/benthos/v4/public/service"
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
+
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // oauth2Config is the login by client credentials, or by a refresh token that endpoint_params has.
@@ -23,32 +24,21 @@ type oauth2Config struct {
 	params                map[string][]string
 }
 
-func oauth2Field() *service.ConfigField {
-	return service.NewObjectField("oauth2",
-		service.NewBoolField("enabled").Default(false),
-		service.NewStringField("client_key").Default(""),
-		service.NewStringField("client_secret").Default("").Secret(),
-		service.NewURLField("token_url").Default(""),
-		service.NewStringListField("scopes").Default([]any{}),
-		service.NewAnyMapField("endpoint_params").Default(map[string]any{}).Optional(),
-	).Description("Login with client credentials.").Optional()
-}
-
-func readOAuth2(r *reader) (c oauth2Config) {
-	if r.err != nil || !r.parsed.Contains("oauth2") {
-		return c
+func readOAuth2(options *component.Config) oauth2Config {
+	c := oauth2Config{
+		enabled: options.Bool("enabled"), key: options.String("client_key"), secret: options.String("client_secret"),
+		tokenURL: options.String("token_url"), scopes: options.Strings("scopes"), params: map[string][]string{},
 	}
-	parsed := r.parsed.Namespace("oauth2")
-	c = oauth2Config{
-		enabled:  read(r, parsed.FieldBool, "enabled"),
-		key:      read(r, parsed.FieldString, "client_key"),
-		secret:   read(r, parsed.FieldString, "client_secret"),
-		tokenURL: read(r, parsed.FieldString, "token_url"),
-		scopes:   read(r, parsed.FieldStringList, "scopes"),
-		params:   map[string][]string{},
+	params := options.Any("endpoint_params")
+	valid := params.Shape == component.ShapeMapping || params.Shape == component.ShapeNull
+	for _, param := range params.Items {
+		valid = valid && param.Shape == component.ShapeList
+		for _, value := range param.Items {
+			valid, c.params[param.Key] = valid && value.Shape == component.ShapeScalar, append(c.params[param.Key], value.Text)
+		}
 	}
-	for name, value := range read(r, parsed.FieldAnyMap, "endpoint_params") {
-		c.params[name] = read(r, value.FieldStringList)
+	if !valid {
+		options.Errorf("endpoint_params", "want a list of texts for each name, say {audience: [shop]}")
 	}
 	return c
 }

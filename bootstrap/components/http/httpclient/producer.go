@@ -2,193 +2,132 @@ package httpclient
 
 import (
 	"context"
-	"fmt"
-	"io/fs"
-	"log/slog"
-	"sync"
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"strconv"
 
 	"github.com/google/uuid"
-	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// sender delivers messages, each part in a request of its own or all in one.
-type sender struct {
-	*Client
+// Producer delivers messages, each part in a request of its own or all in one. It is safe for concurrent use.
+type Producer struct {
+	base
 	propagate bool
-	// room has a place for each message that may be under way. Benthos sees to that itself where it has the sender.
+	// room has a place for each message that may be under way.
 	room chan struct{}
 }
 
-func newSender(parsed *service.ParsedConfig, files fs.FS, shared *Shared, log *slog.Logger) (*sender, error) {
-	c, err := readConfig(parsed)
-	if err != nil {
-		return nil, err
+func newProducer(options *component.Config, env component.Env) (*Producer, error) {
+	p := &Producer{propagate: options.Bool("propagate_response"), room: make(chan struct{}, max(options.Int("max_in_flight"), 1))}
+	err := p.init(options, env)
+	p.config.wantsBody = p.propagate
+	for _, field := range options.Objects("multipart") {
+		p.config.explicit = append(p.config.explicit, multipartField{field.String("content_type"), field.String("content_disposition"), field.String("body")})
 	}
-	if c.explicit, err = readMultipart(parsed); err != nil {
-		return nil, err
-	}
-	propagate, err := parsed.FieldBool("propagate_response")
-	if err != nil {
-		return nil, err
-	}
-	most, err := parsed.FieldInt("max_in_flight")
-	if err != nil {
-		return nil, err
-	}
-	s := &sender{Client: newClient(c, files, shared, log), propagate: propagate, room: make(chan struct{}, max(most, 1))}
-	s.wantsBody = propagate
-	return s, nil
+	return p, err
 }
+
+// FailOver makes a producer without retries and without a rate limit fail at once while its receiver has asked for a pause, so that a
+// fallback can take the message. It is called before Open.
+func (p *Producer) FailOver() { p.config.failsOver = p.config.retries == 0 && p.config.access == nil }
 
 // enter takes a place in room. A stop ends the wait for one, but does not keep a message from a free place: the last batch of a
 // workflow comes only then.
-func (s *sender) enter(ctx context.Context) error {
+func (p *Producer) enter(ctx context.Context) error {
 	select {
-	case s.room <- struct{}{}:
+	case p.room <- struct{}{}:
 		return nil
 	default:
 	}
 	select {
-	case s.room <- struct{}{}:
+	case p.room <- struct{}{}:
 		return nil
-	case <-ports.Stopping(ctx).Done():
-		return ports.ErrNotSent
+	case <-component.HostFrom(ctx).Stopping().Done():
+		return component.ErrNotSent
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// deliver returns nil when the receiver has all parts, an ports.PartErrors if it has some of them.
-func (s *sender) deliver(ctx context.Context, messages service.MessageBatch) error {
-	keys := message.Keys(messages)
-	if s.multipart {
-		return s.deliverOne(ctx, messages, delivery{key: keys[0] + message.Members(messages)}, true)
+// Produce returns nil when the receiver has all parts, and a component.PartErrors if it has some of them.
+func (p *Producer) Produce(ctx context.Context, parts []*component.Message) error {
+	if err := p.enter(ctx); err != nil {
+		return err
 	}
-	deliverPart := func(i int) error {
-		return message.WriteOnce(s, messages[i], func() error {
-			return s.deliverOne(ctx, messages[i:i+1:i+1], delivery{key: keys[i]}, len(messages) == 1)
-		})
-	}
-	if len(messages) == 1 {
-		return deliverPart(0)
+	defer func() { <-p.room }()
+	keys := distinctKeys(parts)
+	if p.config.multipart || len(parts) == 1 {
+		// The request has the whole message, so the next master may as well send it if the workflow stops between two attempts.
+		return p.deliver(ctx, parts, delivery{key: keys[0] + members(parts), leave: component.HostFrom(ctx).Stopping()})
 	}
 	failed := map[int]error{}
-	for i := range messages {
-		if err := deliverPart(i); err != nil {
-			failed[i] = err
+	for i := range parts {
+		err := ctx.Err()
+		if err == nil {
+			err = p.deliver(ctx, parts[i:i+1:i+1], delivery{key: keys[i]})
 		}
-		if ctx.Err() != nil { // there is no time for the others
-			for rest := i + 1; rest < len(messages); rest++ {
-				failed[rest] = ctx.Err()
-			}
-			break
+		if err != nil {
+			failed[i] = err
 		}
 	}
 	if len(failed) == 0 {
 		return nil
 	}
-	return &ports.PartErrors{Failed: failed}
+	return &component.PartErrors{Failed: failed}
 }
 
-// deliverOne sends one request. whole: it has all parts of the message, so that the next master may as well send it if the
-// workflow stops between two attempts.
-func (s *sender) deliverOne(ctx context.Context, messages service.MessageBatch, d delivery, whole bool) error {
-	if whole {
-		d.leave = ports.Stopping(ctx)
+// deliver sends one request.
+func (p *Producer) deliver(ctx context.Context, parts []*component.Message, d delivery) error {
+	client, err := p.client()
+	if err != nil {
+		return err
 	}
-	type request struct {
-		by  *sender
-		key string
-	}
-	d.repeated = message.IsRepeat(request{s, d.key}, messages[0]) || message.MetaText(messages[0], ports.MetaPossibleDuplicate) == "true"
-	if d.key == "" {
+	if d.repeated = parts[0].PossibleDuplicate; d.key == "" {
 		d.key = uuid.NewString()
 	}
-	got, err := s.send(ctx, messages, d)
-	if err != nil || !s.propagate {
+	got, err := client.send(ctx, parts, d)
+	if err != nil || !p.propagate {
 		return err
 	}
-	answers, err := s.messages(messages, got)
+	answers, err := client.messages(parts, got)
 	if err != nil {
 		return err
 	}
-	if err := answers.AddSyncResponse(); err != nil {
-		s.log.Warn("the answer cannot be passed on: nobody waits for it", "error", err)
+	if err := component.HostFrom(ctx).Reply(answers); err != nil {
+		p.log.Warn("the answer cannot be passed on: nobody waits for it", "error", err)
 	}
 	return nil
 }
 
-// Producer is the producer of an adapter file.
-type Producer struct {
-	path string
-	make func() (*sender, error)
-
-	mu   sync.RWMutex // locked for reading by each produce
-	open *sender      // guarded by mu; nil when not open
+// distinctKeys returns the key of each part. Parts with the same key are no repeats of each other, so they are counted.
+func distinctKeys(parts []*component.Message) []string {
+	keys, seen := make([]string, len(parts)), map[string]int{}
+	for i, part := range parts {
+		keys[i] = part.Key
+		if seen[part.Key]++; seen[part.Key] > 1 && part.Key != "" {
+			keys[i] += hashSuffix([]byte(strconv.Itoa(seen[part.Key])))
+		}
+	}
+	return keys
 }
 
-var _ ports.Producer = (*Producer)(nil)
-
-// NewProducer takes the options as YAML. They are parsed once, so that a takeover need not, but each Open finds renewed certificates.
-func NewProducer(path, options string, files fs.FS, shared *Shared, log *slog.Logger) (*Producer, error) {
-	parsed, err := producerSpec().ParseYAML(options, nil)
-	if err != nil {
-		return nil, err
+// members returns a suffix that stands for this set of parts, or "" if all belong to one message. After a takeover, the first message of
+// a batch may be in a batch with others.
+func members(parts []*component.Message) string {
+	if !slices.ContainsFunc(parts, func(part *component.Message) bool { return part.ID != parts[0].ID }) {
+		return ""
 	}
-	p := &Producer{path: path, make: func() (*sender, error) { return newSender(parsed, files, shared, log.With("component", path)) }}
-	_, err = p.make()
-	return p, err
+	var keys []byte
+	for _, part := range parts {
+		keys = strconv.AppendQuote(keys, part.Key)
+	}
+	return hashSuffix(keys)
 }
 
-// Open connects to nothing: each message does, if no connection is open.
-func (p *Producer) Open(context.Context) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.open != nil {
-		return fmt.Errorf("%s: already open", p.path)
-	}
-	made, err := p.make()
-	if err != nil {
-		return fmt.Errorf("%s: %w", p.path, err)
-	}
-	p.open = made
-	return nil
+func hashSuffix(data []byte) string {
+	sum := sha256.Sum256(data)
+	return "+" + hex.EncodeToString(sum[:16])
 }
-
-// Produce returns when the receiver has the message.
-func (p *Producer) Produce(ctx context.Context, batch ports.Batch) error {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	if p.open == nil {
-		return fmt.Errorf("%s: produce: not open", p.path)
-	}
-	messages, err := message.Lend(batch, message.WritesInside) // copies, because expressions may write to what they read
-	if err != nil {
-		return fmt.Errorf("%s: %w", p.path, err)
-	}
-	if err := p.open.enter(ctx); err != nil {
-		return err
-	}
-	defer func() { <-p.open.room }()
-	if err := p.open.deliver(ctx, messages); err != nil {
-		return fmt.Errorf("%s: produce: %w", p.path, err)
-	}
-	return nil
-}
-
-// Close waits for the produces under way, and ends the connections.
-func (p *Producer) Close(context.Context) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.open != nil {
-		p.open.close()
-		p.open = nil
-	}
-	return nil
-}
-
-// Idempotent is false: not every receiver looks at the Idempotency-Key.
-func (p *Producer) Idempotent() bool { return false }

@@ -9,12 +9,11 @@ import (
 	"net/http"
 	"net/textproto"
 	"net/url"
+	"slices"
 	"strings"
 
-	"github.com/redpanda-data/benthos/v4/public/service"
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -39,14 +38,14 @@ var connectionHeaders = map[string]bool{
 
 // contentFault is for what a message gives no request for, however often it is tried.
 func contentFault(format string, args ...any) error {
-	return &ports.ContentError{Err: fmt.Errorf(format, args...)}
+	return &component.ContentError{Err: fmt.Errorf(format, args...)}
 }
 
 // request makes a request of a message; body is what it sends.
 func (c *Client) request(
-	ctx context.Context, address *url.URL, messages service.MessageBatch, d delivery,
+	ctx context.Context, address *url.URL, messages []*component.Message, d delivery,
 ) (request *http.Request, body []byte, err error) {
-	body, contentType, err := c.body(messages)
+	body, contentType, err := c.body(ctx, messages)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -83,17 +82,14 @@ func (c *Client) request(
 	return request, body, c.login(request)
 }
 
-func (c *Client) setHeaders(request *http.Request, messages service.MessageBatch, contentType string) error {
-	if len(messages) > 0 {
-		_ = c.metadata.Walk(messages[0], func(key, value string) error { // the walk ends with the first error, and there is none
-			if httpguts.ValidHeaderFieldName(key) && httpguts.ValidHeaderFieldValue(value) && !connectionHeaders[http.CanonicalHeaderKey(key)] {
-				request.Header.Add(key, value)
-			}
-			return nil
-		})
+func (c *Client) setHeaders(request *http.Request, messages []*component.Message, contentType string) error {
+	for key, value := range c.metadata.Of(messages[0]) {
+		if httpguts.ValidHeaderFieldName(key) && httpguts.ValidHeaderFieldValue(value) && !connectionHeaders[http.CanonicalHeaderKey(key)] {
+			request.Header.Add(key, value)
+		}
 	}
 	for name, text := range c.headers {
-		value, err := messages.TryInterpolatedString(0, text)
+		value, err := component.Render(request.Context(), text, messages)
 		if err != nil {
 			return contentFault("header %s: %w", name, err)
 		}
@@ -122,30 +118,30 @@ func (c *Client) login(request *http.Request) error {
 			return fmt.Errorf("oauth2: %w", err)
 		}
 	}
-	return c.sign(c.files, request)
+	return c.sign(request)
 }
 
 // body is what is sent of a message: its content, or all parts in one.
-func (c *Client) body(messages service.MessageBatch) (body []byte, contentType string, err error) {
-	if c.polls && c.payload == nil {
+func (c *Client) body(ctx context.Context, messages []*component.Message) (body []byte, contentType string, err error) {
+	if c.polls && c.payload == "" {
 		return nil, "", nil
 	}
 	if c.polls {
-		if body, err = messages.TryInterpolatedBytes(0, c.payload); err != nil {
+		payload, err := component.Render(ctx, c.payload, messages)
+		if err != nil {
 			return nil, "", contentFault("payload: %w", err)
 		}
-		return body, defaultContentType, nil
+		return []byte(payload), defaultContentType, nil
 	}
 	if len(c.explicit) == 0 && len(messages) == 1 {
-		body, err = messages[0].AsBytes()
-		return body, defaultContentType, err
+		return messages[0].Content, defaultContentType, nil
 	}
 	var out bytes.Buffer
 	writer := multipart.NewWriter(&out)
 	if len(c.explicit) > 0 {
-		err = c.writeExplicit(writer, messages)
+		err = c.writeExplicit(ctx, writer, messages)
 	} else {
-		err = c.writeParts(writer, messages)
+		err = c.writeParts(ctx, writer, messages)
 	}
 	if err == nil {
 		err = writer.Close()
@@ -153,57 +149,45 @@ func (c *Client) body(messages service.MessageBatch) (body []byte, contentType s
 	return out.Bytes(), writer.FormDataContentType(), err
 }
 
-func (c *Client) writeParts(writer *multipart.Writer, messages service.MessageBatch) error {
-	var contentType *service.MessageBatchInterpolationExecutor
+func (c *Client) writeParts(ctx context.Context, writer *multipart.Writer, messages []*component.Message) (err error) {
+	contentTypes := slices.Repeat([]string{defaultContentType}, len(messages))
 	for name, text := range c.headers {
 		if strings.EqualFold(name, "Content-Type") {
-			contentType = messages.InterpolationExecutor(text)
+			if contentTypes, err = component.HostFrom(ctx).Render(text, messages, len(messages)); err != nil {
+				return contentFault("header Content-Type: %w", err)
+			}
 		}
 	}
 	for i, part := range messages {
 		header := textproto.MIMEHeader{}
-		if err := c.metadata.Walk(part, func(key, value string) error {
+		for key, value := range c.metadata.Of(part) {
 			if httpguts.ValidHeaderFieldName(key) && httpguts.ValidHeaderFieldValue(value) {
 				header[key] = append(header[key], value)
 			}
-			return nil
-		}); err != nil {
-			return err
 		}
-		header.Set("Content-Type", defaultContentType)
-		if contentType != nil {
-			value, err := contentType.TryString(i)
-			if err != nil {
-				return contentFault("header Content-Type: %w", err)
-			}
-			header.Set("Content-Type", value)
-		}
-		content, err := part.AsBytes()
-		if err != nil {
-			return err
-		}
-		if err := writePart(writer, header, content); err != nil {
+		header.Set("Content-Type", contentTypes[i])
+		if err := writePart(writer, header, part.Content); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *Client) writeExplicit(writer *multipart.Writer, messages service.MessageBatch) error {
+func (c *Client) writeExplicit(ctx context.Context, writer *multipart.Writer, messages []*component.Message) error {
 	for _, field := range c.explicit {
 		header := textproto.MIMEHeader{}
-		for name, text := range map[string]*service.InterpolatedString{"Content-Type": field.contentType, "Content-Disposition": field.disposition} {
-			value, err := messages.TryInterpolatedString(0, text)
+		for name, text := range map[string]string{"Content-Type": field.contentType, "Content-Disposition": field.disposition} {
+			value, err := component.Render(ctx, text, messages)
 			if err != nil {
 				return contentFault("multipart: %s: %w", name, err)
 			}
 			header.Set(name, value)
 		}
-		content, err := messages.TryInterpolatedBytes(0, field.body)
+		content, err := component.Render(ctx, field.body, messages)
 		if err != nil {
 			return contentFault("multipart: body: %w", err)
 		}
-		if err := writePart(writer, header, content); err != nil {
+		if err := writePart(writer, header, []byte(content)); err != nil {
 			return err
 		}
 	}

@@ -12,23 +12,17 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redpanda-data/benthos/v4/public/service"
-
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/credential"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpbody"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // metaStatus is the metadata with the status of an answer.
 const metaStatus = "http_status_code"
 
-const (
-	// maxAnswer is how long an answer may be, in bytes, before and after decoding: the mirror takes no larger message.
-	maxAnswer = 64 << 20
-	// maxUnused is how much is read of an answer that does not become a message. The connection is reused if that is all of it.
-	maxUnused = 64 << 10
-)
+// maxUnused is how much is read of an answer that does not become a message. The connection is reused if that is all of it.
+const maxUnused = 64 << 10
 
 // answer is what a receiver has answered.
 type answer struct {
@@ -51,7 +45,7 @@ type readCloser struct {
 func (c *Client) read(ctx context.Context, response *http.Response) (*answer, error) {
 	got := &answer{status: response.StatusCode, header: response.Header}
 	used := c.wantsBody && c.isSuccess(got.status)
-	limit := min(maxAnswer, budget.CurrentLimits().Size)
+	limit := min(MaxAnswer, budget.CurrentLimits().Size)
 	if used && c.streams {
 		limit = math.MaxInt64
 	}
@@ -66,7 +60,10 @@ func (c *Client) read(ctx context.Context, response *http.Response) (*answer, er
 	defer func() { _ = response.Body.Close() }()
 	switch {
 	case err == nil && used:
-		got.body, err = httpbody.Read(body, length, limit, func(bytes int64) error { return budget.Grow(ctx, bytes) })
+		got.body, err = httpbody.Read(body, length, limit, func(bytes int64) error {
+			_, err := component.HostFrom(ctx).Reserve(ctx, bytes) // the node releases it with the message
+			return err
+		})
 	case err == nil:
 		got.body, _ = io.ReadAll(io.LimitReader(body, maxUnused)) // the status alone decides
 	}
@@ -118,7 +115,7 @@ func (c *Client) refusal(address *url.URL, request *http.Request, response *http
 	var refused error = &statusError{status: status, text: text}
 	temporary := status == http.StatusRequestEntityTooLarge && retryAfter(response.Header, c.maxPause) > 0 // RFC 9110, 15.5.14
 	if slices.Contains(c.dropOn, status) || slices.Contains(contentStatuses, status) && !slices.Contains(c.backoffOn, status) && !temporary {
-		return &ports.ContentError{Err: refused}
+		return &component.ContentError{Err: refused}
 	}
 	c.shared.holds.note(address, response.Header, c.maxPause)
 	return cmp.Or(c.shared.holds.postpone(address, refused), refused)
@@ -137,7 +134,7 @@ func beginning(content []byte) string {
 func withoutCredentials(content []byte, request http.Header) string {
 	text := string(content)
 	for name, values := range request {
-		if message.IsCredential(name) && len(values) > 0 {
+		if credential.Is(name) && len(values) > 0 {
 			text = hide(text, values[0][strings.LastIndex(values[0], " ")+1:])
 		}
 	}
@@ -153,7 +150,7 @@ func hide(text, secret string) string {
 }
 
 // messages makes an answer the content of the messages that were sent, whose metadata stays. A multipart answer has one for each part.
-func (c *Client) messages(sent service.MessageBatch, got *answer) (service.MessageBatch, error) {
+func (c *Client) messages(sent []*component.Message, got *answer) ([]*component.Message, error) {
 	parts := []httpbody.Part{{}}
 	if len(got.body) > 0 {
 		var err error
@@ -161,24 +158,23 @@ func (c *Client) messages(sent service.MessageBatch, got *answer) (service.Messa
 			return nil, fmt.Errorf("the answer cannot be read: %w", err)
 		}
 	}
-	result := make(service.MessageBatch, len(parts))
+	result := make([]*component.Message, len(parts))
 	for i, part := range parts {
-		result[i] = sent[min(i, len(sent)-1)].Copy()
-		result[i].SetBytes(part.Content)
-		result[i].MetaSetMut(metaStatus, got.status)
+		result[i] = sent[min(i, len(sent)-1)].Derive(part.Content)
+		result[i].Metadata[metaStatus] = got.status
 		for name, values := range got.header {
-			if name = strings.ToLower(name); c.extract.IsEmpty() || !c.extract.Match(name) || len(values) == 0 {
+			if name = strings.ToLower(name); !c.extract.Match(name) || len(values) == 0 {
 				continue
 			}
 			if len(values) == 1 {
-				result[i].MetaSetMut(name, values[0])
+				result[i].Metadata[name] = values[0]
 				continue
 			}
 			list := make([]any, len(values))
 			for k, value := range values {
 				list[k] = value
 			}
-			result[i].MetaSetMut(name, list)
+			result[i].Metadata[name] = list
 		}
 	}
 	return result, nil

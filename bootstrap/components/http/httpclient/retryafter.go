@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // retryAfter returns the pause that a response asks for, at most limit; 0 if it asks for none. A date is measured from the Date of the
@@ -50,13 +50,28 @@ type postponedError struct {
 	until time.Time
 }
 
-var _ ports.Postponing = (*postponedError)(nil)
-
 func (e *postponedError) Error() string { return e.err.Error() }
 func (e *postponedError) Unwrap() error { return e.err }
 
-// RetryAfter implements ports.Postponing.
+// RetryAfter returns the time that is left.
 func (e *postponedError) RetryAfter() time.Duration { return max(time.Until(e.until), 0) }
+
+// As converts the error to a component.RetryError with the time that is left.
+func (e *postponedError) As(target any) bool {
+	retry, is := target.(**component.RetryError)
+	if is {
+		*retry = &component.RetryError{After: e.RetryAfter(), Err: e.err}
+	}
+	return is
+}
+
+// pauseAfter returns how long a failure asks to wait.
+func pauseAfter(err error) time.Duration {
+	if postponed, is := errors.AsType[*postponedError](err); is {
+		return postponed.RetryAfter()
+	}
+	return 0
+}
 
 var errHeld = errors.New("the server has asked for a pause (Retry-After)")
 

@@ -2,9 +2,7 @@ package httpclient
 
 import (
 	"io"
-	"log/slog"
 	"net/http"
-	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -18,14 +16,7 @@ import (
 // senderOn returns a sender that has its state in shared, and sends all requests to a transport.
 func senderOn(t *testing.T, shared *Shared, to http.RoundTripper, options string) *sender {
 	t.Helper()
-	parsed, err := producerSpec().ParseYAML("url: http://there/orders\nretries: 0\n"+options, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	made, err := newSender(parsed, os.DirFS("/"), shared, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
+	made := openSender(t, ProducerDefinition(), shared, "url: http://there/orders\nretries: 0\n"+options)
 	if made.http.Transport = to; made.tokens != nil {
 		made.tokens.client.Transport.(*holdingTransport).next = to
 	}
@@ -34,7 +25,7 @@ func senderOn(t *testing.T, shared *Shared, to http.RoundTripper, options string
 
 func deliver(t *testing.T, s *sender) error {
 	t.Helper()
-	return s.deliver(t.Context(), service.MessageBatch{service.NewMessage([]byte("x"))})
+	return s.deliver(t, "", "x")
 }
 
 func TestFormsOfRetryAfter(t *testing.T) {
@@ -84,30 +75,26 @@ func TestRetryAfterOfTheTokenEndpoint(t *testing.T) {
 	})
 }
 
-func inputOn(t *testing.T, to http.RoundTripper, options string) service.BatchInput {
+// pollerOn returns a function that returns the content of the next answer.
+func pollerOn(t *testing.T, to http.RoundTripper, options string) func() (string, error) {
 	t.Helper()
-	parsed, err := inputSpec().ParseYAML("retries: 0\n"+options, nil)
-	if err != nil {
-		t.Fatal(err)
+	made := openSender(t, PollerDefinition(), &Shared{}, "retries: 0\n"+options)
+	made.http.Transport = to
+	return func() (string, error) {
+		parts, err := made.instance.Component.(*Poller).Process(made.instance.Export(t.Context(), service.MessageBatch{service.NewMessage(nil)}))
+		if err != nil {
+			return "", err
+		}
+		return string(parts[0].Content), nil
 	}
-	made, err := newInput(parsed, service.MockResources(), os.DirFS("/"), &Shared{}, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if s, streams := made.(*streamer); streams {
-		s.http.Transport = to
-	} else {
-		made.(*poller).http.Transport = to
-	}
-	return made
 }
 
 func TestRetryAfterOfAnInput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		to := statuses([2]string{"Retry-After", "40"}, 503, 200)
-		input := inputOn(t, to, "url: http://there/feed")
+		poll := pollerOn(t, to, "url: http://there/feed")
 		for i := range 3 {
-			if _, _, err := input.ReadBatch(t.Context()); (err != nil) != (i == 0) || to.seen[i].after != time.Duration(i)*40*time.Second {
+			if _, err := poll(); (err != nil) != (i == 0) || to.seen[i].after != time.Duration(i)*40*time.Second {
 				t.Errorf("read %d: %v, %+v", i+1, err, to.seen[i])
 			}
 		}

@@ -5,103 +5,82 @@ import (
 	"encoding/hex"
 	"errors"
 	"hash/fnv"
-	"io/fs"
-	"log/slog"
-	"strconv"
+	"slices"
+	"strings"
 	"sync"
 
 	"github.com/google/uuid"
-	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// processor is the service: the receiver's answer takes the place of the message.
-type processor struct {
-	*Client
+// Service replaces the content of each part with the receiver's answer. It is safe for concurrent use.
+type Service struct {
+	base
 	parallel bool
 }
 
-func newProcessor(parsed *service.ParsedConfig, files fs.FS, shared *Shared, log *slog.Logger) (*processor, error) {
-	c, err := readConfig(parsed)
-	if err != nil {
-		return nil, err
-	}
-	parallel, err := parsed.FieldBool("parallel")
-	if err != nil {
-		return nil, err
-	}
-	p := &processor{Client: newClient(c, files, shared, log), parallel: parallel}
-	p.wantsBody, p.redirectIsAnswer = true, !c.followRedirects
-	return p, nil
+func newService(options *component.Config, env component.Env) (*Service, error) {
+	s := &Service{parallel: options.Bool("parallel")}
+	err := s.init(options, env)
+	s.config.wantsBody, s.config.redirectIsAnswer = true, !s.config.followRedirects
+	return s, err
 }
 
-// ProcessBatch sends each part, or all in one request. A part whose request fails carries the failure.
-func (p *processor) ProcessBatch(ctx context.Context, messages service.MessageBatch) ([]service.MessageBatch, error) {
-	if p.multipart || len(messages) == 1 {
-		return []service.MessageBatch{p.ask(ctx, messages)}, nil
+// Process sends each part, or all in one request. A part whose request fails carries the failure.
+func (s *Service) Process(ctx context.Context, parts []*component.Message) ([]*component.Message, error) {
+	client, err := s.client()
+	if err != nil {
+		return nil, err
 	}
-	answers := make([]service.MessageBatch, len(messages))
+	if s.config.multipart && len(parts) > 0 {
+		return client.ask(ctx, parts), nil
+	}
+	answers := make([][]*component.Message, len(parts))
 	var asking sync.WaitGroup
-	for i := range messages {
-		ask := func() { answers[i] = p.ask(ctx, messages[i:i+1:i+1]) }
-		if p.parallel {
+	for i := range parts {
+		ask := func() { answers[i] = client.ask(ctx, parts[i:i+1:i+1]) }
+		if s.parallel && len(parts) > 1 {
 			asking.Go(ask)
 		} else {
 			ask()
 		}
 	}
 	asking.Wait()
-	var all service.MessageBatch
-	for _, one := range answers {
-		all = append(all, one...)
-	}
-	return []service.MessageBatch{all}, nil
+	return slices.Concat(answers...), nil
 }
 
-func (p *processor) ask(ctx context.Context, messages service.MessageBatch) service.MessageBatch {
-	got, err := p.send(ctx, messages, p.delivery(ctx, messages))
-	var answers service.MessageBatch
+func (c *Client) ask(ctx context.Context, parts []*component.Message) []*component.Message {
+	got, err := c.send(ctx, parts, delivery{key: c.requestKey(ctx, parts), repeated: parts[0].PossibleDuplicate})
+	var answers []*component.Message
 	if err == nil {
-		answers, err = p.messages(messages, got)
+		answers, err = c.messages(parts, got)
 	}
 	if err == nil {
 		return answers
 	}
-	failed := messages.Copy()
-	for _, part := range failed {
+	for _, part := range parts {
 		if refused, is := errors.AsType[*statusError](err); is {
-			part.MetaSetMut(metaStatus, refused.status)
+			part.Metadata[metaStatus] = refused.status
 		}
-		part.SetError(err)
+		part.Err = err
 	}
-	return failed
+	return parts
 }
 
-// delivery names a request by the message, the step, the number of the part if it is not the first, and what is sent where: a step may
-// have several requests, and a message several parts that say the same.
-func (p *processor) delivery(ctx context.Context, messages service.MessageBatch) delivery {
-	attempt := ports.AttemptOf(ctx)
-	if attempt.MessageID == "" {
-		return delivery{key: uuid.NewString()}
+// requestKey names a request by the message, the step, the number of the part if it is not the first, and what is sent where: a step may
+// have several requests, and a message several parts that say the same. Releases 0.1.0 and 0.2.0 send the same key.
+func (c *Client) requestKey(ctx context.Context, parts []*component.Message) string {
+	first := parts[0]
+	if first.Key == "" {
+		return uuid.NewString()
 	}
 	sum := fnv.New64a()
-	address, _ := messages.TryInterpolatedString(0, p.url)  // what is wrong shows when the request is made
-	_, _ = sum.Write([]byte(p.verb + " " + address + "\n")) // never fails
-	for _, part := range messages {
-		content, _ := part.AsBytes()
-		_, _ = sum.Write(content)
+	address, _ := component.Render(ctx, c.url, parts)       // what is wrong shows when the request is made
+	_, _ = sum.Write([]byte(c.verb + " " + address + "\n")) // never fails
+	for _, part := range parts {
+		_, _ = sum.Write(part.Content)
 	}
-	key := attempt.MessageID + "/" + attempt.Step
-	if part := attempt.Before + message.IndexOf(messages[0]); part > 0 {
-		key += "/" + strconv.Itoa(part+1)
-	}
-	return delivery{key: key + "/" + hex.EncodeToString(sum.Sum(nil)), repeated: attempt.Repeated}
-}
-
-// Close ends the connections.
-func (p *processor) Close(context.Context) error {
-	p.close()
-	return nil
+	stepAndNumber := strings.TrimPrefix(first.Key, first.ID+"!")
+	return first.ID + "/" + strings.TrimSuffix(stepAndNumber, "/1") + "/" + hex.EncodeToString(sum.Sum(nil))
 }

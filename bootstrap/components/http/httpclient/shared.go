@@ -7,7 +7,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
-// Shared is the state that the clients of a node have in common. It outlives restarts of workflows and reloads. The zero value keeps
+// Shared is the state that the clients of a node have in common, in Env.Process. It outlives restarts of workflows and reloads. The zero value keeps
 // nothing on disk. It is safe for concurrent use.
 type Shared struct {
 	// TokenDir is the folder for OAuth 2 refresh tokens. It is set before the first use.

@@ -1,6 +1,7 @@
 package httpclient
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/url"
@@ -9,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // urlTemplate is the option url. The value of an expression in it stays in its place: it cannot lead to another host, leave its segment of
@@ -19,8 +22,8 @@ type urlTemplate []urlPiece
 type urlPiece struct {
 	// text is the literal, or the source of the expression.
 	text string
-	// expression is nil for a literal.
-	expression *service.InterpolatedString
+	// expression is false for a literal.
+	expression bool
 	// escaped is set if the expression escapes its value by itself.
 	escaped bool
 	// parameters are the literals such as "&page=" in the expression, by which it adds an optional parameter.
@@ -68,9 +71,10 @@ func leadingExpression(text string) (piece urlPiece, err error) {
 			continue
 		}
 		piece.text = text[:end+1]
-		if piece.expression, err = service.NewInterpolatedString(piece.text); err != nil {
+		if _, err = service.NewInterpolatedString(piece.text); err != nil {
 			continue
 		}
+		piece.expression = true
 		piece.escaped = strings.Contains(piece.text, "escape_url_query")
 		for _, match := range stringLiteral.FindAllStringSubmatch(piece.text, -1) {
 			piece.literals = append(piece.literals, match[1])
@@ -90,7 +94,9 @@ func (p *urlPiece) quotes(text string) bool {
 var errParameters = errors.New("has several parameters: write name=${! ... } for each, or use escape_url_query()")
 
 // errURL does not show the URL, which may have a secret in it.
-var errURL = errors.New("url: want one such as https://example.com/orders")
+var errURL = errors.New("url: " + wantURL)
+
+const wantURL = "want one such as https://example.com/orders"
 
 func parseURL(address string) (*url.URL, error) {
 	u, err := url.Parse(address)
@@ -101,14 +107,14 @@ func parseURL(address string) (*url.URL, error) {
 }
 
 // expand returns the URL for a message.
-func (t urlTemplate) expand(messages service.MessageBatch) (*url.URL, error) {
+func (t urlTemplate) expand(ctx context.Context, messages []*component.Message) (*url.URL, error) {
 	address := ""
 	for i, piece := range t {
-		if piece.expression == nil {
+		if !piece.expression {
 			address += piece.text
 			continue
 		}
-		value, err := messages.TryInterpolatedString(0, piece.expression)
+		value, err := component.Render(ctx, piece.text, messages)
 		if err != nil {
 			return nil, fmt.Errorf("url: %w", err)
 		}
@@ -123,7 +129,7 @@ func (t urlTemplate) expand(messages service.MessageBatch) (*url.URL, error) {
 // literals returns the template with an x for each expression.
 func (t urlTemplate) literals() (text string) {
 	for _, piece := range t {
-		if piece.expression != nil {
+		if piece.expression {
 			text += "x"
 		} else {
 			text += piece.text

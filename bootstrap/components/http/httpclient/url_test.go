@@ -1,6 +1,7 @@
 package httpclient
 
 import (
+	"fmt"
 	"net/url"
 	"strings"
 	"testing"
@@ -11,11 +12,11 @@ import (
 // expand returns the URL for a message with this content. V in the template stands for the content.
 func expand(t *testing.T, template, value string) (*url.URL, error) {
 	t.Helper()
-	parsed, err := parseURLTemplate(strings.ReplaceAll(template, "V", "${! content() }"))
+	instance, err := build(t, PollerDefinition(), &Shared{}, fmt.Sprintf("url: %q", strings.ReplaceAll(template, "V", "${! content() }")))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return parsed.expand(service.MessageBatch{service.NewMessage([]byte(value))})
+	return instance.Component.(*Poller).config.address.expand(instance.Export(t.Context(), service.MessageBatch{service.NewMessage([]byte(value))}))
 }
 
 func TestValuesStayInTheirPlace(t *testing.T) {

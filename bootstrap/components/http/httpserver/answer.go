@@ -3,7 +3,9 @@ package httpserver
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"fmt"
+	"maps"
 	"mime/multipart"
 	"net/http"
 	"net/textproto"
@@ -11,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redpanda-data/benthos/v4/public/service"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // worthCompressing is how long an answer has to be before it is compressed, in bytes.
@@ -26,61 +28,64 @@ func (e *Endpoint) answer(w http.ResponseWriter, request *http.Request, x *excha
 		e.fail(w, x.identity, failure)
 		return
 	}
-	var parts service.MessageBatch
-	for _, one := range x.answers.Read() {
-		parts = append(parts, one...)
-	}
-	if len(parts) == 0 {
-		return // an empty 200
-	}
-	if err := e.write(w, request, parts); err != nil {
-		e.log.Error("an answer could not be made", "path", e.path, "error", err)
+	switch r := x.response; {
+	case r == nil: // an empty 200
+	case r.err != nil:
+		e.log.Error("an answer could not be made", "path", e.path, "error", r.err)
 		http.Error(w, "the message came to its end, but its answer could not be made", http.StatusBadGateway)
+	default:
+		r.write(w, request)
 	}
 }
 
-// write writes an answer; an error says that nothing is written yet.
-func (e *Endpoint) write(w http.ResponseWriter, request *http.Request, parts service.MessageBatch) error {
-	text, err := parts.TryInterpolatedString(0, e.status)
+// response is the reply of a workflow, or the error that has kept it from becoming an HTTP response.
+type response struct {
+	status  int
+	header  http.Header
+	content []byte
+	err     error
+}
+
+// render makes a response. ctx is that of Delivery.Reply.
+func (e *Endpoint) render(ctx context.Context, parts []*component.Message) *response {
+	text, err := component.Render(ctx, e.status, parts)
 	if err != nil {
-		return fmt.Errorf("sync_response: status: %w", err)
+		return &response{err: fmt.Errorf("sync_response: status: %w", err)}
 	}
-	status, err := strconv.Atoi(text)
-	if err != nil || status < 200 || status > 599 {
-		return fmt.Errorf("sync_response: status: %q is none", text)
+	r := &response{header: http.Header{}}
+	if r.status, err = strconv.Atoi(text); err != nil || r.status < 200 || r.status > 599 {
+		return &response{err: fmt.Errorf("sync_response: status: %q is none", text)}
 	}
-	header := w.Header()
-	for name, text := range e.headers {
-		value, err := parts.TryInterpolatedString(0, text)
+	for name, template := range e.headers {
+		value, err := component.Render(ctx, template, parts)
 		if err != nil {
-			return fmt.Errorf("sync_response: header %s: %w", name, err)
+			return &response{err: fmt.Errorf("sync_response: header %s: %w", name, err)}
 		}
-		header.Set(name, value)
+		r.header.Set(name, value)
 	}
 	for _, part := range parts {
-		if err := e.metadata.Walk(part, func(name, value string) error {
-			header.Set(name, value)
-			return nil
-		}); err != nil {
-			return err
+		for name, value := range e.metadata.Of(part) {
+			r.header.Set(name, value)
 		}
 	}
-	content, err := e.content(header, parts)
-	if err != nil {
-		return err
-	}
-	if len(content) >= worthCompressing && header.Get("Content-Encoding") == "" && acceptsGzip(request.Header) {
+	r.content, r.err = e.content(ctx, r.header, parts)
+	return r
+}
+
+func (r *response) write(w http.ResponseWriter, request *http.Request) {
+	header := w.Header()
+	maps.Copy(header, r.header)
+	if len(r.content) >= worthCompressing && header.Get("Content-Encoding") == "" && acceptsGzip(request.Header) {
 		header.Set("Content-Encoding", "gzip")
 		header.Add("Vary", "Accept-Encoding")
-		w.WriteHeader(status)
+		w.WriteHeader(r.status)
 		writer := gzip.NewWriter(w)
-		_, _ = writer.Write(content) // the sender may have gone
+		_, _ = writer.Write(r.content) // the sender may have gone
 		_ = writer.Close()
-		return nil
+		return
 	}
-	w.WriteHeader(status)
-	_, _ = w.Write(content)
-	return nil
+	w.WriteHeader(r.status)
+	_, _ = w.Write(r.content)
 }
 
 // acceptsGzip reports whether a request names gzip in its Accept-Encoding, with a weight above zero.
@@ -96,42 +101,47 @@ func acceptsGzip(header http.Header) bool {
 }
 
 // content is that of an answer: the one part as it is, several as a multipart form.
-func (e *Endpoint) content(header http.Header, parts service.MessageBatch) ([]byte, error) {
+func (e *Endpoint) content(ctx context.Context, header http.Header, parts []*component.Message) ([]byte, error) {
 	if len(parts) == 1 {
-		content, err := parts[0].AsBytes()
 		if header.Get("Content-Type") == "" {
-			header.Set("Content-Type", http.DetectContentType(content))
+			header.Set("Content-Type", http.DetectContentType(parts[0].Content))
 		}
-		return content, err
+		return parts[0].Content, nil
 	}
 	var out bytes.Buffer
 	writer := multipart.NewWriter(&out)
-	var contentType *service.MessageBatchInterpolationExecutor
-	for name, text := range e.headers {
-		if strings.EqualFold(name, "Content-Type") {
-			contentType = parts.InterpolationExecutor(text)
-		}
-	}
-	for i, part := range parts {
-		content, err := part.AsBytes()
-		if err != nil {
-			return nil, err
-		}
-		of := textproto.MIMEHeader{}
-		of.Set("Content-Type", http.DetectContentType(content))
-		if contentType != nil {
-			if value, err := contentType.TryString(i); err == nil {
-				of.Set("Content-Type", value)
-			}
-		}
-		into, err := writer.CreatePart(of)
+	for i, contentType := range e.contentTypes(ctx, parts) {
+		into, err := writer.CreatePart(textproto.MIMEHeader{"Content-Type": {contentType}})
 		if err == nil {
-			_, err = into.Write(content)
+			_, err = into.Write(parts[i].Content)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
 	header.Set("Content-Type", writer.FormDataContentType())
-	return out.Bytes(), writer.Close()
+	err := writer.Close()
+	return out.Bytes(), err
+}
+
+// contentTypes returns the header of that name for each part. The type is detected for a part for which there is none.
+func (e *Endpoint) contentTypes(ctx context.Context, parts []*component.Message) []string {
+	types := make([]string, len(parts))
+	for i, part := range parts {
+		types[i] = http.DetectContentType(part.Content)
+	}
+	for name, template := range e.headers {
+		if !strings.EqualFold(name, "Content-Type") {
+			continue
+		}
+		if all, err := component.HostFrom(ctx).Render(template, parts, len(parts)); err == nil {
+			return all
+		}
+		for i := range parts {
+			if one, err := component.Render(ctx, template, parts[i:i+1]); err == nil {
+				types[i] = one
+			}
+		}
+	}
+	return types
 }

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpbody"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // memoryWait is how long a request waits for room in the memory budget before it is turned away.
@@ -20,10 +20,7 @@ const memoryWait = 2 * time.Second
 var errNoMemory = errors.New("the memory budget is used up")
 
 // reserve adds to the reservation of a message. It waits for room at most for wait, and not beyond the close of the endpoint.
-func (e *Endpoint) reserve(memory *budget.Reservation, bytes int64, wait time.Duration) error {
-	if memory == nil {
-		return nil
-	}
+func (e *Endpoint) reserve(memory component.Reservation, bytes int64, wait time.Duration) error {
 	ctx, cancel := context.WithTimeout(e.closing, min(wait, e.timeout))
 	defer cancel()
 	if memory.Grow(ctx, bytes) != nil {
@@ -33,7 +30,7 @@ func (e *Endpoint) reserve(memory *budget.Reservation, bytes int64, wait time.Du
 }
 
 // readBody returns the content of a request, which it reserves before it reads it. It ends early when the endpoint closes.
-func (e *Endpoint) readBody(w http.ResponseWriter, request *http.Request, memory *budget.Reservation) (content []byte, err error) {
+func (e *Endpoint) readBody(w http.ResponseWriter, request *http.Request, memory component.Reservation) (content []byte, err error) {
 	connection := http.NewResponseController(w)
 	raw := &body{Reader: request.Body, setDeadline: connection.SetReadDeadline, pause: e.readTimeout}
 	reader, length := io.Reader(raw), request.ContentLength

@@ -8,24 +8,16 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/gorilla/handlers"
 	"github.com/gorilla/mux"
-	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/budget"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// errNotOpen is returned by what is used before Open or after Close.
-var errNotOpen = errors.New("not open")
-
-// Router has the paths of the shared server.
-type Router interface {
-	// Handle serves a path until remove is called.
-	Handle(path string, handler http.Handler) (remove func())
-}
+// ErrNotOpen is returned by a consumer that is used before Open or after Close.
+var ErrNotOpen = errors.New("not open")
 
 // place is where an endpoint is served.
 type place struct {
@@ -36,7 +28,7 @@ type place struct {
 }
 
 // serve lets an endpoint take requests.
-func serve(ctx context.Context, e *Endpoint, shared Router) (*place, error) {
+func serve(ctx context.Context, e *Endpoint, shared *Mux) (*place, error) {
 	p := &place{endpoint: e}
 	paths := map[string]http.HandlerFunc{}
 	if e.wsPath != "" {
@@ -81,33 +73,34 @@ func (p *place) leave(ctx context.Context) error {
 	return p.server.Release(ctx)
 }
 
-// Consumer takes requests as messages. It is safe for concurrent use.
+// Definition returns the consumer. decompress is the default of that option.
+func Definition(decompress bool) component.Definition {
+	return component.DefineConsumer(component.Spec{
+		Name: "http", Summary: "Receives HTTP requests as messages, and answers each when its message is settled.",
+		Options: consumerOptions(decompress), RendersTemplates: true,
+		Capabilities: component.Capabilities{SenderWaits: true, SharesWork: true},
+	}, func(options *component.Config, env component.Env) (*Consumer, error) {
+		c := &Consumer{config: readEndpoint(options), shared: component.Shared(env.Process, func() *Mux { return &Mux{} }), log: env.Logger}
+		if env.Path != "" {
+			c.log = c.log.With("component", env.Path)
+		}
+		return c, nil
+	})
+}
+
+// Consumer takes requests as messages. Without an address it serves its paths on the Mux in Env.Process. It is safe for concurrent use.
 type Consumer struct {
-	path string
-	// config is read once, so that a takeover need not parse it.
 	config endpointConfig
-	shared Router
+	shared *Mux
 	log    *slog.Logger
-	memory *budget.Budget
 
 	mu   sync.Mutex
 	open *place // guarded by mu; nil when not open
 }
 
-var _ ports.Consumer = (*Consumer)(nil)
-
-// NewConsumer takes the options as YAML. Its messages have no ids: see Named.
-func NewConsumer(path, options string, shared Router, memory *budget.Budget, log *slog.Logger) (*Consumer, error) {
-	config, err := parseOptions(options)
-	return &Consumer{path: path, config: config, shared: shared, memory: memory, log: log.With("component", path)}, err
-}
-
-func parseOptions(options string) (endpointConfig, error) {
-	parsed, err := spec().ParseYAML(options, nil)
-	if err != nil {
-		return endpointConfig{}, err
-	}
-	return readEndpoint(parsed)
+// LimitRate makes each request call access, which returns how long its sender has to wait. It is called before Open.
+func (c *Consumer) LimitRate(access func(context.Context) (time.Duration, error)) {
+	c.config.access = access
 }
 
 // Open begins to take requests.
@@ -115,31 +108,30 @@ func (c *Consumer) Open(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.open != nil {
-		return fmt.Errorf("%s: already open", c.path)
+		return errors.New("already open")
 	}
-	opened, err := serve(ctx, newEndpoint(c.config, c.memory, c.log), c.shared)
+	opened, err := serve(ctx, newEndpoint(c.config, component.HostFrom(ctx), c.log), c.shared)
 	if err != nil {
-		return fmt.Errorf("%s: %w", c.path, err)
+		return err
 	}
 	c.open = opened
 	return nil
 }
 
 // Receive waits for the next request.
-func (c *Consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
+func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 	c.mu.Lock()
 	open := c.open
 	c.mu.Unlock()
 	if open == nil {
-		return nil, fmt.Errorf("%s: receive: %w", c.path, errNotOpen)
+		return nil, fmt.Errorf("receive: %w", ErrNotOpen)
 	}
 	x, err := open.endpoint.receive(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("%s: receive: %w", c.path, err)
+		return nil, fmt.Errorf("receive: %w", err)
 	}
-	return &ports.Delivery{
-		Batch:  message.NewBatch(x.messages),
-		Memory: x.memory.Move(),
+	return &component.Delivery{
+		ID: x.identity.key, Digest: x.identity.digest, Parts: x.messages, Reservation: x.memory, Reply: x.reply,
 		Settle: func(_ context.Context, failure error) error {
 			x.settle(failure)
 			return nil
@@ -157,13 +149,10 @@ func (c *Consumer) Close(ctx context.Context) error {
 		return nil
 	}
 	if err := open.leave(ctx); err != nil {
-		return fmt.Errorf("%s: close: %w", c.path, err)
+		return fmt.Errorf("close: %w", err)
 	}
 	return nil
 }
-
-// Redelivers is false: the sender of a request may be gone.
-func (c *Consumer) Redelivers() bool { return false }
 
 // Route gives a path its meaning: /orders/{id} has a variable, and /all/ takes everything below it.
 func Route(router *mux.Router, path string) *mux.Route {
@@ -171,56 +160,4 @@ func Route(router *mux.Router, path string) *mux.Route {
 		return router.PathPrefix(path)
 	}
 	return router.Path(path)
-}
-
-// input is an endpoint as Benthos has inputs, for one inside of a broker or a resource.
-type input struct {
-	endpoint *Endpoint
-	shared   Router
-
-	mu     sync.Mutex
-	served *place // guarded by mu
-}
-
-// Connect begins to listen, on an address of its own.
-func (i *input) Connect(ctx context.Context) error {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	if i.served != nil {
-		return nil
-	}
-	served, err := serve(ctx, i.endpoint, i.shared)
-	if err == nil {
-		i.served = served
-	}
-	return err
-}
-
-// ReadBatch waits for the next request.
-func (i *input) ReadBatch(ctx context.Context) (service.MessageBatch, service.AckFunc, error) {
-	x, err := i.endpoint.receive(ctx)
-	if errors.Is(err, errNotOpen) {
-		return nil, nil, service.ErrEndOfInput
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	x.memory.Release() // the engine reserves what comes out of Benthos
-	return x.messages, func(_ context.Context, failure error) error {
-		x.settle(failure)
-		return nil
-	}, nil
-}
-
-// Close turns away the waiting senders.
-func (i *input) Close(ctx context.Context) error {
-	i.mu.Lock()
-	served := i.served
-	i.served = nil
-	i.mu.Unlock()
-	if served == nil {
-		i.endpoint.end(ctx)
-		return nil
-	}
-	return served.leave(ctx)
 }

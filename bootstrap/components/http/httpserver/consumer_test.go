@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"strings"
@@ -17,10 +16,12 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/internal/freeport"
 	"github.com/understudy-ha/understudy/internal/leaktest"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -28,11 +29,24 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 // patience is more than anything takes here.
 const patience = 30 * time.Second
 
+func build(options string) (ports.Consumer, error) {
+	node, err := component.ParseYAML(options)
+	if err != nil {
+		return nil, err
+	}
+	definition := httpserver.Definition(false)
+	instance, err := bridge.Build(definition, component.Parse(definition.Spec.Options, node, ""), component.Env{Path: "here"})
+	if err != nil {
+		return nil, err
+	}
+	return instance.Consumer(nil), nil
+}
+
 // open returns a consumer that listens, and its address.
-func open(t *testing.T, options string) (*httpserver.Consumer, string) {
+func open(t *testing.T, options string) (ports.Consumer, string) {
 	t.Helper()
 	address := fmt.Sprintf("127.0.0.1:%d", freeport.For(t))
-	consumer, err := httpserver.NewConsumer("here", "address: "+address+"\npath: /{kind}\nws_path: /socket/\n"+options, nil, nil, slog.New(slog.DiscardHandler))
+	consumer, err := build("address: " + address + "\npath: /{kind}\nws_path: /socket/\n" + options)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,12 +65,12 @@ func open(t *testing.T, options string) (*httpserver.Consumer, string) {
 }
 
 // work settles the next messages with what judge says of their content.
-func work(t *testing.T, consumer *httpserver.Consumer, judge func(d *ports.Delivery, content string) error) {
+func work(t *testing.T, consumer ports.Consumer, judge func(d *ports.Delivery, content string) error) {
 	t.Helper()
 	ctx := t.Context()
 	go func() { // until the consumer closes
 		for {
-			delivery, err := httpserver.Named{Consumer: consumer, Path: "here"}.Receive(ctx)
+			delivery, err := consumer.Receive(ctx)
 			if err != nil {
 				return
 			}
@@ -146,7 +160,7 @@ func TestAnswers(t *testing.T) {
 
 // A server that wants certificates of senders must have one itself, or no sender would be asked.
 func TestClientCertificatesNeedTLS(t *testing.T) {
-	_, err := httpserver.NewConsumer("here", "address: 127.0.0.1:0\nclient_ca_file: ca.pem", nil, nil, slog.New(slog.DiscardHandler))
+	_, err := build("address: 127.0.0.1:0\nclient_ca_file: ca.pem")
 	if err == nil || !strings.Contains(err.Error(), "client_ca_file: it needs an address with TLS") {
 		t.Error(err)
 	}

@@ -12,20 +12,16 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redpanda-data/benthos/v4/public/service"
-
-	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpbody"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Endpoint turns requests into messages, and answers each when its message is settled. It is safe for concurrent use.
 type Endpoint struct {
 	endpointConfig
-	log    *slog.Logger
-	memory *budget.Budget
-	// access asks the rate limit, and returns how long to wait; nil without one.
-	access func(ctx context.Context) (time.Duration, error)
-	queue  chan *exchange
+	log   *slog.Logger
+	host  component.Host
+	queue chan *exchange
 	// closing ends when the endpoint closes: what is not with a worker is turned away then.
 	closing context.Context //nolint:containedctx // it is the life of the endpoint
 	close   context.CancelFunc
@@ -37,16 +33,18 @@ type Endpoint struct {
 
 // exchange is a request whose message waits for a worker, or for its end.
 type exchange struct {
-	messages service.MessageBatch
-	answers  *service.SyncResponseStore
+	messages []*component.Message
 	identity identity
-	// memory is reserved for the messages until the engine takes them over; nil without a budget.
-	memory  *budget.Reservation
-	settled chan error
+	// memory is reserved for the messages, and belongs to the node once a worker has them. It may be nil.
+	memory component.Reservation
+	// reply is Delivery.Reply. What it stores may be read after the exchange is settled.
+	reply    func(ctx context.Context, parts []*component.Message)
+	response *response
+	settled  chan error
 }
 
-func newEndpoint(c endpointConfig, memory *budget.Budget, log *slog.Logger) *Endpoint {
-	e := &Endpoint{endpointConfig: c, memory: memory, log: log, queue: make(chan *exchange)}
+func newEndpoint(c endpointConfig, host component.Host, log *slog.Logger) *Endpoint {
+	e := &Endpoint{endpointConfig: c, host: host, log: log, queue: make(chan *exchange)}
 	e.closing, e.close = context.WithCancel(context.Background())
 	return e
 }
@@ -57,7 +55,7 @@ func (e *Endpoint) receive(ctx context.Context) (*exchange, error) {
 	case x := <-e.queue:
 		return x, nil
 	case <-e.closing.Done():
-		return nil, errNotOpen
+		return nil, ErrNotOpen
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -118,10 +116,15 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	if !e.mayPass(w, request) {
 		return
 	}
-	x := &exchange{memory: e.memory.Empty(), settled: make(chan error, 1)}
-	defer x.memory.Release()
-	if e.read(w, request, x) { //nolint:contextcheck // a sender that goes ends its body
-		e.exchange(w, request, x)
+	memory, err := e.host.Reserve(request.Context(), 0)
+	if err != nil {
+		comeAgain(w, sayNoMemory)
+		return
+	}
+	x := &exchange{memory: memory, settled: make(chan error, 1)}
+	x.reply = func(ctx context.Context, parts []*component.Message) { x.response = e.render(ctx, parts) }
+	if !e.read(w, request, x) || !e.offer(w, request, x) { //nolint:contextcheck // a sender that goes ends its body
+		memory.Release()
 	}
 }
 
@@ -152,29 +155,30 @@ func (e *Endpoint) read(w http.ResponseWriter, request *http.Request, x *exchang
 		return false
 	}
 	x.identity = identify(request, parts)
-	messages := make(service.MessageBatch, len(parts))
-	for i, part := range parts {
-		messages[i] = x.identity.attachTo(meta.message(part))
+	for _, part := range parts {
+		x.messages = append(x.messages, meta.message(part))
 	}
-	x.messages, x.answers = messages.WithSyncResponseStore()
 	return true
 }
 
-// exchange gives a message to a worker, and waits for its end.
-func (e *Endpoint) exchange(w http.ResponseWriter, request *http.Request, x *exchange) {
+// offer gives a message to a worker, and waits for its end. It returns false if no worker has taken it.
+func (e *Endpoint) offer(w http.ResponseWriter, request *http.Request, x *exchange) (taken bool) {
 	timeout := time.NewTimer(e.timeout)
 	defer timeout.Stop()
 	select {
 	case e.queue <- x:
+		e.await(w, request, x, timeout)
+		return true
 	case <-timeout.C:
 		comeAgain(w, sayBusy)
-		return
 	case <-e.closing.Done():
 		comeAgain(w, sayClosing)
-		return
-	case <-request.Context().Done():
-		return // nobody is there any more
+	case <-request.Context().Done(): // the sender has disconnected
 	}
+	return false
+}
+
+func (e *Endpoint) await(w http.ResponseWriter, request *http.Request, x *exchange, timeout *time.Timer) {
 	select {
 	case failure := <-x.settled:
 		e.answer(w, request, x, failure)
@@ -198,7 +202,7 @@ func (e *Endpoint) mayPass(w http.ResponseWriter, request *http.Request) bool {
 	}
 	pause, err := e.access(request.Context())
 	if err != nil {
-		e.log.Warn("the rate limit cannot be asked", "rate_limit", e.rateLimit, "error", err)
+		e.log.Warn("the rate limit cannot be asked", "error", err)
 		http.Error(w, "Server error", http.StatusBadGateway)
 		return false
 	}

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // What senders are told. Each answer says whether the message may have had an effect.
@@ -32,18 +32,18 @@ func comeAgain(w http.ResponseWriter, why string) {
 func (e *Endpoint) fail(w http.ResponseWriter, request identity, failure error) {
 	status, text := http.StatusBadGateway, sayFailed
 	switch {
-	case errors.Is(failure, ports.ErrMirrored): // the node or the workflow stops, and the message does not
+	case errors.Is(failure, component.ErrContinues): // the node or the workflow stops, and the message does not
 		http.Error(w, sayUnknown, http.StatusGatewayTimeout)
 		return
-	case errors.Is(failure, ports.ErrIDReused):
+	case errors.Is(failure, component.ErrIDReused):
 		http.Error(w, sayReused, http.StatusUnprocessableEntity)
 		return
-	case ports.IsContent(failure):
+	case component.IsContent(failure):
 		status, text = http.StatusUnprocessableEntity, sayRefused
-		if reason := ports.ReasonForSender(failure); reason != "" {
-			text += ": " + reason
+		if explained, is := errors.AsType[*component.ExplainedError](failure); is {
+			text += ": " + explained.Reason
 		}
-	case errors.Is(failure, errNotOpen), errors.Is(failure, ports.ErrNotTaken):
+	case errors.Is(failure, component.ErrNotStarted):
 		comeAgain(w, sayClosing)
 		return
 	}

@@ -1,6 +1,7 @@
 package httpserver
 
 import (
+	"errors"
 	"io"
 	"log/slog"
 	"net"
@@ -9,15 +10,19 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func testEndpoint(t *testing.T, options string) *Endpoint {
 	t.Helper()
-	config, err := parseOptions(options)
-	if err != nil {
+	node, err := component.ParseYAML(options)
+	parsed := component.Parse(consumerOptions(false), node, "")
+	config := readEndpoint(parsed)
+	if err := errors.Join(err, parsed.Err()); err != nil {
 		t.Fatal(err)
 	}
-	return newEndpoint(config, nil, slog.New(slog.DiscardHandler))
+	return newEndpoint(config, component.Standalone{}, slog.New(slog.DiscardHandler))
 }
 
 // Requests may come at any time while an endpoint closes: each is answered, and nobody waits for those that come afterwards.
@@ -131,7 +136,7 @@ func TestLoginIsNoMetadata(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, _ := x.messages[0].MetaGet("Authorization"); got != test.want {
+		if got := x.messages[0].Meta("Authorization"); got != test.want {
 			t.Errorf("%s: the message has %q", test.options, got)
 		}
 		x.settle(nil)

@@ -1,15 +1,16 @@
 package httpserver
 
 import (
+	"context"
 	"crypto/subtle"
 	"encoding/base64"
-	"errors"
-	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
-	"github.com/redpanda-data/benthos/v4/public/service"
+	"github.com/understudy-ha/understudy/bootstrap/components/http/httpmeta"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // The defaults of an endpoint. defaultTimeout is longer than a master waits for its last standby when that falls silent: until then
@@ -22,107 +23,83 @@ const (
 
 // endpointConfig is what an Endpoint is made from.
 type endpointConfig struct {
-	path, wsPath                string
-	wsWelcome, wsRateLimited    string
-	verbs                       []string
-	timeout, readTimeout        time.Duration
-	maxSize                     int64
-	unpack                      bool
-	rateLimit                   string
-	username, password, bearer  string
+	path, wsPath               string
+	wsWelcome, wsRateLimited   string
+	verbs                      []string
+	timeout, readTimeout       time.Duration
+	maxSize                    int64
+	unpack                     bool
+	username, password, bearer string
+	// access asks the rate limit, and returns how long to wait; nil without one.
+	access                      func(ctx context.Context) (time.Duration, error)
 	corsOrigins                 []string
-	status                      *service.InterpolatedString
-	headers                     map[string]*service.InterpolatedString
-	metadata                    *service.MetadataFilter
+	status                      string
+	headers                     map[string]string
+	metadata                    httpmeta.Filter
 	address                     string
 	certFile, keyFile, clientCA string
 }
 
-// spec has the options of the consumer. The names are those of Benthos's http_server, so that files written for it work as they are.
-func spec() *service.ConfigSpec {
-	return service.NewConfigSpec().Stable().Fields(
-		service.NewStringField("address").Description("Of a server of its own; without it the shared one is used.").Default(""),
-		service.NewStringField("path").Default("/post"),
-		service.NewStringField("ws_path").Description("For websockets.").Default("/post/ws"),
-		service.NewStringField("ws_welcome_message").Default(""),
-		service.NewStringField("ws_rate_limit_message").Default(""),
-		service.NewStringListField("allowed_verbs").Default([]any{http.MethodPost}),
-		service.NewDurationField("timeout").Description("How long a sender waits at most.").Default(defaultTimeout),
-		service.NewDurationField("read_timeout").Description("How long a sender may pause in the middle of a message.").Default(defaultReadTimeout),
-		service.NewIntField("max_size").Description("Of a message, in bytes.").Default(defaultMaxSize),
-		service.NewBoolField("decompress").Description("Decode what is sent with a Content-Encoding.").Default(false),
-		service.NewStringField("rate_limit").Default(""),
-		service.NewStringField("cert_file").Default(""),
-		service.NewStringField("key_file").Default(""),
-		service.NewStringField("client_ca_file").Description("Senders need a certificate of this authority.").Default(""),
-		service.NewObjectField("login",
-			service.NewStringField("username").Default(""),
-			service.NewStringField("password").Default("").Secret(),
-			service.NewStringField("bearer_token").Default("").Secret(),
-		).Description("What senders have to know.").Optional(),
-		service.NewObjectField("cors",
-			service.NewBoolField("enabled").Default(false),
-			service.NewStringListField("allowed_origins").Default([]any{}),
-		),
-		service.NewObjectField("sync_response",
-			service.NewInterpolatedStringField("status").Default("200"),
-			service.NewInterpolatedStringMapField("headers").Default(map[string]any{"Content-Type": "application/octet-stream"}),
-			service.NewMetadataFilterField("metadata_headers"),
-		),
-	)
-}
-
-// reader reads options until one is wrong.
-type reader struct {
-	parsed *service.ParsedConfig
-	err    error
-}
-
-func read[T any](r *reader, field func(path ...string) (T, error), path ...string) (value T) {
-	if r.err == nil {
-		if value, r.err = field(path...); r.err != nil {
-			r.err = fmt.Errorf("%s: %w", path[len(path)-1], r.err)
-		}
+// consumerOptions have the names of Benthos's http_server, so that files written for it work as they are.
+func consumerOptions(decompress bool) []component.Option {
+	const text, file, object = component.TypeString, component.TypeFile, component.TypeObject
+	return []component.Option{
+		{Name: "address", Type: text, Doc: "The address of a dedicated server. Without it, the consumer uses that of `adapter.http`."},
+		{Name: "path", Type: text, Default: "/post", Doc: "The URL path. `/orders/{id}` puts a variable into the metadata, and `/all/` matches every path below it."},
+		{Name: "ws_path", Type: text, Default: "/post/ws", Doc: "The path for WebSockets."},
+		{Name: "ws_welcome_message", Type: text, Doc: "Sent to each new WebSocket."},
+		{Name: "ws_rate_limit_message", Type: text, Doc: "Sent to a WebSocket that exceeds the rate limit."},
+		{Name: "allowed_verbs", Type: component.TypeStrings, Default: http.MethodPost, Doc: "The accepted HTTP methods."},
+		{Name: "timeout", Type: component.TypeDuration, Default: defaultTimeout, Doc: "The longest time that a sender waits for the response."},
+		{Name: "read_timeout", Type: component.TypeDuration, Default: defaultReadTimeout, Doc: "How long a sender may pause in the middle of a message."},
+		{Name: "max_size", Type: component.TypeInt, Default: strconv.Itoa(defaultMaxSize), Doc: "The largest body in bytes, before and after decoding."},
+		{Name: "decompress", Type: component.TypeBool, Default: strconv.FormatBool(decompress), Doc: "Decode a body that has a Content-Encoding."},
+		{Name: "cert_file", Type: file, Doc: "The certificate of a dedicated server."},
+		{Name: "key_file", Type: file, Doc: "The key of the certificate."},
+		{Name: "client_ca_file", Type: file, Doc: "Require a client certificate of these authorities."},
+		{Name: "login", Type: object, Doc: "The credentials that senders need.", Options: []component.Option{
+			{Name: "username", Type: text, Doc: "The user for basic authentication."},
+			{Name: "password", Type: text, Secret: true, Doc: "The password of that user."},
+			{Name: "bearer_token", Type: text, Secret: true, Doc: "A bearer token."},
+		}},
+		{Name: "cors", Type: object, Doc: "Cross-origin requests to a dedicated server.", Options: []component.Option{
+			{Name: "enabled", Type: component.TypeBool, Default: "false", Doc: "Send the CORS headers."},
+			{Name: "allowed_origins", Type: component.TypeStrings, Doc: "The origins that may send."},
+		}},
+		{Name: "sync_response", Type: object, Doc: "The response that has the workflow's reply.", Options: []component.Option{
+			{Name: "status", Type: component.TypeTemplate, Default: "200", Doc: "The status code."},
+			{Name: "headers", Type: component.TypeTemplates, Default: "Content-Type: application/octet-stream", Doc: "The headers."},
+			httpmeta.Option("metadata_headers", "The metadata to send as headers."),
+		}},
 	}
-	return value
 }
 
-func readEndpoint(parsed *service.ParsedConfig) (endpointConfig, error) {
-	r := &reader{parsed: parsed}
+func readEndpoint(options *component.Config) endpointConfig {
+	login, cors, response := options.Object("login"), options.Object("cors"), options.Object("sync_response")
 	c := endpointConfig{
-		path: read(r, parsed.FieldString, "path"), wsPath: read(r, parsed.FieldString, "ws_path"),
-		wsWelcome: read(r, parsed.FieldString, "ws_welcome_message"), wsRateLimited: read(r, parsed.FieldString, "ws_rate_limit_message"),
-		verbs:   read(r, parsed.FieldStringList, "allowed_verbs"),
-		timeout: read(r, parsed.FieldDuration, "timeout"), readTimeout: read(r, parsed.FieldDuration, "read_timeout"),
-		maxSize:   int64(read(r, parsed.FieldInt, "max_size")),
-		unpack:    read(r, parsed.FieldBool, "decompress"),
-		rateLimit: read(r, parsed.FieldString, "rate_limit"),
-		address:   read(r, parsed.FieldString, "address"),
-		certFile:  read(r, parsed.FieldString, "cert_file"), keyFile: read(r, parsed.FieldString, "key_file"),
-		clientCA: read(r, parsed.FieldString, "client_ca_file"),
-		status:   read(r, parsed.FieldInterpolatedString, "sync_response", "status"),
-		headers:  read(r, parsed.FieldInterpolatedStringMap, "sync_response", "headers"),
-		metadata: read(r, parsed.FieldMetadataFilter, "sync_response", "metadata_headers"),
+		path: options.String("path"), wsPath: options.String("ws_path"),
+		wsWelcome: options.String("ws_welcome_message"), wsRateLimited: options.String("ws_rate_limit_message"),
+		verbs: options.Strings("allowed_verbs"), timeout: options.Duration("timeout"), readTimeout: options.Duration("read_timeout"),
+		maxSize: int64(options.Int("max_size")), unpack: options.Bool("decompress"), address: options.String("address"),
+		certFile: options.Path("cert_file"), keyFile: options.Path("key_file"), clientCA: options.Path("client_ca_file"),
+		username: login.String("username"), password: login.String("password"), bearer: login.String("bearer_token"),
+		status: response.String("status"), headers: response.Map("headers"), metadata: httpmeta.Read(response.Object("metadata_headers")),
 	}
-	if r.err == nil && parsed.Contains("login") {
-		c.username, c.password = read(r, parsed.FieldString, "login", "username"), read(r, parsed.FieldString, "login", "password")
-		c.bearer = read(r, parsed.FieldString, "login", "bearer_token")
-	}
-	if read(r, parsed.FieldBool, "cors", "enabled") {
-		if c.corsOrigins = read(r, parsed.FieldStringList, "cors", "allowed_origins"); r.err == nil && len(c.corsOrigins) == 0 {
-			r.err = errors.New("cors: must specify at least one allowed origin")
+	if cors.Bool("enabled") {
+		if c.corsOrigins = cors.Strings("allowed_origins"); len(c.corsOrigins) == 0 {
+			options.Errorf("cors", "must specify at least one allowed origin")
 		}
 	}
-	switch {
-	case r.err != nil:
-	case len(c.verbs) == 0:
-		r.err = errors.New("allowed_verbs: must specify at least one allowed verb")
-	case c.clientCA != "" && (c.address == "" || c.certFile == ""):
-		r.err = errors.New("client_ca_file: it needs an address with TLS: want address, cert_file and key_file, too; or client-ca-file in adapter.http")
-	case c.maxSize <= 0:
-		r.err = errors.New("max_size: want a number of bytes above 0")
+	if len(c.verbs) == 0 {
+		options.Errorf("allowed_verbs", "must specify at least one allowed verb")
 	}
-	return c, r.err
+	if c.clientCA != "" && (c.address == "" || c.certFile == "") {
+		options.Errorf("client_ca_file", "it needs an address with TLS: want address, cert_file and key_file, too; or client-ca-file in adapter.http")
+	}
+	if c.maxSize <= 0 {
+		options.Errorf("max_size", "want a number of bytes above 0")
+	}
+	return c
 }
 
 func (c *endpointConfig) hasLogin() bool {

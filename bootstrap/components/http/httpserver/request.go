@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/gorilla/mux"
-	"github.com/redpanda-data/benthos/v4/public/service"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/credential"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpbody"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 const (
@@ -33,19 +33,19 @@ func describe(request *http.Request) *metadata {
 	m := &metadata{values: map[string]string{"http_server_user_agent": request.UserAgent()}}
 	for name, values := range request.Header {
 		if len(values) > 0 {
-			m.set(name, values[0], message.IsCredential(name) || hasCredentialInQuery(values[0]))
+			m.set(name, values[0], credential.Is(name) || hasCredentialInQuery(values[0]))
 		}
 	}
 	seen := map[string]bool{}
 	for name, value := range parameters(request.URL.RawQuery) {
 		if !seen[name] {
 			seen[name] = true
-			m.set(name, value, message.IsCredential(name))
+			m.set(name, value, credential.Is(name))
 		}
 	}
 	for name, value := range mux.Vars(request) {
-		m.set(name, value, message.IsCredential(name))
-		if message.IsCredential(name) {
+		m.set(name, value, credential.Is(name))
+		if credential.Is(name) {
 			m.credentials = append(m.credentials, metaPath)
 		}
 	}
@@ -72,8 +72,8 @@ func (m *metadata) describeTransport(request *http.Request) {
 	}
 }
 
-func (m *metadata) set(name, value string, credential bool) {
-	if m.values[name] = value; credential {
+func (m *metadata) set(name, value string, secret bool) {
+	if m.values[name] = value; secret {
 		m.credentials = append(m.credentials, name)
 	}
 }
@@ -87,24 +87,24 @@ func (m *metadata) size() (bytes int64) {
 }
 
 // message returns a part of the request as a message.
-func (m *metadata) message(part httpbody.Part) *service.Message {
-	made := service.NewMessage(part.Content)
+func (m *metadata) message(part httpbody.Part) *component.Message {
+	made := component.NewMessage(part.Content)
 	for name, value := range m.values {
-		made.MetaSetMut(name, value)
+		made.Metadata[name] = value
 	}
 	for name, values := range part.Header {
-		if !message.IsCredential(name) {
-			made.MetaSetMut(metaPart+strings.ReplaceAll(strings.ToLower(name), "-", "_"), values[0])
+		if !credential.Is(name) {
+			made.Metadata[metaPart+strings.ReplaceAll(strings.ToLower(name), "-", "_")] = values[0]
 		}
 	}
 	if part.Header != nil {
 		for key, value := range map[string]string{metaPart + "name": part.Name(), metaPart + "filename": part.FileName()} {
-			if made.MetaDelete(key); value != "" {
-				made.MetaSetMut(key, value)
+			if delete(made.Metadata, key); value != "" {
+				made.Metadata[key] = value
 			}
 		}
 	}
-	message.MarkCredentials(made, m.credentials)
+	credential.Mark(made, m.credentials)
 	return made
 }
 
@@ -136,7 +136,7 @@ func unescape(text string) string {
 func hasCredentialInQuery(value string) bool {
 	_, query, _ := strings.Cut(value, "?")
 	for name := range parameters(query) {
-		if message.IsCredential(name) {
+		if credential.Is(name) {
 			return true
 		}
 	}

@@ -1,6 +1,7 @@
 package httpserver
 
 import (
+	"context"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -11,7 +12,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpbody"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // request makes a POST. headers are names and values in turn.
@@ -33,6 +34,7 @@ func served(t *testing.T, e *Endpoint, r *http.Request) (*httptest.ResponseRecor
 	}()
 	select {
 	case x := <-e.queue:
+		x.memory.Release()
 		x.settle(nil)
 		<-answered
 		return answer, x
@@ -82,7 +84,7 @@ func upload(target, boundary, file string) *http.Request {
 func TestUploadKeepsItsNames(t *testing.T) {
 	_, x := served(t, testEndpoint(t, "{}"), upload("/?http_server_part_filename=forged", "x", "march.csv"))
 	for i, want := range []string{"customer  ", "table march.csv text/csv"} {
-		meta := func(name string) string { return message.MetaText(x.messages[i], metaPart+name) }
+		meta := func(name string) string { return x.messages[i].Meta(metaPart + name) }
 		if got := meta("name") + " " + meta("filename") + " " + meta("content_type"); got != want {
 			t.Errorf("part %d: %q, want %q", i+1, got, want)
 		}
@@ -113,8 +115,9 @@ func TestDigest(t *testing.T) {
 func TestMemoryBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := testEndpoint(t, "{}")
-		e.memory = budget.New(256<<20, slog.New(slog.DiscardHandler))
-		other, err := e.memory.Reserve(t.Context(), 16<<20)
+		memory := budget.New(256<<20, slog.New(slog.DiscardHandler))
+		e.host = budgetHost{memory: memory}
+		other, err := memory.Reserve(t.Context(), 16<<20)
 		if err == nil {
 			err = other.Grow(t.Context(), 1<<20) // one growing message may exceed the capacity
 		}
@@ -132,8 +135,17 @@ func TestMemoryBudget(t *testing.T) {
 			}
 		}
 		other.Release()
-		if answer, _ := served(t, e, request("/", strings.Repeat("x", size))); answer.Code != http.StatusOK || e.memory.Usage().Used != 0 {
-			t.Errorf("with room: %d, %+v", answer.Code, e.memory.Usage())
+		if answer, _ := served(t, e, request("/", strings.Repeat("x", size))); answer.Code != http.StatusOK || memory.Usage().Used != 0 {
+			t.Errorf("with room: %d, %+v", answer.Code, memory.Usage())
 		}
 	})
+}
+
+type budgetHost struct {
+	component.Standalone
+	memory *budget.Budget
+}
+
+func (h budgetHost) Reserve(ctx context.Context, bytes int64) (component.Reservation, error) {
+	return h.memory.Reserve(ctx, bytes)
 }

@@ -8,10 +8,9 @@ import (
 	"time"
 
 	"github.com/gorilla/websocket"
-	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpbody"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // serveSocket takes each text of a websocket as a message. A message that fails is tried again until it has come to its end, or the
@@ -40,25 +39,22 @@ func (e *Endpoint) serveSocket(w http.ResponseWriter, request *http.Request) {
 	if e.wsWelcome != "" {
 		_ = socket.WriteMessage(websocket.BinaryMessage, []byte(e.wsWelcome)) // the next read shows what is wrong
 	}
-	meta, memory := describe(request), e.memory.Empty()
-	defer memory.Release()
-	for {
-		memory.Release()
-		content, err := e.readSocket(socket, memory) //nolint:contextcheck // the close of the endpoint closes the socket
+	for meta, open := describe(request), true; open; {
+		memory, err := e.host.Reserve(request.Context(), 0)
 		if err != nil {
 			return
 		}
-		if !e.socketMayPass(request.Context(), socket) {
-			continue
-		}
-		if !e.exchangeSocket(socket, meta, content, memory) {
-			return
+		content, err := e.readSocket(socket, memory) //nolint:contextcheck // the close of the endpoint closes the socket
+		if open = err == nil; open && e.socketMayPass(request.Context(), socket) {
+			open = e.exchangeSocket(socket, meta, content, memory)
+		} else {
+			memory.Release()
 		}
 	}
 }
 
 // readSocket returns the next message, which it reserves as it reads it. A sender waits for memory as long as it would for a worker.
-func (e *Endpoint) readSocket(socket *websocket.Conn, memory *budget.Reservation) ([]byte, error) {
+func (e *Endpoint) readSocket(socket *websocket.Conn, memory component.Reservation) ([]byte, error) {
 	if err := socket.SetReadDeadline(time.Time{}); err != nil { // a socket may be idle between messages
 		return nil, err
 	}
@@ -89,22 +85,27 @@ func (e *Endpoint) socketMayPass(ctx context.Context, socket *websocket.Conn) bo
 	return false
 }
 
-// exchangeSocket returns false if the endpoint closes.
-func (e *Endpoint) exchangeSocket(socket *websocket.Conn, meta *metadata, content []byte, memory *budget.Reservation) bool {
+// exchangeSocket takes over memory. It returns false if the endpoint or the socket closes.
+func (e *Endpoint) exchangeSocket(socket *websocket.Conn, meta *metadata, content []byte, memory component.Reservation) bool {
 	for pause := 100 * time.Millisecond; ; pause = min(2*pause, 5*time.Second) {
-		part := meta.message(httpbody.Part{Content: content})
-		x := &exchange{memory: memory, settled: make(chan error, 1)}
-		memory = nil // the engine reserves a repeat
-		x.messages, x.answers = service.MessageBatch{part}.WithSyncResponseStore()
+		var replies []*component.Message
+		x := &exchange{
+			messages: []*component.Message{meta.message(httpbody.Part{Content: content})}, memory: memory, settled: make(chan error, 1),
+			reply: func(_ context.Context, parts []*component.Message) { replies = parts },
+		}
 		select {
 		case e.queue <- x:
+			memory = nil // the node reserves a repeat
 		case <-e.closing.Done():
+			if memory != nil {
+				memory.Release()
+			}
 			return false
 		}
 		select {
 		case failure := <-x.settled:
 			if failure == nil {
-				return e.writeSocket(socket, x)
+				return writeSocket(socket, replies)
 			}
 		case <-e.closing.Done():
 			return false
@@ -117,16 +118,10 @@ func (e *Endpoint) exchangeSocket(socket *websocket.Conn, meta *metadata, conten
 	}
 }
 
-func (e *Endpoint) writeSocket(socket *websocket.Conn, x *exchange) bool {
-	for _, answer := range x.answers.Read() {
-		for _, part := range answer {
-			content, err := part.AsBytes()
-			if err == nil {
-				err = socket.WriteMessage(websocket.TextMessage, content)
-			}
-			if err != nil {
-				return false
-			}
+func writeSocket(socket *websocket.Conn, parts []*component.Message) bool {
+	for _, part := range parts {
+		if socket.WriteMessage(websocket.TextMessage, part.Content) != nil {
+			return false
 		}
 	}
 	return true

@@ -39,20 +39,24 @@ const (
 	Condition_CONDITION_ID_REUSED          Condition = 6
 	Condition_CONDITION_NOT_LEADING        Condition = 7
 	Condition_CONDITION_NO_CONNECTION_TEST Condition = 8
+	Condition_CONDITION_NOT_STARTED        Condition = 9
+	Condition_CONDITION_CONTINUES          Condition = 10
 )
 
 // Enum value maps for Condition.
 var (
 	Condition_name = map[int32]string{
-		0: "CONDITION_UNSPECIFIED",
-		1: "CONDITION_CANCELED",
-		2: "CONDITION_DEADLINE_EXCEEDED",
-		3: "CONDITION_END_OF_INPUT",
-		4: "CONDITION_NOT_SENT",
-		5: "CONDITION_HANDOVER",
-		6: "CONDITION_ID_REUSED",
-		7: "CONDITION_NOT_LEADING",
-		8: "CONDITION_NO_CONNECTION_TEST",
+		0:  "CONDITION_UNSPECIFIED",
+		1:  "CONDITION_CANCELED",
+		2:  "CONDITION_DEADLINE_EXCEEDED",
+		3:  "CONDITION_END_OF_INPUT",
+		4:  "CONDITION_NOT_SENT",
+		5:  "CONDITION_HANDOVER",
+		6:  "CONDITION_ID_REUSED",
+		7:  "CONDITION_NOT_LEADING",
+		8:  "CONDITION_NO_CONNECTION_TEST",
+		9:  "CONDITION_NOT_STARTED",
+		10: "CONDITION_CONTINUES",
 	}
 	Condition_value = map[string]int32{
 		"CONDITION_UNSPECIFIED":        0,
@@ -64,6 +68,8 @@ var (
 		"CONDITION_ID_REUSED":          6,
 		"CONDITION_NOT_LEADING":        7,
 		"CONDITION_NO_CONNECTION_TEST": 8,
+		"CONDITION_NOT_STARTED":        9,
+		"CONDITION_CONTINUES":          10,
 	}
 )
 
@@ -514,6 +520,7 @@ type Node struct {
 	Items         []*Node `protobuf:"bytes,4,rep,name=items,proto3" json:"items,omitempty"`
 	Key           []byte  `protobuf:"bytes,5,opt,name=key,proto3" json:"key,omitempty"`
 	KeyLine       int32   `protobuf:"varint,6,opt,name=key_line,json=keyLine,proto3" json:"key_line,omitempty"`
+	Typed         bool    `protobuf:"varint,7,opt,name=typed,proto3" json:"typed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -588,6 +595,13 @@ func (x *Node) GetKeyLine() int32 {
 		return x.KeyLine
 	}
 	return 0
+}
+
+func (x *Node) GetTyped() bool {
+	if x != nil {
+		return x.Typed
+	}
+	return false
 }
 
 type OptionError struct {
@@ -928,6 +942,7 @@ type Call struct {
 	//	*Call_Process
 	//	*Call_Produce
 	//	*Call_TestConnection
+	//	*Call_Reply
 	//	*Call_Leads
 	//	*Call_Reserve
 	//	*Call_Release
@@ -936,6 +951,10 @@ type Call struct {
 	//	*Call_Finished
 	//	*Call_LoadState
 	//	*Call_SaveState
+	//	*Call_Grow
+	//	*Call_Retrying
+	//	*Call_Render
+	//	*Call_AddReply
 	Method isCall_Method `protobuf_oneof:"method"`
 	// From the plugin: the id of the node's call whose Host is meant. If that call has ended, the Host of open answers.
 	Parent uint64 `protobuf:"varint,15,opt,name=parent,proto3" json:"parent,omitempty"`
@@ -1051,6 +1070,15 @@ func (x *Call) GetTestConnection() *Open {
 	return nil
 }
 
+func (x *Call) GetReply() *Reply {
+	if x != nil {
+		if x, ok := x.Method.(*Call_Reply); ok {
+			return x.Reply
+		}
+	}
+	return nil
+}
+
 func (x *Call) GetLeads() *Empty {
 	if x != nil {
 		if x, ok := x.Method.(*Call_Leads); ok {
@@ -1118,6 +1146,42 @@ func (x *Call) GetSaveState() []byte {
 	if x != nil {
 		if x, ok := x.Method.(*Call_SaveState); ok {
 			return x.SaveState
+		}
+	}
+	return nil
+}
+
+func (x *Call) GetGrow() *Grow {
+	if x != nil {
+		if x, ok := x.Method.(*Call_Grow); ok {
+			return x.Grow
+		}
+	}
+	return nil
+}
+
+func (x *Call) GetRetrying() *Retrying {
+	if x != nil {
+		if x, ok := x.Method.(*Call_Retrying); ok {
+			return x.Retrying
+		}
+	}
+	return nil
+}
+
+func (x *Call) GetRender() *Render {
+	if x != nil {
+		if x, ok := x.Method.(*Call_Render); ok {
+			return x.Render
+		}
+	}
+	return nil
+}
+
+func (x *Call) GetAddReply() *Parts {
+	if x != nil {
+		if x, ok := x.Method.(*Call_AddReply); ok {
+			return x.AddReply
 		}
 	}
 	return nil
@@ -1199,6 +1263,10 @@ type Call_TestConnection struct {
 	TestConnection *Open `protobuf:"bytes,21,opt,name=test_connection,json=testConnection,proto3,oneof"`
 }
 
+type Call_Reply struct {
+	Reply *Reply `protobuf:"bytes,30,opt,name=reply,proto3,oneof"`
+}
+
 type Call_Leads struct {
 	// Calls of the plugin to the Host. The comments name the field of the answer.
 	Leads *Empty `protobuf:"bytes,7,opt,name=leads,proto3,oneof"` // failure
@@ -1232,6 +1300,22 @@ type Call_SaveState struct {
 	SaveState []byte `protobuf:"bytes,14,opt,name=save_state,json=saveState,proto3,oneof"`
 }
 
+type Call_Grow struct {
+	Grow *Grow `protobuf:"bytes,31,opt,name=grow,proto3,oneof"`
+}
+
+type Call_Retrying struct {
+	Retrying *Retrying `protobuf:"bytes,32,opt,name=retrying,proto3,oneof"`
+}
+
+type Call_Render struct {
+	Render *Render `protobuf:"bytes,33,opt,name=render,proto3,oneof"` // texts
+}
+
+type Call_AddReply struct {
+	AddReply *Parts `protobuf:"bytes,34,opt,name=add_reply,json=addReply,proto3,oneof"` // failure
+}
+
 func (*Call_Open) isCall_Method() {}
 
 func (*Call_Close) isCall_Method() {}
@@ -1245,6 +1329,8 @@ func (*Call_Process) isCall_Method() {}
 func (*Call_Produce) isCall_Method() {}
 
 func (*Call_TestConnection) isCall_Method() {}
+
+func (*Call_Reply) isCall_Method() {}
 
 func (*Call_Leads) isCall_Method() {}
 
@@ -1261,6 +1347,14 @@ func (*Call_Finished) isCall_Method() {}
 func (*Call_LoadState) isCall_Method() {}
 
 func (*Call_SaveState) isCall_Method() {}
+
+func (*Call_Grow) isCall_Method() {}
+
+func (*Call_Retrying) isCall_Method() {}
+
+func (*Call_Render) isCall_Method() {}
+
+func (*Call_AddReply) isCall_Method() {}
 
 type Open struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -1385,15 +1479,234 @@ func (x *Settle) GetFailure() *Failure {
 	return nil
 }
 
+// Reply is Delivery.Reply.
+type Reply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Handle        uint64                 `protobuf:"varint,1,opt,name=handle,proto3" json:"handle,omitempty"`
+	Parts         *Parts                 `protobuf:"bytes,2,opt,name=parts,proto3" json:"parts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Reply) Reset() {
+	*x = Reply{}
+	mi := &file_understudy_component_v1_component_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Reply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Reply) ProtoMessage() {}
+
+func (x *Reply) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_component_v1_component_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Reply.ProtoReflect.Descriptor instead.
+func (*Reply) Descriptor() ([]byte, []int) {
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Reply) GetHandle() uint64 {
+	if x != nil {
+		return x.Handle
+	}
+	return 0
+}
+
+func (x *Reply) GetParts() *Parts {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
+type Grow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Reservation   uint64                 `protobuf:"varint,1,opt,name=reservation,proto3" json:"reservation,omitempty"`
+	Bytes         int64                  `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Grow) Reset() {
+	*x = Grow{}
+	mi := &file_understudy_component_v1_component_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Grow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Grow) ProtoMessage() {}
+
+func (x *Grow) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_component_v1_component_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Grow.ProtoReflect.Descriptor instead.
+func (*Grow) Descriptor() ([]byte, []int) {
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Grow) GetReservation() uint64 {
+	if x != nil {
+		return x.Reservation
+	}
+	return 0
+}
+
+func (x *Grow) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+type Retrying struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Failure       *Failure               `protobuf:"bytes,1,opt,name=failure,proto3" json:"failure,omitempty"`
+	PauseNanos    int64                  `protobuf:"varint,2,opt,name=pause_nanos,json=pauseNanos,proto3" json:"pause_nanos,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Retrying) Reset() {
+	*x = Retrying{}
+	mi := &file_understudy_component_v1_component_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Retrying) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Retrying) ProtoMessage() {}
+
+func (x *Retrying) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_component_v1_component_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Retrying.ProtoReflect.Descriptor instead.
+func (*Retrying) Descriptor() ([]byte, []int) {
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Retrying) GetFailure() *Failure {
+	if x != nil {
+		return x.Failure
+	}
+	return nil
+}
+
+func (x *Retrying) GetPauseNanos() int64 {
+	if x != nil {
+		return x.PauseNanos
+	}
+	return 0
+}
+
+type Render struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Template []byte                 `protobuf:"bytes,1,opt,name=template,proto3" json:"template,omitempty"`
+	// The origin of each part.
+	Origins       []int64 `protobuf:"varint,2,rep,packed,name=origins,proto3" json:"origins,omitempty"`
+	Count         int64   `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Render) Reset() {
+	*x = Render{}
+	mi := &file_understudy_component_v1_component_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Render) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Render) ProtoMessage() {}
+
+func (x *Render) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_component_v1_component_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Render.ProtoReflect.Descriptor instead.
+func (*Render) Descriptor() ([]byte, []int) {
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Render) GetTemplate() []byte {
+	if x != nil {
+		return x.Template
+	}
+	return nil
+}
+
+func (x *Render) GetOrigins() []int64 {
+	if x != nil {
+		return x.Origins
+	}
+	return nil
+}
+
+func (x *Render) GetCount() int64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
 type Answer struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Failure  *Failure               `protobuf:"bytes,1,opt,name=failure,proto3" json:"failure,omitempty"`
 	Delivery *Delivery              `protobuf:"bytes,2,opt,name=delivery,proto3" json:"delivery,omitempty"`
 	// The result of process.
-	Parts  *Parts `protobuf:"bytes,3,opt,name=parts,proto3" json:"parts,omitempty"`
-	Number uint64 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`
-	Flag   bool   `protobuf:"varint,5,opt,name=flag,proto3" json:"flag,omitempty"`
-	Text   []byte `protobuf:"bytes,6,opt,name=text,proto3" json:"text,omitempty"`
+	Parts  *Parts   `protobuf:"bytes,3,opt,name=parts,proto3" json:"parts,omitempty"`
+	Number uint64   `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`
+	Flag   bool     `protobuf:"varint,5,opt,name=flag,proto3" json:"flag,omitempty"`
+	Text   []byte   `protobuf:"bytes,6,opt,name=text,proto3" json:"text,omitempty"`
+	Texts  [][]byte `protobuf:"bytes,15,rep,name=texts,proto3" json:"texts,omitempty"`
 	// The result of produce: what the receiver answered, by the index of the part. It may be shorter than the list of parts.
 	ReceiverAnswers [][]byte `protobuf:"bytes,7,rep,name=receiver_answers,json=receiverAnswers,proto3" json:"receiver_answers,omitempty"`
 	unknownFields   protoimpl.UnknownFields
@@ -1402,7 +1715,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[14]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1414,7 +1727,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[14]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1427,7 +1740,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{14}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Answer) GetFailure() *Failure {
@@ -1472,6 +1785,13 @@ func (x *Answer) GetText() []byte {
 	return nil
 }
 
+func (x *Answer) GetTexts() [][]byte {
+	if x != nil {
+		return x.Texts
+	}
+	return nil
+}
+
 func (x *Answer) GetReceiverAnswers() [][]byte {
 	if x != nil {
 		return x.ReceiverAnswers
@@ -1494,7 +1814,7 @@ type Status struct {
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[15]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1506,7 +1826,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[15]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1519,7 +1839,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{15}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Status) GetCapabilities() string {
@@ -1561,7 +1881,7 @@ type Backlog struct {
 
 func (x *Backlog) Reset() {
 	*x = Backlog{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[16]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1573,7 +1893,7 @@ func (x *Backlog) String() string {
 func (*Backlog) ProtoMessage() {}
 
 func (x *Backlog) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[16]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1586,7 +1906,7 @@ func (x *Backlog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backlog.ProtoReflect.Descriptor instead.
 func (*Backlog) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{16}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Backlog) GetMessages() int64 {
@@ -1614,7 +1934,7 @@ type LogRecord struct {
 
 func (x *LogRecord) Reset() {
 	*x = LogRecord{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[17]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1626,7 +1946,7 @@ func (x *LogRecord) String() string {
 func (*LogRecord) ProtoMessage() {}
 
 func (x *LogRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[17]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1639,7 +1959,7 @@ func (x *LogRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRecord.ProtoReflect.Descriptor instead.
 func (*LogRecord) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{17}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *LogRecord) GetLevel() int32 {
@@ -1672,14 +1992,16 @@ type Delivery struct {
 	Digest []byte   `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`
 	Fault  *Failure `protobuf:"bytes,5,opt,name=fault,proto3" json:"fault,omitempty"`
 	// 0 means none.
-	Reservation   uint64 `protobuf:"varint,6,opt,name=reservation,proto3" json:"reservation,omitempty"`
+	Reservation uint64 `protobuf:"varint,6,opt,name=reservation,proto3" json:"reservation,omitempty"`
+	// The delivery takes a reply.
+	Replies       bool `protobuf:"varint,15,opt,name=replies,proto3" json:"replies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Delivery) Reset() {
 	*x = Delivery{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[18]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1691,7 +2013,7 @@ func (x *Delivery) String() string {
 func (*Delivery) ProtoMessage() {}
 
 func (x *Delivery) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[18]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1704,7 +2026,7 @@ func (x *Delivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delivery.ProtoReflect.Descriptor instead.
 func (*Delivery) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{18}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Delivery) GetHandle() uint64 {
@@ -1749,6 +2071,13 @@ func (x *Delivery) GetReservation() uint64 {
 	return 0
 }
 
+func (x *Delivery) GetReplies() bool {
+	if x != nil {
+		return x.Replies
+	}
+	return false
+}
+
 type Parts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Parts         []*Part                `protobuf:"bytes,1,rep,name=parts,proto3" json:"parts,omitempty"`
@@ -1758,7 +2087,7 @@ type Parts struct {
 
 func (x *Parts) Reset() {
 	*x = Parts{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[19]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1770,7 +2099,7 @@ func (x *Parts) String() string {
 func (*Parts) ProtoMessage() {}
 
 func (x *Parts) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[19]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1783,7 +2112,7 @@ func (x *Parts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parts.ProtoReflect.Descriptor instead.
 func (*Parts) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{19}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Parts) GetParts() []*Part {
@@ -1814,7 +2143,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[20]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1826,7 +2155,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[20]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1839,7 +2168,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{20}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Part) GetContent() []byte {
@@ -1936,7 +2265,7 @@ type Term struct {
 
 func (x *Term) Reset() {
 	*x = Term{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[21]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1948,7 +2277,7 @@ func (x *Term) String() string {
 func (*Term) ProtoMessage() {}
 
 func (x *Term) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[21]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1961,7 +2290,7 @@ func (x *Term) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Term.ProtoReflect.Descriptor instead.
 func (*Term) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{21}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Term) GetNumber() uint64 {
@@ -1988,7 +2317,7 @@ type Evaluation struct {
 
 func (x *Evaluation) Reset() {
 	*x = Evaluation{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[22]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2000,7 +2329,7 @@ func (x *Evaluation) String() string {
 func (*Evaluation) ProtoMessage() {}
 
 func (x *Evaluation) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[22]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2013,7 +2342,7 @@ func (x *Evaluation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evaluation.ProtoReflect.Descriptor instead.
 func (*Evaluation) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{22}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Evaluation) GetValues() []*Value {
@@ -2053,7 +2382,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[23]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2065,7 +2394,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[23]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2078,7 +2407,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{23}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Value) GetKind() isValue_Kind {
@@ -2267,7 +2596,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[24]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2279,7 +2608,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[24]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2292,7 +2621,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{24}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *List) GetValues() []*Value {
@@ -2311,7 +2640,7 @@ type Object struct {
 
 func (x *Object) Reset() {
 	*x = Object{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[25]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2323,7 +2652,7 @@ func (x *Object) String() string {
 func (*Object) ProtoMessage() {}
 
 func (x *Object) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[25]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2336,7 +2665,7 @@ func (x *Object) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Object.ProtoReflect.Descriptor instead.
 func (*Object) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{25}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Object) GetFields() []*Field {
@@ -2356,7 +2685,7 @@ type Field struct {
 
 func (x *Field) Reset() {
 	*x = Field{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[26]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2368,7 +2697,7 @@ func (x *Field) String() string {
 func (*Field) ProtoMessage() {}
 
 func (x *Field) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[26]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2381,7 +2710,7 @@ func (x *Field) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Field.ProtoReflect.Descriptor instead.
 func (*Field) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{26}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Field) GetName() []byte {
@@ -2411,7 +2740,7 @@ type Time struct {
 
 func (x *Time) Reset() {
 	*x = Time{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[27]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2423,7 +2752,7 @@ func (x *Time) String() string {
 func (*Time) ProtoMessage() {}
 
 func (x *Time) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[27]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2436,7 +2765,7 @@ func (x *Time) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Time.ProtoReflect.Descriptor instead.
 func (*Time) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{27}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Time) GetUnixSeconds() int64 {
@@ -2477,14 +2806,16 @@ type Failure struct {
 	RetryAfterNanos int64       `protobuf:"varint,4,opt,name=retry_after_nanos,json=retryAfterNanos,proto3" json:"retry_after_nanos,omitempty"`
 	Conditions      []Condition `protobuf:"varint,5,rep,packed,name=conditions,proto3,enum=understudy.component.v1.Condition" json:"conditions,omitempty"`
 	// If set, only the parts with these indexes have failed.
-	Parts         map[int64]*Failure `protobuf:"bytes,6,rep,name=parts,proto3" json:"parts,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Parts map[int64]*Failure `protobuf:"bytes,6,rep,name=parts,proto3" json:"parts,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The reason that the sender of the message may see.
+	Reason        []byte `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[28]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2496,7 +2827,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[28]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2509,7 +2840,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{28}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Failure) GetText() []byte {
@@ -2554,6 +2885,13 @@ func (x *Failure) GetParts() map[int64]*Failure {
 	return nil
 }
 
+func (x *Failure) GetReason() []byte {
+	if x != nil {
+		return x.Reason
+	}
+	return nil
+}
+
 var File_understudy_component_v1_component_proto protoreflect.FileDescriptor
 
 const file_understudy_component_v1_component_proto_rawDesc = "" +
@@ -2589,14 +2927,15 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\radapter_scope\x18\t \x01(\tR\fadapterScope\x12\x12\n" +
 	"\x04step\x18\n" +
 	" \x01(\fR\x04step\x12\x1b\n" +
-	"\tall_nodes\x18\v \x01(\bR\ballNodes\"\xa6\x01\n" +
+	"\tall_nodes\x18\v \x01(\bR\ballNodes\"\xbc\x01\n" +
 	"\x04Node\x12\x14\n" +
 	"\x05shape\x18\x01 \x01(\tR\x05shape\x12\x12\n" +
 	"\x04line\x18\x02 \x01(\x05R\x04line\x12\x12\n" +
 	"\x04text\x18\x03 \x01(\fR\x04text\x123\n" +
 	"\x05items\x18\x04 \x03(\v2\x1d.understudy.component.v1.NodeR\x05items\x12\x10\n" +
 	"\x03key\x18\x05 \x01(\fR\x03key\x12\x19\n" +
-	"\bkey_line\x18\x06 \x01(\x05R\akeyLine\"S\n" +
+	"\bkey_line\x18\x06 \x01(\x05R\akeyLine\x12\x14\n" +
+	"\x05typed\x18\a \x01(\bR\x05typed\"S\n" +
 	"\vOptionError\x12\x12\n" +
 	"\x04line\x18\x01 \x01(\x05R\x04line\x12\x16\n" +
 	"\x06option\x18\x02 \x01(\fR\x06option\x12\x18\n" +
@@ -2614,7 +2953,8 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\x05Piece\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\bR\x04last\"\a\n" +
-	"\x05Empty\"\xe5\a\n" +
+	"\x05Empty\"\x8d\n" +
+	"\n" +
 	"\x04Call\x123\n" +
 	"\x04open\x18\x01 \x01(\v2\x1d.understudy.component.v1.OpenH\x00R\x04open\x126\n" +
 	"\x05close\x18\x02 \x01(\v2\x1e.understudy.component.v1.EmptyH\x00R\x05close\x12:\n" +
@@ -2623,6 +2963,7 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\aprocess\x18\x05 \x01(\v2\x1e.understudy.component.v1.PartsH\x00R\aprocess\x12:\n" +
 	"\aproduce\x18\x06 \x01(\v2\x1e.understudy.component.v1.PartsH\x00R\aproduce\x12H\n" +
 	"\x0ftest_connection\x18\x15 \x01(\v2\x1d.understudy.component.v1.OpenH\x00R\x0etestConnection\x126\n" +
+	"\x05reply\x18\x1e \x01(\v2\x1e.understudy.component.v1.ReplyH\x00R\x05reply\x126\n" +
 	"\x05leads\x18\a \x01(\v2\x1e.understudy.component.v1.EmptyH\x00R\x05leads\x12\x1a\n" +
 	"\areserve\x18\b \x01(\x03H\x00R\areserve\x12\x1a\n" +
 	"\arelease\x18\t \x01(\x04H\x00R\arelease\x128\n" +
@@ -2633,7 +2974,11 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\n" +
 	"load_state\x18\r \x01(\v2\x1e.understudy.component.v1.EmptyH\x00R\tloadState\x12\x1f\n" +
 	"\n" +
-	"save_state\x18\x0e \x01(\fH\x00R\tsaveState\x12\x16\n" +
+	"save_state\x18\x0e \x01(\fH\x00R\tsaveState\x123\n" +
+	"\x04grow\x18\x1f \x01(\v2\x1d.understudy.component.v1.GrowH\x00R\x04grow\x12?\n" +
+	"\bretrying\x18  \x01(\v2!.understudy.component.v1.RetryingH\x00R\bretrying\x129\n" +
+	"\x06render\x18! \x01(\v2\x1f.understudy.component.v1.RenderH\x00R\x06render\x12=\n" +
+	"\tadd_reply\x18\" \x01(\v2\x1e.understudy.component.v1.PartsH\x00R\baddReply\x12\x16\n" +
 	"\x06parent\x18\x0f \x01(\x04R\x06parent\x12&\n" +
 	"\x0fsent_unix_nanos\x18\x10 \x01(\x03R\rsentUnixNanos\x12#\n" +
 	"\rtimeout_nanos\x18\x11 \x01(\x03R\ftimeoutNanos\x12\x1a\n" +
@@ -2648,14 +2993,29 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\x11takeover_mirrored\x18\x04 \x01(\bR\x10takeoverMirrored\"\\\n" +
 	"\x06Settle\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\x04R\x06handle\x12:\n" +
-	"\afailure\x18\x02 \x01(\v2 .understudy.component.v1.FailureR\afailure\"\xa4\x02\n" +
+	"\afailure\x18\x02 \x01(\v2 .understudy.component.v1.FailureR\afailure\"U\n" +
+	"\x05Reply\x12\x16\n" +
+	"\x06handle\x18\x01 \x01(\x04R\x06handle\x124\n" +
+	"\x05parts\x18\x02 \x01(\v2\x1e.understudy.component.v1.PartsR\x05parts\">\n" +
+	"\x04Grow\x12 \n" +
+	"\vreservation\x18\x01 \x01(\x04R\vreservation\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"g\n" +
+	"\bRetrying\x12:\n" +
+	"\afailure\x18\x01 \x01(\v2 .understudy.component.v1.FailureR\afailure\x12\x1f\n" +
+	"\vpause_nanos\x18\x02 \x01(\x03R\n" +
+	"pauseNanos\"T\n" +
+	"\x06Render\x12\x1a\n" +
+	"\btemplate\x18\x01 \x01(\fR\btemplate\x12\x18\n" +
+	"\aorigins\x18\x02 \x03(\x03R\aorigins\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\x03R\x05count\"\xba\x02\n" +
 	"\x06Answer\x12:\n" +
 	"\afailure\x18\x01 \x01(\v2 .understudy.component.v1.FailureR\afailure\x12=\n" +
 	"\bdelivery\x18\x02 \x01(\v2!.understudy.component.v1.DeliveryR\bdelivery\x124\n" +
 	"\x05parts\x18\x03 \x01(\v2\x1e.understudy.component.v1.PartsR\x05parts\x12\x16\n" +
 	"\x06number\x18\x04 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04flag\x18\x05 \x01(\bR\x04flag\x12\x12\n" +
-	"\x04text\x18\x06 \x01(\fR\x04text\x12)\n" +
+	"\x04text\x18\x06 \x01(\fR\x04text\x12\x14\n" +
+	"\x05texts\x18\x0f \x03(\fR\x05texts\x12)\n" +
 	"\x10receiver_answers\x18\a \x03(\fR\x0freceiverAnswers\"\xca\x01\n" +
 	"\x06Status\x12\"\n" +
 	"\fcapabilities\x18\x01 \x01(\tR\fcapabilities\x12B\n" +
@@ -2670,14 +3030,15 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\amessage\x18\x02 \x01(\fR\amessage\x12>\n" +
 	"\n" +
 	"attributes\x18\x03 \x03(\v2\x1e.understudy.component.v1.FieldR\n" +
-	"attributes\"\xda\x01\n" +
+	"attributes\"\xf4\x01\n" +
 	"\bDelivery\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\x04R\x06handle\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x124\n" +
 	"\x05parts\x18\x03 \x01(\v2\x1e.understudy.component.v1.PartsR\x05parts\x12\x16\n" +
 	"\x06digest\x18\x04 \x01(\fR\x06digest\x126\n" +
 	"\x05fault\x18\x05 \x01(\v2 .understudy.component.v1.FailureR\x05fault\x12 \n" +
-	"\vreservation\x18\x06 \x01(\x04R\vreservation\"<\n" +
+	"\vreservation\x18\x06 \x01(\x04R\vreservation\x12\x18\n" +
+	"\areplies\x18\x0f \x01(\bR\areplies\"<\n" +
 	"\x05Parts\x123\n" +
 	"\x05parts\x18\x01 \x03(\v2\x1d.understudy.component.v1.PartR\x05parts\"\xb6\x04\n" +
 	"\x04Part\x12\x1d\n" +
@@ -2731,7 +3092,7 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\funix_seconds\x18\x01 \x01(\x12R\vunixSeconds\x12\x14\n" +
 	"\x05nanos\x18\x02 \x01(\x05R\x05nanos\x12\x12\n" +
 	"\x04zone\x18\x03 \x01(\fR\x04zone\x12\x16\n" +
-	"\x06offset\x18\x04 \x01(\x11R\x06offset\"\xfd\x02\n" +
+	"\x06offset\x18\x04 \x01(\x11R\x06offset\"\x95\x03\n" +
 	"\aFailure\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\fR\x04text\x12\x18\n" +
 	"\acontent\x18\x02 \x01(\bR\acontent\x125\n" +
@@ -2740,11 +3101,12 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\n" +
 	"conditions\x18\x05 \x03(\x0e2\".understudy.component.v1.ConditionR\n" +
 	"conditions\x12A\n" +
-	"\x05parts\x18\x06 \x03(\v2+.understudy.component.v1.Failure.PartsEntryR\x05parts\x1aZ\n" +
+	"\x05parts\x18\x06 \x03(\v2+.understudy.component.v1.Failure.PartsEntryR\x05parts\x12\x16\n" +
+	"\x06reason\x18\a \x01(\fR\x06reason\x1aZ\n" +
 	"\n" +
 	"PartsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x03R\x03key\x126\n" +
-	"\x05value\x18\x02 \x01(\v2 .understudy.component.v1.FailureR\x05value:\x028\x01*\x81\x02\n" +
+	"\x05value\x18\x02 \x01(\v2 .understudy.component.v1.FailureR\x05value:\x028\x01*\xb5\x02\n" +
 	"\tCondition\x12\x19\n" +
 	"\x15CONDITION_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12CONDITION_CANCELED\x10\x01\x12\x1f\n" +
@@ -2754,7 +3116,10 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\x12CONDITION_HANDOVER\x10\x05\x12\x17\n" +
 	"\x13CONDITION_ID_REUSED\x10\x06\x12\x19\n" +
 	"\x15CONDITION_NOT_LEADING\x10\a\x12 \n" +
-	"\x1cCONDITION_NO_CONNECTION_TEST\x10\b2\x9a\x02\n" +
+	"\x1cCONDITION_NO_CONNECTION_TEST\x10\b\x12\x19\n" +
+	"\x15CONDITION_NOT_STARTED\x10\t\x12\x17\n" +
+	"\x13CONDITION_CONTINUES\x10\n" +
+	"2\x9a\x02\n" +
 	"\x10ComponentService\x12_\n" +
 	"\bDescribe\x12(.understudy.component.v1.DescribeRequest\x1a).understudy.component.v1.DescribeResponse\x12V\n" +
 	"\x05Check\x12%.understudy.component.v1.CheckRequest\x1a&.understudy.component.v1.CheckResponse\x12M\n" +
@@ -2774,7 +3139,7 @@ func file_understudy_component_v1_component_proto_rawDescGZIP() []byte {
 }
 
 var file_understudy_component_v1_component_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_understudy_component_v1_component_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_understudy_component_v1_component_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_understudy_component_v1_component_proto_goTypes = []any{
 	(Condition)(0),           // 0: understudy.component.v1.Condition
 	(*DescribeRequest)(nil),  // 1: understudy.component.v1.DescribeRequest
@@ -2791,90 +3156,101 @@ var file_understudy_component_v1_component_proto_goTypes = []any{
 	(*Call)(nil),             // 12: understudy.component.v1.Call
 	(*Open)(nil),             // 13: understudy.component.v1.Open
 	(*Settle)(nil),           // 14: understudy.component.v1.Settle
-	(*Answer)(nil),           // 15: understudy.component.v1.Answer
-	(*Status)(nil),           // 16: understudy.component.v1.Status
-	(*Backlog)(nil),          // 17: understudy.component.v1.Backlog
-	(*LogRecord)(nil),        // 18: understudy.component.v1.LogRecord
-	(*Delivery)(nil),         // 19: understudy.component.v1.Delivery
-	(*Parts)(nil),            // 20: understudy.component.v1.Parts
-	(*Part)(nil),             // 21: understudy.component.v1.Part
-	(*Term)(nil),             // 22: understudy.component.v1.Term
-	(*Evaluation)(nil),       // 23: understudy.component.v1.Evaluation
-	(*Value)(nil),            // 24: understudy.component.v1.Value
-	(*List)(nil),             // 25: understudy.component.v1.List
-	(*Object)(nil),           // 26: understudy.component.v1.Object
-	(*Field)(nil),            // 27: understudy.component.v1.Field
-	(*Time)(nil),             // 28: understudy.component.v1.Time
-	(*Failure)(nil),          // 29: understudy.component.v1.Failure
-	nil,                      // 30: understudy.component.v1.Part.EvaluatedEntry
-	nil,                      // 31: understudy.component.v1.Failure.PartsEntry
+	(*Reply)(nil),            // 15: understudy.component.v1.Reply
+	(*Grow)(nil),             // 16: understudy.component.v1.Grow
+	(*Retrying)(nil),         // 17: understudy.component.v1.Retrying
+	(*Render)(nil),           // 18: understudy.component.v1.Render
+	(*Answer)(nil),           // 19: understudy.component.v1.Answer
+	(*Status)(nil),           // 20: understudy.component.v1.Status
+	(*Backlog)(nil),          // 21: understudy.component.v1.Backlog
+	(*LogRecord)(nil),        // 22: understudy.component.v1.LogRecord
+	(*Delivery)(nil),         // 23: understudy.component.v1.Delivery
+	(*Parts)(nil),            // 24: understudy.component.v1.Parts
+	(*Part)(nil),             // 25: understudy.component.v1.Part
+	(*Term)(nil),             // 26: understudy.component.v1.Term
+	(*Evaluation)(nil),       // 27: understudy.component.v1.Evaluation
+	(*Value)(nil),            // 28: understudy.component.v1.Value
+	(*List)(nil),             // 29: understudy.component.v1.List
+	(*Object)(nil),           // 30: understudy.component.v1.Object
+	(*Field)(nil),            // 31: understudy.component.v1.Field
+	(*Time)(nil),             // 32: understudy.component.v1.Time
+	(*Failure)(nil),          // 33: understudy.component.v1.Failure
+	nil,                      // 34: understudy.component.v1.Part.EvaluatedEntry
+	nil,                      // 35: understudy.component.v1.Failure.PartsEntry
 }
 var file_understudy_component_v1_component_proto_depIdxs = []int32{
 	6,  // 0: understudy.component.v1.CheckRequest.instance:type_name -> understudy.component.v1.Instance
 	8,  // 1: understudy.component.v1.CheckResponse.errors:type_name -> understudy.component.v1.OptionError
-	16, // 2: understudy.component.v1.CheckResponse.status:type_name -> understudy.component.v1.Status
+	20, // 2: understudy.component.v1.CheckResponse.status:type_name -> understudy.component.v1.Status
 	5,  // 3: understudy.component.v1.CheckResponse.findings:type_name -> understudy.component.v1.Finding
 	7,  // 4: understudy.component.v1.Instance.options:type_name -> understudy.component.v1.Node
 	7,  // 5: understudy.component.v1.Node.items:type_name -> understudy.component.v1.Node
 	12, // 6: understudy.component.v1.Frame.call:type_name -> understudy.component.v1.Call
-	15, // 7: understudy.component.v1.Frame.answer:type_name -> understudy.component.v1.Answer
-	29, // 8: understudy.component.v1.Frame.cancel:type_name -> understudy.component.v1.Failure
+	19, // 7: understudy.component.v1.Frame.answer:type_name -> understudy.component.v1.Answer
+	33, // 8: understudy.component.v1.Frame.cancel:type_name -> understudy.component.v1.Failure
 	11, // 9: understudy.component.v1.Frame.stopping:type_name -> understudy.component.v1.Empty
-	16, // 10: understudy.component.v1.Frame.status:type_name -> understudy.component.v1.Status
-	18, // 11: understudy.component.v1.Frame.log:type_name -> understudy.component.v1.LogRecord
+	20, // 10: understudy.component.v1.Frame.status:type_name -> understudy.component.v1.Status
+	22, // 11: understudy.component.v1.Frame.log:type_name -> understudy.component.v1.LogRecord
 	10, // 12: understudy.component.v1.Frame.piece:type_name -> understudy.component.v1.Piece
 	13, // 13: understudy.component.v1.Call.open:type_name -> understudy.component.v1.Open
 	11, // 14: understudy.component.v1.Call.close:type_name -> understudy.component.v1.Empty
 	11, // 15: understudy.component.v1.Call.receive:type_name -> understudy.component.v1.Empty
 	14, // 16: understudy.component.v1.Call.settle:type_name -> understudy.component.v1.Settle
-	20, // 17: understudy.component.v1.Call.process:type_name -> understudy.component.v1.Parts
-	20, // 18: understudy.component.v1.Call.produce:type_name -> understudy.component.v1.Parts
+	24, // 17: understudy.component.v1.Call.process:type_name -> understudy.component.v1.Parts
+	24, // 18: understudy.component.v1.Call.produce:type_name -> understudy.component.v1.Parts
 	13, // 19: understudy.component.v1.Call.test_connection:type_name -> understudy.component.v1.Open
-	11, // 20: understudy.component.v1.Call.leads:type_name -> understudy.component.v1.Empty
-	11, // 21: understudy.component.v1.Call.format:type_name -> understudy.component.v1.Empty
-	11, // 22: understudy.component.v1.Call.load_state:type_name -> understudy.component.v1.Empty
-	29, // 23: understudy.component.v1.Call.canceled:type_name -> understudy.component.v1.Failure
-	6,  // 24: understudy.component.v1.Open.instance:type_name -> understudy.component.v1.Instance
-	28, // 25: understudy.component.v1.Open.takeover_since:type_name -> understudy.component.v1.Time
-	29, // 26: understudy.component.v1.Settle.failure:type_name -> understudy.component.v1.Failure
-	29, // 27: understudy.component.v1.Answer.failure:type_name -> understudy.component.v1.Failure
-	19, // 28: understudy.component.v1.Answer.delivery:type_name -> understudy.component.v1.Delivery
-	20, // 29: understudy.component.v1.Answer.parts:type_name -> understudy.component.v1.Parts
-	29, // 30: understudy.component.v1.Status.unconnected:type_name -> understudy.component.v1.Failure
-	17, // 31: understudy.component.v1.Status.backlog:type_name -> understudy.component.v1.Backlog
-	28, // 32: understudy.component.v1.Backlog.oldest:type_name -> understudy.component.v1.Time
-	27, // 33: understudy.component.v1.LogRecord.attributes:type_name -> understudy.component.v1.Field
-	20, // 34: understudy.component.v1.Delivery.parts:type_name -> understudy.component.v1.Parts
-	29, // 35: understudy.component.v1.Delivery.fault:type_name -> understudy.component.v1.Failure
-	21, // 36: understudy.component.v1.Parts.parts:type_name -> understudy.component.v1.Part
-	27, // 37: understudy.component.v1.Part.metadata:type_name -> understudy.component.v1.Field
-	22, // 38: understudy.component.v1.Part.term:type_name -> understudy.component.v1.Term
-	30, // 39: understudy.component.v1.Part.evaluated:type_name -> understudy.component.v1.Part.EvaluatedEntry
-	29, // 40: understudy.component.v1.Part.failure:type_name -> understudy.component.v1.Failure
-	24, // 41: understudy.component.v1.Evaluation.values:type_name -> understudy.component.v1.Value
-	29, // 42: understudy.component.v1.Evaluation.failure:type_name -> understudy.component.v1.Failure
-	28, // 43: understudy.component.v1.Value.time:type_name -> understudy.component.v1.Time
-	25, // 44: understudy.component.v1.Value.list:type_name -> understudy.component.v1.List
-	26, // 45: understudy.component.v1.Value.object:type_name -> understudy.component.v1.Object
-	24, // 46: understudy.component.v1.List.values:type_name -> understudy.component.v1.Value
-	27, // 47: understudy.component.v1.Object.fields:type_name -> understudy.component.v1.Field
-	24, // 48: understudy.component.v1.Field.value:type_name -> understudy.component.v1.Value
-	22, // 49: understudy.component.v1.Failure.fenced:type_name -> understudy.component.v1.Term
-	0,  // 50: understudy.component.v1.Failure.conditions:type_name -> understudy.component.v1.Condition
-	31, // 51: understudy.component.v1.Failure.parts:type_name -> understudy.component.v1.Failure.PartsEntry
-	23, // 52: understudy.component.v1.Part.EvaluatedEntry.value:type_name -> understudy.component.v1.Evaluation
-	29, // 53: understudy.component.v1.Failure.PartsEntry.value:type_name -> understudy.component.v1.Failure
-	1,  // 54: understudy.component.v1.ComponentService.Describe:input_type -> understudy.component.v1.DescribeRequest
-	3,  // 55: understudy.component.v1.ComponentService.Check:input_type -> understudy.component.v1.CheckRequest
-	9,  // 56: understudy.component.v1.ComponentService.Session:input_type -> understudy.component.v1.Frame
-	2,  // 57: understudy.component.v1.ComponentService.Describe:output_type -> understudy.component.v1.DescribeResponse
-	4,  // 58: understudy.component.v1.ComponentService.Check:output_type -> understudy.component.v1.CheckResponse
-	9,  // 59: understudy.component.v1.ComponentService.Session:output_type -> understudy.component.v1.Frame
-	57, // [57:60] is the sub-list for method output_type
-	54, // [54:57] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	15, // 20: understudy.component.v1.Call.reply:type_name -> understudy.component.v1.Reply
+	11, // 21: understudy.component.v1.Call.leads:type_name -> understudy.component.v1.Empty
+	11, // 22: understudy.component.v1.Call.format:type_name -> understudy.component.v1.Empty
+	11, // 23: understudy.component.v1.Call.load_state:type_name -> understudy.component.v1.Empty
+	16, // 24: understudy.component.v1.Call.grow:type_name -> understudy.component.v1.Grow
+	17, // 25: understudy.component.v1.Call.retrying:type_name -> understudy.component.v1.Retrying
+	18, // 26: understudy.component.v1.Call.render:type_name -> understudy.component.v1.Render
+	24, // 27: understudy.component.v1.Call.add_reply:type_name -> understudy.component.v1.Parts
+	33, // 28: understudy.component.v1.Call.canceled:type_name -> understudy.component.v1.Failure
+	6,  // 29: understudy.component.v1.Open.instance:type_name -> understudy.component.v1.Instance
+	32, // 30: understudy.component.v1.Open.takeover_since:type_name -> understudy.component.v1.Time
+	33, // 31: understudy.component.v1.Settle.failure:type_name -> understudy.component.v1.Failure
+	24, // 32: understudy.component.v1.Reply.parts:type_name -> understudy.component.v1.Parts
+	33, // 33: understudy.component.v1.Retrying.failure:type_name -> understudy.component.v1.Failure
+	33, // 34: understudy.component.v1.Answer.failure:type_name -> understudy.component.v1.Failure
+	23, // 35: understudy.component.v1.Answer.delivery:type_name -> understudy.component.v1.Delivery
+	24, // 36: understudy.component.v1.Answer.parts:type_name -> understudy.component.v1.Parts
+	33, // 37: understudy.component.v1.Status.unconnected:type_name -> understudy.component.v1.Failure
+	21, // 38: understudy.component.v1.Status.backlog:type_name -> understudy.component.v1.Backlog
+	32, // 39: understudy.component.v1.Backlog.oldest:type_name -> understudy.component.v1.Time
+	31, // 40: understudy.component.v1.LogRecord.attributes:type_name -> understudy.component.v1.Field
+	24, // 41: understudy.component.v1.Delivery.parts:type_name -> understudy.component.v1.Parts
+	33, // 42: understudy.component.v1.Delivery.fault:type_name -> understudy.component.v1.Failure
+	25, // 43: understudy.component.v1.Parts.parts:type_name -> understudy.component.v1.Part
+	31, // 44: understudy.component.v1.Part.metadata:type_name -> understudy.component.v1.Field
+	26, // 45: understudy.component.v1.Part.term:type_name -> understudy.component.v1.Term
+	34, // 46: understudy.component.v1.Part.evaluated:type_name -> understudy.component.v1.Part.EvaluatedEntry
+	33, // 47: understudy.component.v1.Part.failure:type_name -> understudy.component.v1.Failure
+	28, // 48: understudy.component.v1.Evaluation.values:type_name -> understudy.component.v1.Value
+	33, // 49: understudy.component.v1.Evaluation.failure:type_name -> understudy.component.v1.Failure
+	32, // 50: understudy.component.v1.Value.time:type_name -> understudy.component.v1.Time
+	29, // 51: understudy.component.v1.Value.list:type_name -> understudy.component.v1.List
+	30, // 52: understudy.component.v1.Value.object:type_name -> understudy.component.v1.Object
+	28, // 53: understudy.component.v1.List.values:type_name -> understudy.component.v1.Value
+	31, // 54: understudy.component.v1.Object.fields:type_name -> understudy.component.v1.Field
+	28, // 55: understudy.component.v1.Field.value:type_name -> understudy.component.v1.Value
+	26, // 56: understudy.component.v1.Failure.fenced:type_name -> understudy.component.v1.Term
+	0,  // 57: understudy.component.v1.Failure.conditions:type_name -> understudy.component.v1.Condition
+	35, // 58: understudy.component.v1.Failure.parts:type_name -> understudy.component.v1.Failure.PartsEntry
+	27, // 59: understudy.component.v1.Part.EvaluatedEntry.value:type_name -> understudy.component.v1.Evaluation
+	33, // 60: understudy.component.v1.Failure.PartsEntry.value:type_name -> understudy.component.v1.Failure
+	1,  // 61: understudy.component.v1.ComponentService.Describe:input_type -> understudy.component.v1.DescribeRequest
+	3,  // 62: understudy.component.v1.ComponentService.Check:input_type -> understudy.component.v1.CheckRequest
+	9,  // 63: understudy.component.v1.ComponentService.Session:input_type -> understudy.component.v1.Frame
+	2,  // 64: understudy.component.v1.ComponentService.Describe:output_type -> understudy.component.v1.DescribeResponse
+	4,  // 65: understudy.component.v1.ComponentService.Check:output_type -> understudy.component.v1.CheckResponse
+	9,  // 66: understudy.component.v1.ComponentService.Session:output_type -> understudy.component.v1.Frame
+	64, // [64:67] is the sub-list for method output_type
+	61, // [61:64] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_understudy_component_v1_component_proto_init() }
@@ -2899,6 +3275,7 @@ func file_understudy_component_v1_component_proto_init() {
 		(*Call_Process)(nil),
 		(*Call_Produce)(nil),
 		(*Call_TestConnection)(nil),
+		(*Call_Reply)(nil),
 		(*Call_Leads)(nil),
 		(*Call_Reserve)(nil),
 		(*Call_Release)(nil),
@@ -2907,9 +3284,13 @@ func file_understudy_component_v1_component_proto_init() {
 		(*Call_Finished)(nil),
 		(*Call_LoadState)(nil),
 		(*Call_SaveState)(nil),
+		(*Call_Grow)(nil),
+		(*Call_Retrying)(nil),
+		(*Call_Render)(nil),
+		(*Call_AddReply)(nil),
 	}
-	file_understudy_component_v1_component_proto_msgTypes[20].OneofWrappers = []any{}
-	file_understudy_component_v1_component_proto_msgTypes[23].OneofWrappers = []any{
+	file_understudy_component_v1_component_proto_msgTypes[24].OneofWrappers = []any{}
+	file_understudy_component_v1_component_proto_msgTypes[27].OneofWrappers = []any{
 		(*Value_Text)(nil),
 		(*Value_Binary)(nil),
 		(*Value_Flag)(nil),
@@ -2928,7 +3309,7 @@ func file_understudy_component_v1_component_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_component_v1_component_proto_rawDesc), len(file_understudy_component_v1_component_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   31,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,13 +1,10 @@
-package httpclient
+package httpbenthos
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"io"
-	"io/fs"
-	"log/slog"
-	"net/http"
 	"strings"
 	"sync"
 	"time"
@@ -15,16 +12,17 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"github.com/redpanda-data/benthos/v4/public/service/codec"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpbody"
+	"github.com/understudy-ha/understudy/bootstrap/components/http/httpclient"
 )
 
-func inputSpec() *service.ConfigSpec {
+func pollerType() Type {
 	stream := append([]*service.ConfigField{
 		service.NewBoolField("enabled").Default(false),
 		service.NewBoolField("reconnect").Default(true),
 	}, codec.DeprecatedCodecFields("lines")...)
-	return service.NewConfigSpec().Stable().Fields(fields(http.MethodGet)...).Fields(
-		service.NewInterpolatedStringField("payload").Description("The content of each request.").Optional(),
+	return newType("http_client", httpclient.PollerDefinition(),
 		service.NewBoolField("drop_empty_bodies").Default(true),
 		service.NewObjectField("stream", stream...).Description("Read the answer piece by piece, as long as it lasts.").Optional(),
 		service.NewAutoRetryNacksToggleField(),
@@ -33,36 +31,32 @@ func inputSpec() *service.ConfigSpec {
 
 // poller is the input http_client: each answer is a message.
 type poller struct {
-	*Client
+	instance  *bridge.Instance
+	client    *httpclient.Poller
 	dropEmpty bool
 	// previous is what the expressions of the next request read: the last messages, or an empty one. Benthos connects and reads from one
 	// goroutine.
 	previous service.MessageBatch
 }
 
-func newInput(
-	parsed *service.ParsedConfig, resources *service.Resources, files fs.FS, shared *Shared, log *slog.Logger,
-) (service.BatchInput, error) {
-	c, err := readConfig(parsed)
-	if err != nil {
+func newPoller(instance *bridge.Instance, parsed *service.ParsedConfig) (made service.BatchInput, err error) {
+	p := &poller{instance: instance, previous: service.MessageBatch{service.NewMessage(nil)}}
+	p.client, _ = instance.Component.(*httpclient.Poller)
+	if p.dropEmpty, err = parsed.FieldBool("drop_empty_bodies"); err != nil {
 		return nil, err
 	}
-	r := &reader{parsed: parsed}
-	if c.polls = true; parsed.Contains("payload") && read(r, parsed.FieldString, "payload") != "" {
-		c.payload = read(r, parsed.FieldInterpolatedString, "payload")
-	}
-	p := &poller{
-		Client: newClient(c, files, shared, log), dropEmpty: read(r, parsed.FieldBool, "drop_empty_bodies"),
-		previous: service.MessageBatch{service.NewMessage(nil)},
-	}
-	p.wantsBody, p.redirectIsAnswer = true, !c.followRedirects
-	p.streams = parsed.Contains("stream") && read(r, parsed.FieldBool, "stream", "enabled")
-	if err := errors.Join(r.err, p.limit(resources)); err != nil || !p.streams {
+	if err := p.client.Open(context.Background()); err != nil || !parsed.Contains("stream") { // it only reads files
 		return p, err
 	}
-	s := &streamer{poller: p, reconnect: read(r, parsed.FieldBool, "stream", "reconnect")}
+	if streams, err := parsed.FieldBool("stream", "enabled"); err != nil || !streams {
+		return p, err
+	}
+	s := &streamer{poller: p}
+	if s.reconnect, err = parsed.FieldBool("stream", "reconnect"); err != nil {
+		return nil, err
+	}
 	s.scanners, err = codec.DeprecatedCodecFromParsed(parsed.Namespace("stream"))
-	return s, errors.Join(r.err, err)
+	return s, err
 }
 
 // Connect has nothing to do.
@@ -74,19 +68,14 @@ const firstIdlePause, maxIdlePause = 100 * time.Millisecond, time.Second
 // ReadBatch sends requests until an answer has a message. Benthos pauses after an error.
 func (p *poller) ReadBatch(ctx context.Context) (service.MessageBatch, service.AckFunc, error) {
 	for pause := firstIdlePause; ; pause = min(2*pause, maxIdlePause) {
-		got, err := p.send(ctx, p.previous, delivery{})
+		parts, err := p.client.Process(p.instance.Export(ctx, p.previous))
 		if err != nil {
 			return nil, nil, err
 		}
-		p.shared.holds.note(got.address, got.header, p.maxPause) // a server may set the pace of polling with any status
-		messages, err := p.messages(service.MessageBatch{service.NewMessage(nil)}, got)
-		if err != nil {
-			return nil, nil, err
-		}
-		if messages = p.take(messages); messages != nil {
+		if messages := p.take(bridge.Import(parts)); messages != nil {
 			return messages, func(context.Context, error) error { return nil }, nil
 		}
-		if err := wait(ctx, nil, pause); err != nil {
+		if err := wait(ctx, pause); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -105,10 +94,7 @@ func (p *poller) take(messages service.MessageBatch) service.MessageBatch {
 }
 
 // Close ends the connections.
-func (p *poller) Close(context.Context) error {
-	p.close()
-	return nil
-}
+func (p *poller) Close(ctx context.Context) error { return p.client.Close(ctx) }
 
 // streamer is the input http_client with stream enabled: a scanner cuts one long answer into messages.
 type streamer struct {
@@ -132,20 +118,20 @@ func (s *streamer) Connect(ctx context.Context) error {
 	}
 	lasting, hangUp := context.WithCancel(context.WithoutCancel(ctx)) // the answer outlives this call
 	defer context.AfterFunc(ctx, hangUp)()
-	got, err := s.send(lasting, s.previous, delivery{})
+	stream, header, err := s.client.Stream(s.instance.Export(lasting, s.previous))
 	if err != nil {
 		hangUp()
 		return err
 	}
-	body := &httpbody.Limited{Reader: got.stream, Left: maxAnswer}
-	scanner, err := s.scanners.Create(readCloser{body, got.stream}, func(context.Context, error) error { return nil }, service.NewScannerSourceDetails())
+	body := &httpbody.Limited{Reader: stream, Left: httpclient.MaxAnswer}
+	scanner, err := s.scanners.Create(readCloser{body, stream}, func(context.Context, error) error { return nil }, service.NewScannerSourceDetails())
 	if err != nil {
 		hangUp()
-		return errors.Join(err, got.stream.Close())
+		return errors.Join(err, stream.Close())
 	}
 	headers := service.NewMessage(nil)
-	for name := range got.header {
-		headers.MetaSetMut(strings.ToLower(name), got.header.Get(name))
+	for name := range header {
+		headers.MetaSetMut(strings.ToLower(name), header.Get(name))
 	}
 	s.previous, s.scanner, s.body, s.hangUp = service.MessageBatch{headers}, scanner, body, hangUp
 	return nil
@@ -160,7 +146,7 @@ func (s *streamer) ReadBatch(ctx context.Context) (service.MessageBatch, service
 	}
 	defer context.AfterFunc(ctx, s.hangUp)()
 	for {
-		s.body.Left = maxAnswer // the limit is for each message
+		s.body.Left = httpclient.MaxAnswer // the limit is for each message
 		messages, ack, err := s.scanner.NextBatch(ctx)
 		if err != nil {
 			return nil, nil, s.endLocked(ctx, err)
@@ -179,7 +165,7 @@ func (s *streamer) endLocked(ctx context.Context, err error) error {
 	case !errors.Is(err, io.EOF):
 		return err
 	case s.reconnect:
-		return cmp.Or(wait(ctx, nil, firstIdlePause), service.ErrNotConnected)
+		return cmp.Or(wait(ctx, firstIdlePause), service.ErrNotConnected)
 	}
 	return service.ErrEndOfInput
 }
@@ -199,4 +185,19 @@ func (s *streamer) Close(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return errors.Join(s.disconnectLocked(ctx), s.scanners.Close(ctx), s.poller.Close(ctx))
+}
+
+// readCloser reads a limited body, and closes the whole.
+type readCloser struct {
+	io.Reader
+	io.Closer
+}
+
+func wait(ctx context.Context, pause time.Duration) error {
+	select {
+	case <-time.After(pause):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }

@@ -1,0 +1,90 @@
+package bridge
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// templates are those of a component that renders them itself. They are safe for concurrent use.
+type templates struct {
+	// notNull has the source of each template, with its Option.NotNull.
+	notNull map[string]bool
+	// parsed has a *service.InterpolatedString for each source, and for the pieces of sources that have been rendered.
+	parsed sync.Map
+}
+
+// compileTemplates parses the templates in a configuration, and reports their errors to it.
+func compileTemplates(config *component.Config) *templates {
+	t := &templates{notNull: map[string]bool{}}
+	config.Walk(func(_ string, option component.Option, owner *component.Config) {
+		var sources []string
+		if option.Type == component.TypeTemplate {
+			sources = []string{owner.String(option.Name)}
+		} else if option.Type == component.TypeTemplates {
+			sources = slices.Sorted(maps.Values(owner.Map(option.Name)))
+		}
+		for _, source := range sources {
+			t.notNull[source] = t.notNull[source] || option.NotNull
+			if _, err := parseTemplate(source, option.NotNull); err != nil {
+				owner.Errorf(option.Name, "%q: %v", source, err)
+			}
+		}
+	})
+	return t
+}
+
+// get refuses a text that is not from the adapter file: a message must not be able to bring its own expressions.
+func (t *templates) get(text string) (*service.InterpolatedString, error) {
+	cached, _ := t.parsed.Load(text)
+	if parsed, found := cached.(*service.InterpolatedString); found {
+		return parsed, nil
+	}
+	known, strict := false, false
+	for source, notNull := range t.notNull {
+		if strings.Contains(source, text) {
+			known, strict = true, strict || notNull
+		}
+	}
+	if !known {
+		return nil, errors.New("the text is no part of a template option")
+	}
+	parsed, err := parseTemplate(text, strict)
+	if err == nil {
+		t.parsed.Store(text, parsed)
+	}
+	return parsed, err
+}
+
+func (h *host) Render(template string, parts []*component.Message, n int) ([]string, error) {
+	texts, err := h.render(template, parts, n)
+	return texts, component.Content(err)
+}
+
+func (h *host) render(template string, parts []*component.Message, n int) ([]string, error) {
+	if h.in.templates == nil || n < 0 || n > len(parts) {
+		return nil, fmt.Errorf("%s %s calls Render without RendersTemplates, or for more parts than it passes", h.in.Spec.Kind, h.in.Spec.Name)
+	}
+	parsed, err := h.in.templates.get(template)
+	if err != nil {
+		return nil, err
+	}
+	batch, err := h.origins(parts)
+	if err != nil {
+		return nil, err
+	}
+	texts, executor := make([]string, n), batch.InterpolationExecutor(parsed)
+	for i := range texts {
+		if texts[i], err = executor.TryString(i); err != nil {
+			return nil, err
+		}
+	}
+	return texts, nil
+}

@@ -1,0 +1,47 @@
+// Package credential recognizes the credentials of a sender, and marks them in metadata so that the engine can remove them.
+package credential
+
+import (
+	"hash/crc32"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// MetaKey is the metadata that lists which other metadata are credentials of the sender. It has the form of a URL's query: each
+// name with a checksum of its value, so that a value which the workflow has replaced is not taken for the sender's.
+const MetaKey = "http_server_credentials"
+
+// credentialEndings end the names of headers and parameters that carry a credential, in lower case and without - and _.
+var credentialEndings = []string{
+	"authorization", "authentication", "auth", "cookie", "password", "passwd", "pwd", "passphrase", "secret", "token", "jwt", "assertion",
+	"credential", "credentials", "signature", "signature256", "hmacsha256", "sig", "sessionid",
+	"apikey", "accesskey", "authkey", "secretkey", "privatekey", "subscriptionkey", "functionskey",
+}
+
+var withoutSeparators = strings.NewReplacer("-", "", "_", "")
+
+// Is reports whether a header or a parameter with this name carries a credential.
+func Is(name string) bool {
+	plain := withoutSeparators.Replace(strings.ToLower(name))
+	return slices.ContainsFunc(credentialEndings, func(ending string) bool { return strings.HasSuffix(plain, ending) })
+}
+
+// Mark declares that the metadata with these names, and no others, are credentials of the sender.
+func Mark(part *component.Message, names []string) {
+	marks := url.Values{}
+	for _, name := range names {
+		marks.Set(name, Checksum(part.Meta(name)))
+	}
+	if delete(part.Metadata, MetaKey); len(marks) > 0 {
+		part.Metadata[MetaKey] = marks.Encode()
+	}
+}
+
+// Checksum stands for a value in the list of MetaKey.
+func Checksum(value string) string {
+	return strconv.FormatUint(uint64(crc32.ChecksumIEEE([]byte(value))), 36)
+}

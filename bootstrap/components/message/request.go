@@ -1,0 +1,30 @@
+package message
+
+import (
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// Request is the identity that a waiting sender has given to its message. Both fields are empty if it has given none. It is kept in the
+// contexts of the parts, where it passes through the inputs of Benthos.
+type Request struct{ ID, Digest string }
+
+type requestKey struct{}
+
+// AttachTo replaces each part by one that has the identity.
+func (r Request) AttachTo(parts service.MessageBatch) {
+	for i, part := range parts {
+		parts[i] = withValue(part, requestKey{}, r)
+	}
+}
+
+// RequestOf returns the identity of the request that a batch was made of; false if it has another source.
+func RequestOf(batch ports.Batch) (Request, bool) {
+	own, err := Own(batch)
+	if err != nil || own.Parts() == 0 {
+		return Request{}, false
+	}
+	found, is := own.FirstContext().Value(requestKey{}).(Request)
+	return found, is
+}
