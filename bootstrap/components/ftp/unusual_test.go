@@ -15,7 +15,7 @@ import (
 )
 
 // scripted starts a server that answers each command with the text for its verb. LIST and RETR send their text as data, and STOR
-// discards what it gets. SIZE and MDTM describe a file only after the first of these, unless its name is "file".
+// discards what it gets. SIZE and MDTM describe a file of 10 bytes. Before a transfer, only /file exists.
 func scripted(t *testing.T, script map[string]string) files.Location {
 	t.Helper()
 	control, err := net.Listen("tcp", "127.0.0.1:0")

@@ -63,7 +63,12 @@ func (w *Wire) run(ctx context.Context, call func() error) (err error) {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	defer context.AfterFunc(ctx, func() { w.Cut(ctx.Err()) })()
+	release := context.AfterFunc(ctx, func() { w.Cut(ctx.Err()) })
+	defer func() {
+		if !release() { // the cut is on its way, and must not hit the next call
+			w.Cut(ctx.Err())
+		}
+	}()
 	w.Start()
 	defer w.Stop()
 	defer func() {

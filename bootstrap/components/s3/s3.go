@@ -47,7 +47,7 @@ func newLocation(options *component.Config, env component.Env) (files.Location, 
 		options.Errorf("url", "must not contain credentials; set access-key and secret-key")
 	}
 	s := &storage{
-		bucket: options.String("bucket"), conditional: options.Bool("conditional"), partSize: options.Size("part-size"),
+		bucket: options.String("bucket"), conditional: options.Bool("conditional"), partSize: options.Size("part-size"), copySize: copyPartSize,
 		transport: newTransport(remote.ReadTLS(options, endpoint.Scheme != "http"), options.Duration("timeout")), log: env.Logger,
 	}
 	if err := s3utils.CheckValidBucketName(s.bucket); err != nil && s.bucket != "" {

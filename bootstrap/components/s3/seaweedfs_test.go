@@ -66,7 +66,7 @@ func (s *store) testErrors(t *testing.T) {
 func (s *store) testConditions(t *testing.T) {
 	at := s.locate(t, "part-size: 5MiB,")
 	bucket, _ := at.Storage.(*storage)
-	bucket.amazon = true
+	bucket.amazon, bucket.copySize = true, minPartSize
 	for _, size := range []int{10, 11 << 20} {
 		name := fmt.Sprint(size)
 		remotetest.Must(t, remotetest.Write(t.Context(), at, name, remotetest.Random(size)))

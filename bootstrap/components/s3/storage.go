@@ -25,8 +25,9 @@ type storage struct {
 	// amazon is set for an endpoint of AWS, which is known to honour conditional writes.
 	amazon      bool
 	conditional bool
-	partSize    int64
-	log         *slog.Logger
+	// partSize and copySize are the most that one request uploads or copies.
+	partSize, copySize int64
+	log                *slog.Logger
 	// warned is done when a listing has had a key that is no path.
 	warned sync.Once
 }

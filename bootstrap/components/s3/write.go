@@ -171,7 +171,7 @@ func (s *storage) Copy(ctx context.Context, from files.Entry, to string) error {
 	if from.Version != "" {
 		headers["x-amz-copy-source-if-match"] = quote(from.Version)
 	}
-	if size := max(copyPartSize, from.Size/maxParts+1); from.Size > size {
+	if size := max(s.copySize, from.Size/maxParts+1); from.Size > size {
 		err = s.multipart(ctx, key, final, int((from.Size-1)/size+1), func(id string, number int) (string, error) {
 			start := int64(number-1) * size
 			copied, err := s.client.CopyObjectPart(ctx, s.bucket, source, s.bucket, key, id, number, start, min(size, from.Size-start), headers)

@@ -3,6 +3,7 @@
 package connectors_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,6 +65,14 @@ func (b s3Bucket) putInto(prefix string) func(context.Context, []string) error {
 	}
 }
 
+// drained returns nil if the source is empty. The receiver is listed only then, because that takes the server's time from the workflow.
+func (b s3Bucket) drained(ctx context.Context) error {
+	for object := range b.ListObjectsIter(ctx, testserver.S3Bucket, minio.ListObjectsOptions{Prefix: "in/message", MaxKeys: 1}) {
+		return cmp.Or(object.Err, fmt.Errorf("%s is still in the source", object.Key))
+	}
+	return ctx.Err()
+}
+
 func TestS3Count(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartSeaweedFS(t)
@@ -72,6 +81,9 @@ func TestS3Count(t *testing.T) {
 		Cluster: s3Adapter(countWorkflows(), proxy.Address(), ", timeout: 3s"),
 		Put:     bucket.putInto("in/"), Proxy: proxy, Restart: server.Restart, Duplicates: noDuplicates,
 		Received: func(ctx context.Context) (arrivals []arrival, err error) {
+			if err := bucket.drained(ctx); err != nil {
+				return nil, err
+			}
 			keys, err := bucket.keys(ctx, "out/")
 			for _, key := range keys {
 				if _, known := read[key]; !known {
@@ -85,13 +97,7 @@ func TestS3Count(t *testing.T) {
 			}
 			return arrivals, err
 		},
-		Drained: func(ctx context.Context) error {
-			keys, err := bucket.keys(ctx, "in/")
-			if len(keys) > 0 {
-				return fmt.Errorf("%d objects are left, such as %s", len(keys), keys[0])
-			}
-			return err
-		},
+		Drained: bucket.drained,
 	}.run(t)
 }
 
@@ -101,10 +107,9 @@ func BenchmarkS3(b *testing.B) {
 	throughput{
 		Cluster: s3Adapter(1, server.Address, ""), Workflow: "move-0",
 		Put: bucket.putInto("in/"),
-		// A full listing would take the server's time from the workflow. An object is deleted only after it has arrived.
 		Arrived: func(ctx context.Context) (int, error) {
-			for object := range bucket.ListObjectsIter(ctx, testserver.S3Bucket, minio.ListObjectsOptions{Prefix: "in/message", MaxKeys: 1}) {
-				return 0, object.Err
+			if err := bucket.drained(ctx); err != nil {
+				return 0, err
 			}
 			keys, err := bucket.keys(ctx, "out/")
 			return len(keys), err

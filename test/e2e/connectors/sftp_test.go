@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/pkg/sftp"
@@ -14,6 +17,7 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 
 	"github.com/understudy-ha/understudy/internal/testserver"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
 func sftpConnection(server *testserver.OpenSSH, address string) string {
@@ -25,6 +29,43 @@ func TestSFTPCount(t *testing.T) {
 	server := testserver.StartOpenSSH(t, testserver.OpenSSHOptions{})
 	proxy := testserver.NewProxy(t, server.Address)
 	newServedFolders(t).count(t, "sftp", sftpConnection(server, proxy.Address()), proxy, server.Restart)
+}
+
+// Only the first node has the key. The command finds that on the other before it starts, and the master's verdict reports it afterwards.
+func TestSFTPStandbyWithoutKey(t *testing.T) {
+	t.Parallel()
+	server := testserver.StartOpenSSH(t, testserver.OpenSSHOptions{})
+	key, err := os.ReadFile(server.KeyFile)
+	must(t, err)
+	options := newServedFolders(t).adapter(1, "sftp", strings.Replace(sftpConnection(server, server.Address), server.KeyFile, "partner.key", 1))
+	options.Nodes, options.Properties = 2, map[string]string{"connection.test.interval": "1s"}
+	nodes := newCluster(t, options)
+	first, second := nodes.Nodes[0], nodes.Nodes[1]
+	must(t, os.WriteFile(filepath.Join(first.Dir, "partner.key"), key, 0o600))
+	_, err = first.Command(within(t), "test-connection")
+	must(t, err)
+	if out, err := second.Command(within(t), "test-connection"); err == nil || !strings.Contains(out, "key-file: open partner.key") {
+		t.Fatalf("want a failure that names the key, got %v and\n%s", err, out)
+	}
+
+	must(t, first.Start())
+	settled(t, nodes)
+	must(t, second.Start())
+	awaitReported := func(want bool) {
+		eventually(t, fmt.Sprint("the failure is reported: ", want), func() error {
+			status, err := first.Status(t.Context())
+			reported := slices.ContainsFunc(status.GetHealth().GetReasons(), func(reason *controlv1.HealthReason) bool {
+				return reason.GetCode() == "connection-test" && reason.GetNode() == second.ID
+			})
+			if err == nil && reported != want {
+				err = fmt.Errorf("the verdict is %v", status.GetHealth())
+			}
+			return err
+		})
+	}
+	awaitReported(true)
+	must(t, os.WriteFile(filepath.Join(second.Dir, "partner.key"), key, 0o600))
+	awaitReported(false)
 }
 
 func BenchmarkSFTP(b *testing.B) {
