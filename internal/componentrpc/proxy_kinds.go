@@ -47,6 +47,7 @@ func (c consumerProxy) receive(ctx context.Context) (*component.Delivery, error)
 			return err
 		},
 	}
+	delivery.Redelivered = from.GetRedelivered()
 	if from.GetReplies() {
 		delivery.Reply = func(ctx context.Context, parts []*component.Message) {
 			encoded, err := encodeParts(parts)

@@ -75,7 +75,7 @@ func TestConsumerGetsReplyAndReason(t *testing.T) {
 		ctx := component.WithHost(t.Context(), node)
 		f := &fake{receive: func(context.Context) (*component.Delivery, error) {
 			return &component.Delivery{
-				Parts: one("request"),
+				Parts: one("request"), Redelivered: true,
 				Reply: func(ctx context.Context, parts []*component.Message) {
 					text, err := component.Render(ctx, "${! x }", parts)
 					node.calls <- fmt.Sprintf("%s %s %v", parts[0].Content, text, err)
@@ -90,6 +90,9 @@ func TestConsumerGetsReplyAndReason(t *testing.T) {
 		r := newRig[component.Consumer](ctx, t, f.define(component.KindConsumer), component.Env{})
 		delivery, err := r.instance.Receive(ctx)
 		must(t, err)
+		if !delivery.Redelivered {
+			t.Error("Redelivered was lost")
+		}
 		delivery.Reply(ctx, one("response"))
 		must(t, delivery.Settle(ctx, &component.ExplainedError{Reason: "why:", Err: errors.Join(component.ErrContinues, component.ErrNotStarted)}))
 		node.expect(t, "response ${! x }1 0 <nil>", "why:true true")

@@ -208,7 +208,7 @@ func (s *serverSession) receive(ctx context.Context, consumer component.Consumer
 	out := &componentv1.Delivery{
 		Handle: handle, Id: []byte(delivery.ID), Parts: parts, Digest: []byte(delivery.Digest), Fault: encodeFailure(delivery.Fault),
 	}
-	out.Replies = delivery.Reply != nil
+	out.Replies, out.Redelivered = delivery.Reply != nil, delivery.Redelivered
 	if reservation, is := delivery.Reservation.(*remoteReservation); is {
 		out.Reservation = reservation.handle
 	}

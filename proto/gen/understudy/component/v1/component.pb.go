@@ -1995,6 +1995,7 @@ type Delivery struct {
 	Reservation uint64 `protobuf:"varint,6,opt,name=reservation,proto3" json:"reservation,omitempty"`
 	// The delivery takes a reply.
 	Replies       bool `protobuf:"varint,15,opt,name=replies,proto3" json:"replies,omitempty"`
+	Redelivered   bool `protobuf:"varint,16,opt,name=redelivered,proto3" json:"redelivered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2074,6 +2075,13 @@ func (x *Delivery) GetReservation() uint64 {
 func (x *Delivery) GetReplies() bool {
 	if x != nil {
 		return x.Replies
+	}
+	return false
+}
+
+func (x *Delivery) GetRedelivered() bool {
+	if x != nil {
+		return x.Redelivered
 	}
 	return false
 }
@@ -3030,7 +3038,7 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\amessage\x18\x02 \x01(\fR\amessage\x12>\n" +
 	"\n" +
 	"attributes\x18\x03 \x03(\v2\x1e.understudy.component.v1.FieldR\n" +
-	"attributes\"\xf4\x01\n" +
+	"attributes\"\x96\x02\n" +
 	"\bDelivery\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\x04R\x06handle\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x124\n" +
@@ -3038,7 +3046,8 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\x06digest\x18\x04 \x01(\fR\x06digest\x126\n" +
 	"\x05fault\x18\x05 \x01(\v2 .understudy.component.v1.FailureR\x05fault\x12 \n" +
 	"\vreservation\x18\x06 \x01(\x04R\vreservation\x12\x18\n" +
-	"\areplies\x18\x0f \x01(\bR\areplies\"<\n" +
+	"\areplies\x18\x0f \x01(\bR\areplies\x12 \n" +
+	"\vredelivered\x18\x10 \x01(\bR\vredelivered\"<\n" +
 	"\x05Parts\x123\n" +
 	"\x05parts\x18\x01 \x03(\v2\x1d.understudy.component.v1.PartR\x05parts\"\xb6\x04\n" +
 	"\x04Part\x12\x1d\n" +
