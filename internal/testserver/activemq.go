@@ -29,7 +29,7 @@ const classicMain = `public class Classic {
     var broker = new org.apache.activemq.broker.BrokerService();
     broker.setUseJmx(false);
     broker.setDataDirectory(args[1]);
-    broker.addConnector("amqp://" + args[0] + "?transport.transformer=jms");
+    broker.addConnector("amqp://" + args[0] + "?transport.transformer=jms&wireFormat.idleTimeout=5000");
     broker.start();
     broker.waitUntilStopped();
   }

@@ -17,7 +17,7 @@ func StartRabbitMQ(t testing.TB, queues, bindings string) *Broker {
 	server, dir := needProgram(t, "rabbitmq-server"), t.TempDir()
 	b := &Broker{Address: fmt.Sprintf("127.0.0.1:%d", freeport.For(t))}
 	writeBrokerFiles(t, dir, map[string]string{
-		"rabbitmq.conf": fmt.Sprintf("listeners.tcp.1 = %s\nlog.console = true\nlog.console.level = warning\nlog.file = false\n"+
+		"rabbitmq.conf": fmt.Sprintf("listeners.tcp.1 = %s\nheartbeat = 5\nlog.console = true\nlog.console.level = warning\nlog.file = false\n"+
 			"definitions.import_backend = local_filesystem\ndefinitions.local.path = %s\n", b.Address, filepath.Join(dir, "definitions.json")),
 		"definitions.json": fmt.Sprintf(`{"vhosts": [{"name": "/"}], "users": [{"name": %q, "password": %q, "tags": []}], "queues": %s, "bindings": %s,
 			"permissions": [{"user": %[1]q, "vhost": "/", "configure": ".*", "read": ".*", "write": ".*"}]}`, AMQPAdmin, AMQPPassword, queues, bindings),

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/understudy-ha/understudy/internal/testserver"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -59,7 +60,15 @@ func testMarkedRepeats(t *testing.T, b broker, queue string) {
 		t.Errorf("%d messages are marked, want the repeat", marked)
 	}
 	must(t, produce(t, b.producer(t, "reply: true, body: text"), got[0].Parts[0].Derive([]byte("reply"))))
+
+	// The broker's idle timeout takes the message from a frozen consumer.
+	proxy := testserver.NewProxy(t, b.Address)
+	next(t, b.as(testserver.AMQPAdmin, proxy.Address()).consumer(t, "queue: replies, backlog-interval: 0s"))
+	defer proxy.Outage()
+	proxy.Partition()
+	frozen := time.Now()
 	expect(t, b.consumer(t, "queue: replies"), "reply")
+	t.Logf("the message of a frozen consumer was redelivered after %s", time.Since(frozen))
 }
 
 func TestClassic(t *testing.T) {
@@ -95,6 +104,12 @@ func TestRabbitMQ(t *testing.T) {
 	wantError(t, missing.Open(within(t)), component.ClassTemporary, "create it on the broker")
 	wantError(t, b.build(t, component.KindConsumer, "queue: orders, selector: a = 1").Open(within(t)), component.ClassTemporary, "no selectors")
 	wantError(t, produce(t, b.producer(t, "topic: unbound"), keyed("1", "lost")), component.ClassTemporary, "could not route")
+
+	replier, reply := b.producer(t, "reply: true"), keyed("1", "reply")
+	reply.Metadata[metaReplyTo] = "missing"
+	wantError(t, produce(t, replier, reply), component.ClassContent, "create it on the broker")
+	reply.Metadata[metaReplyTo] = "replies"
+	must(t, produce(t, replier, reply))
 
 	short := b.producer(t, "queue: short")
 	wantError(t, produce(t, short, keyed("1", strings.Repeat("x", 17<<20))), component.ClassContent, "larger than")

@@ -34,7 +34,11 @@ func isRefusal(err error) bool {
 }
 
 // brokerError is an error that the broker has sent, as a sentence.
-type brokerError struct{ sent *amqp.Error }
+type brokerError struct {
+	sent *amqp.Error
+	// wrapped is or contains sent.
+	wrapped error
+}
 
 func (e brokerError) Error() string {
 	advice := map[amqp.ErrCond]string{
@@ -45,12 +49,12 @@ func (e brokerError) Error() string {
 	return fmt.Sprintf("the broker reports %s: %.500s%s", e.sent.Condition, strings.TrimSpace(e.sent.Description), advice[e.sent.Condition])
 }
 
-func (e brokerError) Unwrap() error { return e.sent }
+func (e brokerError) Unwrap() error { return e.wrapped }
 
 // explain replaces the library's text of an error that the broker has sent.
 func explain(err error) error {
 	if sent, is := errors.AsType[*amqp.Error](err); is {
-		return brokerError{sent}
+		return brokerError{sent: sent, wrapped: err}
 	}
 	return err
 }

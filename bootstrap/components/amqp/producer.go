@@ -84,7 +84,7 @@ func (p *producer) connect(ctx context.Context) (*connection, error) {
 		err = p.inspectArtemis(ctx, conn)
 	}
 	if err == nil && !p.encoder.reply {
-		conn.sender, err = p.attach(ctx, conn, p.destination)
+		conn.sender, err = p.attach(ctx, conn, conn.session, p.destination)
 	}
 	if err != nil {
 		conn.close(ctx)
@@ -120,10 +120,10 @@ func (p *producer) inspectArtemis(ctx context.Context, conn *connection) error {
 }
 
 // attach states the kind of destination. Without it, Artemis creates a missing address as a topic, which discards the messages.
-func (p *producer) attach(ctx context.Context, conn *connection, to destination) (*amqp.Sender, error) {
+func (p *producer) attach(ctx context.Context, conn *connection, session *amqp.Session, to destination) (*amqp.Sender, error) {
 	ctx, done := conn.bound(ctx, p.timeout)
 	defer done()
-	sender, err := conn.session.NewSender(ctx, conn.product.address(to), &amqp.SenderOptions{
+	sender, err := session.NewSender(ctx, conn.product.address(to), &amqp.SenderOptions{
 		TargetCapabilities: []string{to.kind}, SettlementMode: amqp.SenderSettleModeUnsettled.Ptr(),
 	})
 	return sender, attachError(err)
@@ -175,11 +175,16 @@ func (p *producer) produce(ctx context.Context, part *component.Message, to dest
 	conn.addressMessage(message, to, replyTo)
 	sender, turn := conn.sender, p.turn
 	if p.encoder.reply {
-		if sender, err = p.attachReply(stoppable, conn, to); err != nil {
+		// Each reply has its own session, because a broker may end the whole session for one wrong address.
+		session, err := conn.begin(stoppable, p.timeout)
+		if err != nil {
+			return notSent(stoppable, err)
+		}
+		defer conn.finish(ctx, session)
+		if sender, err = p.attachReply(stoppable, conn, session, to); err != nil {
 			return notSent(stoppable, err)
 		}
 		turn = make(chan struct{}, 1)
-		defer conn.detach(ctx, sender)
 	}
 	receipt, err := conn.transfer(stoppable, sender, turn, message)
 	if err != nil {
@@ -205,13 +210,14 @@ func notSent(ctx context.Context, err error) error {
 }
 
 // attachReply treats a missing or forbidden address as a fault of the request, which would otherwise block all later ones.
-func (p *producer) attachReply(ctx context.Context, conn *connection, to destination) (*amqp.Sender, error) {
+func (p *producer) attachReply(ctx context.Context, conn *connection, session *amqp.Session, to destination) (*amqp.Sender, error) {
 	if conn.product == artemis && strings.HasPrefix(to.name, "activemq.") {
 		return nil, component.Content(errors.New("the reply-to address belongs to the broker itself"))
 	}
-	sender, err := p.attach(ctx, conn, to)
+	sender, err := p.attach(ctx, conn, session, to)
 	sent, is := errors.AsType[*amqp.Error](err)
-	if is && slices.Contains([]amqp.ErrCond{amqp.ErrCondNotFound, amqp.ErrCondUnauthorizedAccess, amqp.ErrCondInvalidField}, sent.Condition) {
+	_, disconnected := errors.AsType[*amqp.ConnError](err)
+	if is && !disconnected && slices.Contains([]amqp.ErrCond{amqp.ErrCondNotFound, amqp.ErrCondUnauthorizedAccess, amqp.ErrCondInvalidField}, sent.Condition) {
 		return nil, component.Content(err)
 	}
 	if err != nil {
@@ -220,10 +226,21 @@ func (p *producer) attachReply(ctx context.Context, conn *connection, to destina
 	return sender, err
 }
 
-func (c *connection) detach(ctx context.Context, sender *amqp.Sender) {
+func (c *connection) begin(ctx context.Context, timeout time.Duration) (*amqp.Session, error) {
+	ctx, done := c.bound(ctx, timeout)
+	defer done()
+	session, err := c.conn.NewSession(ctx, nil)
+	if err != nil {
+		c.end(err)
+		return nil, lost(c)
+	}
+	return session, nil
+}
+
+func (c *connection) finish(ctx context.Context, session *amqp.Session) {
 	ctx, done := c.bound(ctx, closeTimeout)
 	defer done()
-	_ = sender.Close(ctx) // the outcome of the message is known already
+	_ = session.Close(ctx) // the outcome of the message is known already
 }
 
 // addressMessage adds what depends on the broker.
