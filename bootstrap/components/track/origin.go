@@ -21,6 +21,7 @@ var sources = [][]field{
 	{{"stream ", "jetstream_stream"}, {", subject ", "jetstream_subject"}, {", sequence ", "jetstream_sequence"}},
 	{{"queue ", "amqp_queue"}, {", exchange ", "amqp_exchange"}, {", routing key ", "amqp_routing_key"}},
 	{{"address ", "amqp_address"}},
+	{{"topic ", "amqp_topic"}},
 	{{"table ", "sql_table"}, {", key ", "sql_key"}},
 	{{"scheduled for ", "cron_scheduled"}},
 }
