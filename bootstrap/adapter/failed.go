@@ -14,7 +14,8 @@ import (
 
 // FailedMessage is a message that waits for an operator.
 type FailedMessage struct {
-	ports.Failed
+	// Failed may be shared with the store, and must not be changed.
+	*ports.Failed
 	// Held: it has not failed, but cannot go on; the mirror keeps it, not the store. Error says why.
 	Held bool
 	// Mirrored: the mirror has it, so it is not lost with this node.
@@ -25,16 +26,10 @@ type FailedMessage struct {
 // node, those that the mirror holds. An error beside the list is about messages that cannot be read, or that another node may have
 // finished.
 func (a *Adapter) FailedMessages(ctx context.Context) ([]FailedMessage, error) {
-	var list []ports.Failed
-	var err error
-	if a.options.Failed != nil {
-		list, err = a.options.Failed.List(ctx)
-	}
-	out := make([]FailedMessage, len(list))
-	byID := make(map[string]*FailedMessage, len(list))
-	for i := range list {
-		out[i].Failed = list[i]
-		byID[list[i].MessageID] = &out[i]
+	index, err := indexOf(ctx, a.options.Failed)
+	out := make([]FailedMessage, len(index.Messages))
+	for i, f := range index.Messages {
+		out[i].Failed = f
 	}
 	r := a.current.Load()
 	if r == nil {
@@ -45,8 +40,8 @@ func (a *Adapter) FailedMessages(ctx context.Context) ([]FailedMessage, error) {
 		if w == nil || !w.Status.ForOperator() {
 			return
 		}
-		if stored := byID[id]; stored != nil {
-			stored.Mirrored = !w.StoreOnly
+		if i, stored := index.Position[id]; stored {
+			out[i].Mirrored = !w.StoreOnly
 			return
 		}
 		m := failedMessage(*w)
@@ -62,10 +57,26 @@ func (a *Adapter) FailedMessages(ctx context.Context) ([]FailedMessage, error) {
 	return out, errors.Join(err, r.storeScan.unprovenWarning(func(id string) bool { return r.Table.Get(id).Status.ForOperator() }))
 }
 
+// indexOf lists a store, which may be nil.
+func indexOf(ctx context.Context, store ports.FailedStore) (ports.FailedIndex, error) {
+	switch store := store.(type) {
+	case nil:
+		return ports.FailedIndex{}, nil
+	case ports.IndexedStore:
+		return store.Index(ctx)
+	}
+	list, err := store.List(ctx)
+	messages := make([]*ports.Failed, len(list))
+	for i := range list {
+		messages[i] = &list[i]
+	}
+	return ports.NewFailedIndex(messages), err
+}
+
 // failedMessage returns the message as an operator sees it.
 func failedMessage(r inflight.Waiting) FailedMessage {
 	m := FailedMessage{Held: r.Status != flow.InStore, Mirrored: true}
-	m.Failed = ports.Failed{
+	m.Failed = &ports.Failed{
 		MessageID: r.MessageID, Workflow: r.WorkflowID, Step: r.Step, Error: r.Reason, Received: r.Received, Failed: r.Changed,
 		PossibleDuplicate: r.PossibleDuplicate, Payload: r.Payload, Bytes: int64(len(r.Payload)), Receipt: r.Receipt,
 	}
@@ -88,7 +99,7 @@ func (a *Adapter) FailedMessage(ctx context.Context, id string) (FailedMessage, 
 	if a.options.Failed != nil {
 		f, err := a.options.Failed.Get(ctx, id)
 		if !errors.Is(err, ports.ErrNoSuchFailed) {
-			return FailedMessage{Failed: f, Mirrored: found && !w.StoreOnly}, err
+			return FailedMessage{Failed: &f, Mirrored: found && !w.StoreOnly}, err
 		}
 	}
 	if found {

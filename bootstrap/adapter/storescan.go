@@ -76,7 +76,7 @@ func (r *run) storeAdopted(channel string, record flow.Record) {
 	if r.Store == nil {
 		return
 	}
-	adopted := failedMessage(inflight.Waiting{Record: record, Status: flow.InStore}).Failed
+	adopted := *failedMessage(inflight.Waiting{Record: record, Status: flow.InStore}).Failed
 	adopted.Channel = channel
 	if known, err := r.Store.Get(r.Receiving, record.MessageID); err != nil || known.Attempts < adopted.Attempts {
 		// This node's copy is from an earlier attempt. If a receiver may have parts since, they must keep their numbers.

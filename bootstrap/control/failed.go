@@ -60,7 +60,8 @@ func (s *Service) showFailed(ctx context.Context, request *controlv1.ShowFailedR
 	if a := s.engine.Adapter(); a != nil {
 		m, err = a.FailedMessage(ctx, request.MessageId)
 	} else {
-		m.Failed, err = store.Get(ctx, request.MessageId)
+		m.Failed = new(ports.Failed)
+		*m.Failed, err = store.Get(ctx, request.MessageId)
 	}
 	if err != nil {
 		return nil, failedError(err)

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -14,11 +15,14 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/internal/redact"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
 
 const (
 	// maxListedError limits the bytes of an error in a list. bootstrap failed show prints the whole error.
 	maxListedError = 1024
+	// maxWithKeys is how many messages are looked up in the history at once.
+	maxWithKeys = 1000
 	// failedListTimeout is how long a standby waits for the master's list before it answers with its own.
 	failedListTimeout = 8 * time.Second
 )
@@ -41,6 +45,9 @@ func (s *Service) ListFailed(ctx context.Context, request *controlv1.ListFailedR
 		if list, err = s.listFailed(ctx, request); err != nil {
 			return nil, err
 		}
+	}
+	if request.WithKeys && len(list.Messages) <= maxWithKeys {
+		s.addKeys(ctx, list.Messages)
 	}
 	if unanswered != nil {
 		list.Faults = append(list.Faults, Text(unanswered.Error()))
@@ -84,7 +91,8 @@ func (s *Service) listFailed(ctx context.Context, request *controlv1.ListFailedR
 	}
 	master := s.node.Host().Status().Phase == host.PhaseRunning
 	all, unreadable := s.failedMessages(ctx, store)
-	out, page, err := selectFailed(all, request)
+	byKey, unsearched := s.failedWithKey(ctx, request.Match)
+	out, page, err := selectFailed(all, request, byKey)
 	if err != nil {
 		return nil, err
 	}
@@ -100,10 +108,46 @@ func (s *Service) listFailed(ctx context.Context, request *controlv1.ListFailedR
 	if unreadable != nil {
 		out.Faults = strings.Split(unreadable.Error(), "\n")
 	}
+	if unsearched != nil {
+		out.Faults = append(out.Faults, Text("business keys were not searched: "+unsearched.Error()))
+	}
 	if warning := s.adoptions.warning(all); warning != "" {
 		out.Faults = append(out.Faults, warning)
 	}
 	return out, nil
+}
+
+// addKeys adds the business keys of messages, and the file of those that are not in the store.
+func (s *Service) addKeys(ctx context.Context, messages []*controlv1.FailedMessage) {
+	ids := make([]string, len(messages))
+	for i, m := range messages {
+		ids[i] = m.MessageId
+	}
+	summaries := s.history.Summaries(ctx, ids)
+	for _, m := range messages {
+		m.Keys, m.Source = summaries[m.MessageId].GetKeys(), cmp.Or(m.Source, summaries[m.MessageId].GetFile())
+	}
+}
+
+// failedWithKey returns the ids of the waiting messages that have a business key with this value.
+func (s *Service) failedWithKey(ctx context.Context, value string) (map[string]bool, error) {
+	if value == "" || s.history == nil {
+		return nil, nil
+	}
+	ids := map[string]bool{}
+	for _, outcome := range []string{MessageFailed, MessageHeld} {
+		for cursor, more := "", true; more; more = cursor != "" {
+			found, err := s.history.Search(ctx, &historyv1.SearchHistoryRequest{Text: value, Outcome: outcome, Limit: maxWithKeys, Cursor: cursor})
+			if err != nil {
+				return ids, err
+			}
+			for _, m := range found.Messages {
+				ids[m.MessageId] = true
+			}
+			cursor = found.Cursor
+		}
+	}
+	return ids, nil
 }
 
 // failedMessages queries the adapter, or the store if no adapter has been built.
@@ -111,10 +155,10 @@ func (s *Service) failedMessages(ctx context.Context, store *failedstore.Store) 
 	if a := s.engine.Adapter(); a != nil {
 		return a.FailedMessages(ctx)
 	}
-	list, err := store.List(ctx)
-	out := make([]adapter.FailedMessage, len(list))
-	for i := range list {
-		out[i].Failed = list[i]
+	index, err := store.Index(ctx)
+	out := make([]adapter.FailedMessage, len(index.Messages))
+	for i, f := range index.Messages {
+		out[i].Failed = f
 	}
 	return out, err
 }

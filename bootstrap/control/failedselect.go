@@ -1,6 +1,7 @@
 package control
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/base64"
@@ -26,20 +27,21 @@ const (
 )
 
 // selectFailed applies the filters and the page of a request to all messages, which are in the order of failing. It returns a response with
-// the counts and the causes, and the messages of the page.
-func selectFailed(all []adapter.FailedMessage, request *controlv1.ListFailedRequest) (*controlv1.ListFailedResponse, []*adapter.FailedMessage, error) {
+// the counts and the causes, and the messages of the page. byKey has the messages whose business key is the text of the request.
+func selectFailed(all []adapter.FailedMessage, request *controlv1.ListFailedRequest, byKey map[string]bool,
+) (*controlv1.ListFailedResponse, []*adapter.FailedMessage, error) {
 	end, err := parsePage(request.Page)
 	if err != nil {
 		return nil, nil, err
 	}
-	var page []*adapter.FailedMessage
+	page := make([]*adapter.FailedMessage, 0, len(all))
 	out := &controlv1.ListFailedResponse{Total: new(uint64(len(all)))}
 	causes, match := causeTable{groups: map[string]*causeGroup{}}, strings.ToLower(request.Match)
 	for i := range all {
 		m := &all[i]
 		at := unixNano(m.Failed.Failed)
 		if request.Workflow != "" && request.Workflow != m.Workflow || at < request.SinceUnixNano ||
-			request.UntilUnixNano != 0 && at >= request.UntilUnixNano || match != "" && !mentions(m, match) {
+			request.UntilUnixNano != 0 && at >= request.UntilUnixNano || match != "" && !byKey[m.MessageID] && !mentions(m, match) {
 			continue
 		}
 		group := causes.groupOf(m)
@@ -137,9 +139,9 @@ func (t *causeTable) largest() (causes []*controlv1.FailedCause, leftOut uint64)
 }
 
 // appendPattern appends an error without what differs from message to message: words with digits, the name of the message's file, and
-// quoted values. In the JSON of a receiver's answer the quoted texts stay, because they are the cause.
+// quoted values. Quoted text stays from the first brace on, or from a quote after a colon: that is a receiver's answer, which names the cause.
 func appendPattern(to []byte, text, file string) []byte {
-	inJSON := false
+	inAnswer := false
 	for len(text) > 0 {
 		n, digits := 0, false
 		for ; n < len(text) && isWordByte(text[n]); n++ {
@@ -147,8 +149,8 @@ func appendPattern(to []byte, text, file string) []byte {
 		}
 		varies := digits || n > 0 && file != "" && strings.HasSuffix(text[:n], file)
 		if n == 0 {
-			n, inJSON = 1, inJSON || text[0] == '{'
-			if quote := text[0]; !inJSON && (quote == '"' || quote == '`') {
+			n, inAnswer = 1, inAnswer || text[0] == '{' || text[0] == '"' && bytes.HasSuffix(to, []byte(": "))
+			if quote := text[0]; !inAnswer && (quote == '"' || quote == '`') {
 				if length := strings.IndexByte(text[1:], quote); length >= 0 {
 					n, varies = length+2, true
 				}

@@ -21,14 +21,14 @@ func someFailed(n int) (all []adapter.FailedMessage) {
 		if i%5 == 0 {
 			f.Workflow, f.Error = "invoices", "400 Bad Request"
 		}
-		all = append(all, adapter.FailedMessage{Failed: f})
+		all = append(all, adapter.FailedMessage{Failed: &f})
 	}
 	return all
 }
 
 func selected(t *testing.T, all []adapter.FailedMessage, request *controlv1.ListFailedRequest) (list *controlv1.ListFailedResponse, ids []string) {
 	t.Helper()
-	list, page, err := selectFailed(all, request)
+	list, page, err := selectFailed(all, request, map[string]bool{"m07": true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func TestPagesHaveEachMessageOnceWhileMessagesLeave(t *testing.T) {
 	if len(want) != 20 || !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if _, _, err := selectFailed(all, &controlv1.ListFailedRequest{Page: "2"}); err == nil {
+	if _, _, err := selectFailed(all, &controlv1.ListFailedRequest{Page: "2"}, nil); err == nil {
 		t.Error("a page number was accepted")
 	}
 }
@@ -67,12 +67,12 @@ func TestFiltersAndCauses(t *testing.T) {
 		t.Fatal(list.Causes)
 	}
 	for want, request := range map[string]*controlv1.ListFailedRequest{
-		"[m00 m05 m10]": {Cause: list.Causes[1].Id},
-		"[m05 m10]":     {Workflow: "invoices", SinceUnixNano: 101e9},
-		"[m00 m01 m02]": {UntilUnixNano: 101e9},
-		"[m01 m10 m11]": {Match: "po-1"},
-		"[m07]":         {Match: "ORDER 7"},
-		"[]":            {Cause: "unknown"},
+		"[m00 m05 m10]":     {Cause: list.Causes[1].Id},
+		"[m05 m10]":         {Workflow: "invoices", SinceUnixNano: 101e9},
+		"[m00 m01 m02]":     {UntilUnixNano: 101e9},
+		"[m01 m07 m10 m11]": {Match: "po-1"},
+		"[m07 m08]":         {Match: "ORDER 8"},
+		"[]":                {Cause: "unknown"},
 	} {
 		if list, ids := selected(t, all, request); fmt.Sprint(ids) != want || int(list.Matched) != len(ids) || list.GetTotal() != 12 {
 			t.Errorf("%v selects %v, want %s; %v", request, ids, want, list)
@@ -88,11 +88,25 @@ func TestErrorPatterns(t *testing.T) {
 		{"line 3: bad id 9f1c-77ab", "line 41: bad id e0", true},
 		{`parsing "abc": invalid syntax`, `parsing "x y": invalid syntax`, true},
 		{"read /in/a.csv: no header", "read /in/b.csv: no header", true},
+		{`422: "no such customer"`, `422: "out of stock"`, false},
 		{"400 Bad Request", "404 Not Found", false},
 		{`422: {"error":"no such customer"}`, `422: {"error":"out of stock"}`, false},
 	} {
 		if a, b := string(appendPattern(nil, test.a, "a.csv")), string(appendPattern(nil, test.b, "b.csv")); (a == b) != test.same {
 			t.Errorf("%q and %q", a, b)
+		}
+	}
+}
+
+// BenchmarkSelectFailed is the first page and the causes of 100,000 messages.
+func BenchmarkSelectFailed(b *testing.B) {
+	all := someFailed(100_000)
+	for i := range all {
+		all[i].Error = "POST http://127.0.0.1:8080/orders: 422 Unprocessable Entity: " + all[i].Error
+	}
+	for b.Loop() {
+		if _, _, err := selectFailed(all, &controlv1.ListFailedRequest{Most: 100}, nil); err != nil {
+			b.Fatal(err)
 		}
 	}
 }

@@ -185,7 +185,7 @@ func addFlight(m *controlv1.InflightMessage, f adapter.Flight, nodeID string) {
 
 // ListInflight implements management.Source.
 func (s *Service) ListInflight(ctx context.Context, request *controlv1.ListInflightRequest) (*controlv1.ListInflightResponse, error) {
-	own, err := s.listInflight(ctx, request.Most)
+	own, err := s.listInflight(ctx, request.Most, request.Active)
 	if err != nil || !request.OfMaster {
 		return own, err
 	}
@@ -194,8 +194,9 @@ func (s *Service) ListInflight(ctx context.Context, request *controlv1.ListInfli
 	}), nil
 }
 
-// listInflight returns the messages in flight on this node: the oldest most, or all if most is 0.
-func (s *Service) listInflight(ctx context.Context, most uint32) (*controlv1.ListInflightResponse, error) {
+// listInflight returns the messages in flight on this node: the oldest most, or all if most is 0. With active it leaves out
+// those that wait for an operator.
+func (s *Service) listInflight(ctx context.Context, most uint32, active bool) (*controlv1.ListInflightResponse, error) {
 	v, err := s.inflight(ctx, "")
 	if err != nil {
 		return nil, err
@@ -203,6 +204,9 @@ func (s *Service) listInflight(ctx context.Context, most uint32) (*controlv1.Lis
 	out := &controlv1.ListInflightResponse{NodeId: s.nodeID, Master: v.master, Mirror: v.mirrored, Messages: v.messages(s)}
 	if !v.master {
 		out.MasterId = s.masterID()
+	}
+	if active {
+		out.Messages = slices.DeleteFunc(out.Messages, func(m *controlv1.InflightMessage) bool { return m.State == MessageHeld || m.State == MessageFailed })
 	}
 	if most > 0 && len(out.Messages) > int(most) {
 		out.LeftOut = uint64(len(out.Messages) - int(most))

@@ -138,7 +138,7 @@ func (s *Service) offerOne(ctx context.Context, master, id string) error {
 		return status.Errorf(codes.Aborted, "a message has %d bytes, and the mirror takes at most %d", len(f.Payload), contract.MaxPayload)
 	}
 	_, err = askNode[*controlv1.AdoptFailedResponse](ctx, s, master, &controlv1.AdoptFailedRequest{
-		Message: failedProto(adapter.FailedMessage{Failed: f}, store), Payload: f.Payload, Receipt: []byte(f.Receipt),
+		Message: failedProto(adapter.FailedMessage{Failed: &f}, store), Payload: f.Payload, Receipt: []byte(f.Receipt),
 	})
 	return err
 }

@@ -38,6 +38,9 @@ func serveAnswers(mux *http.ServeMux, source HTTPSource, operators *login) (chan
 		"/inflight": func(ctx context.Context, ofCluster bool) (proto.Message, error) {
 			return source.ListInflight(ctx, &controlv1.ListInflightRequest{OfMaster: ofCluster, Most: mostInflight})
 		},
+		"/inflight/active": func(ctx context.Context, ofCluster bool) (proto.Message, error) {
+			return source.ListInflight(ctx, &controlv1.ListInflightRequest{OfMaster: ofCluster, Most: mostInflight, Active: true})
+		},
 		"/takeovers": func(ctx context.Context, ofCluster bool) (proto.Message, error) {
 			return source.Takeovers(ctx, &controlv1.TakeoversRequest{OfCluster: ofCluster, Most: mostTakeovers})
 		},

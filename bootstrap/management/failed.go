@@ -12,7 +12,7 @@ import (
 
 const (
 	// mostFailedPerPage is the largest limit of /failed/list.
-	mostFailedPerPage = 1000
+	mostFailedPerPage = 5000
 	// maxFailedBody has room for an edited content of 1 MiB in base64, and for the ids of a batch.
 	maxFailedBody = 2 << 20
 
@@ -57,7 +57,7 @@ func failedQuery(text string) (*controlv1.ListFailedRequest, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the query cannot be read: %w", err)
 	}
-	request := &controlv1.ListFailedRequest{OfMaster: true, Most: mostFailed}
+	request := &controlv1.ListFailedRequest{OfMaster: true, Most: mostFailed, WithKeys: true}
 	texts := map[string]*string{"workflow": &request.Workflow, "cause": &request.Cause, "match": &request.Match, "page": &request.Page}
 	times := map[string]*int64{"since": &request.SinceUnixNano, "until": &request.UntilUnixNano}
 	for name, values := range query {

@@ -38,7 +38,7 @@ func TestManyFailedOverHTTP(t *testing.T) {
 	}{
 		{http.MethodGet, "/failed/list?match=smith&since=2h&limit=5", "", http.StatusOK, "Smith"},
 		{http.MethodGet, "/failed/list?mach=smith", "", http.StatusBadRequest, "is not a parameter"},
-		{http.MethodGet, "/failed/list?limit=0", "", http.StatusBadRequest, "want 1 to 1000"},
+		{http.MethodGet, "/failed/list?limit=0", "", http.StatusBadRequest, "want 1 to 5000"},
 		{http.MethodGet, "/failed/list?until=9999-01-01T00:00:00Z", "", http.StatusBadRequest, "is not a time"},
 		{http.MethodPost, "/failed/retry-batch", `{"messageIds": ["a"]}`, http.StatusOK, "done by alice"},
 		{http.MethodPost, "/failed/edit", `{"content": "` + base64.StdEncoding.EncodeToString(make([]byte, 1<<20)) + `"}`, http.StatusOK, "1048576 bytes by alice"},

@@ -1,20 +1,17 @@
 package e2e_test
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
-
-	"github.com/chromedp/chromedp"
 
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
 )
@@ -22,22 +19,41 @@ import (
 // operatorToken is what the operator of these tests logs in with.
 const operatorToken = "0123456789abcdef0123456789abcdef"
 
-// TestPage is the web page in a browser, as an operator at night has it: on a standby's page a takeover is seen happening, a failed message is
-// retried by its button, and the role is handed over.
+// shop is a receiver that refuses orders of unknown customers, and that can be down.
+type shop struct {
+	down, knowsAll atomic.Bool
+
+	mu       sync.Mutex
+	accepted []string
+}
+
+func (s *shop) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	order, err := io.ReadAll(r.Body)
+	switch {
+	case err != nil || s.down.Load():
+		panic(http.ErrAbortHandler) // closes the connection without a response
+	case strings.Contains(string(order), "nobody") && !s.knowsAll.Load():
+		http.Error(w, "<b>no such customer</b>", http.StatusBadRequest)
+	default:
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.accepted = append(s.accepted, string(order))
+	}
+}
+
+func (s *shop) orders() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.accepted)
+}
+
+// TestPage is an operator's night on the page of a standby. The receiver goes away and the verdict changes. The master dies, and the order that
+// it had is found with its timeline. A failed order is corrected, two others are retried together, and the role is handed over.
 func TestPage(t *testing.T) {
 	t.Parallel()
 	browser := newBrowser(t)
-	var accepts atomic.Bool
-	var received atomic.Int32
-	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !accepts.Load() {
-			http.Error(w, "<b>no such customer</b>", http.StatusBadRequest)
-			return
-		}
-		if content, err := io.ReadAll(r.Body); err == nil && string(content) == "order <i>17</i>" {
-			received.Add(1)
-		}
-	}))
+	shop := &shop{}
+	receiver := httptest.NewServer(shop)
 	defer receiver.Close()
 
 	dir := t.TempDir()
@@ -55,8 +71,9 @@ func TestPage(t *testing.T) {
       workflows:
         - id: orders
           consumer: {fs: {directory: %q}}
-          producer: {http_client: {url: %q}}
-          on-error: store
+          track: {order: this.order, name: '"Mr nobody " + this.order.string()'}
+          health: {stalled-after: 2s}
+          producer: {http: {url: %q}}
 `, filepath.Join(dir, "cluster", "in"), receiver.URL),
 	})
 	if _, err := c.Nodes[0].Command(within(t), "keygen", "-o", filepath.Join(dir, "key")); err != nil {
@@ -64,55 +81,102 @@ func TestPage(t *testing.T) {
 	}
 	master := up(t, c)
 	standby := others(c, master)[0]
-	if err := c.Feed("order-17", []byte("order <i>17</i>")); err != nil {
-		t.Fatal(err)
+	feed := func(order int, customer string) {
+		t.Helper()
+		if err := c.Feed(fmt.Sprintf("po-%d.json", order), fmt.Appendf(nil, "{\"order\": %d,\r\n\"customer\": %q}", order, customer)); err != nil {
+			t.Fatal(err)
+		}
 	}
+	browser.open(strings.TrimSuffix(logged(t, standby, "page", "probes are answered"), "ui/"))
+	browser.sees("[data-key=master]", master.ID+" is the master")
 
-	browser.open(logged(t, standby, "page", "probes are answered"))
-	browser.sees("h1", master.ID+" leads")
-	browser.sees("[data-key=failed]", "400 Bad Request")
-	if browser.has("[data-key=failed] button") || strings.Contains(browser.text("body"), "no such customer") {
-		t.Error("somebody who has not logged in can change something, or sees the text of an error")
+	for order := 17; order <= 19; order++ {
+		feed(order, "<i>nobody</i>")
 	}
-
-	master.Kill()
-	next := successor(t, c, master)
-	browser.sees("h1", next.ID+" leads")
-	browser.sees("[data-key=nodes]", "not heard, was master")
-	browser.sees("[data-key=takeovers]", next.ID)
+	browser.sees("[data-key=causes]", "3 messages")
+	browser.sees("h1", "Degraded")
+	browser.presses("[data-key=tab-failed]")
+	browser.sees("[data-key=failed]", "po-19.json")
+	if browser.has("[data-key=failed] :is(button, .chip)") || strings.Contains(browser.text("body"), "no such customer") {
+		t.Error("without a login the page has buttons, business keys or the text of an error")
+	}
 
 	browser.presses("[data-do=login]")
 	browser.types("input[name=token]", "wrong")
 	browser.presses("dialog button.main")
 	browser.sees("dialog", "no operator of this node has this token")
-	browser.types("input[name=token]", operatorToken)
-	browser.presses("dialog button.main")
+	browser.types("input[name=token]", operatorToken+"\r")
 	browser.sees("#account", "alice")
-	browser.sees("[data-key=failed]", "<b>no such customer</b>") // as text
-	if browser.has("[data-key=failed] b") {
-		t.Error("a receiver's text is shown as HTML")
-	}
-	browser.presses("[data-key=failed] [data-do=look]")
-	browser.sees("dialog pre", "order <i>17</i>")
-	browser.presses("dialog [data-do=close]")
+	browser.lacks("dialog[open]")
 
-	accepts.Store(true)
-	browser.presses("[data-key=failed] [data-do=retry]")
-	browser.sees("dialog", "Send this message through its workflow again?")
-	if received.Load() > 0 {
-		t.Error("the message is sent before that is confirmed")
+	shop.down.Store(true)
+	feed(4711, "Müller")
+	browser.presses("[data-key=tab-]")
+	browser.sees("h1", "Failing")
+	browser.sees("title", "Failing")
+	browser.sees(".step.bad", "producer")
+	browser.fits()
+
+	browser.types("#search input", "4711\r")
+	browser.sees("[data-key=history] tbody", "po-4711.json") // so the standby has the beginning of its timeline
+	browser.fits()
+	browser.presses("[data-key=history] tbody th a")
+	settled(t, c)
+	master.Kill()
+	next := successor(t, c, master)
+	shop.down.Store(false)
+	browser.sees("[data-key=message] h2", "delivered")
+	browser.sees(".timeline", "On "+master.ID)
+	browser.sees(".timeline", "After a takeover, on "+next.ID)
+	browser.fits()
+
+	browser.presses("[data-key=tab-]")
+	browser.sees("[data-key=master]", next.ID+" is the master")
+	browser.sees("[data-key=nodes]", "unreachable, was master")
+	browser.sees("[data-key=takeovers]", next.ID)
+
+	browser.presses("[data-key=tab-failed]")
+	browser.sees("[data-key=failed]", "<b>no such customer</b>") // as text
+	browser.fits()
+	browser.types("input[name=match]", "Mr nobody 17\r") // only a business key has this text
+	browser.sees("[data-key=failed] .pager", "1 to 1 of 1")
+	browser.sees("[data-key=failed] .keys:not([scope])", "order17")
+	browser.presses("[data-key=failed] [data-do=look]")
+	browser.sees("dialog pre", "<i>nobody</i>")
+	if browser.has(":is(main, dialog) :is(b, i)") {
+		t.Error("the text of a sender or a receiver is shown as HTML")
 	}
+	browser.presses("dialog [data-do=close]")
+	browser.presses("[data-key=failed] [data-do=edit]")
+	browser.types("dialog textarea", "{\"order\": 17,\r\"customer\": \"Smith\"}")
 	browser.presses("dialog button.main")
 	browser.sees("dialog .good", "done")
 	browser.presses("dialog [data-do=close]")
-	browser.sees("[data-key=failed]", "None.")
-	if n := received.Load(); n != 1 {
-		t.Errorf("the receiver has got the message %d times", n)
-	}
+	want := []string{"{\"order\": 4711,\r\n\"customer\": \"Müller\"}", "{\"order\": 17,\r\n\"customer\": \"Smith\"}"} // with its line breaks
 	if by := logged(t, next, "by", "an operator asks for a change", "failed retry"); !strings.HasPrefix(by, "alice over HTTP from 127.0.0.1:") {
 		t.Errorf("the log of the master says that %s asked", by)
 	}
 
+	shop.knowsAll.Store(true)
+	browser.presses("[data-key=tab-failed]")
+	browser.sees("[data-key=causes] .main", "Retry 2 messages")
+	browser.presses("[data-key=causes] tbody [data-do=retry-all]")
+	browser.sees("dialog h2", "Retry 2 messages?")
+	if got := shop.orders(); !slices.Equal(got, want) {
+		t.Errorf("before the retry is confirmed the receiver has %q, want %q", got, want)
+	}
+	browser.presses("dialog button.main")
+	browser.sees("dialog .good", "2 of 2 messages done")
+	browser.presses("dialog [data-do=close]")
+	browser.sees("[data-key=failed]", "No message waits")
+	if got := shop.orders(); len(got) != 4 {
+		t.Errorf("the receiver has %q", got)
+	}
+	browser.types("#search input", "po-17.json\r")
+	browser.presses("[data-key=history] tbody th a")
+	browser.sees(".timeline", "Operator: edit by alice")
+
+	browser.presses("[data-key=tab-]")
 	settled(t, c)
 	last := others(c, master)
 	if last[0] == next {
@@ -122,108 +186,10 @@ func TestPage(t *testing.T) {
 	browser.presses("dialog button.main")
 	browser.sees("dialog .good", last[0].ID+" leads")
 	browser.presses("dialog [data-do=close]")
-	browser.sees("h1", last[0].ID+" leads")
+	browser.sees("[data-key=master]", last[0].ID+" is the master")
 
 	standby.Kill()
 	browser.sees("#lost", standby.ID+" has not answered since")
 	settled(t, c)
 	stop(t, c)
-}
-
-// browser is a Chromium with one tab.
-type browser struct {
-	t   *testing.T
-	ctx context.Context //nolint:containedctx // it is the tab
-}
-
-// newBrowser starts the Chromium that is on PATH, or skips the test.
-func newBrowser(t *testing.T) *browser {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("whole-system tests take their time; run without -short")
-	}
-	path := ""
-	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
-		if found, err := exec.LookPath(name); err == nil {
-			path = found
-			break
-		}
-	}
-	if path == "" {
-		t.Skip("there is no Chromium on PATH; apt-get install chromium")
-	}
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.DisableGPU,
-		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true), chromedp.StartTimeout(patience))
-	if os.Geteuid() == 0 { // Chromium refuses to start with its sandbox then
-		options = append(options, chromedp.NoSandbox)
-	}
-	process, end := chromedp.NewExecAllocator(t.Context(), options...)
-	tab, closeTab := chromedp.NewContext(process)
-	t.Cleanup(func() {
-		closeTab()
-		end()
-	})
-	// The browser lives as long as the context of the first step.
-	if err := chromedp.Do(tab, chromedp.EmulateViewport(390, 844)); err != nil { // a phone
-		t.Fatalf("start %s: %v", path, err)
-	}
-	return &browser{t, tab}
-}
-
-func (b *browser) do(what string, steps ...chromedp.Action[chromedp.Void]) {
-	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, patience)
-	defer cancel()
-	if err := chromedp.Do(ctx, steps...); err != nil {
-		b.t.Fatalf("%s: %v; the page says: %s", what, err, b.text("body"))
-	}
-}
-
-func (b *browser) open(url string) {
-	b.t.Helper()
-	b.do("open "+url, chromedp.Navigate(url))
-}
-
-// text is what an element says, empty if there is none.
-func (b *browser) text(selector string) string {
-	ctx, cancel := context.WithTimeout(b.ctx, patience)
-	defer cancel()
-	text, err := chromedp.Run(ctx, chromedp.Evaluate[string](fmt.Sprintf("(document.querySelector(%q) || {textContent: ''}).textContent", selector)))
-	if err != nil {
-		return err.Error()
-	}
-	return text
-}
-
-func (b *browser) has(selector string) bool {
-	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, patience)
-	defer cancel()
-	has, err := chromedp.Run(ctx, chromedp.Evaluate[bool](fmt.Sprintf("document.querySelector(%q) !== null", selector)))
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	return has
-}
-
-// sees waits until an element says a text. Nobody reloads the page.
-func (b *browser) sees(selector, text string) {
-	b.t.Helper()
-	eventually(b.t, fmt.Sprintf("%s says %q", selector, text), func() error {
-		if said := b.text(selector); !strings.Contains(said, text) {
-			return errors.New("it says " + said)
-		}
-		return nil
-	})
-}
-
-// presses works a button by the keyboard: where it is on the screen does not matter, and may change at any time.
-func (b *browser) presses(selector string) {
-	b.t.Helper()
-	b.do("press "+selector, chromedp.Focus(chromedp.CSS(selector), chromedp.NodeVisible), chromedp.KeyEvent("\r"))
-}
-
-func (b *browser) types(selector, text string) {
-	b.t.Helper()
-	b.do("type into "+selector, chromedp.SetValue(chromedp.CSS(selector), ""), chromedp.SendKeys(chromedp.CSS(selector), text))
 }

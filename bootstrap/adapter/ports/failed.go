@@ -57,6 +57,28 @@ type FailedStore interface {
 	Remove(ctx context.Context, messageID string) error
 }
 
+// FailedIndex is the list of a store at one moment. It is shared, so neither it nor its messages may be changed.
+type FailedIndex struct {
+	// Messages are in the order of FailedStore.List, and Position has the index of each by its id.
+	Messages []*Failed
+	Position map[string]int
+}
+
+// NewFailedIndex indexes a list.
+func NewFailedIndex(messages []*Failed) FailedIndex {
+	index := FailedIndex{Messages: messages, Position: make(map[string]int, len(messages))}
+	for i, f := range messages {
+		index.Position[f.MessageID] = i
+	}
+	return index
+}
+
+// IndexedStore is a FailedStore that can list its messages without copying them. It is found by assertion.
+type IndexedStore interface {
+	// Index is FailedStore.List.
+	Index(ctx context.Context) (FailedIndex, error)
+}
+
 // EditableStore is a FailedStore in which operators can correct messages. It is found by assertion.
 type EditableStore interface {
 	// Edits returns Failed.Edited of each message that has been edited, by its id. It returns what it has found when ctx ends.

@@ -8,44 +8,58 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
-// The store keeps the size and the record of each folder in memory. A list reads only the names of the folders, so that it notices what
-// an operator has removed or restored, and stays fast with 100,000 messages.
+// The store keeps the size and the record of each folder in memory. A list reads only the names of the folders, and only if they may have
+// changed. So it notices what an operator has removed or restored, and stays fast with 100,000 messages.
+
+var _ ports.IndexedStore = (*Store)(nil)
 
 // List implements ports.FailedStore.
 func (s *Store) List(ctx context.Context) ([]ports.Failed, error) {
+	index, err := s.Index(ctx)
+	list := slices.Grow([]ports.Failed(nil), len(index.Messages))
+	for _, f := range index.Messages {
+		list = append(list, *f)
+	}
+	return list, err
+}
+
+// Index implements ports.IndexedStore.
+func (s *Store) Index(ctx context.Context) (ports.FailedIndex, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.refreshLocked(); err != nil {
-		return nil, err
+		return ports.FailedIndex{}, err
+	}
+	if s.index != nil {
+		return *s.index, nil
 	}
 	found := make([]*ports.Failed, 0, len(s.sizes))
 	var faults []error
-	for name, size := range s.sizes {
+	for name := range s.sizes {
 		if err := ctx.Err(); err != nil {
-			return nil, err
+			return ports.FailedIndex{}, err
 		}
-		f, err := s.listedLocked(name)
-		if err != nil {
+		if f, err := s.listedLocked(name); err == nil {
+			found = append(found, f)
+		} else {
 			faults = append(faults, fmt.Errorf("failed-message store: %s is no message that can be read: %w", filepath.Join(s.dir, name), err))
-			continue
 		}
-		f.Bytes = size
-		found = append(found, f)
 	}
 	slices.SortFunc(found, byFailed)
 	slices.SortFunc(faults, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
-	list := slices.Grow([]ports.Failed(nil), len(found))
-	for _, f := range found {
-		list = append(list, *f)
+	index := ports.NewFailedIndex(found)
+	if len(faults) == 0 { // otherwise the next list tries those files again
+		s.index = &index
 	}
-	return list, errors.Join(faults...)
+	return index, errors.Join(faults...)
 }
 
-// listedLocked returns the record of a folder. The result belongs to the store.
+// listedLocked returns the record of a folder. The result must not be changed.
 func (s *Store) listedLocked(name string) (*ports.Failed, error) {
 	if known := s.known[name]; known != nil {
 		return known, nil
@@ -54,8 +68,14 @@ func (s *Store) listedLocked(name string) (*ports.Failed, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.known[name] = new(r.failed(0))
+	s.known[name] = new(r.failed(s.sizes[name]))
 	return s.known[name], nil
+}
+
+// changedLocked makes the next list read the record of a folder again.
+func (s *Store) changedLocked(name string) {
+	delete(s.known, name)
+	s.index = nil
 }
 
 // refreshLocked measures the folders that are new, and forgets those that no longer exist.
@@ -65,9 +85,20 @@ func (s *Store) refreshLocked() error {
 		return fmt.Errorf("failed-message store: %w", err)
 	}
 	defer dir.Close()
+	info, err := dir.Stat()
+	if err != nil {
+		return fmt.Errorf("failed-message store: %w", err)
+	}
+	if info.ModTime().Equal(s.scanned) {
+		return nil
+	}
+	settled := time.Since(info.ModTime()) > coarsestTime // until then, another change may get the same time
 	entries, err := dir.ReadDir(-1) // unlike os.ReadDir, it does not sort
 	if err != nil {
 		return fmt.Errorf("failed-message store: %w", err)
+	}
+	if s.scanned = (time.Time{}); settled {
+		s.scanned = info.ModTime()
 	}
 	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !e.IsDir() || strings.HasPrefix(e.Name(), temporaryPrefix) })
 	for _, e := range entries {
@@ -90,16 +121,17 @@ func (s *Store) refreshLocked() error {
 	return nil
 }
 
-// noteLocked sets the size of a message's folder.
+// noteLocked records that a folder was written, and its size.
 func (s *Store) noteLocked(name string, size int64) {
 	s.total += size - s.sizes[name]
 	s.sizes[name] = size
+	s.changedLocked(name)
 }
 
 func (s *Store) forgetLocked(name string) {
 	s.total -= s.sizes[name]
 	delete(s.sizes, name)
-	delete(s.known, name)
+	s.changedLocked(name)
 }
 
 // sizeOf returns the size of the files in a folder.

@@ -22,7 +22,6 @@ func (s *Store) replaceLocked(name string, f ports.Failed) error {
 	if err == nil {
 		err = errors.Join(s.writeNew(name, content), restore(s.dir, name))
 	}
-	delete(s.known, name)
 	s.noteLocked(name, sizeOf(filepath.Join(s.dir, name)))
 	if err != nil {
 		return fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)

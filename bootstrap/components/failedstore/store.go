@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"sync"
 	"time"
@@ -46,6 +47,9 @@ type Store struct {
 	total  int64
 	// known has the record of each folder that has been read, so that a list reads no file twice.
 	known map[string]*ports.Failed
+	// index is the last list; nil if a message has changed since. scanned is the modification time of dir when its names were last read.
+	index   *ports.FailedIndex
+	scanned time.Time
 	// held is what the mirror held when it was asked last, with sorted ids; putSince are the messages that were put since a comparison with the
 	// mirror has begun, nil if there is none. Guarded by mu.
 	held     cluster.HeldMessages
@@ -173,7 +177,6 @@ func (s *Store) Put(ctx context.Context, f ports.Failed) error {
 		return fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)
 	}
 	s.noteLocked(name, size)
-	delete(s.known, name) // that of a folder that was removed by hand
 	return nil
 }
 
@@ -188,11 +191,11 @@ func (s *Store) findLocked(id string) (name string, found bool, err error) {
 				return name, false, nil
 			}
 		case err != nil:
-			delete(s.known, name)
+			s.changedLocked(name)
 			return "", false, fmt.Errorf("failed-message store: %s cannot be read: %w", filepath.Join(s.dir, name, recordFile), err)
 		case r.MessageID == id:
-			if s.known[name] != nil { // the file may have been edited
-				s.known[name] = new(r.failed(0))
+			if known := s.known[name]; known != nil && !reflect.DeepEqual(*known, r.failed(known.Bytes)) { // the file was edited
+				s.changedLocked(name)
 			}
 			return name, true, nil
 		}
@@ -265,7 +268,6 @@ func (s *Store) updateLocked(name string, f ports.Failed) error {
 		return fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)
 	}
 	s.noteLocked(name, sizeOf(dir))
-	delete(s.known, name) // the record has kept its time
 	return nil
 }
 

@@ -43,3 +43,6 @@ export function hearing({ own, said }) {
   }
   return heard;
 }
+
+// waitingCount is how many messages wait for an operator.
+export const waitingCount = ({ own, leader }) => (leader || own).workflows.reduce((sum, w) => sum + count(w.stored) + count(w.held), 0);

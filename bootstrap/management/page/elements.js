@@ -24,7 +24,32 @@ export const name = (id) => element('bdi', null, id);
 export const names = (ids) => ids.map((id, i) => [i > 0 ? ', ' : '', name(id)]);
 export const paragraph = (style, ...content) => element('p', { class: style }, ...content);
 
+export const section = (key, ...content) => element('section', { 'data-key': key }, ...content);
+
+// heading is the title of a section, with links or buttons on its right.
+export const heading = (title, ...tools) => element('div', { class: 'heading' }, element('h2', null, title), element('div', { class: 'tools' }, tools));
+
+// badge is a state. tone is good, warn, bad, info or plain.
+export const badge = (tone, ...content) => styled(`badge ${tone}`, ...content);
+
+// clipped is a name on one line, which is cut with an ellipsis if it is too long.
+export const clipped = (text) => element('bdi', { class: 'clipped', title: visible(text) }, text);
+
+export const warnings = (texts) => (texts || []).map((text) => paragraph('notice warn', text));
+export const empty = (...content) => paragraph('empty', ...content);
+
+// field is an input or a select with its label. options are [value, text].
+export const field = (label, input) => element('label', { class: 'field' }, element('span', null, label), input);
+export const select = (key, value, options) => element('select', { name: key },
+  options.map(([option, text]) => element('option', { value: option, selected: option === (value || '') && '' }, text)));
+
 export const button = (label, attributes) => element('button', { type: 'button', ...attributes }, label);
+
+// action is a button that actions.js handles. data become its data attributes.
+export const action = (label, what, data, style) => button(label,
+  { class: style, 'data-do': what, ...Object.fromEntries(Object.entries(data || {}).map(([key, value]) => [`data-${key}`, value])) });
+
+export const row = (key, ...cells) => ({ key, cells });
 
 // table has a column for each [title, style]; the first cell of a row names it. A row is its cells, with a key by which it is known again.
 export function table(columns, rows) {
@@ -61,7 +86,7 @@ export function update(old, now) {
     if (old.data !== now.data) old.data = now.data;
     return;
   }
-  for (const key of old.getAttributeNames()) if (!now.hasAttribute(key)) old.removeAttribute(key);
+  for (const key of old.getAttributeNames()) if (!now.hasAttribute(key) && key !== 'open') old.removeAttribute(key); // the reader has opened details
   for (const key of now.getAttributeNames()) if (old.getAttribute(key) !== now.getAttribute(key)) old.setAttribute(key, now.getAttribute(key));
   const keyOf = (node) => (node.dataset && node.dataset.key) || '';
   const known = new Map([...old.childNodes].filter(keyOf).map((node) => [keyOf(node), node]));

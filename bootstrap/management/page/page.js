@@ -1,69 +1,135 @@
-// The page asks its node for JSON, builds what it shows anew each time, and changes in the document only what differs.
-import { clusterOf, hasMessages } from './cluster.js';
-import { update } from './elements.js';
-import { askWhoOperates, begin, whoOperates } from './operate.js';
-import { moment, visible } from './text.js';
-import { headline, view } from './view.js';
+// The page polls its node for JSON, builds the current view from it, and changes only what differs in the document.
+import { operatorName, refreshAccount } from './account.js';
+import { followButtons } from './actions.js';
+import { get } from './api.js';
+import { clusterOf, hasMessages, waitingCount } from './cluster.js';
+import { element, name, paragraph, section, styled, update } from './elements.js';
+import { failedView } from './failed.js';
+import { historyView } from './history.js';
+import { inflightView } from './inflight.js';
+import { overview } from './overview.js';
+import { address, currentRoute, followForms } from './route.js';
+import { takeoversView } from './takeovers.js';
+import { duration, millis, moment, visible } from './text.js';
+import { timelineView } from './timeline.js';
+import { pageTitle, takeoverNotice, verdictBadge, verdictOf } from './verdict.js';
 
-const every = 2000; // milliseconds between two questions
-const patience = 12000; // how long an answer may take
-const listsEvery = 6000; // the lists change less often, and cost the nodes more
+const statusInterval = 2000; // milliseconds
+const listInterval = 6000; // lists cost the nodes more
 
-let seen = null; // the last answers, and when they came
+// A view has load(context), which fetches its data, and draw(context, data). The context has cluster, at, operator and parameters.
+const views = new Map([['', overview], ['failed', failedView], ['inflight', inflightView], ['history', historyView], ['message', timelineView], ['takeovers', takeoversView]]);
+
+let status = null; // cluster and at, of the last response
+let loaded = null; // the data of a view: hash, operator, at, clusterState, and data or fault
+let loads = 0; // numbers the loads, so that a slow one does not replace a later one
+let loading = false;
+let polling = false;
 let timer = 0;
-let asking = false;
-let again = false; // everything is to be asked for once more
 
-async function ask(path) {
-  const answer = await fetch(`../${path}?of=cluster`, { cache: 'no-store', signal: AbortSignal.timeout(patience) });
-  if (!answer.ok) throw new Error((await answer.text()).trim() || `HTTP status ${answer.status}`);
-  return answer.json();
+const byId = (id) => document.getElementById(id);
+const viewOf = (route) => views.get(route.view) || overview;
+const contextOf = (route) => ({ ...status, operator: operatorName(), parameters: route.parameters });
+
+// clusterState changes when the lists are likely to have changed.
+const clusterState = ({ cluster }) => [cluster.leaderId, cluster.own.role, cluster.own.phase, Math.min(waitingCount(cluster), 100)].join(' ');
+
+function tabs(route) {
+  const { cluster } = status;
+  const current = route.view === 'message' ? 'history' : route.view;
+  const tab = (view, ...label) => element('a', { href: address(view), 'data-key': `tab-${view}`, 'aria-current': view === current && 'page' }, label);
+  const waiting = waitingCount(cluster);
+  return element('nav', { id: 'tabs', 'aria-label': 'Views' }, element('div', { class: 'bar' }, tab('', 'Overview'),
+    hasMessages(cluster.own) && [tab('failed', 'Failed', waiting > 0 && styled('count', waiting.toLocaleString('en'))), tab('inflight', 'In flight'), tab('history', 'History')],
+    !cluster.own.alone && tab('takeovers', 'Takeovers'), current !== '' && verdictBadge(cluster)));
 }
 
-const askList = (path) => ask(path).then((value) => ({ value }), (error) => ({ fault: error.message }));
+function draw() {
+  if (!status) return;
+  const route = currentRoute();
+  const view = viewOf(route);
+  const { own } = status.cluster;
+  const result = loaded && loaded.hash === location.hash && loaded.operator === operatorName() ? loaded : {};
+  let content;
+  if (result.data || view === overview) content = view.draw(contextOf(route), result.data || {});
+  else content = section('pending', result.fault ? paragraph('bad', result.fault) : paragraph('quiet', 'Loading …'));
+  update(byId('tabs'), tabs(route));
+  update(byId('view'), element('main', { id: 'view', tabindex: '-1' }, takeoverNotice(status.cluster), content,
+    element('footer', { 'data-key': 'footer' }, 'Served by ', name(own.nodeId), `, version ${own.version}, up ${duration(millis(own.uptimeNanos))}. Updated at ${moment(status.at)}.`)));
+  byId('cluster').textContent = visible(own.cluster);
+}
 
-// refresh asks the node, and does so again after a while. Also the lists, if all is set.
-async function refresh(all) {
-  if (asking) {
-    again = again || all;
-    return;
-  }
-  asking = true;
-  clearTimeout(timer);
-  const lost = document.getElementById('lost');
+// load fetches the data of the current view.
+async function load() {
+  if (!status) return;
+  const number = ++loads;
+  const route = currentRoute();
+  const result = { hash: location.hash, clusterState: clusterState(status) };
+  loading = true;
   try {
-    const status = await ask('status');
-    const now = { cluster: clusterOf(status), at: Date.now() };
-    now.state = [now.cluster.leaderId, status.role, status.phase].join(' ');
-    if (!all && seen && seen.state === now.state && now.at - seen.listsAt < listsEvery) {
-      Object.assign(now, { listsAt: seen.listsAt, failed: seen.failed, inflight: seen.inflight, changes: seen.changes });
-    } else {
-      const messages = hasMessages(status);
-      const [failed, inflight, changes] = await Promise.all([messages && askList('failed'), messages && askList('inflight'), askList('takeovers'), askWhoOperates()]);
-      Object.assign(now, { listsAt: now.at, failed, inflight, changes });
-    }
-    update(document.getElementById('view'), view(now, whoOperates()));
-    seen = now;
-    lost.textContent = '';
-    document.body.className = '';
-    document.title = `${headline(now.cluster).map((part) => part.textContent || part).join('')} · ${status.cluster}`;
+    await refreshAccount();
+    result.operator = operatorName();
+    result.data = await viewOf(route).load(contextOf(route));
   } catch (error) {
-    const text = seen ? `${seen.cluster.own.nodeId} has not answered since ${moment(seen.at)}. What you see is from then.` : `No answer from ${location.host}.`;
-    if (lost.textContent !== visible(text)) lost.textContent = visible(text);
-    document.body.className = 'old';
-    document.title = 'No answer · Understudy';
+    Object.assign(result, { operator: operatorName(), fault: error.message });
+  }
+  if (number !== loads) return;
+  loading = false;
+  loaded = { ...result, at: Date.now() };
+  draw();
+}
+
+function showContact(lost, title, icon) {
+  if (byId('lost').textContent !== visible(lost)) byId('lost').textContent = visible(lost);
+  document.body.classList.toggle('old', lost !== '');
+  document.title = visible(title);
+  if (byId('icon').getAttribute('href') !== icon) byId('icon').setAttribute('href', icon);
+}
+
+async function poll() {
+  if (polling) return;
+  polling = true;
+  clearTimeout(timer);
+  try {
+    status = { cluster: clusterOf(await get('status', { of: 'cluster' })), at: Date.now() };
+    const verdict = verdictOf(status.cluster);
+    showContact('', pageTitle(status.cluster), ['degraded', 'failing'].includes(verdict) ? `icon-${verdict}.svg` : 'icon.svg');
+    draw();
+    if (!loading && (!loaded || loaded.clusterState !== clusterState(status) || status.at - loaded.at >= listInterval)) load();
+  } catch (error) {
+    const lost = status ? `${status.cluster.own.nodeId} has not answered since ${moment(status.at)}. What you see is from then.` : `No answer from ${location.host}.`;
+    showContact(lost, 'No answer · Understudy', 'icon-failing.svg');
     console.warn(error);
   }
-  asking = false;
-  if (again) {
-    again = false;
-    refresh(true);
-  } else {
-    timer = setTimeout(refresh, every);
-  }
+  polling = false;
+  timer = setTimeout(poll, statusInterval);
 }
 
-// A browser lets pages in the background sleep: ask at once when somebody looks again.
-document.addEventListener('visibilitychange', () => document.hidden || refresh());
-begin(() => refresh(true));
-refresh();
+function refresh() {
+  draw();
+  load();
+  poll();
+}
+
+function showSearch() {
+  const { view, parameters } = currentRoute();
+  byId('search').elements.q.value = (view === 'history' && parameters.q) || '';
+}
+
+window.addEventListener('hashchange', () => {
+  showSearch();
+  refresh();
+  if (document.activeElement === document.body) byId('view').focus({ preventScroll: true }); // the link that had the focus is gone
+  window.scrollTo(0, 0);
+});
+document.addEventListener('keydown', (event) => {
+  if (event.key !== '/' || event.ctrlKey || event.metaKey || event.target.closest('input, textarea, select, dialog')) return;
+  event.preventDefault();
+  byId('search').elements.q.focus();
+});
+// A browser slows down the timers of a page in the background.
+document.addEventListener('visibilitychange', () => document.hidden || poll());
+followButtons(refresh);
+followForms(refresh);
+showSearch();
+poll();

@@ -10,8 +10,11 @@ export function visible(text) {
 export function short(text, most) {
   const signs = [...text];
   const half = most / 2;
-  return signs.length > most ? [...signs.slice(0, half), ' … ', ...signs.slice(-half)].join('') : text;
+  return signs.length > most ? `${signs.slice(0, half).join('').replace(/ \S{0,40}$/, '')} … ${signs.slice(-half).join('').replace(/^\S{0,40} /, '')}` : text;
 }
+
+// withoutPath removes the path of the component, adapter/channel/workflow/step, from an error whose workflow and step are shown beside it.
+export const withoutPath = (error, workflow) => error.replace(/[^\s/]+\/[^\s/]+\/([^\s/]+)\/[^\s/]+: (?:produce: )?/, (path, id) => (id === workflow ? '' : path));
 
 // messageID is an id as the commands take it, on a command line as well.
 export function messageID(id) {
@@ -43,3 +46,13 @@ export function moment(ms) {
 // Numbers of 64 bits come as texts, durations in nanoseconds.
 export const count = (n) => Number(n || 0);
 export const millis = (nanos) => count(nanos) / 1e6;
+export const number = (n) => count(n).toLocaleString('en');
+export const plural = (n, noun) => `${number(n)} ${noun}${count(n) === 1 ? '' : 's'}`;
+export const momentOf = (unixNano) => (count(unixNano) ? moment(millis(unixNano)) : '');
+export const fileName = (path) => path.split(/[/\\]/).pop();
+
+// rate writes a number per second in the unit that needs the fewest decimals.
+export function rate(perSecond) {
+  const [value, unit] = perSecond >= 1 ? [perSecond, '/s'] : [perSecond * 60, '/min'];
+  return value.toLocaleString('en', { maximumFractionDigits: value < 10 ? 1 : 0 }) + unit;
+}

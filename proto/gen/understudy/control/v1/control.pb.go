@@ -778,7 +778,9 @@ type FailedMessage struct {
 	// Where this node's disk has it; empty if it has not.
 	Folder string `protobuf:"bytes,15,opt,name=folder,proto3" json:"folder,omitempty"`
 	// The file that it came from; empty if it was none.
-	Source        string `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
+	Source string `protobuf:"bytes,16,opt,name=source,proto3" json:"source,omitempty"`
+	// Its business keys in the history, if the request asks for them.
+	Keys          []*v1.Key `protobuf:"bytes,17,rep,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -925,6 +927,13 @@ func (x *FailedMessage) GetSource() string {
 	return ""
 }
 
+func (x *FailedMessage) GetKeys() []*v1.Key {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
 type ListFailedRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The master's list is wanted. A node that does not work asks the master for it, and answers with its own if it gets none.
@@ -934,12 +943,14 @@ type ListFailedRequest struct {
 	// The next_page of an earlier response: only messages that failed before those.
 	Page string `protobuf:"bytes,3,opt,name=page,proto3" json:"page,omitempty"`
 	// Filters; a message has to pass all that are set. cause is the id of a FailedCause. match is a text that the id, the source or the
-	// error contains, in any case. since and until bound the time of the failure.
+	// error contains, in any case, or the value of a business key. since and until bound the time of the failure.
 	Workflow      string `protobuf:"bytes,4,opt,name=workflow,proto3" json:"workflow,omitempty"`
 	Cause         string `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`
 	Match         string `protobuf:"bytes,6,opt,name=match,proto3" json:"match,omitempty"`
 	SinceUnixNano int64  `protobuf:"varint,7,opt,name=since_unix_nano,json=sinceUnixNano,proto3" json:"since_unix_nano,omitempty"`
 	UntilUnixNano int64  `protobuf:"varint,8,opt,name=until_unix_nano,json=untilUnixNano,proto3" json:"until_unix_nano,omitempty"`
+	// Add the business keys, if the list has at most 1,000 messages.
+	WithKeys      bool `protobuf:"varint,9,opt,name=with_keys,json=withKeys,proto3" json:"with_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1028,6 +1039,13 @@ func (x *ListFailedRequest) GetUntilUnixNano() int64 {
 		return x.UntilUnixNano
 	}
 	return 0
+}
+
+func (x *ListFailedRequest) GetWithKeys() bool {
+	if x != nil {
+		return x.WithKeys
+	}
+	return false
 }
 
 // FailedCause is a group of messages that failed at the same step with the same error, apart from numbers and quoted values.
@@ -2226,7 +2244,9 @@ type ListInflightRequest struct {
 	// As in ListFailedRequest.
 	OfMaster bool `protobuf:"varint,1,opt,name=of_master,json=ofMaster,proto3" json:"of_master,omitempty"`
 	// At most so many messages, the oldest; 0 for all.
-	Most          uint32 `protobuf:"varint,2,opt,name=most,proto3" json:"most,omitempty"`
+	Most uint32 `protobuf:"varint,2,opt,name=most,proto3" json:"most,omitempty"`
+	// Leave out the messages that are held or have failed.
+	Active        bool `protobuf:"varint,3,opt,name=active,proto3" json:"active,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2273,6 +2293,13 @@ func (x *ListInflightRequest) GetMost() uint32 {
 		return x.Most
 	}
 	return 0
+}
+
+func (x *ListInflightRequest) GetActive() bool {
+	if x != nil {
+		return x.Active
+	}
+	return false
 }
 
 type ListInflightResponse struct {
@@ -5759,7 +5786,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x10exchange_history\x182 \x01(\v2'.understudy.history.v1.ExchangeResponseH\x00R\x0fexchangeHistory\x12U\n" +
 	"\x0eresend_history\x183 \x01(\v2,.understudy.history.v1.ResendHistoryResponseH\x00R\rresendHistoryB\n" +
 	"\n" +
-	"\bresponse\"\xda\x03\n" +
+	"\bresponse\"\x8a\x04\n" +
 	"\rFailedMessage\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x18\n" +
@@ -5779,7 +5806,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x04held\x18\r \x01(\bR\x04held\x12\x1a\n" +
 	"\bmirrored\x18\x0e \x01(\bR\bmirrored\x12\x16\n" +
 	"\x06folder\x18\x0f \x01(\tR\x06folder\x12\x16\n" +
-	"\x06source\x18\x10 \x01(\tR\x06source\"\xf0\x01\n" +
+	"\x06source\x18\x10 \x01(\tR\x06source\x12.\n" +
+	"\x04keys\x18\x11 \x03(\v2\x1a.understudy.history.v1.KeyR\x04keys\"\x8d\x02\n" +
 	"\x11ListFailedRequest\x12\x1b\n" +
 	"\tof_master\x18\x01 \x01(\bR\bofMaster\x12\x12\n" +
 	"\x04most\x18\x02 \x01(\rR\x04most\x12\x12\n" +
@@ -5788,7 +5816,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x05cause\x18\x05 \x01(\tR\x05cause\x12\x14\n" +
 	"\x05match\x18\x06 \x01(\tR\x05match\x12&\n" +
 	"\x0fsince_unix_nano\x18\a \x01(\x03R\rsinceUnixNano\x12&\n" +
-	"\x0funtil_unix_nano\x18\b \x01(\x03R\runtilUnixNano\"\xe6\x01\n" +
+	"\x0funtil_unix_nano\x18\b \x01(\x03R\runtilUnixNano\x12\x1b\n" +
+	"\twith_keys\x18\t \x01(\bR\bwithKeys\"\xe6\x01\n" +
 	"\vFailedCause\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bworkflow\x18\x02 \x01(\tR\bworkflow\x12\x1d\n" +
@@ -5886,10 +5915,11 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x04term\x18\f \x01(\tR\x04term\x12\x17\n" +
 	"\anode_id\x18\r \x01(\tR\x06nodeId\x12-\n" +
 	"\x12possible_duplicate\x18\x0e \x01(\bR\x11possibleDuplicate\x12\x1a\n" +
-	"\bmirrored\x18\x0f \x01(\bR\bmirrored\"F\n" +
+	"\bmirrored\x18\x0f \x01(\bR\bmirrored\"^\n" +
 	"\x13ListInflightRequest\x12\x1b\n" +
 	"\tof_master\x18\x01 \x01(\bR\bofMaster\x12\x12\n" +
-	"\x04most\x18\x02 \x01(\rR\x04most\"\xc9\x02\n" +
+	"\x04most\x18\x02 \x01(\rR\x04most\x12\x16\n" +
+	"\x06active\x18\x03 \x01(\bR\x06active\"\xc9\x02\n" +
 	"\x14ListInflightResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x16\n" +
 	"\x06master\x18\x02 \x01(\bR\x06master\x12\x1b\n" +
@@ -6315,19 +6345,20 @@ var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*ExchangeHealthResponse)(nil),   // 68: understudy.control.v1.ExchangeHealthResponse
 	(*v1.ExchangeResponse)(nil),      // 69: understudy.history.v1.ExchangeResponse
 	(*v1.ResendHistoryResponse)(nil), // 70: understudy.history.v1.ResendHistoryResponse
-	(*v11.Position)(nil),             // 71: understudy.cluster.v1.Position
-	(*v11.Term)(nil),                 // 72: understudy.cluster.v1.Term
-	(*v12.HeardAge)(nil),             // 73: understudy.failover.v1.HeardAge
-	(v12.Role)(0),                    // 74: understudy.failover.v1.Role
-	(*v12.StatusResponse)(nil),       // 75: understudy.failover.v1.StatusResponse
-	(*v13.StatusResponse)(nil),       // 76: understudy.cachesync.v1.StatusResponse
-	(*Health)(nil),                   // 77: understudy.control.v1.Health
-	(*v1.SearchHistoryRequest)(nil),  // 78: understudy.history.v1.SearchHistoryRequest
-	(*v1.ShowHistoryRequest)(nil),    // 79: understudy.history.v1.ShowHistoryRequest
-	(*v1.EraseHistoryRequest)(nil),   // 80: understudy.history.v1.EraseHistoryRequest
-	(*v1.SearchHistoryResponse)(nil), // 81: understudy.history.v1.SearchHistoryResponse
-	(*v1.ShowHistoryResponse)(nil),   // 82: understudy.history.v1.ShowHistoryResponse
-	(*v1.EraseHistoryResponse)(nil),  // 83: understudy.history.v1.EraseHistoryResponse
+	(*v1.Key)(nil),                   // 71: understudy.history.v1.Key
+	(*v11.Position)(nil),             // 72: understudy.cluster.v1.Position
+	(*v11.Term)(nil),                 // 73: understudy.cluster.v1.Term
+	(*v12.HeardAge)(nil),             // 74: understudy.failover.v1.HeardAge
+	(v12.Role)(0),                    // 75: understudy.failover.v1.Role
+	(*v12.StatusResponse)(nil),       // 76: understudy.failover.v1.StatusResponse
+	(*v13.StatusResponse)(nil),       // 77: understudy.cachesync.v1.StatusResponse
+	(*Health)(nil),                   // 78: understudy.control.v1.Health
+	(*v1.SearchHistoryRequest)(nil),  // 79: understudy.history.v1.SearchHistoryRequest
+	(*v1.ShowHistoryRequest)(nil),    // 80: understudy.history.v1.ShowHistoryRequest
+	(*v1.EraseHistoryRequest)(nil),   // 81: understudy.history.v1.EraseHistoryRequest
+	(*v1.SearchHistoryResponse)(nil), // 82: understudy.history.v1.SearchHistoryResponse
+	(*v1.ShowHistoryResponse)(nil),   // 83: understudy.history.v1.ShowHistoryResponse
+	(*v1.EraseHistoryResponse)(nil),  // 84: understudy.history.v1.EraseHistoryResponse
 }
 var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	26,  // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
@@ -6368,96 +6399,97 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	68,  // 35: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
 	69,  // 36: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
 	70,  // 37: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
-	2,   // 38: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
-	4,   // 39: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
-	63,  // 40: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
-	2,   // 41: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
-	7,   // 42: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
-	13,  // 43: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
-	2,   // 44: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
-	71,  // 45: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
-	20,  // 46: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
-	20,  // 47: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
-	24,  // 48: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
-	7,   // 49: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
-	47,  // 50: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	35,  // 51: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	36,  // 52: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
-	72,  // 53: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
-	72,  // 54: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
-	73,  // 55: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
-	58,  // 56: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
-	52,  // 57: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
-	51,  // 58: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
-	48,  // 59: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
-	50,  // 60: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
-	53,  // 61: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
-	53,  // 62: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
-	64,  // 63: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
-	74,  // 64: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
-	72,  // 65: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
-	47,  // 66: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	53,  // 67: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
-	75,  // 68: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
-	76,  // 69: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
-	56,  // 70: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	49,  // 71: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
-	44,  // 72: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
-	57,  // 73: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	77,  // 74: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
-	61,  // 75: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	62,  // 76: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	43,  // 77: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	37,  // 78: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	39,  // 79: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	41,  // 80: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,   // 81: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	6,   // 82: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	9,   // 83: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	11,  // 84: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 85: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
-	16,  // 86: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	21,  // 87: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	23,  // 88: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	26,  // 89: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	28,  // 90: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	78,  // 91: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
-	79,  // 92: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
-	67,  // 93: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
-	80,  // 94: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
-	30,  // 95: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	54,  // 96: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	32,  // 97: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	33,  // 98: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
-	59,  // 99: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	58,  // 100: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	38,  // 101: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	40,  // 102: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	42,  // 103: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	5,   // 104: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	8,   // 105: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	10,  // 106: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	12,  // 107: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 108: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
-	17,  // 109: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	22,  // 110: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	25,  // 111: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	27,  // 112: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	29,  // 113: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	81,  // 114: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
-	82,  // 115: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
-	70,  // 116: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
-	83,  // 117: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
-	31,  // 118: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	55,  // 119: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	36,  // 120: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	34,  // 121: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
-	60,  // 122: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	100, // [100:123] is the sub-list for method output_type
-	77,  // [77:100] is the sub-list for method input_type
-	77,  // [77:77] is the sub-list for extension type_name
-	77,  // [77:77] is the sub-list for extension extendee
-	0,   // [0:77] is the sub-list for field type_name
+	71,  // 38: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
+	2,   // 39: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
+	4,   // 40: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
+	63,  // 41: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
+	2,   // 42: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
+	7,   // 43: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
+	13,  // 44: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
+	2,   // 45: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
+	72,  // 46: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
+	20,  // 47: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
+	20,  // 48: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
+	24,  // 49: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
+	7,   // 50: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
+	47,  // 51: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	35,  // 52: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	36,  // 53: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
+	73,  // 54: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
+	73,  // 55: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
+	74,  // 56: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
+	58,  // 57: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
+	52,  // 58: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
+	51,  // 59: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
+	48,  // 60: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
+	50,  // 61: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
+	53,  // 62: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
+	53,  // 63: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
+	64,  // 64: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
+	75,  // 65: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
+	73,  // 66: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
+	47,  // 67: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	53,  // 68: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
+	76,  // 69: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
+	77,  // 70: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
+	56,  // 71: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	49,  // 72: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
+	44,  // 73: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
+	57,  // 74: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
+	78,  // 75: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	61,  // 76: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	62,  // 77: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	43,  // 78: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	37,  // 79: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	39,  // 80: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	41,  // 81: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,   // 82: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	6,   // 83: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	9,   // 84: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	11,  // 85: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 86: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
+	16,  // 87: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	21,  // 88: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	23,  // 89: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	26,  // 90: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	28,  // 91: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	79,  // 92: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
+	80,  // 93: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
+	67,  // 94: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
+	81,  // 95: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
+	30,  // 96: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	54,  // 97: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	32,  // 98: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	33,  // 99: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
+	59,  // 100: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	58,  // 101: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	38,  // 102: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	40,  // 103: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	42,  // 104: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	5,   // 105: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	8,   // 106: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	10,  // 107: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	12,  // 108: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 109: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
+	17,  // 110: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	22,  // 111: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	25,  // 112: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	27,  // 113: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	29,  // 114: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	82,  // 115: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
+	83,  // 116: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
+	70,  // 117: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
+	84,  // 118: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
+	31,  // 119: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	55,  // 120: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	36,  // 121: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	34,  // 122: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
+	60,  // 123: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	101, // [101:124] is the sub-list for method output_type
+	78,  // [78:101] is the sub-list for method input_type
+	78,  // [78:78] is the sub-list for extension type_name
+	78,  // [78:78] is the sub-list for extension extendee
+	0,   // [0:78] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }

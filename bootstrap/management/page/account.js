@@ -1,0 +1,45 @@
+// Logging in and out.
+import { get, post } from './api.js';
+import { buttons, closeButton, closeDialog, mainButton, onSubmit, openDialog, report } from './dialog.js';
+import { action, element, field, name, paragraph } from './elements.js';
+import { visible } from './text.js';
+
+let state = { operator: '', possible: false };
+let changes = 0; // counts logins and logouts, so that an earlier response does not undo one
+
+export const operatorName = () => state.operator;
+
+// loginHint says what a login would add.
+export const loginHint = (purpose) => !state.operator && paragraph('quiet', state.possible ? `Log in to ${purpose}.` : `To ${purpose}, set management.token.file and log in.`);
+
+function show(now) {
+  state = now;
+  const account = document.getElementById('account');
+  const content = state.operator ? [name(state.operator), action('Log out', 'logout')] : state.possible ? [action('Log in', 'login')] : [];
+  if (account.textContent !== content.map((part) => part.textContent).join('')) account.replaceChildren(...content);
+}
+
+export async function refreshAccount() {
+  const before = changes;
+  const now = await get('login');
+  if (before === changes) show(now);
+}
+
+async function change(path, body, refresh) {
+  const now = await post(path, body);
+  changes++;
+  show(now);
+  refresh();
+}
+
+export function logIn(_, refresh) {
+  const token = element('input', { name: 'token', type: 'password', autocomplete: 'current-password', required: '' });
+  const fault = element('p', { class: 'bad', role: 'alert' });
+  const form = openDialog('Log in', field('Your token, from the token file of this node', token), fault, buttons(closeButton('Cancel'), mainButton('Log in')));
+  onSubmit(form, () => change('login', { token: token.value }, refresh).then(closeDialog, (error) => {
+    fault.textContent = visible(error.message);
+    token.select();
+  }));
+}
+
+export const logOut = (_, refresh) => change('logout', {}, refresh).catch((error) => report('Log out', paragraph('bad', error.message)));

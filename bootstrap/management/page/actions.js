@@ -1,0 +1,76 @@
+// What the buttons do. Every change is confirmed first.
+import { logIn, logOut } from './account.js';
+import { post } from './api.js';
+import { retryMatching } from './bulk.js';
+import { editMessage, showMessage } from './content.js';
+import { closeDialog, confirm, messageLine as message, outcomeLine as outcome } from './dialog.js';
+import { element, name, paragraph } from './elements.js';
+import { link } from './route.js';
+import { duration, messageID, millis } from './text.js';
+
+// orders has the changes that need a confirmation. Each is made from the data of its button.
+const orders = {
+  handover: ({ nodes }) => ({
+    title: 'Hand over to another node?',
+    detail: paragraph('', 'The work under way is finished first.'),
+    fields: element('label', null, 'Next master ', element('select', { name: 'to' }, element('option', { value: '' }, 'the best one'),
+      nodes.split(' ').filter((id) => id).map((id) => element('option', { value: id }, id)))),
+    label: 'Hand over',
+    run: ({ to }) => post('handover', { to }),
+    said: (r) => [paragraph('good', name(r.to), ` leads, ${duration(millis(r.takeoverNanos))} after the resignation.`),
+      r.unfinished.length > 0 && paragraph('warn', `${r.unfinished.length} messages were not finished: ${r.fate}`)],
+  }),
+  pause: () => ({
+    title: 'Pause the cluster?', detail: paragraph('', 'No node is promoted during a pause, even if the master fails. The current master continues.'), label: 'Pause',
+    run: () => post('pause', {}), said: confirmed,
+  }),
+  resume: () => ({
+    title: 'End the pause?', detail: paragraph('', 'Any node that can lead may be promoted then.'), label: 'Resume', run: () => post('resume', {}), said: confirmed,
+  }),
+  stop: ({ id }) => ({
+    title: 'Stop this workflow?', detail: [paragraph('', name(id)), paragraph('', 'It stays stopped until it is started, whichever node leads by then.')], label: 'Stop',
+    run: () => post('workflow/stop', { id }), said: states,
+  }),
+  start: ({ id }) => ({ title: 'Start this workflow?', detail: paragraph('', name(id)), label: 'Start', run: () => post('workflow/start', { id }), said: states }),
+  retry: ({ id }) => ({
+    title: 'Send this message through its workflow again?', detail: message(id), label: 'Retry', run: () => post('failed/retry', { messageId: id }), said: outcome,
+  }),
+  resend: ({ id }) => ({
+    title: 'Send a copy of this message?', detail: [message(id), paragraph('', 'The copy is a new message, so the receiver does not recognize it as a repeat.')], label: 'Send',
+    run: () => post('history/resend', { messageId: id }), said: (r) => paragraph('good', 'Sent as ', link('message', { id: r.messageId }, messageID(r.messageId))),
+  }),
+  release: ({ id }) => ({
+    title: 'Release this message?', detail: [message(id), paragraph('', 'It continues after its last step.')], label: 'Release',
+    run: () => post('inflight/release', { messageId: id, waitNanos: '10000000000' }), said: outcome,
+  }),
+  drop: ({ id }) => ({
+    title: 'Discard this message permanently?', detail: message(id), label: 'Drop', destructive: true,
+    run: () => post('failed/drop', { messageId: id }), said: () => paragraph('good', 'dropped'),
+  }),
+  abort: ({ id }) => ({
+    title: 'Discard this message permanently?', detail: message(id),
+    fields: element('label', null, element('input', { type: 'checkbox', name: 'force' }), ' also if a worker has it; a receiver may get it all the same'), label: 'Drop', destructive: true,
+    run: ({ force }) => post('inflight/drop', { messageId: id, force: Boolean(force), waitNanos: '10000000000', reason: 'dropped on the page' }),
+    said: (r) => (r.dropped ? paragraph('good', r.possibleDuplicate ? 'dropped; a receiver may have it' : 'dropped') : paragraph('warn', 'Its worker has not let go of it yet; it is dropped when it does.')),
+  }),
+};
+
+const states = (r) => r.workflows.map((w) => paragraph('', name(`${w.channel}/${w.id}`), `: ${w.state}`));
+
+function confirmed(r) {
+  return [paragraph('good', r.paused ? 'The cluster is paused.' : 'The cluster is not paused.'),
+    r.unconfirmed.map((node) => paragraph('bad', name(node.nodeId), ' has not confirmed it.'))];
+}
+
+// followButtons handles every button with data-do. refresh is called after each.
+export function followButtons(refresh) {
+  const others = { login: logIn, logout: logOut, look: showMessage, edit: editMessage, 'retry-all': retryMatching, close: closeDialog };
+  document.addEventListener('click', (event) => {
+    if (event.target.closest('dialog a')) closeDialog();
+    const pressed = event.target.closest('button[data-do]');
+    if (!pressed) return;
+    const { do: what, ...data } = pressed.dataset;
+    if (others[what]) others[what](data, refresh);
+    else confirm(orders[what](data), refresh);
+  });
+}

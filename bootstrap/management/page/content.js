@@ -1,0 +1,106 @@
+// The dialogs that show the content of a message, and that correct it.
+import { get, post } from './api.js';
+import { buttons, closeButton, isShown, mainButton, messageLine, onSubmit, openDialog, outcomeLine, perform, report } from './dialog.js';
+import { button, element, facts, field, paragraph, warnings } from './elements.js';
+import { momentOf, number, visible } from './text.js';
+
+const maxShown = 65536; // characters of a content
+const maxEditedParts = 50;
+
+// decode returns a content as text, or null if it is not UTF-8. A byte order mark is kept.
+function decode(base64) {
+  try {
+    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(Uint8Array.from(atob(base64), (c) => c.charCodeAt(0)));
+  } catch {
+    return null;
+  }
+}
+
+const encode = (text) => btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(''));
+const partTitle = (i, parts) => (parts.length > 1 ? `Part ${i + 1} of ${parts.length}` : 'Content');
+
+function contentOf(base64) {
+  const text = decode(base64);
+  if (text === null) return paragraph('quiet', `${number(atob(base64).length)} bytes that are not UTF-8 text.`);
+  const shown = element('pre', { tabindex: '0' });
+  shown.textContent = text.slice(0, maxShown).split(/\r?\n/).map((line) => line.split('\t').map(visible).join('\t')).join('\n');
+  return [shown, text.length > maxShown && paragraph('quiet', `The first ${number(maxShown)} of ${number(text.length)} characters.`)];
+}
+
+// withMessage fetches a message, and calls use unless the dialog was closed meanwhile. path is failed, inflight or history.
+async function withMessage(title, path, id, use) {
+  const pending = report(title, messageLine(id), paragraph('quiet', 'Loading …'));
+  try {
+    const response = await get(`${path}/show`, { id, payload: path === 'history' && 'true' });
+    if (isShown(pending)) use(response);
+  } catch (error) {
+    if (isShown(pending)) report(title, messageLine(id), paragraph('bad', error.message));
+  }
+}
+
+const summary = (m) => facts([['Workflow', m.workflow], m.source && ['Source', m.source], ['Received', momentOf(m.receivedUnixNano)],
+  (m.error || m.reason) && ['Error', m.errorStep && `${m.errorStep}: `, m.error || m.reason]]);
+
+export function showMessage({ id, path }) {
+  withMessage('Message', path, id, ({ message, parts, truncated, fault, warnings: notes }) => report('Message', messageLine(id), summary(message),
+    parts.map((part, i) => [element('h3', null, partTitle(i, parts)), contentOf(part.content),
+      element('details', null, element('summary', null, 'Metadata'), facts(Object.keys(part.metadata).sort().map((key) => [key, part.metadata[key]])))]),
+    truncated && paragraph('quiet', 'The content is longer, and was cut.'), warnings(fault ? [fault] : notes)));
+}
+
+// editorOf returns an editor for a part, or the reason why there is none. A text area turns every line break into LF, so a part is editable
+// only if its line breaks can be restored exactly.
+function editorOf(part, i, parts) {
+  const text = decode(part.content);
+  const refused = (why) => ({ view: paragraph('quiet', `${partTitle(i, parts)} ${why}; edit its file on the master.`) });
+  if (text === null) return refused('is not UTF-8 text');
+  const area = element('textarea', { name: `part-${i}`, spellcheck: 'false', autocapitalize: 'off', rows: parts.length > 1 ? 5 : 12 });
+  area.value = text;
+  const edited = () => (text.includes('\r\n') ? area.value.replaceAll('\n', '\r\n') : area.value);
+  if (edited() !== text) return refused('has mixed line breaks');
+  let saved = text;
+  return {
+    view: field(partTitle(i, parts), area),
+    async save(messageId, revision) {
+      const now = edited();
+      if (now === saved) return revision;
+      const response = await post('failed/edit', { messageId, part: i, content: encode(now), revision });
+      saved = now;
+      return response.revision;
+    },
+  };
+}
+
+export function editMessage({ id }, refresh) {
+  const title = 'Correct the message';
+  withMessage(title, 'failed', id, ({ message, parts, truncated, revision: shown }) => {
+    if (truncated || parts.length > maxEditedParts) {
+      report(title, messageLine(id), paragraph('', 'This message is too large for the page. Edit its files on the master; bootstrap failed show names the folder.'));
+      return;
+    }
+    const editors = parts.map(editorOf);
+    const fault = element('p', { class: 'bad', role: 'alert' });
+    const saveOnly = button('Save', { type: 'submit' });
+    const form = openDialog(title, messageLine(id), summary(message),
+      message.step && paragraph('quiet', `This is the result of the service ${message.step}; a retry continues after it.`),
+      message.possibleDuplicate && warnings(['The receiver may have the original, and may ignore a correction with the same id.']),
+      editors.map((editor) => editor.view), fault, buttons(closeButton('Cancel'), saveOnly, mainButton('Save and retry')));
+    let revision = shown;
+    let saving = false;
+    onSubmit(form, async ({ submitter }) => {
+      if (saving) return;
+      saving = true;
+      try {
+        for (const editor of editors) if (editor.save) revision = await editor.save(id, revision);
+      } catch (error) { // the dialog stays, with what the operator has typed
+        fault.textContent = visible(error.message);
+        saving = false;
+        return;
+      }
+      if (!isShown(form)) return;
+      if (submitter === saveOnly) report(title, paragraph('good', 'Saved. The message waits for a retry.'));
+      else await perform(title, post('failed/retry', { messageId: id }), outcomeLine);
+      refresh();
+    });
+  });
+}

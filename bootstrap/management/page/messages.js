@@ -1,0 +1,35 @@
+// What the lists of messages have in common.
+import { badge, clipped, element, field, name, paragraph, select, styled } from './elements.js';
+import { link } from './route.js';
+import { messageID } from './text.js';
+
+const maxShownValues = 3;
+const outcomeTones = { delivered: 'good', failed: 'bad', refused: 'bad', partial: 'warn', 'on-error': 'warn', held: 'warn', returned: 'warn', 'in-flight': 'info' };
+
+export const outcomeBadge = (outcome) => badge(outcomeTones[outcome] || 'plain', outcome);
+
+// messageCell links to the timeline of a message. It shows the name of its file above its id.
+export function messageCell(id, file) {
+  const shownID = element('code', null, clipped(messageID(id)));
+  return [link('message', { id }, file ? clipped(file) : shownID), file && element('div', { class: 'quiet id' }, shownID)];
+}
+
+// keyChips shows business keys, each value with a link to the messages that have it.
+export const keyChips = (keys, most = maxShownValues) => (keys || []).map((key) => [
+  key.values.slice(0, most).map((value) => element('span', { class: 'chip' }, styled('quiet', key.name), link('history', { q: value }, clipped(value)))),
+  key.values.length > most && styled('quiet', `and ${key.values.length - most} more`),
+]);
+
+// origin says whose list it is, if it is not the master's.
+export const origin = (list) => !list.master && paragraph('notice warn', 'This list is that of ', name(list.nodeId), ', which is not a working master. It may be incomplete.');
+
+export function workflowField({ cluster, parameters }) {
+  const ids = new Set([...(cluster.leader || cluster.own).workflows.map((w) => w.id), parameters.workflow].filter((id) => id));
+  return field('Workflow', select('workflow', parameters.workflow, [['', 'all'], ...[...ids].map((id) => [id, id])]));
+}
+
+export const hiddenField = (key, value) => element('input', { type: 'hidden', name: key, value: value || '' });
+
+// filterForm opens a view with its fields as parameters. Its key makes it a new form when the parameters change.
+export const filterForm = (view, parameters, ...fields) => element('form', { class: 'filters', 'data-route': view, 'data-key': `filters-${JSON.stringify(parameters)}` },
+  fields, element('button', null, 'Filter'), Object.keys(parameters).length > 0 && link(view, null, 'Clear'));

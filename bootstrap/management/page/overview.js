@@ -1,0 +1,34 @@
+// The first view: the verdict, the nodes, the workflows, and the beginning of the other views.
+import { get } from './api.js';
+import { hasMessages, waitingCount } from './cluster.js';
+import { heading, paragraph, section } from './elements.js';
+import { causesTable } from './failed.js';
+import { nodesSection } from './nodes.js';
+import { link } from './route.js';
+import { loadTakeovers, takeoversSection } from './takeovers.js';
+import { number } from './text.js';
+import { verdictSection } from './verdict.js';
+import { workflowsSection } from './workflows.js';
+
+const shownCauses = 5;
+const shownTakeovers = 3;
+
+// settle keeps the failure of one list from hiding the others.
+const settle = (request) => request.then((value) => ({ value }), (error) => ({ fault: error.message }));
+
+async function load({ cluster }) {
+  const [failed, takeovers] = await Promise.all([
+    hasMessages(cluster.own) && (waitingCount(cluster) > 0 || !cluster.leader) && settle(get('failed', { of: 'cluster' })), !cluster.own.alone && settle(loadTakeovers())]);
+  return { failed, takeovers };
+}
+
+function draw(context, { failed, takeovers }) {
+  const list = failed && failed.value;
+  const problem = (key, title, result) => result && result.fault && section(key, heading(title), paragraph('bad', result.fault));
+  return [verdictSection(context), nodesSection(context), workflowsSection(context, list ? list.causes : []),
+    problem('causes', 'Failed messages', failed),
+    list && list.causes.length > 0 && section('causes', heading('Failed messages by cause', link('failed', null, `Show all ${number(list.total)}`)), causesTable(context, list, shownCauses)),
+    problem('takeovers', 'Latest takeovers', takeovers), takeovers && takeovers.value && takeoversSection(context, takeovers.value, shownTakeovers)];
+}
+
+export const overview = { load, draw };

@@ -1,0 +1,89 @@
+// The timeline of one message.
+import { loginHint } from './account.js';
+import { get } from './api.js';
+import { action, badge, element, facts, heading, name, names, paragraph, section, styled, warnings } from './elements.js';
+import { failedActions } from './failed.js';
+import { summariesTable } from './history.js';
+import { keyChips, outcomeBadge } from './messages.js';
+import { link } from './route.js';
+import { count, duration, messageID, millis, momentOf, number, plural, withoutPath } from './text.js';
+
+const maxShownValues = 50;
+
+const messageLink = (id) => link('message', { id }, element('code', null, messageID(id)));
+
+const titles = {
+  received: () => 'Received',
+  resumed: (e) => ['Resumed', e.step && [' after ', name(e.step)]],
+  retried: (e) => [name(e.step), ' failed'],
+  started: (e) => [name(e.step), ' started, and has no result'],
+  service: (e) => [name(e.step), e.error ? ' failed' : ' finished'],
+  produce: (e) => [name(e.step), e.error ? ' failed' : ' delivered'],
+  split: () => 'A part was split off',
+  operator: (e) => [`Operator: ${e.action}`, e.operator && styled('quiet', ` by ${e.operator}`)],
+  note: () => 'Note',
+  end: (e) => ['Outcome ', outcomeBadge(e.outcome)],
+};
+
+function toneOf(e) {
+  if (e.error || e.outcome === 'failed') return 'bad';
+  if (e.kind === 'started') return 'warn';
+  if (e.kind === 'operator') return 'info';
+  return e.kind === 'service' || e.kind === 'produce' || e.outcome === 'delivered' ? 'good' : '';
+}
+
+function eventItem(e, start) {
+  const details = [e.times > 1 ? `${e.times} times, last at ${momentOf(e.lastUnixNano)}` : e.attempt > 1 && `attempt ${e.attempt}`, count(e.tookNanos) >= 1e6 && `took ${duration(millis(e.tookNanos))}`, e.parts > 1 && plural(e.parts, 'part'),
+    ...(e.fates.length > 1 || e.fates.some((f) => f.parts > 1) ? e.fates.map((f) => `${number(f.parts)} ${f.name}`) : []), e.rebuilt && 'reconstructed from the mirror'].filter((d) => d);
+  return element('li', { class: `event ${toneOf(e)}` },
+    element('div', { class: 'when' }, momentOf(e.unixNano), styled('quiet', `+${duration(Math.max(0, millis(e.unixNano) - start))}`)),
+    element('div', { class: 'what' },
+      element('div', null, element('strong', null, Object.hasOwn(titles, e.kind) ? titles[e.kind](e) : e.kind), details.length > 0 && styled('quiet', ` · ${details.join(' · ')}`),
+        e.possibleDuplicate && [' ', badge('warn', 'possible duplicate')]),
+      e.error && paragraph('error', e.error), e.answer && paragraph('', styled('quiet', 'Answer: '), e.answer), e.detail && paragraph('quiet', e.detail),
+      e.relatedId && paragraph('', messageLink(e.relatedId))));
+}
+
+// folded makes one event of consecutive attempts of a step that failed with the same error.
+function folded(events, workflow) {
+  const out = [];
+  for (const event of events) {
+    const e = { ...event, error: withoutPath(event.error, workflow), times: 1 };
+    const before = out.at(-1);
+    const isAttempt = (x) => x.error && ['retried', 'service', 'produce'].includes(x.kind);
+    if (before && isAttempt(before) && isAttempt(e) && ['error', 'step', 'node', 'term'].every((key) => before[key] === e[key])) {
+      Object.assign(before, { times: before.times + 1, lastUnixNano: e.unixNano, tookNanos: 0, possibleDuplicate: before.possibleDuplicate || e.possibleDuplicate });
+    } else {
+      out.push(e);
+    }
+  }
+  return out;
+}
+
+// timeline has a heading wherever the node or the term changes.
+function timeline(events) {
+  const start = events.length ? millis(events[0].unixNano) : 0;
+  return element('ol', { class: 'timeline' }, events.map((e, i) => {
+    const before = events[i - 1];
+    const moved = !before || before.node !== e.node || before.term !== e.term;
+    const takeover = before && before.term && e.term && before.term !== e.term;
+    return [moved && element('li', { class: `stage ${takeover ? 'takeover' : ''}` }, takeover ? 'After a takeover, on ' : 'On ', name(e.node), e.term && ` in term ${e.term}`), eventItem(e, start)];
+  }));
+}
+
+function draw({ operator }, { message: m, events, related, warnings: notes }) {
+  const id = m.messageId;
+  const tools = operator && [(m.outcome === 'failed' || m.outcome === 'held') ? failedActions(id, m.outcome === 'held')
+    : m.hasPayload && [action('View', 'look', { id, path: 'history' }), action('Send a copy …', 'resend', { id })]];
+  return [
+    section('message', heading([name(m.file || 'Message'), ' ', outcomeBadge(m.outcome)], tools), warnings(notes),
+      facts([['Id', element('code', null, messageID(id))], ['Workflow', link('history', { workflow: m.workflow }, m.workflow)],
+        m.keys.length > 0 && ['Business keys', keyChips(m.keys, maxShownValues)], m.source && ['Source', m.source], ['Received', momentOf(m.receivedUnixNano)], ['Nodes', names(m.nodes)],
+        m.repeats > 0 && ['Repeats dropped', m.repeats], m.parentId && ['Part of', messageLink(m.parentId)], m.originalId && ['Copy of', messageLink(m.originalId)]]),
+      loginHint('see business keys, answers and errors')),
+    section('timeline', heading('Timeline'), timeline(folded(events, m.workflow))),
+    related.length > 0 && section('related', heading('Parts and copies', link('history', { parent: id }, 'Show all')), summariesTable(related)),
+  ];
+}
+
+export const timelineView = { load: ({ parameters }) => get('history/show', { id: parameters.id }), draw };
