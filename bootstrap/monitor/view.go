@@ -23,6 +23,7 @@ func viewOf(s *controlv1.StatusResponse) health.View {
 	switch {
 	case s.GetAlone() || s.GetRole() == failoverv1.Role_ROLE_MASTER:
 		v.Master, v.Lapsed, v.Obstacle, v.Replicas = s.GetNodeId(), s.GetGateLapsed(), obstacle(s), replicas(s)
+	case v.Witness: // its reason may still name the last master
 	case v.Master == "" || v.Master == s.GetNodeId():
 		v.Master, v.Vacancy = "", s.GetReason()
 	}
