@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/understudy-ha/understudy/internal/freeport"
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
 )
@@ -156,6 +157,75 @@ func TestHistory(t *testing.T) {
 			}
 			return nil
 		})
+	}
+	stop(t, c)
+}
+
+// TestHistoryOfPartsAndRepeats sends requests with a credential: one whose second part fails, its repeat, and other content under its id.
+func TestHistoryOfPartsAndRepeats(t *testing.T) {
+	t.Parallel()
+	binaries(t) // or skip
+	const token = "Bearer 9f8e7d6c5b4a39281706"
+	address, dir := fmt.Sprint("127.0.0.1:", freeport.For(t)), t.TempDir()
+	c := newCluster(t, cluster.Options{Nodes: 1, Dir: dir, Adapter: fmt.Sprintf(`adapter:
+  id: e2e
+  channels:
+    - workflows:
+        - id: lists
+          history: payloads
+          acknowledge: late
+          track: {order: this.id, login: meta("Authorization")}
+          consumer: {http: {address: %q, path: /lists}}
+          services:
+            - {id: split, unarchive: {format: json_array}}
+            - {id: check, mapping: 'root = if this.id == 2 && meta("Authorization") != "" { throw("no such article") } else { this }'}
+          producer: {fs: {directory: %q}}
+          on-error: store
+`, address, filepath.Join(dir, "out"))})
+	node := up(t, c)
+	send := func(body string) {
+		eventually(t, "the request is answered", func() error {
+			request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+address+"/lists", strings.NewReader(body))
+			if err != nil {
+				return err
+			}
+			request.Header, request.Close = http.Header{"Idempotency-Key": {"list-1"}, "Authorization": {token}}, true
+			response, err := http.DefaultClient.Do(request)
+			if err != nil {
+				return err
+			}
+			if err := response.Body.Close(); err != nil || response.StatusCode != http.StatusServiceUnavailable {
+				return err
+			}
+			return fmt.Errorf("the node answers %s", response.Status)
+		})
+	}
+	send(`[{"id":1},{"id":2},{"id":3}]`)
+	list := awaitOutcome(t, node, "partial", "--key", "order=3").Message
+	part := awaitOutcome(t, node, "failed", "--parent", list.MessageId).Message
+	if list.Source != "POST /lists from 127.0.0.1" || len(list.Keys) != 1 || len(part.Keys) != 1 || !slices.Equal(part.Keys[0].Values, []string{"2"}) ||
+		!strings.Contains(part.Error, "no such article") {
+		t.Errorf("the list is %v, and its failed part %v", list, part)
+	}
+	send(`[{"id":1},{"id":2},{"id":3}]`)
+	send(`[{"id":4}]`)
+	awaitOutcome(t, node, "partial", "--outcome", "refused")
+	if repeated := awaitOutcome(t, node, "partial", "--outcome", "repeat").Message; repeated.Repeats == 0 {
+		t.Errorf("the repeat is not counted: %v", repeated)
+	}
+	_, _ = node.Command(within(t), "failed", "retry", part.MessageId) // it fails again
+	eventually(t, "the retry is in the timeline", func() error {
+		events := askJSON(t, node, &historyv1.ShowHistoryResponse{}, "history", "show", part.MessageId).Events
+		if i := slices.IndexFunc(events, func(e *historyv1.Event) bool { return e.Action == "retry" }); i < 0 || i+1 == len(events) || events[i+1].Kind != "resumed" {
+			return fmt.Errorf("it has %v", events)
+		}
+		return nil
+	})
+	for _, id := range []string{list.MessageId, part.MessageId} {
+		shown, err := node.Command(within(t), "history", "show", "--payload", id)
+		if t.Log(shown); err != nil || strings.Contains(shown, token) || id == list.MessageId && !strings.Contains(shown, `[{"id":1},{"id":2},{"id":3}]`) {
+			t.Errorf("want the payload without the credential: %v", err)
+		}
 	}
 	stop(t, c)
 }

@@ -39,7 +39,7 @@ func originOf(consumerType string) origin {
 	}
 	var rows [][]field
 	for _, row := range sources {
-		if strings.HasPrefix(row[0].meta, strings.TrimRight(consumerType, "0123456789_")+"_") {
+		if strings.HasPrefix(row[0].meta, consumerType+"_") {
 			rows = append(rows, row)
 		}
 	}
