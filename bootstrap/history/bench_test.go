@@ -1,7 +1,10 @@
+//go:build unix
+
 package history
 
 import (
 	"fmt"
+	"syscall"
 	"testing"
 	"time"
 
@@ -9,11 +12,24 @@ import (
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
 
-// BenchmarkRecord measures all work for one message with a file name and a key, up to its index file. Run it with -cpu 1.
+// reportProcessorTime returns a function that reports the processor time since this call, which other processes do not inflate.
+func reportProcessorTime(b *testing.B) func() {
+	b.Helper()
+	used := func() int64 {
+		var usage syscall.Rusage
+		must(b, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+		return usage.Utime.Nano() + usage.Stime.Nano()
+	}
+	before := used()
+	return func() { b.ReportMetric(float64(used()-before)/1e3/float64(b.N), "cpu-µs/op") }
+}
+
+// BenchmarkRecord measures all work for one message with a file name and a key, up to its index file.
 func BenchmarkRecord(b *testing.B) {
 	n := newNetwork(b)
 	h, messages := n.start("a"), 0
 	b.ReportAllocs()
+	defer reportProcessorTime(b)()
 	for b.Loop() {
 		if deliver(h, messages); messages%1000 == 0 {
 			h.writer.flush(b.Context())
@@ -60,6 +76,7 @@ func BenchmarkSearch(b *testing.B) {
 		{"workflow-and-time", &historyv1.SearchHistoryRequest{Workflow: "workflow-2", UntilUnixNano: middle}, defaultLimit},
 	} {
 		b.Run(c.name, func(b *testing.B) {
+			defer reportProcessorTime(b)()
 			for b.Loop() {
 				if found, err := h.Search(b.Context(), c.request); len(found.GetMessages()) != c.want {
 					b.Fatalf("%d messages, want %d: %v", len(found.GetMessages()), c.want, err)

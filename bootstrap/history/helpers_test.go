@@ -175,7 +175,7 @@ func stored(h *History) map[string]bool {
 	ids := map[string]bool{}
 	for _, segment := range view.Segments {
 		for _, block := range view.Blocks(segment, nil) {
-			for _, r := range view.Read(segment, block) {
+			for _, r := range view.Read(segment, block, nil) {
 				ids[r.MessageId] = true
 			}
 		}

@@ -92,7 +92,7 @@ func gaps(view *store.View, since, until int64) (warnings []string) {
 		from, to int64
 	}
 	losses := map[string]loss{}
-	view.Find([]store.Term{store.GapTerm}, func(r *historyv1.Record) {
+	view.Find([]store.Term{store.GapTerm}, nil, func(r *historyv1.Record) {
 		if l := losses[r.Node]; r.Gap != nil && r.UnixNano >= since && r.ReceivedUnixNano <= until {
 			losses[r.Node] = loss{l.events + r.Gap.Events, min(cmp.Or(l.from, math.MaxInt64), r.ReceivedUnixNano), max(l.to, r.UnixNano)}
 		}
@@ -177,7 +177,7 @@ func payloadOf(view *store.View, id string) (latest []byte) {
 	}
 	partial := map[copyID][]byte{}
 	var latestAt int64
-	view.Find([]store.Term{store.PayloadTerm(store.TextTerm(id))}, func(r *historyv1.Record) {
+	view.Find([]store.Term{store.PayloadTerm(store.TextTerm(id))}, store.OfMessages(map[string]bool{id: true}), func(r *historyv1.Record) {
 		c := copyID{r.Node, r.UnixNano}
 		if r.MessageId != id || r.Chunk == nil || r.Chunk.Offset != uint64(len(partial[c])) {
 			return

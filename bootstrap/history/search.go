@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/history/store"
 	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
@@ -52,8 +53,9 @@ func parseCursor(cursor string) (p place, err error) {
 type search struct {
 	request *historyv1.SearchHistoryRequest
 	limit   int
-	// terms ascend; the index is asked for them. mayMatch picks the records of their blocks.
+	// terms ascend; the index is asked for them. filter and mayMatch pick the records of their blocks.
 	terms    []store.Term
+	filter   store.Filter
 	mayMatch func(*historyv1.Record) bool
 	// Results stand below before.
 	before place
@@ -129,7 +131,7 @@ func splitKey(key string) (name, value string, err error) {
 func (s *search) chooseTerms() {
 	q := s.request
 	byText := func(text string) {
-		s.terms = []store.Term{store.TextTerm(text)}
+		s.terms, s.filter = []store.Term{store.TextTerm(text)}, store.Containing(text)
 		s.mayMatch = func(r *historyv1.Record) bool {
 			return r.MessageId == text || r.File == text || !q.WithoutKeys && timeline.HasKey(r.Keys, "", text)
 		}
@@ -138,7 +140,7 @@ func (s *search) chooseTerms() {
 	case len(q.Ids) > 0:
 		var ids map[string]bool
 		ids, s.terms = idTerms(q.Ids)
-		s.mayMatch = func(r *historyv1.Record) bool { return ids[r.MessageId] }
+		s.filter, s.mayMatch = store.OfMessages(ids), func(*historyv1.Record) bool { return true }
 	case q.Text != "" || q.File != "":
 		byText(cmp.Or(q.Text, q.File))
 	case len(q.Keys) > 0:
@@ -149,6 +151,9 @@ func (s *search) chooseTerms() {
 		s.mayMatch = func(r *historyv1.Record) bool { return r.ParentId == q.ParentId || r.OriginalId == q.ParentId }
 	case q.Workflow != "" || q.Outcome != "":
 		s.terms = []store.Term{store.StateTerm(q.Workflow, q.Outcome)}
+		if s.filter = store.Containing(q.Workflow); q.Outcome != "" && q.Outcome != string(ports.OutcomeInFlight) && q.Outcome != string(ports.OutcomePartial) {
+			s.filter = store.Containing(q.Outcome) // the other two also follow from records that do not name them
+		}
 		s.mayMatch = func(r *historyv1.Record) bool {
 			return q.Outcome == "" || timeline.OutcomeOf(r) == q.Outcome || timeline.HasSplit(r)
 		}
@@ -220,7 +225,7 @@ func (s *search) next(ctx context.Context, n int) (places []place) {
 				s.follow(lead{segment: l.segment, block: &block}, block.Oldest, block.Newest)
 			}
 		default:
-			for _, r := range s.view.Read(l.segment, *l.block) {
+			for _, r := range s.view.Read(l.segment, *l.block, s.filter) {
 				s.consider(r)
 			}
 		}
@@ -247,8 +252,8 @@ func recordsOf(view *store.View, ids []string) map[string][]*historyv1.Record {
 	}
 	wanted, terms := idTerms(ids)
 	records := make(map[string][]*historyv1.Record, len(ids))
-	view.Find(terms, func(r *historyv1.Record) {
-		if wanted[r.MessageId] && r.Chunk == nil {
+	view.Find(terms, store.OfMessages(wanted), func(r *historyv1.Record) {
+		if r.Chunk == nil {
 			records[r.MessageId] = append(records[r.MessageId], r)
 		}
 	})

@@ -305,7 +305,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/history/..."},
 		ours:     []string{"bootstrap/history/...", "bootstrap/adapter/ports", "proto/gen/...", "internal/durable"},
-		third:    []string{"github.com/klauspost/compress/s2"},
+		third:    []string{"github.com/klauspost/compress/s2", "google.golang.org/protobuf/encoding/protowire"},
 		why:      "the history gets events through a port of the engine, and reaches other nodes through an interface of its own",
 	},
 	{

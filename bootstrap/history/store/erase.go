@@ -180,7 +180,7 @@ func (s *Store) expand(t *targets, covered map[digest]int64, operator string) (i
 	v := s.View()
 	v.cutoff = 0 // expired records are still on the disk
 	byTime := map[int64]map[string]bool{}
-	v.Find(t.terms, func(r *historyv1.Record) {
+	v.Find(t.terms, nil, func(r *historyv1.Record) {
 		if until := t.until(r); until != 0 && until > covered[digestOf(r.MessageId)] {
 			if byTime[until] == nil {
 				byTime[until] = map[string]bool{}
@@ -222,7 +222,7 @@ func (s *Store) rewrite(old *Segment, t *targets, messages map[string]bool) erro
 	segment, content := emptySegment(old.path), make([]byte, 0, len(file))
 	for l := range frames(file) {
 		if intersects(l.block.Terms, t.terms) {
-			records, _ := unpack(l.block) // what cannot be read is removed too
+			records, _ := unpack(l.block, nil) // what cannot be read is removed too
 			records = slices.DeleteFunc(records, func(r *historyv1.Record) bool {
 				erased := t.until(r) != 0
 				if erased {

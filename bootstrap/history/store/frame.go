@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/klauspost/compress/s2"
+	"google.golang.org/protobuf/encoding/protowire"
 
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
 )
@@ -41,19 +42,52 @@ func pack(block *historyv1.Block, records []*historyv1.Record) error {
 	return nil
 }
 
-func unpack(block *historyv1.Block) ([]*historyv1.Record, error) {
+// Filter rejects a record by its encoding, which costs far less than to decode it. It may accept too much. nil accepts all.
+type Filter func(encoded []byte) bool
+
+// Containing accepts the records in which a text occurs.
+func Containing(text string) Filter {
+	needle := []byte(text)
+	return func(encoded []byte) bool { return bytes.Contains(encoded, needle) }
+}
+
+// OfMessages accepts the records of these messages. The id is the first field of a record.
+func OfMessages(ids map[string]bool) Filter {
+	return func(encoded []byte) bool {
+		id, _ := firstField(encoded)
+		return ids[string(id)]
+	}
+}
+
+// firstField returns the value of the first field of an encoded message, if its number is 1 and it has a length. size is that of the whole
+// field, and negative if there is none.
+func firstField(message []byte) (value []byte, size int) {
+	number, kind, size := protowire.ConsumeField(message)
+	if size > 0 && number == 1 && kind == protowire.BytesType {
+		value, _ = protowire.ConsumeBytes(message[protowire.SizeTag(number):])
+	}
+	return value, size
+}
+
+func unpack(block *historyv1.Block, accept Filter) (records []*historyv1.Record, err error) {
 	if size, err := s2.DecodedLen(block.Records); err != nil || size > maxDecoded {
 		return nil, errDamaged
 	}
 	plain, err := s2.Decode(nil, block.Records)
-	var records historyv1.Records
-	if err == nil {
-		err = records.UnmarshalVT(plain)
+	for err == nil && len(plain) > 0 {
+		encoded, size := firstField(plain)
+		if size < 0 {
+			return nil, errDamaged
+		}
+		if plain = plain[size:]; encoded != nil && (accept == nil || accept(encoded)) {
+			records = append(records, &historyv1.Record{})
+			err = records[len(records)-1].UnmarshalVT(encoded)
+		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errDamaged, err)
 	}
-	return records.Records, nil
+	return records, nil
 }
 
 func encodeFrame(block *historyv1.Block) ([]byte, error) {

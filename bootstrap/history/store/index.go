@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"os"
 	"slices"
+	"sort"
 
 	"github.com/understudy-ha/understudy/internal/durable"
 	historyv1 "github.com/understudy-ha/understudy/proto/gen/understudy/history/v1"
@@ -111,47 +112,53 @@ func loadIndex(path string) (*Segment, error) {
 
 // offsets returns the offsets of the blocks that have any of the terms. Both lists ascend.
 func (s *Segment) offsets(terms []Term) (offsets []uint32, err error) {
-	collect := func(posting uint64) {
-		if has(terms, Term(posting>>32)) {
-			offsets = append(offsets, uint32(posting))
-		}
-	}
-	for _, posting := range s.postings {
-		collect(posting)
-	}
 	if s.index != nil {
-		err = s.readPages(terms, collect)
+		offsets, err = s.readOffsets(terms)
+	} else {
+		var endings [1 << 12]bool // it spares most postings the binary search
+		for _, term := range terms {
+			endings[term%Term(len(endings))] = true
+		}
+		for _, posting := range s.postings {
+			if term := Term(posting >> 32); endings[term%Term(len(endings))] && has(terms, term) {
+				offsets = append(offsets, uint32(posting))
+			}
+		}
 	}
 	slices.Sort(offsets)
 	return slices.Compact(offsets), err
 }
 
-// readPages calls visit with the postings of the pages that may have any of the terms.
-func (s *Segment) readPages(terms []Term, visit func(posting uint64)) error {
+// readOffsets looks the terms up in the index file.
+func (s *Segment) readOffsets(terms []Term) (offsets []uint32, err error) {
 	file, err := os.Open(s.path + indexSuffix)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer file.Close()
-	fences, unread := s.index.Fences, 0
+	var data []byte
+	buffer := make([]byte, pagePostings*postingSize)
+	fences, loaded := s.index.Fences, -1
+	posting := func(i int) uint64 { return binary.LittleEndian.Uint64(data[i*postingSize:]) }
 	for _, term := range terms {
 		first, _ := slices.BinarySearch(fences, term) // the page before may end with the term
-		for page := max(first-1, unread); page < len(fences) && fences[page] <= term; page++ {
-			start := int64(page) * pagePostings
-			data, err := readAt(file, start*postingSize, min(pagePostings, int64(s.index.Postings)-start)*postingSize)
-			if err != nil {
-				return err
+		for page := max(first-1, 0); page < len(fences) && fences[page] <= term; page++ {
+			if start := page * pagePostings; page != loaded {
+				data, loaded = buffer[:min(pagePostings, int(s.index.Postings)-start)*postingSize], page
+				if _, err := file.ReadAt(data, int64(start)*postingSize); err != nil {
+					return offsets, err
+				}
+				if checksum(data) != s.index.Checksums[page] {
+					return offsets, errDamaged
+				}
 			}
-			if checksum(data) != s.index.Checksums[page] {
-				return errDamaged
+			n := len(data) / postingSize
+			for i := sort.Search(n, func(i int) bool { return Term(posting(i)>>32) >= term }); i < n && Term(posting(i)>>32) == term; i++ {
+				offsets = append(offsets, uint32(posting(i)))
 			}
-			for ; len(data) > 0; data = data[postingSize:] {
-				visit(binary.LittleEndian.Uint64(data))
-			}
-			unread = page + 1
 		}
 	}
-	return nil
+	return offsets, nil
 }
 
 // refs returns the directory, which must not be changed.

@@ -31,7 +31,7 @@ func write(t *testing.T, s *Store, ids ...string) {
 func copies(s *Store, id string) (n int) {
 	v := s.View()
 	defer v.Close()
-	v.Find([]Term{TextTerm(id)}, func(*historyv1.Record) { n++ })
+	v.Find([]Term{TextTerm(id)}, nil, func(*historyv1.Record) { n++ })
 	return n
 }
 
@@ -104,7 +104,7 @@ func FuzzFrames(f *testing.F) {
 	frame, _ := encodeFrame(block)
 	f.Add([]byte(magic+"\xff\xff\xff\xff"), block.Records)
 	f.Fuzz(func(t *testing.T, garbage, records []byte) {
-		_, _ = unpack(&historyv1.Block{Records: records})
+		_, _ = unpack(&historyv1.Block{Records: records}, nil)
 		for l := range frames(append(garbage, frame...)) {
 			if l.block.Stream == 1 {
 				return

@@ -81,16 +81,16 @@ func (v *View) Blocks(segment *Segment, terms []Term) (blocks []Ref) {
 }
 
 // Read returns the records of a block.
-func (v *View) Read(segment *Segment, block Ref) (records []*historyv1.Record) {
+func (v *View) Read(segment *Segment, block Ref, accept Filter) (records []*historyv1.Record) {
 	v.readBlocks(segment, []uint32{block.Offset}, func(b *historyv1.Block, _ []byte) (err error) {
-		records, err = unpack(b)
+		records, err = unpack(b, accept)
 		return err
 	})
 	return records
 }
 
 // Find visits the records of all blocks that have any of the terms, in the order of writing. The caller picks those that it wants.
-func (v *View) Find(terms []Term, visit func(*historyv1.Record)) {
+func (v *View) Find(terms []Term, accept Filter, visit func(*historyv1.Record)) {
 	terms = slices.Sorted(slices.Values(terms))
 	for _, segment := range v.Segments {
 		offsets, err := segment.offsets(terms)
@@ -98,7 +98,7 @@ func (v *View) Find(terms []Term, visit func(*historyv1.Record)) {
 			v.fail(segment, err)
 		}
 		v.readBlocks(segment, offsets, func(b *historyv1.Block, _ []byte) error {
-			records, err := unpack(b)
+			records, err := unpack(b, accept)
 			for _, r := range records {
 				visit(r)
 			}
