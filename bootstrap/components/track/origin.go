@@ -19,9 +19,8 @@ type field struct{ label, meta string }
 var sources = [][]field{
 	{{"topic ", "kafka_topic"}, {", partition ", "kafka_partition"}, {", offset ", "kafka_offset"}},
 	{{"stream ", "jetstream_stream"}, {", subject ", "jetstream_subject"}, {", sequence ", "jetstream_sequence"}},
-	{{"queue ", "amqp_queue"}, {", exchange ", "amqp_exchange"}, {", routing key ", "amqp_routing_key"}},
-	{{"address ", "amqp_address"}},
-	{{"topic ", "amqp_topic"}},
+	{{"queue ", "amqp_queue"}, {", message id ", "amqp_message_id"}},
+	{{"topic ", "amqp_topic"}, {", message id ", "amqp_message_id"}},
 	{{"table ", "sql_table"}, {", key ", "sql_key"}},
 	{{"scheduled for ", "cron_scheduled"}},
 }
