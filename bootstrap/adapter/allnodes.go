@@ -41,6 +41,19 @@ func (noConsumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 	return nil, ctx.Err()
 }
 
+// Stopped returns the workflows that an operator has stopped. It may be called at any time.
+func (a *Adapter) Stopped() (ids []string) {
+	for _, u := range a.units() {
+		if State(u.state.Load()) == StateStopped {
+			ids = append(ids, u.cfg.ID)
+		}
+	}
+	return ids
+}
+
+// Receiving reports whether the adapter has been started, and its stop has not begun. It may be called at any time.
+func (a *Adapter) Receiving() bool { return a.current.Load() != nil }
+
 // HandOver is the ports.FailedStore of an adapter with Options.AllNodes. The function passes a message to Adopt on the master.
 type HandOver func(ctx context.Context, failed ports.Failed) error
 

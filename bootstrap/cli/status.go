@@ -91,6 +91,9 @@ func printStatus(w io.Writer, s *controlv1.StatusResponse, verbose bool) error {
 	if err := printWork(w, s); err != nil {
 		return err
 	}
+	if err := printShares(w, s); err != nil {
+		return err
+	}
 	printBacklogs(w, s.Health)
 	printPeers(w, s, verbose)
 	printMatrix(w, s, verbose)
@@ -106,6 +109,9 @@ func printNode(t *rows, s *controlv1.StatusResponse) {
 		t.row("master", "%s", s.MasterId)
 	}
 	t.row("phase", "%s", s.Phase)
+	if s.Worker {
+		return
+	}
 	gate := "shut"
 	switch {
 	case s.GateOpen && s.GateValidNanos > 0:
@@ -304,6 +310,8 @@ func printMirrorSettings(t *rows, m *cachesyncv1.StatusResponse) {
 func roleLine(s *controlv1.StatusResponse) string {
 	line := roleName(s.Role)
 	switch {
+	case s.Worker:
+		return "worker: this node only runs the workflows with nodes: all"
 	case s.Alone:
 		return "none: this node runs without failover"
 	case node.IsStarting(s):

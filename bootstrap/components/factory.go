@@ -173,6 +173,9 @@ func (f *Factory) Check(spec ports.Spec) []error {
 	if config.served {
 		faults = append(faults, f.checkPaths(spec, config.node)...)
 	}
+	if spec.AllNodes && len(faults) == 0 {
+		faults = f.checkOnAllNodes(spec, config)
+	}
 	return f.secrets.Errors(faults)
 }
 

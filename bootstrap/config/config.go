@@ -96,6 +96,8 @@ type Config struct {
 	Memory Memory
 	// History has the settings of the history of messages.
 	History History
+	// Worker has the settings of a node that only runs the workflows with nodes: all.
+	Worker Worker
 
 	// StopTimeout is how long a clean stop may take.
 	StopTimeout time.Duration

@@ -24,6 +24,7 @@ func (l *loader) resolvePaths(witness bool) {
 	l.electionFiles()
 	l.management()
 	l.notify()
+	l.worker()
 	l.resolveWitness(witness)
 	if l.config.Witness {
 		delete(l.config.settings, adapterKey)

@@ -100,7 +100,7 @@ func (s *Service) forward(ctx context.Context, node string, request proto.Messag
 	if err != nil {
 		return nil, err
 	}
-	reply, err := s.node.Host().Mirror().Ask(ctx, node, question)
+	reply, err := s.ask(ctx, node, question)
 	if err != nil {
 		return nil, err
 	}

@@ -30,6 +30,9 @@ func (s *Service) SearchHistory(ctx context.Context, request *historyv1.SearchHi
 		return nil, errNoHistory
 	}
 	response, err := s.history.Search(ctx, request)
+	if err == nil && s.uplink != nil {
+		response.Warnings = append(response.Warnings, "a worker has only its own records; search on a node that is not a worker")
+	}
 	return response, historyError(err)
 }
 
@@ -132,6 +135,12 @@ func (s *Service) recordRelatedAction(at time.Time, who, action, id, related str
 
 // HistoryPeers implements history.Cluster.
 func (s *Service) HistoryPeers(ctx context.Context) (alive, down []string) {
+	if s.uplink != nil {
+		if master := s.uplink.Master(); master != "" {
+			alive = []string{master}
+		}
+		return alive, nil
+	}
 	election, up := s.node.Host().Failover()
 	if !up {
 		return nil, nil
@@ -156,6 +165,7 @@ func (s *Service) HistoryPeers(ctx context.Context) (alive, down []string) {
 
 // ExchangeHistory implements history.Cluster.
 func (s *Service) ExchangeHistory(ctx context.Context, node string, request *historyv1.ExchangeRequest) (*historyv1.ExchangeResponse, error) {
+	request.UploadOnly = s.uplink != nil
 	// A forwarded resend fetches the latest records too. An exchange causes no further request, so this cannot loop.
 	response, err := askNode[*historyv1.ExchangeResponse](context.WithValue(ctx, forwardedKey{}, nil), s, node, request)
 	if err != nil {

@@ -55,6 +55,9 @@ func askOthers[A proto.Message](ctx context.Context, s *Service, nodes []string,
 
 // liveNodes returns the other nodes that are alive and are not witnesses.
 func liveNodes(own *controlv1.StatusResponse) (nodes []string) {
+	if own.Worker && own.MasterId != "" {
+		return []string{own.MasterId}
+	}
 	for _, p := range own.GetElection().GetPeers() {
 		if !p.Witness && Hears(p, own.PatienceNanos) {
 			nodes = append(nodes, p.NodeId)

@@ -22,6 +22,7 @@ var handlers = func() map[protoreflect.FullName]handler {
 	table := map[protoreflect.FullName]handler{
 		// These are not rpcs of the control socket.
 		proto.MessageName(&controlv1.TakeoversRequest{}):      handle((*Service).Takeovers),
+		proto.MessageName(&controlv1.ReportShareRequest{}):    handle((*Service).recordShare),
 		proto.MessageName(&controlv1.AdoptFailedRequest{}):    handle((*Service).adoptFailed),
 		proto.MessageName(&controlv1.ExchangeHealthRequest{}): handle((*Service).exchangeHealth),
 		proto.MessageName(&historyv1.ExchangeRequest{}):       handle((*Service).exchangeHistory),

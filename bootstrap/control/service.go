@@ -68,6 +68,9 @@ type Service struct {
 	log    *slog.Logger
 	// history is nil if the node keeps none.
 	history *history.History
+	// uplink is nil unless the node is a worker.
+	uplink Uplink
+	shares shares
 
 	offers    offers
 	adoptions adoptions
@@ -103,6 +106,9 @@ func (s *Service) logCommand(who, command string) {
 
 // otherMaster returns the id of the master if that is another node, and "" if it is this one or not known.
 func (s *Service) otherMaster() string {
+	if s.uplink != nil {
+		return s.uplink.Master()
+	}
 	if role := s.node.Host().Role(); role.Role != contract.RoleMaster {
 		return role.MasterID
 	}
@@ -111,11 +117,10 @@ func (s *Service) otherMaster() string {
 
 // masterID returns the id of the master, or "" if it is unknown. A master that is starting or draining returns its own id.
 func (s *Service) masterID() string {
-	role := s.node.Host().Role()
-	if role.Role == contract.RoleMaster {
+	if s.node.Host().Role().Role == contract.RoleMaster {
 		return s.nodeID
 	}
-	return role.MasterID
+	return s.otherMaster()
 }
 
 // workingAdapter returns the adapter of the master. On another node the error is an *notMasterError with the id of the master, if that is known.

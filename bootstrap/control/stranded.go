@@ -155,6 +155,9 @@ func (s *Service) describeStranded(ids []string, cause error) string {
 
 // adoptFailed serves the offer of a standby. It succeeds if this master has the message afterwards, or if the message is done.
 func (s *Service) adoptFailed(ctx context.Context, request *controlv1.AdoptFailedRequest) (*controlv1.AdoptFailedResponse, error) {
+	if request.FromAllNodes {
+		return s.adoptFromAllNodes(ctx, request)
+	}
 	s.adoptions.adopting.Lock()
 	defer s.adoptions.adopting.Unlock()
 	a, err := s.workingAdapter()
@@ -171,10 +174,7 @@ func (s *Service) adoptFailed(ctx context.Context, request *controlv1.AdoptFaile
 	if _, err := a.FailedMessage(ctx, m.MessageId); err == nil {
 		return &controlv1.AdoptFailedResponse{}, nil
 	}
-	adopted, err := s.node.Host().AdoptFailed(ctx, ports.Failed{
-		MessageID: m.MessageId, Workflow: m.Workflow, Step: m.Step, ErrorStep: m.ErrorStep, Error: m.Error, Attempts: int(m.Attempts),
-		Received: fromUnixNano(m.ReceivedUnixNano), Failed: fromUnixNano(m.FailedUnixNano), Payload: request.Payload, Receipt: string(request.Receipt),
-	})
+	adopted, err := s.node.Host().AdoptFailed(ctx, offered(request))
 	switch {
 	case errors.Is(err, adapter.ErrNotRunning):
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
@@ -185,6 +185,15 @@ func (s *Service) adoptFailed(ctx context.Context, request *controlv1.AdoptFaile
 		s.log.Warn("a failed message from the disk of another node was adopted", "message-id", m.MessageId, "workflow", m.Workflow)
 	}
 	return &controlv1.AdoptFailedResponse{}, nil
+}
+
+// offered returns the message of a request.
+func offered(request *controlv1.AdoptFailedRequest) ports.Failed {
+	m := request.Message
+	return ports.Failed{
+		MessageID: m.MessageId, Channel: m.Channel, Workflow: m.Workflow, Step: m.Step, ErrorStep: m.ErrorStep, Error: m.Error, Attempts: int(m.Attempts),
+		Received: fromUnixNano(m.ReceivedUnixNano), Failed: fromUnixNano(m.FailedUnixNano), Payload: request.Payload, Receipt: string(request.Receipt),
+	}
 }
 
 // warning warns about the adopted messages in a list. It is empty if there are none.

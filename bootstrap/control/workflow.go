@@ -71,6 +71,9 @@ func (s *Service) controlWorkflows(ctx context.Context, request *controlv1.Contr
 	case err != nil:
 		return nil, status.Error(codes.Aborted, err.Error())
 	}
+	if err := s.shares.await(ctx, list, request.Stop); err != nil {
+		return nil, status.Error(codes.Aborted, err.Error())
+	}
 	out := &controlv1.ControlWorkflowsResponse{}
 	for _, w := range list {
 		out.Workflows = append(out.Workflows, WorkflowProto(w))

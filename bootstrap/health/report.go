@@ -34,8 +34,8 @@ type View struct {
 	Quorum bool
 	// Members are the other nodes.
 	Members []Member
-	// Witness is set if this node only votes.
-	Witness bool
+	// Witness is set if this node only votes, and Worker if it only runs workflows on all nodes.
+	Witness, Worker bool
 	// Replicas is nil unless this node is the master and replicates messages to the standbys.
 	Replicas *Replicas
 }

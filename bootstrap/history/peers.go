@@ -262,7 +262,11 @@ func (h *History) Exchange(ctx context.Context, request *historyv1.ExchangeReque
 		return nil, err
 	}
 	h.accept(ctx, s, request.GetTransfer())
-	return &historyv1.ExchangeResponse{Transfer: s.Offer(request.GetTransfer().GetSender())}, nil
+	offer := s.Offer
+	if request.GetUploadOnly() {
+		offer = s.OfferErasures
+	}
+	return &historyv1.ExchangeResponse{Transfer: offer(request.GetTransfer().GetSender())}, nil
 }
 
 func (h *History) accept(ctx context.Context, s *store.Store, t *historyv1.Transfer) {

@@ -76,7 +76,7 @@ const (
 type WorkloadOptions struct {
 	// ID names it at joinpoints and in the log.
 	ID string
-	// Build returns a new, uninitialised workload. It is called for each term.
+	// Build returns a new, uninitialised workload. It is called for each term. It is nil on a worker, which is Alone and never master.
 	Build func() (Workload, error)
 	// Outlives is set if the workload keeps running for a while after this process is killed. The workload of the node's previous process
 	// has exited once Init first succeeds; until then the node reports that work may be in progress.
@@ -172,6 +172,7 @@ const (
 	PhaseStopping Phase = "stopping"
 	PhaseUnable   Phase = "unable to start"
 	PhaseWitness  Phase = "voting"
+	PhaseWorker   Phase = "working"
 )
 
 // A master's host reports to the election reportsPerDelay times per heartbeat interval, and a standby's host once. Periodic reports are at
@@ -269,6 +270,11 @@ func (n *Node) Run(ctx context.Context) (ended error) {
 	}
 	if n.opt.Part == Witness {
 		return n.witness(ctx)
+	}
+	if n.opt.Workload.Build == nil {
+		n.setPhase(PhaseWorker, "")
+		<-ctx.Done()
+		return nil
 	}
 	if n.opt.Mirror {
 		n.running.Go(func() { n.mirror.watch(background) })

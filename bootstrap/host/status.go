@@ -27,6 +27,8 @@ type Status struct {
 	// CanLead: this node stands for election; CannotLead says why not.
 	CanLead    bool
 	CannotLead string
+	// CheckFault is why the health check fails; empty if it passes, or if there is none.
+	CheckFault string
 	// Syncing is set while another node leads and this node's mirror has not caught up with it. The election would not promote this node.
 	Syncing bool
 	// Setback is the failure that made this node step down, and SetbackAge its age; empty if there was none.
@@ -52,6 +54,7 @@ func (n *Node) Status() Status {
 		s.Mute = n.election.isMute()
 		s.CanLead, s.CannotLead = n.election.stand()
 		s.Syncing = s.Role.Role == contract.RoleStandby && s.Role.MasterID != "" && !n.opt.Election.Unnamed && n.election.mirrorBehind()
+		s.CheckFault = n.election.checkFault()
 		s.Setback, s.SetbackAge = n.election.setback()
 	} else {
 		s.GateOpen = s.Phase == PhaseRunning

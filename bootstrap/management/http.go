@@ -35,6 +35,8 @@ type Probe struct {
 	// Active: it does the work. Ready: it does the work, or could at once, or is a witness that votes.
 	Active bool `json:"active"`
 	Ready  bool `json:"ready"`
+	// Sharing: it runs the workflows with nodes: all.
+	Sharing bool `json:"sharing,omitempty"`
 	// Reason is why it is not ready.
 	Reason string `json:"reason"`
 }
@@ -96,6 +98,8 @@ type HTTP struct {
 //	/readyz   200: it does the work, or could at once; else 503
 //	/activez  200: it does the work; else 503. /primary and /master are the same
 //	/replica  200: it stands by and could take over; else 503. /standby is the same
+//	/sharing  200: it runs the workflows with nodes: all; else 503
+//	/worker   for worker nodes, see Uplink
 //	/status, /failed, /inflight, /takeovers
 //	          what the subcommands of these names list with -o json, see serveAnswers
 //	/history, /history/show
@@ -174,6 +178,7 @@ func httpHandler(options HTTPOptions, source HTTPSource, log *slog.Logger) http.
 	probe("/activez", active)
 	probe("/primary", active)
 	probe("/master", active)
+	probe("/sharing", func(p Probe) bool { return p.Sharing })
 	probe("/replica", Probe.standby)
 	probe("/standby", Probe.standby)
 	var operators *login
@@ -182,6 +187,9 @@ func httpHandler(options HTTPOptions, source HTTPSource, log *slog.Logger) http.
 	}
 	if changed := serveAnswers(mux, source, operators); operators != nil {
 		serveChanges(changes{mux, operators, changed}, source)
+	}
+	if relay, is := source.(WorkerRelay); is {
+		serveWorkers(probes, operators, relay)
 	}
 	serveHistory(mux, source, operators)
 	serveLogin(mux, operators)

@@ -23,12 +23,16 @@ const (
 type envelope struct {
 	Report health.Report `json:"report"`
 	State  state         `json:"state"`
+	// Workers are the reports that workers have sent to the master, which passes them on to the standbys.
+	Workers []health.Report `json:"workers,omitempty"`
 }
 
 // received is the report of another node, with the time of its arrival.
 type received struct {
 	health.Report
 	at time.Time
+	// relayed is set if another node has passed the report on.
+	relayed bool
 }
 
 // exchange swaps reports and shared state with the nodes that are alive. A node that cannot be queried has no report, which the verdict
@@ -36,7 +40,7 @@ type received struct {
 func (m *Monitor) exchange(ctx context.Context) {
 	m.mu.Lock()
 	peers := slices.DeleteFunc(slices.Clone(m.own.View.Members), func(p health.Member) bool { return !p.Alive || p.Witness })
-	request, err := m.envelopeLocked()
+	request, err := m.envelopeLocked(true)
 	m.mu.Unlock()
 	if err != nil {
 		m.options.Log.Error("the health report cannot be encoded", "error", err)
@@ -51,7 +55,7 @@ func (m *Monitor) exchange(ctx context.Context) {
 		asking.Go(func() {
 			defer func() { <-slots }()
 			if response, err := m.node.Exchange(ctx, peer.Node, request); err == nil {
-				_ = m.receive(response)
+				_, _ = m.receive(response)
 			}
 		})
 	}
@@ -60,35 +64,52 @@ func (m *Monitor) exchange(ctx context.Context) {
 
 // Serve answers the exchange of another node.
 func (m *Monitor) Serve(request []byte) ([]byte, error) {
-	if err := m.receive(request); err != nil {
+	fromWorker, err := m.receive(request)
+	if err != nil {
 		return nil, err
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.envelopeLocked()
+	return m.envelopeLocked(!fromWorker)
 }
 
-func (m *Monitor) envelopeLocked() ([]byte, error) {
-	return json.Marshal(envelope{Report: m.own, State: m.stateLocked()})
+func (m *Monitor) envelopeLocked(withWorkers bool) ([]byte, error) {
+	e := envelope{Report: m.own, State: m.stateLocked()}
+	for _, r := range m.others {
+		if withWorkers && r.View.Worker && !r.relayed && time.Since(r.at) <= reportLifetime {
+			e.Workers = append(e.Workers, r.Report)
+		}
+	}
+	return json.Marshal(e)
 }
 
-func (m *Monitor) receive(data []byte) error {
+func (m *Monitor) receive(data []byte) (fromWorker bool, err error) {
 	var e envelope
 	if err := json.Unmarshal(data, &e); err != nil {
-		return fmt.Errorf("read the health report of another node: %w", err)
+		return false, fmt.Errorf("read the health report of another node: %w", err)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.mergeLocked(e.State)
-	m.others[e.Report.Node] = received{e.Report, time.Now()}
-	return nil
+	m.others[e.Report.Node] = received{Report: e.Report, at: time.Now()}
+	for _, worker := range e.Workers {
+		if known, found := m.others[worker.Node]; !found || known.Time.Before(worker.Time) {
+			m.others[worker.Node] = received{Report: worker, at: time.Now(), relayed: true}
+		}
+	}
+	return e.Report.View.Worker, nil
 }
 
-// recentLocked forgets old reports, and returns those of the nodes that are alive.
+// recentLocked forgets old reports, and returns those of the workers and of the members that are alive.
 func (m *Monitor) recentLocked(now time.Time) (reports []health.Report) {
 	maps.DeleteFunc(m.others, func(_ string, r received) bool { return now.Sub(r.at) > reportLifetime })
 	for _, member := range m.own.View.Members {
 		if r, ok := m.others[member.Node]; ok && member.Alive {
+			reports = append(reports, r.Report)
+		}
+	}
+	for _, r := range m.others {
+		if r.View.Worker {
 			reports = append(reports, r.Report)
 		}
 	}

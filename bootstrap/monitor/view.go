@@ -20,7 +20,9 @@ func viewOf(s *controlv1.StatusResponse) health.View {
 	v := health.View{
 		Alone: s.GetAlone(), Master: s.GetMasterId(), Paused: election.GetPaused(), Witness: election.GetWitness(), Quorum: len(voters) > 0,
 	}
-	switch {
+	switch v.Worker = s.GetWorker(); {
+	case v.Worker && v.Master != "":
+		v.Members = []health.Member{{Node: v.Master, Alive: true}}
 	case s.GetAlone() || s.GetRole() == failoverv1.Role_ROLE_MASTER:
 		v.Master, v.Lapsed, v.Obstacle, v.Replicas = s.GetNodeId(), s.GetGateLapsed(), obstacle(s), replicas(s)
 	case v.Witness: // its reason may still name the last master

@@ -69,13 +69,14 @@ func configure(ctx context.Context, options Options, checkOnly bool) (*setup, er
 	faults = append(faults, err)
 	faults = append(faults, s.checkPrograms(), s.checkWitness(), s.checkProgram(), s.checkFloating(), s.checkAgents(), s.readWeaves())
 	faults = append(faults, s.checkAspects(s.hasElection()), s.checkOneElection())
-	faults = append(faults, s.checkLeased(), s.checkChannels())
+	faults = append(faults, s.checkLeased(), s.checkChannels(), s.checkWorker())
 	s.warnOfQuorumWithoutElection()
 	if cfg.AdapterFile != "" {
 		s.adapter, err = s.loadAdapter()
 		faults = append(faults, err)
 		if s.adapter != nil {
 			faults = append(faults, s.withComponents(ctx, func() error { return s.checkComponents(ctx) }))
+			faults = append(faults, s.checkAllNodes(s.adapter))
 			s.checkPatterns()
 			s.warnOfFailedBytes()
 		}

@@ -94,20 +94,32 @@ func (e *engine) buildAdapter(weaver *profiler.Weaver) (*workload, error) {
 	if err != nil {
 		return nil, err
 	}
-	factory, err := e.setup.factory(cfg, e.log, e.jobs, nil)
+	w, err := e.build(cfg, e.jobs, weaver, adapter.Options{Failed: store, RemoveFinished: e.removeFinished})
 	if err != nil {
 		return nil, err
 	}
-	options := adapter.Options{Failed: store, RemoveFinished: e.removeFinished, Memory: e.setup.budget, MaxMirrored: e.setup.maxMirrored(), Recorder: e.recorder()}
-	a, err := adapter.New(cfg, e.host().Guard(factory), weaver, e.log, options)
+	e.first.Store(w.factory)
+	e.workload = w
+	e.adapter.Store(w.Adapter)
+	return w, nil
+}
+
+// build makes an adapter and its factory. It adds the options that all adapters of the node share.
+func (e *engine) build(cfg *spec.Config, jobs supervisor.Launcher, weaver *profiler.Weaver, options adapter.Options) (*workload, error) {
+	factory, err := e.setup.factory(cfg, e.log, jobs, nil)
+	if err != nil {
+		return nil, err
+	}
+	var guarded ports.Factory = factory
+	if !options.AllNodes {
+		guarded = e.host().Guard(factory)
+	}
+	options.Memory, options.MaxMirrored, options.Recorder = e.setup.budget, e.setup.maxMirrored(), e.recorder()
+	a, err := adapter.New(cfg, guarded, weaver, e.log, options)
 	if err != nil {
 		return nil, errors.Join(err, factory.Close(context.Background()))
 	}
-	w := &workload{Adapter: a, factory: factory}
-	e.first.Store(factory)
-	e.workload = w
-	e.adapter.Store(a)
-	return w, nil
+	return &workload{Adapter: a, factory: factory}, nil
 }
 
 // workload is an adapter with the factory that its components live on.

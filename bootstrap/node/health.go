@@ -76,7 +76,7 @@ func (m *monitored) Status(ctx context.Context) *controlv1.StatusResponse {
 }
 
 func (m *monitored) Workflows() []health.Workflow {
-	return adapter.Measure(m.runner.engine.Adapter(), nil)
+	return adapter.Measure(m.runner.engine.Adapter(), m.runner.shared.adapter())
 }
 
 func (m *monitored) Arrivals() map[string]time.Time {
@@ -85,7 +85,7 @@ func (m *monitored) Arrivals() map[string]time.Time {
 	previous := m.latest
 	m.latest = m.runner.engine.Adapter()
 	arrivals := map[string]time.Time{}
-	for _, a := range slices.Compact([]*adapter.Adapter{previous, m.latest}) {
+	for _, a := range slices.Compact([]*adapter.Adapter{previous, m.latest, m.runner.shared.adapter()}) {
 		if a == nil {
 			continue
 		}

@@ -9,8 +9,11 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// roleAlone is what a probe calls a node without an election.
-const roleAlone = "alone"
+// The roles in a probe of a node without an election.
+const (
+	roleAlone  = "alone"
+	roleWorker = "worker"
+)
 
 // listenHTTP opens management.listen, if that is set; close is not nil.
 func (r *runner) listenHTTP() (closer func() error, err error) {
@@ -33,7 +36,14 @@ func (r *runner) listenHTTP() (closer func() error, err error) {
 }
 
 // Probe implements control.Node.
-func (r *runner) Probe() management.Probe { return probe(r.nodeStatus(), !r.gated) }
+func (r *runner) Probe() management.Probe {
+	p := probe(r.nodeStatus(), !r.gated)
+	idle := r.shared.whyIdle()
+	if p.Sharing = idle == ""; r.uplink != nil {
+		p.Role, p.Ready, p.Reason = roleWorker, p.Sharing, idle
+	}
+	return p
+}
 
 // nodeStatus is what the node knows of itself. That an observer never leads only its election knows, and its properties.
 func (r *runner) nodeStatus() host.Status {

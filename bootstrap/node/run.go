@@ -73,6 +73,10 @@ func Run(ctx context.Context, options Options) (err error) {
 	s.limitMemory(r.log)
 	r.engine = &engine{setup: s, nodeID: nodeID, log: r.log, host: r.Host}
 	r.commands = control.New(nodeID, s.cfg, r, r.engine, r.log)
+	if err := r.connectWorker(); err != nil {
+		return err
+	}
+	r.shared = newSharedWork(r)
 	r.engine.history = r.newMessageHistory()
 	r.commands.UseHistory(r.engine.history)
 	r.engine.missing.Store(&s.missing)
@@ -100,6 +104,9 @@ type runner struct {
 	node atomic.Pointer[host.Node]
 	// engine is the adapter of this mastership, and the store of failed messages.
 	engine *engine
+	// shared runs the workflows with nodes: all. uplink is nil unless the node is a worker.
+	shared *sharedWork
+	uplink *management.Uplink
 	// commands runs the commands of operators and of other nodes.
 	commands *control.Service
 	// monitor judges the health of the cluster. problems has the reasons that other parts of the node report to it.
@@ -211,6 +218,9 @@ func (r *runner) checkGate() error {
 // warnAboutMissingParts warns of a node without failover, without a mirror, or without keys.
 func (r *runner) warnAboutMissingParts() {
 	cfg := r.setup.cfg
+	if r.uplink != nil {
+		return
+	}
 	if !r.gated {
 		r.warn("no profiler.plugin.factory with an election is set: this node starts at once and alone, without failover")
 		return
@@ -255,7 +265,12 @@ func (r *runner) live(ctx context.Context, node *host.Node) error {
 	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	wait := r.plugins.watch(watching, func(err error) { giveUp(pluginGivenUp{err}) })
 	endComparing := r.engine.compareFailed(watching, r.commands)
+	sharing, endSharing := context.WithCancel(ctx)
+	var shared sync.WaitGroup
+	shared.Go(func() { r.shared.run(sharing) })
 	err := node.Run(ctx)
+	endSharing()
+	shared.Wait()
 	endComparing()
 	cancel()
 	wait()
@@ -322,6 +337,9 @@ func (r *runner) part() host.Part {
 
 // workload describes what this node runs as master.
 func (r *runner) workload() host.WorkloadOptions {
+	if r.uplink != nil {
+		return host.WorkloadOptions{ID: r.setup.workloadID()}
+	}
 	_, hasProgram := r.setup.programConfig()
 	return host.WorkloadOptions{ID: r.setup.workloadID(), Build: r.build, Outlives: hasProgram, StopTimeout: r.setup.cfg.StopTimeout}
 }

@@ -77,6 +77,7 @@ func (r *runner) statusWithoutHealth(ctx context.Context) *controlv1.StatusRespo
 			out.Workflows = append(out.Workflows, control.WorkflowProto(w))
 		}
 	}
+	r.shared.addToStatus(out)
 	out.Steps = stepTotals(r.weaver.Totals())
 	out.Figures = memoryFigures(r.setup.budget)
 	if factory := r.engine.first.Load(); factory != nil {

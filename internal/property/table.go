@@ -18,7 +18,7 @@ const WorkloadEnv = "workload.env."
 // Sections returns the table.
 func Sections() []Section {
 	return []Section{
-		nodeSection(), memorySection(), historySection(), programSection(), logSection(), pluginSection(),
+		nodeSection(), memorySection(), historySection(), workerSection(), programSection(), logSection(), pluginSection(),
 		electionSection(), quorumSection(), addressSection(), natsSection(), etcdSection(), kubernetesSection(), interlokSection(),
 		healthSection(), verdictSection(), notifySection(), mirrorSection(), mirrorNetworkSection(), observerSection(),
 	}

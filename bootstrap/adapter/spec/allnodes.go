@@ -22,6 +22,18 @@ func (r *reader) checkAllNodes(w *WorkflowConfig, v values, path string) {
 	}
 }
 
+// HasAllNodes reports whether a workflow has nodes: all.
+func (c *Config) HasAllNodes() bool {
+	for i := range c.Channels {
+		for k := range c.Channels[i].Workflows {
+			if c.Channels[i].Workflows[k].AllNodes {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // ForAllNodes returns the part of the file that every node runs: the workflows with nodes: all, and the on-errors above them. It has no
 // channels if there is no such workflow.
 func (c *Config) ForAllNodes() *Config {

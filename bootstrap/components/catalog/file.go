@@ -34,6 +34,7 @@ func fileDefinitions(server []component.Option) object {
 
 var workflowSettings = []component.Option{
 	{Name: "benthos", Type: component.TypeString, Doc: "A Benthos file in place of consumer, services and producer."},
+	{Name: "nodes", Type: component.TypeString, Default: "master", Choices: []string{"master", "all"}, Doc: "Which nodes run the workflow."},
 	{Name: "pool", Type: component.TypeInt, Min: "1", Doc: "How many messages are processed at a time. 1 keeps the order."},
 	{Name: "window", Type: component.TypeInt, Min: "1", Doc: "How many messages one round of commits to the mirror may cover."},
 	{Name: "message-id", Type: component.TypeString, Doc: "A Bloblang expression for the id of a message."},

@@ -53,6 +53,8 @@ type ConsumerConfig struct {
 	// NakDelay is how long a failed message is not delivered again. It doubles each time, up to MaxNakDelay.
 	NakDelay, MaxNakDelay time.Duration
 	IDFrom                IDFrom
+	// AllNodes is component.Env.AllNodes.
+	AllNodes bool
 }
 
 // ProducerConfig is what a producer is made from.
@@ -85,6 +87,7 @@ func readConsumerConfig(options *component.Config, env component.Env) ConsumerCo
 		NakDelay:      options.Duration("nak-delay"),
 		MaxNakDelay:   options.Duration("max-nak-delay"),
 		IDFrom:        IDFrom(options.String("message-id")),
+		AllNodes:      env.AllNodes,
 	}
 	if options.String("deliver") == "new" {
 		config.Deliver = jetstream.DeliverNewPolicy
@@ -104,7 +107,9 @@ func readProducerConfig(options *component.Config, env component.Env) ProducerCo
 		Metadata:        readMetadata(options),
 		Fence:           options.String("fence"),
 	}
-	if config.Fence != "" {
+	if config.Fence != "" && env.AllNodes {
+		options.Errorf("fence", "a workflow with nodes: all has no term to fence by; remove this option")
+	} else if config.Fence != "" {
 		checkSubject(options, "fence", config.Fence, false)
 	}
 	if text := options.String("subject"); text != "" && !strings.Contains(text, "${!") && !strings.Contains(text, "${{!") {

@@ -19,10 +19,11 @@ func (p *puller) delivery(h *unsettled) *component.Delivery {
 	part := component.NewMessage(h.msg.Data())
 	setMetadata(part, h.msg.Headers())
 	part.Metadata["jetstream_subject"] = h.msg.Subject()
-	id := ""
+	id, redelivered := "", true
 	// A message of JetStream has these, or it would not have come here.
 	if meta, err := h.msg.Metadata(); err == nil {
 		id = p.messageID(meta, h.msg.Headers().Get(jetstream.MsgIDHeader))
+		redelivered = meta.NumDelivered > 1
 		part.Metadata["jetstream_stream"] = meta.Stream
 		part.Metadata["jetstream_consumer"] = meta.Consumer
 		part.Metadata["jetstream_sequence"] = strconv.FormatUint(meta.Sequence.Stream, 10)
@@ -32,6 +33,8 @@ func (p *puller) delivery(h *unsettled) *component.Delivery {
 	return &component.Delivery{
 		ID:    id,
 		Parts: []*component.Message{part},
+		// On the master the mirror knows better whether a redelivered message was sent.
+		Redelivered: redelivered && p.config.AllNodes,
 		Settle: func(ctx context.Context, failure error) (err error) {
 			h.once.Do(func() { err = p.settle(ctx, h, failure) })
 			return err

@@ -120,7 +120,10 @@ func (c *connectionConfig) tls() (*tls.Config, error) {
 	return result, nil
 }
 
-func readWriter(options *component.Config) WriterConfig {
+func readWriter(options *component.Config, env component.Env) WriterConfig {
+	if env.AllNodes && options.Has("fence") && options.Bool("fence") {
+		options.Errorf("fence", "a workflow with nodes: all has no term to fence by; remove this option")
+	}
 	return WriterConfig{
 		fenced:   options.Bool("fence"),
 		remember: options.Duration("remember"),
@@ -129,7 +132,7 @@ func readWriter(options *component.Config) WriterConfig {
 }
 
 func readProducerConfig(options *component.Config, env component.Env) ProducerConfig {
-	c := ProducerConfig{connectionConfig: readConnection(options, env), WriterConfig: readWriter(options)}
+	c := ProducerConfig{connectionConfig: readConnection(options, env), WriterConfig: readWriter(options, env)}
 	c.statement = readStatement(options, c.dialect)
 	c.updates().record(&c.connectionConfig, c.statement)
 	return c
@@ -137,7 +140,7 @@ func readProducerConfig(options *component.Config, env component.Env) ProducerCo
 
 func readServiceConfig(options *component.Config, env component.Env) ServiceConfig {
 	c := ServiceConfig{
-		connectionConfig: readConnection(options, env), WriterConfig: readWriter(options),
+		connectionConfig: readConnection(options, env), WriterConfig: readWriter(options, env),
 		field: options.String("field"),
 		one:   options.String("result") == "row",
 	}

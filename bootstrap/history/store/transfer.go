@@ -39,7 +39,14 @@ func (s *Store) confirmsLocked(other *historyv1.Progress) bool {
 }
 
 // Offer returns the next things that a node with this progress lacks. With nil it returns only the store's own progress.
-func (s *Store) Offer(other *historyv1.Progress) *historyv1.Transfer {
+func (s *Store) Offer(other *historyv1.Progress) *historyv1.Transfer { return s.offer(other, true) }
+
+// OfferErasures is Offer without blocks.
+func (s *Store) OfferErasures(other *historyv1.Progress) *historyv1.Transfer {
+	return s.offer(other, false)
+}
+
+func (s *Store) offer(other *historyv1.Progress, withBlocks bool) *historyv1.Transfer {
 	theirBlocks, theirErasures := decodePositions(other.GetBlocks()), decodePositions(other.GetErasures())
 	s.replacing.RLock()
 	s.mu.Lock()
@@ -52,7 +59,7 @@ func (s *Store) Offer(other *historyv1.Progress) *historyv1.Transfer {
 	}
 	var lacking []*Segment
 	var streams []int
-	if other != nil && !t.Sender.Erasing && s.erased.covers(theirErasures) {
+	if withBlocks && other != nil && !t.Sender.Erasing && s.erased.covers(theirErasures) {
 		lacking, streams = s.lackingLocked(theirBlocks)
 	}
 	v := s.viewLocked(lacking)

@@ -49,6 +49,7 @@ type ForwardedRequest struct {
 	//	*ForwardedRequest_EditFailed
 	//	*ForwardedRequest_Reload
 	//	*ForwardedRequest_ExchangeHealth
+	//	*ForwardedRequest_ReportShare
 	//	*ForwardedRequest_ExchangeHistory
 	//	*ForwardedRequest_ResendHistory
 	Request       isForwardedRequest_Request `protobuf_oneof:"request"`
@@ -246,6 +247,15 @@ func (x *ForwardedRequest) GetExchangeHealth() *ExchangeHealthRequest {
 	return nil
 }
 
+func (x *ForwardedRequest) GetReportShare() *ReportShareRequest {
+	if x != nil {
+		if x, ok := x.Request.(*ForwardedRequest_ReportShare); ok {
+			return x.ReportShare
+		}
+	}
+	return nil
+}
+
 func (x *ForwardedRequest) GetExchangeHistory() *v1.ExchangeRequest {
 	if x != nil {
 		if x, ok := x.Request.(*ForwardedRequest_ExchangeHistory); ok {
@@ -336,6 +346,10 @@ type ForwardedRequest_ExchangeHealth struct {
 	ExchangeHealth *ExchangeHealthRequest `protobuf:"bytes,60,opt,name=exchange_health,json=exchangeHealth,proto3,oneof"`
 }
 
+type ForwardedRequest_ReportShare struct {
+	ReportShare *ReportShareRequest `protobuf:"bytes,70,opt,name=report_share,json=reportShare,proto3,oneof"`
+}
+
 type ForwardedRequest_ExchangeHistory struct {
 	ExchangeHistory *v1.ExchangeRequest `protobuf:"bytes,50,opt,name=exchange_history,json=exchangeHistory,proto3,oneof"`
 }
@@ -378,6 +392,8 @@ func (*ForwardedRequest_Reload) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_ExchangeHealth) isForwardedRequest_Request() {}
 
+func (*ForwardedRequest_ReportShare) isForwardedRequest_Request() {}
+
 func (*ForwardedRequest_ExchangeHistory) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_ResendHistory) isForwardedRequest_Request() {}
@@ -406,6 +422,7 @@ type ForwardedResponse struct {
 	//	*ForwardedResponse_EditFailed
 	//	*ForwardedResponse_Reload
 	//	*ForwardedResponse_ExchangeHealth
+	//	*ForwardedResponse_ReportShare
 	//	*ForwardedResponse_ExchangeHistory
 	//	*ForwardedResponse_ResendHistory
 	Response      isForwardedResponse_Response `protobuf_oneof:"response"`
@@ -617,6 +634,15 @@ func (x *ForwardedResponse) GetExchangeHealth() *ExchangeHealthResponse {
 	return nil
 }
 
+func (x *ForwardedResponse) GetReportShare() *ReportShareResponse {
+	if x != nil {
+		if x, ok := x.Response.(*ForwardedResponse_ReportShare); ok {
+			return x.ReportShare
+		}
+	}
+	return nil
+}
+
 func (x *ForwardedResponse) GetExchangeHistory() *v1.ExchangeResponse {
 	if x != nil {
 		if x, ok := x.Response.(*ForwardedResponse_ExchangeHistory); ok {
@@ -707,6 +733,10 @@ type ForwardedResponse_ExchangeHealth struct {
 	ExchangeHealth *ExchangeHealthResponse `protobuf:"bytes,60,opt,name=exchange_health,json=exchangeHealth,proto3,oneof"`
 }
 
+type ForwardedResponse_ReportShare struct {
+	ReportShare *ReportShareResponse `protobuf:"bytes,70,opt,name=report_share,json=reportShare,proto3,oneof"`
+}
+
 type ForwardedResponse_ExchangeHistory struct {
 	ExchangeHistory *v1.ExchangeResponse `protobuf:"bytes,50,opt,name=exchange_history,json=exchangeHistory,proto3,oneof"`
 }
@@ -748,6 +778,8 @@ func (*ForwardedResponse_EditFailed) isForwardedResponse_Response() {}
 func (*ForwardedResponse_Reload) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_ExchangeHealth) isForwardedResponse_Response() {}
+
+func (*ForwardedResponse_ReportShare) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_ExchangeHistory) isForwardedResponse_Response() {}
 
@@ -1976,8 +2008,10 @@ type AdoptFailedRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Message *FailedMessage         `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
 	// The encoded message and its receipt, as the mirror stores them.
-	Payload       []byte `protobuf:"bytes,2,opt,name=payload,proto3" json:"payload,omitempty"`
-	Receipt       []byte `protobuf:"bytes,3,opt,name=receipt,proto3" json:"receipt,omitempty"`
+	Payload []byte `protobuf:"bytes,2,opt,name=payload,proto3" json:"payload,omitempty"`
+	Receipt []byte `protobuf:"bytes,3,opt,name=receipt,proto3" json:"receipt,omitempty"`
+	// The message has just failed in a workflow with nodes: all. The sender keeps no copy.
+	FromAllNodes  bool `protobuf:"varint,4,opt,name=from_all_nodes,json=fromAllNodes,proto3" json:"from_all_nodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2033,6 +2067,285 @@ func (x *AdoptFailedRequest) GetReceipt() []byte {
 	return nil
 }
 
+func (x *AdoptFailedRequest) GetFromAllNodes() bool {
+	if x != nil {
+		return x.FromAllNodes
+	}
+	return false
+}
+
+// A node's share of the workflows with nodes: all.
+type Share struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	NodeId string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// The node has worker.join: it neither votes nor has a mirror.
+	Worker        bool   `protobuf:"varint,2,opt,name=worker,proto3" json:"worker,omitempty"`
+	AdapterDigest string `protobuf:"bytes,3,opt,name=adapter_digest,json=adapterDigest,proto3" json:"adapter_digest,omitempty"`
+	// Empty while the node does not run them.
+	Workflows     []*SharedWorkflow `protobuf:"bytes,4,rep,name=workflows,proto3" json:"workflows,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Share) Reset() {
+	*x = Share{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Share) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Share) ProtoMessage() {}
+
+func (x *Share) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Share.ProtoReflect.Descriptor instead.
+func (*Share) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *Share) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *Share) GetWorker() bool {
+	if x != nil {
+		return x.Worker
+	}
+	return false
+}
+
+func (x *Share) GetAdapterDigest() string {
+	if x != nil {
+		return x.AdapterDigest
+	}
+	return ""
+}
+
+func (x *Share) GetWorkflows() []*SharedWorkflow {
+	if x != nil {
+		return x.Workflows
+	}
+	return nil
+}
+
+// The fields are those of WorkflowStatus.
+type SharedWorkflow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
+	Received      uint64                 `protobuf:"varint,3,opt,name=received,proto3" json:"received,omitempty"`
+	Produced      uint64                 `protobuf:"varint,4,opt,name=produced,proto3" json:"produced,omitempty"`
+	Failed        uint64                 `protobuf:"varint,5,opt,name=failed,proto3" json:"failed,omitempty"`
+	InFlight      uint64                 `protobuf:"varint,6,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SharedWorkflow) Reset() {
+	*x = SharedWorkflow{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SharedWorkflow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SharedWorkflow) ProtoMessage() {}
+
+func (x *SharedWorkflow) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SharedWorkflow.ProtoReflect.Descriptor instead.
+func (*SharedWorkflow) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *SharedWorkflow) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *SharedWorkflow) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *SharedWorkflow) GetReceived() uint64 {
+	if x != nil {
+		return x.Received
+	}
+	return 0
+}
+
+func (x *SharedWorkflow) GetProduced() uint64 {
+	if x != nil {
+		return x.Produced
+	}
+	return 0
+}
+
+func (x *SharedWorkflow) GetFailed() uint64 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *SharedWorkflow) GetInFlight() uint64 {
+	if x != nil {
+		return x.InFlight
+	}
+	return 0
+}
+
+// Every node with such a workflow reports to the master once a second. Only nodes send this request.
+type ReportShareRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Share *Share                 `protobuf:"bytes,1,opt,name=share,proto3" json:"share,omitempty"`
+	// The node has drained, and exits.
+	Leaving       bool `protobuf:"varint,2,opt,name=leaving,proto3" json:"leaving,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportShareRequest) Reset() {
+	*x = ReportShareRequest{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportShareRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportShareRequest) ProtoMessage() {}
+
+func (x *ReportShareRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportShareRequest.ProtoReflect.Descriptor instead.
+func (*ReportShareRequest) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *ReportShareRequest) GetShare() *Share {
+	if x != nil {
+		return x.Share
+	}
+	return nil
+}
+
+func (x *ReportShareRequest) GetLeaving() bool {
+	if x != nil {
+		return x.Leaving
+	}
+	return false
+}
+
+type ReportShareResponse struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	MasterId string                 `protobuf:"bytes,1,opt,name=master_id,json=masterId,proto3" json:"master_id,omitempty"`
+	// That of the master's adapter file.
+	AdapterDigest string `protobuf:"bytes,2,opt,name=adapter_digest,json=adapterDigest,proto3" json:"adapter_digest,omitempty"`
+	// The workflows that an operator has stopped.
+	Stopped       []string `protobuf:"bytes,3,rep,name=stopped,proto3" json:"stopped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportShareResponse) Reset() {
+	*x = ReportShareResponse{}
+	mi := &file_understudy_control_v1_control_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportShareResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportShareResponse) ProtoMessage() {}
+
+func (x *ReportShareResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_control_v1_control_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportShareResponse.ProtoReflect.Descriptor instead.
+func (*ReportShareResponse) Descriptor() ([]byte, []int) {
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *ReportShareResponse) GetMasterId() string {
+	if x != nil {
+		return x.MasterId
+	}
+	return ""
+}
+
+func (x *ReportShareResponse) GetAdapterDigest() string {
+	if x != nil {
+		return x.AdapterDigest
+	}
+	return ""
+}
+
+func (x *ReportShareResponse) GetStopped() []string {
+	if x != nil {
+		return x.Stopped
+	}
+	return nil
+}
+
 // The master has the message, or the message is done.
 type AdoptFailedResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2042,7 +2355,7 @@ type AdoptFailedResponse struct {
 
 func (x *AdoptFailedResponse) Reset() {
 	*x = AdoptFailedResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[19]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2054,7 +2367,7 @@ func (x *AdoptFailedResponse) String() string {
 func (*AdoptFailedResponse) ProtoMessage() {}
 
 func (x *AdoptFailedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[19]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2067,7 +2380,7 @@ func (x *AdoptFailedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptFailedResponse.ProtoReflect.Descriptor instead.
 func (*AdoptFailedResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{19}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{23}
 }
 
 // A message in flight.
@@ -2106,7 +2419,7 @@ type InflightMessage struct {
 
 func (x *InflightMessage) Reset() {
 	*x = InflightMessage{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[20]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2118,7 +2431,7 @@ func (x *InflightMessage) String() string {
 func (*InflightMessage) ProtoMessage() {}
 
 func (x *InflightMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[20]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2131,7 +2444,7 @@ func (x *InflightMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InflightMessage.ProtoReflect.Descriptor instead.
 func (*InflightMessage) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{20}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *InflightMessage) GetMessageId() string {
@@ -2253,7 +2566,7 @@ type ListInflightRequest struct {
 
 func (x *ListInflightRequest) Reset() {
 	*x = ListInflightRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[21]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2265,7 +2578,7 @@ func (x *ListInflightRequest) String() string {
 func (*ListInflightRequest) ProtoMessage() {}
 
 func (x *ListInflightRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[21]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2278,7 +2591,7 @@ func (x *ListInflightRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInflightRequest.ProtoReflect.Descriptor instead.
 func (*ListInflightRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{21}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListInflightRequest) GetOfMaster() bool {
@@ -2325,7 +2638,7 @@ type ListInflightResponse struct {
 
 func (x *ListInflightResponse) Reset() {
 	*x = ListInflightResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[22]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2337,7 +2650,7 @@ func (x *ListInflightResponse) String() string {
 func (*ListInflightResponse) ProtoMessage() {}
 
 func (x *ListInflightResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[22]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2350,7 +2663,7 @@ func (x *ListInflightResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInflightResponse.ProtoReflect.Descriptor instead.
 func (*ListInflightResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{22}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListInflightResponse) GetNodeId() string {
@@ -2429,7 +2742,7 @@ type ShowInflightRequest struct {
 
 func (x *ShowInflightRequest) Reset() {
 	*x = ShowInflightRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[23]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2441,7 +2754,7 @@ func (x *ShowInflightRequest) String() string {
 func (*ShowInflightRequest) ProtoMessage() {}
 
 func (x *ShowInflightRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[23]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2454,7 +2767,7 @@ func (x *ShowInflightRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowInflightRequest.ProtoReflect.Descriptor instead.
 func (*ShowInflightRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{23}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ShowInflightRequest) GetMessageId() string {
@@ -2491,7 +2804,7 @@ type InflightStep struct {
 
 func (x *InflightStep) Reset() {
 	*x = InflightStep{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[24]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2503,7 +2816,7 @@ func (x *InflightStep) String() string {
 func (*InflightStep) ProtoMessage() {}
 
 func (x *InflightStep) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[24]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2516,7 +2829,7 @@ func (x *InflightStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InflightStep.ProtoReflect.Descriptor instead.
 func (*InflightStep) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{24}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *InflightStep) GetId() string {
@@ -2558,7 +2871,7 @@ type ShowInflightResponse struct {
 
 func (x *ShowInflightResponse) Reset() {
 	*x = ShowInflightResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[25]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2570,7 +2883,7 @@ func (x *ShowInflightResponse) String() string {
 func (*ShowInflightResponse) ProtoMessage() {}
 
 func (x *ShowInflightResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[25]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2583,7 +2896,7 @@ func (x *ShowInflightResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowInflightResponse.ProtoReflect.Descriptor instead.
 func (*ShowInflightResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{25}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ShowInflightResponse) GetNodeId() string {
@@ -2655,7 +2968,7 @@ type ReleaseInflightRequest struct {
 
 func (x *ReleaseInflightRequest) Reset() {
 	*x = ReleaseInflightRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[26]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2667,7 +2980,7 @@ func (x *ReleaseInflightRequest) String() string {
 func (*ReleaseInflightRequest) ProtoMessage() {}
 
 func (x *ReleaseInflightRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[26]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2680,7 +2993,7 @@ func (x *ReleaseInflightRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseInflightRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseInflightRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{26}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReleaseInflightRequest) GetMessageId() string {
@@ -2716,7 +3029,7 @@ type ReleaseInflightResponse struct {
 
 func (x *ReleaseInflightResponse) Reset() {
 	*x = ReleaseInflightResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[27]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2728,7 +3041,7 @@ func (x *ReleaseInflightResponse) String() string {
 func (*ReleaseInflightResponse) ProtoMessage() {}
 
 func (x *ReleaseInflightResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[27]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2741,7 +3054,7 @@ func (x *ReleaseInflightResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseInflightResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseInflightResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{27}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReleaseInflightResponse) GetOutcome() string {
@@ -2781,7 +3094,7 @@ type DropInflightRequest struct {
 
 func (x *DropInflightRequest) Reset() {
 	*x = DropInflightRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[28]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2793,7 +3106,7 @@ func (x *DropInflightRequest) String() string {
 func (*DropInflightRequest) ProtoMessage() {}
 
 func (x *DropInflightRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[28]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2806,7 +3119,7 @@ func (x *DropInflightRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropInflightRequest.ProtoReflect.Descriptor instead.
 func (*DropInflightRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{28}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DropInflightRequest) GetMessageId() string {
@@ -2858,7 +3171,7 @@ type DropInflightResponse struct {
 
 func (x *DropInflightResponse) Reset() {
 	*x = DropInflightResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[29]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2870,7 +3183,7 @@ func (x *DropInflightResponse) String() string {
 func (*DropInflightResponse) ProtoMessage() {}
 
 func (x *DropInflightResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[29]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2883,7 +3196,7 @@ func (x *DropInflightResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropInflightResponse.ProtoReflect.Descriptor instead.
 func (*DropInflightResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{29}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *DropInflightResponse) GetDropped() bool {
@@ -2930,7 +3243,7 @@ type ControlWorkflowsRequest struct {
 
 func (x *ControlWorkflowsRequest) Reset() {
 	*x = ControlWorkflowsRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[30]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2942,7 +3255,7 @@ func (x *ControlWorkflowsRequest) String() string {
 func (*ControlWorkflowsRequest) ProtoMessage() {}
 
 func (x *ControlWorkflowsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[30]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2955,7 +3268,7 @@ func (x *ControlWorkflowsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlWorkflowsRequest.ProtoReflect.Descriptor instead.
 func (*ControlWorkflowsRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{30}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ControlWorkflowsRequest) GetId() string {
@@ -2995,7 +3308,7 @@ type ControlWorkflowsResponse struct {
 
 func (x *ControlWorkflowsResponse) Reset() {
 	*x = ControlWorkflowsResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[31]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3007,7 +3320,7 @@ func (x *ControlWorkflowsResponse) String() string {
 func (*ControlWorkflowsResponse) ProtoMessage() {}
 
 func (x *ControlWorkflowsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[31]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3020,7 +3333,7 @@ func (x *ControlWorkflowsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlWorkflowsResponse.ProtoReflect.Descriptor instead.
 func (*ControlWorkflowsResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{31}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ControlWorkflowsResponse) GetWorkflows() []*WorkflowStatus {
@@ -3046,7 +3359,7 @@ type ReloadRequest struct {
 
 func (x *ReloadRequest) Reset() {
 	*x = ReloadRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[32]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3058,7 +3371,7 @@ func (x *ReloadRequest) String() string {
 func (*ReloadRequest) ProtoMessage() {}
 
 func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[32]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3071,7 +3384,7 @@ func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadRequest.ProtoReflect.Descriptor instead.
 func (*ReloadRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{32}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReloadRequest) GetDryRun() bool {
@@ -3114,7 +3427,7 @@ type ReloadClusterRequest struct {
 
 func (x *ReloadClusterRequest) Reset() {
 	*x = ReloadClusterRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[33]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3126,7 +3439,7 @@ func (x *ReloadClusterRequest) String() string {
 func (*ReloadClusterRequest) ProtoMessage() {}
 
 func (x *ReloadClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[33]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3139,7 +3452,7 @@ func (x *ReloadClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadClusterRequest.ProtoReflect.Descriptor instead.
 func (*ReloadClusterRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{33}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReloadClusterRequest) GetDryRun() bool {
@@ -3175,7 +3488,7 @@ type ReloadClusterResponse struct {
 
 func (x *ReloadClusterResponse) Reset() {
 	*x = ReloadClusterResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[34]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3187,7 +3500,7 @@ func (x *ReloadClusterResponse) String() string {
 func (*ReloadClusterResponse) ProtoMessage() {}
 
 func (x *ReloadClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[34]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3200,7 +3513,7 @@ func (x *ReloadClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadClusterResponse.ProtoReflect.Descriptor instead.
 func (*ReloadClusterResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{34}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ReloadClusterResponse) GetNodes() []*NodeReload {
@@ -3233,7 +3546,7 @@ type NodeReload struct {
 
 func (x *NodeReload) Reset() {
 	*x = NodeReload{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[35]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3245,7 +3558,7 @@ func (x *NodeReload) String() string {
 func (*NodeReload) ProtoMessage() {}
 
 func (x *NodeReload) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[35]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3258,7 +3571,7 @@ func (x *NodeReload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReload.ProtoReflect.Descriptor instead.
 func (*NodeReload) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{35}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *NodeReload) GetNodeId() string {
@@ -3319,7 +3632,7 @@ type ReloadResponse struct {
 
 func (x *ReloadResponse) Reset() {
 	*x = ReloadResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[36]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3331,7 +3644,7 @@ func (x *ReloadResponse) String() string {
 func (*ReloadResponse) ProtoMessage() {}
 
 func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[36]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3344,7 +3657,7 @@ func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadResponse.ProtoReflect.Descriptor instead.
 func (*ReloadResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{36}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReloadResponse) GetUnchanged() []string {
@@ -3426,7 +3739,7 @@ type HandoverRequest struct {
 
 func (x *HandoverRequest) Reset() {
 	*x = HandoverRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[37]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3438,7 +3751,7 @@ func (x *HandoverRequest) String() string {
 func (*HandoverRequest) ProtoMessage() {}
 
 func (x *HandoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[37]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3451,7 +3764,7 @@ func (x *HandoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverRequest.ProtoReflect.Descriptor instead.
 func (*HandoverRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{37}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *HandoverRequest) GetTo() string {
@@ -3501,7 +3814,7 @@ type HandoverResponse struct {
 
 func (x *HandoverResponse) Reset() {
 	*x = HandoverResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[38]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3513,7 +3826,7 @@ func (x *HandoverResponse) String() string {
 func (*HandoverResponse) ProtoMessage() {}
 
 func (x *HandoverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[38]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3526,7 +3839,7 @@ func (x *HandoverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoverResponse.ProtoReflect.Descriptor instead.
 func (*HandoverResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{38}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *HandoverResponse) GetTerm() *v11.Term {
@@ -3596,7 +3909,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[39]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3608,7 +3921,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[39]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3621,7 +3934,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{39}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *PauseRequest) GetOn() bool {
@@ -3651,7 +3964,7 @@ type PauseResponse struct {
 
 func (x *PauseResponse) Reset() {
 	*x = PauseResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3663,7 +3976,7 @@ func (x *PauseResponse) String() string {
 func (*PauseResponse) ProtoMessage() {}
 
 func (x *PauseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[40]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3676,7 +3989,7 @@ func (x *PauseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseResponse.ProtoReflect.Descriptor instead.
 func (*PauseResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{40}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PauseResponse) GetPaused() bool {
@@ -3711,7 +4024,7 @@ type ChangeMembersRequest struct {
 
 func (x *ChangeMembersRequest) Reset() {
 	*x = ChangeMembersRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3723,7 +4036,7 @@ func (x *ChangeMembersRequest) String() string {
 func (*ChangeMembersRequest) ProtoMessage() {}
 
 func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[41]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3736,7 +4049,7 @@ func (x *ChangeMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMembersRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{41}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ChangeMembersRequest) GetRemove() string {
@@ -3762,7 +4075,7 @@ type ChangeMembersResponse struct {
 
 func (x *ChangeMembersResponse) Reset() {
 	*x = ChangeMembersResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3774,7 +4087,7 @@ func (x *ChangeMembersResponse) String() string {
 func (*ChangeMembersResponse) ProtoMessage() {}
 
 func (x *ChangeMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[42]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3787,7 +4100,7 @@ func (x *ChangeMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersResponse.ProtoReflect.Descriptor instead.
 func (*ChangeMembersResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{42}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ChangeMembersResponse) GetVoters() []string {
@@ -3807,7 +4120,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3819,7 +4132,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[43]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3832,7 +4145,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{43}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *StatusRequest) GetOfCluster() bool {
@@ -3855,7 +4168,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3867,7 +4180,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[44]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3880,7 +4193,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{44}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *NodeStatus) GetNodeId() string {
@@ -3917,7 +4230,7 @@ type TakeoversRequest struct {
 
 func (x *TakeoversRequest) Reset() {
 	*x = TakeoversRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3929,7 +4242,7 @@ func (x *TakeoversRequest) String() string {
 func (*TakeoversRequest) ProtoMessage() {}
 
 func (x *TakeoversRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[45]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3942,7 +4255,7 @@ func (x *TakeoversRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoversRequest.ProtoReflect.Descriptor instead.
 func (*TakeoversRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{45}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *TakeoversRequest) GetMost() uint32 {
@@ -3969,7 +4282,7 @@ type TakeoversResponse struct {
 
 func (x *TakeoversResponse) Reset() {
 	*x = TakeoversResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3981,7 +4294,7 @@ func (x *TakeoversResponse) String() string {
 func (*TakeoversResponse) ProtoMessage() {}
 
 func (x *TakeoversResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[46]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3994,7 +4307,7 @@ func (x *TakeoversResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoversResponse.ProtoReflect.Descriptor instead.
 func (*TakeoversResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{46}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *TakeoversResponse) GetReports() [][]byte {
@@ -4038,7 +4351,7 @@ type WorkflowStatus struct {
 
 func (x *WorkflowStatus) Reset() {
 	*x = WorkflowStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4050,7 +4363,7 @@ func (x *WorkflowStatus) String() string {
 func (*WorkflowStatus) ProtoMessage() {}
 
 func (x *WorkflowStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[47]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4063,7 +4376,7 @@ func (x *WorkflowStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowStatus.ProtoReflect.Descriptor instead.
 func (*WorkflowStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{47}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *WorkflowStatus) GetId() string {
@@ -4212,7 +4525,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4224,7 +4537,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[48]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4237,7 +4550,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{48}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Account) GetReceived() uint64 {
@@ -4337,7 +4650,7 @@ type StepTotals struct {
 
 func (x *StepTotals) Reset() {
 	*x = StepTotals{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4349,7 +4662,7 @@ func (x *StepTotals) String() string {
 func (*StepTotals) ProtoMessage() {}
 
 func (x *StepTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[49]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4362,7 +4675,7 @@ func (x *StepTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepTotals.ProtoReflect.Descriptor instead.
 func (*StepTotals) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{49}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *StepTotals) GetStepName() string {
@@ -4439,7 +4752,7 @@ type StepBucket struct {
 
 func (x *StepBucket) Reset() {
 	*x = StepBucket{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4451,7 +4764,7 @@ func (x *StepBucket) String() string {
 func (*StepBucket) ProtoMessage() {}
 
 func (x *StepBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[50]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4464,7 +4777,7 @@ func (x *StepBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepBucket.ProtoReflect.Descriptor instead.
 func (*StepBucket) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{50}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *StepBucket) GetMostNanos() int64 {
@@ -4495,7 +4808,7 @@ type Unconnected struct {
 
 func (x *Unconnected) Reset() {
 	*x = Unconnected{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4507,7 +4820,7 @@ func (x *Unconnected) String() string {
 func (*Unconnected) ProtoMessage() {}
 
 func (x *Unconnected) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[51]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4520,7 +4833,7 @@ func (x *Unconnected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unconnected.ProtoReflect.Descriptor instead.
 func (*Unconnected) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{51}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Unconnected) GetStep() string {
@@ -4560,7 +4873,7 @@ type WorkflowSlice struct {
 
 func (x *WorkflowSlice) Reset() {
 	*x = WorkflowSlice{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4572,7 +4885,7 @@ func (x *WorkflowSlice) String() string {
 func (*WorkflowSlice) ProtoMessage() {}
 
 func (x *WorkflowSlice) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[52]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4585,7 +4898,7 @@ func (x *WorkflowSlice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkflowSlice.ProtoReflect.Descriptor instead.
 func (*WorkflowSlice) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{52}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *WorkflowSlice) GetStartUnixNano() int64 {
@@ -4658,7 +4971,7 @@ type PluginStatus struct {
 
 func (x *PluginStatus) Reset() {
 	*x = PluginStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4670,7 +4983,7 @@ func (x *PluginStatus) String() string {
 func (*PluginStatus) ProtoMessage() {}
 
 func (x *PluginStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[53]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4683,7 +4996,7 @@ func (x *PluginStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PluginStatus.ProtoReflect.Descriptor instead.
 func (*PluginStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{53}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *PluginStatus) GetName() string {
@@ -4794,7 +5107,7 @@ type RestartPluginRequest struct {
 
 func (x *RestartPluginRequest) Reset() {
 	*x = RestartPluginRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4806,7 +5119,7 @@ func (x *RestartPluginRequest) String() string {
 func (*RestartPluginRequest) ProtoMessage() {}
 
 func (x *RestartPluginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[54]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4819,7 +5132,7 @@ func (x *RestartPluginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPluginRequest.ProtoReflect.Descriptor instead.
 func (*RestartPluginRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{54}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RestartPluginRequest) GetName() string {
@@ -4848,7 +5161,7 @@ type RestartPluginResponse struct {
 
 func (x *RestartPluginResponse) Reset() {
 	*x = RestartPluginResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4860,7 +5173,7 @@ func (x *RestartPluginResponse) String() string {
 func (*RestartPluginResponse) ProtoMessage() {}
 
 func (x *RestartPluginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[55]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4873,7 +5186,7 @@ func (x *RestartPluginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPluginResponse.ProtoReflect.Descriptor instead.
 func (*RestartPluginResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{55}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RestartPluginResponse) GetBefore() *PluginStatus {
@@ -4918,7 +5231,7 @@ type ProgramStatus struct {
 
 func (x *ProgramStatus) Reset() {
 	*x = ProgramStatus{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4930,7 +5243,7 @@ func (x *ProgramStatus) String() string {
 func (*ProgramStatus) ProtoMessage() {}
 
 func (x *ProgramStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[56]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4943,7 +5256,7 @@ func (x *ProgramStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgramStatus.ProtoReflect.Descriptor instead.
 func (*ProgramStatus) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{56}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ProgramStatus) GetCommand() []string {
@@ -5012,7 +5325,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5024,7 +5337,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[57]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5037,7 +5350,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{57}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Figure) GetName() string {
@@ -5127,14 +5440,18 @@ type StatusResponse struct {
 	// The warning about failed messages on this node's disk that the master lacks; empty if there are none. It is also in warnings.
 	StrandedFailed string `protobuf:"bytes,50,opt,name=stranded_failed,json=strandedFailed,proto3" json:"stranded_failed,omitempty"`
 	// The verdict on the whole cluster; missing while the node starts, and from older nodes.
-	Health        *Health `protobuf:"bytes,60,opt,name=health,proto3" json:"health,omitempty"`
+	Health *Health `protobuf:"bytes,60,opt,name=health,proto3" json:"health,omitempty"`
+	// The node has worker.join.
+	Worker bool `protobuf:"varint,70,opt,name=worker,proto3" json:"worker,omitempty"`
+	// On a master: the nodes that run workflows with nodes: all.
+	Shares        []*Share `protobuf:"bytes,71,rep,name=shares,proto3" json:"shares,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5146,7 +5463,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[58]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5159,7 +5476,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{58}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *StatusResponse) GetNodeId() string {
@@ -5421,6 +5738,20 @@ func (x *StatusResponse) GetHealth() *Health {
 	return nil
 }
 
+func (x *StatusResponse) GetWorker() bool {
+	if x != nil {
+		return x.Worker
+	}
+	return false
+}
+
+func (x *StatusResponse) GetShares() []*Share {
+	if x != nil {
+		return x.Shares
+	}
+	return nil
+}
+
 type AspectsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -5429,7 +5760,7 @@ type AspectsRequest struct {
 
 func (x *AspectsRequest) Reset() {
 	*x = AspectsRequest{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5441,7 +5772,7 @@ func (x *AspectsRequest) String() string {
 func (*AspectsRequest) ProtoMessage() {}
 
 func (x *AspectsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[59]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5454,7 +5785,7 @@ func (x *AspectsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AspectsRequest.ProtoReflect.Descriptor instead.
 func (*AspectsRequest) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{59}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{63}
 }
 
 type AspectsResponse struct {
@@ -5474,7 +5805,7 @@ type AspectsResponse struct {
 
 func (x *AspectsResponse) Reset() {
 	*x = AspectsResponse{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5486,7 +5817,7 @@ func (x *AspectsResponse) String() string {
 func (*AspectsResponse) ProtoMessage() {}
 
 func (x *AspectsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[60]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5499,7 +5830,7 @@ func (x *AspectsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AspectsResponse.ProtoReflect.Descriptor instead.
 func (*AspectsResponse) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{60}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *AspectsResponse) GetWeaveFile() string {
@@ -5565,7 +5896,7 @@ type WovenComponent struct {
 
 func (x *WovenComponent) Reset() {
 	*x = WovenComponent{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5577,7 +5908,7 @@ func (x *WovenComponent) String() string {
 func (*WovenComponent) ProtoMessage() {}
 
 func (x *WovenComponent) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[61]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5590,7 +5921,7 @@ func (x *WovenComponent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WovenComponent.ProtoReflect.Descriptor instead.
 func (*WovenComponent) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{61}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *WovenComponent) GetKind() string {
@@ -5664,7 +5995,7 @@ type AgentEvents struct {
 
 func (x *AgentEvents) Reset() {
 	*x = AgentEvents{}
-	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5676,7 +6007,7 @@ func (x *AgentEvents) String() string {
 func (*AgentEvents) ProtoMessage() {}
 
 func (x *AgentEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_control_v1_control_proto_msgTypes[62]
+	mi := &file_understudy_control_v1_control_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5689,7 +6020,7 @@ func (x *AgentEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentEvents.ProtoReflect.Descriptor instead.
 func (*AgentEvents) Descriptor() ([]byte, []int) {
-	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{62}
+	return file_understudy_control_v1_control_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *AgentEvents) GetName() string {
@@ -5731,7 +6062,7 @@ var File_understudy_control_v1_control_proto protoreflect.FileDescriptor
 
 const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
-	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a%understudy/failover/v1/failover.proto\x1a#understudy/history/v1/history.proto\x1a!understudy/history/v1/store.proto\"\x98\f\n" +
+	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a%understudy/failover/v1/failover.proto\x1a#understudy/history/v1/history.proto\x1a!understudy/history/v1/store.proto\"\xe8\f\n" +
 	"\x10ForwardedRequest\x12Z\n" +
 	"\x10release_inflight\x18\x01 \x01(\v2-.understudy.control.v1.ReleaseInflightRequestH\x00R\x0freleaseInflight\x12Q\n" +
 	"\rdrop_inflight\x18\x02 \x01(\v2*.understudy.control.v1.DropInflightRequestH\x00R\fdropInflight\x12N\n" +
@@ -5754,10 +6085,11 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\vedit_failed\x18\x1f \x01(\v2(.understudy.control.v1.EditFailedRequestH\x00R\n" +
 	"editFailed\x12>\n" +
 	"\x06reload\x18  \x01(\v2$.understudy.control.v1.ReloadRequestH\x00R\x06reload\x12W\n" +
-	"\x0fexchange_health\x18< \x01(\v2,.understudy.control.v1.ExchangeHealthRequestH\x00R\x0eexchangeHealth\x12S\n" +
+	"\x0fexchange_health\x18< \x01(\v2,.understudy.control.v1.ExchangeHealthRequestH\x00R\x0eexchangeHealth\x12N\n" +
+	"\freport_share\x18F \x01(\v2).understudy.control.v1.ReportShareRequestH\x00R\vreportShare\x12S\n" +
 	"\x10exchange_history\x182 \x01(\v2&.understudy.history.v1.ExchangeRequestH\x00R\x0fexchangeHistory\x12T\n" +
 	"\x0eresend_history\x183 \x01(\v2+.understudy.history.v1.ResendHistoryRequestH\x00R\rresendHistoryB\t\n" +
-	"\arequest\"\xd7\f\n" +
+	"\arequest\"\xa8\r\n" +
 	"\x11ForwardedResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12[\n" +
@@ -5782,7 +6114,8 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\vedit_failed\x18\x1f \x01(\v2).understudy.control.v1.EditFailedResponseH\x00R\n" +
 	"editFailed\x12?\n" +
 	"\x06reload\x18  \x01(\v2%.understudy.control.v1.ReloadResponseH\x00R\x06reload\x12X\n" +
-	"\x0fexchange_health\x18< \x01(\v2-.understudy.control.v1.ExchangeHealthResponseH\x00R\x0eexchangeHealth\x12T\n" +
+	"\x0fexchange_health\x18< \x01(\v2-.understudy.control.v1.ExchangeHealthResponseH\x00R\x0eexchangeHealth\x12O\n" +
+	"\freport_share\x18F \x01(\v2*.understudy.control.v1.ReportShareResponseH\x00R\vreportShare\x12T\n" +
 	"\x10exchange_history\x182 \x01(\v2'.understudy.history.v1.ExchangeResponseH\x00R\x0fexchangeHistory\x12U\n" +
 	"\x0eresend_history\x183 \x01(\v2,.understudy.history.v1.ResendHistoryResponseH\x00R\rresendHistoryB\n" +
 	"\n" +
@@ -5892,11 +6225,31 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x10\n" +
 	"\x03who\x18\x02 \x01(\tR\x03who\"\x14\n" +
-	"\x12DropFailedResponse\"\x88\x01\n" +
+	"\x12DropFailedResponse\"\xae\x01\n" +
 	"\x12AdoptFailedRequest\x12>\n" +
 	"\amessage\x18\x01 \x01(\v2$.understudy.control.v1.FailedMessageR\amessage\x12\x18\n" +
 	"\apayload\x18\x02 \x01(\fR\apayload\x12\x18\n" +
-	"\areceipt\x18\x03 \x01(\fR\areceipt\"\x15\n" +
+	"\areceipt\x18\x03 \x01(\fR\areceipt\x12$\n" +
+	"\x0efrom_all_nodes\x18\x04 \x01(\bR\ffromAllNodes\"\xa4\x01\n" +
+	"\x05Share\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x16\n" +
+	"\x06worker\x18\x02 \x01(\bR\x06worker\x12%\n" +
+	"\x0eadapter_digest\x18\x03 \x01(\tR\radapterDigest\x12C\n" +
+	"\tworkflows\x18\x04 \x03(\v2%.understudy.control.v1.SharedWorkflowR\tworkflows\"\xa3\x01\n" +
+	"\x0eSharedWorkflow\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1a\n" +
+	"\breceived\x18\x03 \x01(\x04R\breceived\x12\x1a\n" +
+	"\bproduced\x18\x04 \x01(\x04R\bproduced\x12\x16\n" +
+	"\x06failed\x18\x05 \x01(\x04R\x06failed\x12\x1b\n" +
+	"\tin_flight\x18\x06 \x01(\x04R\binFlight\"b\n" +
+	"\x12ReportShareRequest\x122\n" +
+	"\x05share\x18\x01 \x01(\v2\x1c.understudy.control.v1.ShareR\x05share\x12\x18\n" +
+	"\aleaving\x18\x02 \x01(\bR\aleaving\"s\n" +
+	"\x13ReportShareResponse\x12\x1b\n" +
+	"\tmaster_id\x18\x01 \x01(\tR\bmasterId\x12%\n" +
+	"\x0eadapter_digest\x18\x02 \x01(\tR\radapterDigest\x12\x18\n" +
+	"\astopped\x18\x03 \x03(\tR\astopped\"\x15\n" +
 	"\x13AdoptFailedResponse\"\xbc\x03\n" +
 	"\x0fInflightMessage\x12\x1d\n" +
 	"\n" +
@@ -6159,7 +6512,7 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x05count\x18\x05 \x01(\x04R\x05count\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe0\v\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xae\f\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x18\n" +
@@ -6203,7 +6556,9 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x06others\x18+ \x03(\v2!.understudy.control.v1.NodeStatusR\x06others\x127\n" +
 	"\afigures\x18, \x03(\v2\x1d.understudy.control.v1.FigureR\afigures\x12'\n" +
 	"\x0fstranded_failed\x182 \x01(\tR\x0estrandedFailed\x125\n" +
-	"\x06health\x18< \x01(\v2\x1d.understudy.control.v1.HealthR\x06health\"\x10\n" +
+	"\x06health\x18< \x01(\v2\x1d.understudy.control.v1.HealthR\x06health\x12\x16\n" +
+	"\x06worker\x18F \x01(\bR\x06worker\x124\n" +
+	"\x06shares\x18G \x03(\v2\x1c.understudy.control.v1.ShareR\x06shares\"\x10\n" +
 	"\x0eAspectsRequest\"\x85\x02\n" +
 	"\x0fAspectsResponse\x12\x1d\n" +
 	"\n" +
@@ -6272,7 +6627,7 @@ func file_understudy_control_v1_control_proto_rawDescGZIP() []byte {
 	return file_understudy_control_v1_control_proto_rawDescData
 }
 
-var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 65)
+var file_understudy_control_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
 var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*ForwardedRequest)(nil),         // 0: understudy.control.v1.ForwardedRequest
 	(*ForwardedResponse)(nil),        // 1: understudy.control.v1.ForwardedResponse
@@ -6293,203 +6648,212 @@ var file_understudy_control_v1_control_proto_goTypes = []any{
 	(*DropFailedRequest)(nil),        // 16: understudy.control.v1.DropFailedRequest
 	(*DropFailedResponse)(nil),       // 17: understudy.control.v1.DropFailedResponse
 	(*AdoptFailedRequest)(nil),       // 18: understudy.control.v1.AdoptFailedRequest
-	(*AdoptFailedResponse)(nil),      // 19: understudy.control.v1.AdoptFailedResponse
-	(*InflightMessage)(nil),          // 20: understudy.control.v1.InflightMessage
-	(*ListInflightRequest)(nil),      // 21: understudy.control.v1.ListInflightRequest
-	(*ListInflightResponse)(nil),     // 22: understudy.control.v1.ListInflightResponse
-	(*ShowInflightRequest)(nil),      // 23: understudy.control.v1.ShowInflightRequest
-	(*InflightStep)(nil),             // 24: understudy.control.v1.InflightStep
-	(*ShowInflightResponse)(nil),     // 25: understudy.control.v1.ShowInflightResponse
-	(*ReleaseInflightRequest)(nil),   // 26: understudy.control.v1.ReleaseInflightRequest
-	(*ReleaseInflightResponse)(nil),  // 27: understudy.control.v1.ReleaseInflightResponse
-	(*DropInflightRequest)(nil),      // 28: understudy.control.v1.DropInflightRequest
-	(*DropInflightResponse)(nil),     // 29: understudy.control.v1.DropInflightResponse
-	(*ControlWorkflowsRequest)(nil),  // 30: understudy.control.v1.ControlWorkflowsRequest
-	(*ControlWorkflowsResponse)(nil), // 31: understudy.control.v1.ControlWorkflowsResponse
-	(*ReloadRequest)(nil),            // 32: understudy.control.v1.ReloadRequest
-	(*ReloadClusterRequest)(nil),     // 33: understudy.control.v1.ReloadClusterRequest
-	(*ReloadClusterResponse)(nil),    // 34: understudy.control.v1.ReloadClusterResponse
-	(*NodeReload)(nil),               // 35: understudy.control.v1.NodeReload
-	(*ReloadResponse)(nil),           // 36: understudy.control.v1.ReloadResponse
-	(*HandoverRequest)(nil),          // 37: understudy.control.v1.HandoverRequest
-	(*HandoverResponse)(nil),         // 38: understudy.control.v1.HandoverResponse
-	(*PauseRequest)(nil),             // 39: understudy.control.v1.PauseRequest
-	(*PauseResponse)(nil),            // 40: understudy.control.v1.PauseResponse
-	(*ChangeMembersRequest)(nil),     // 41: understudy.control.v1.ChangeMembersRequest
-	(*ChangeMembersResponse)(nil),    // 42: understudy.control.v1.ChangeMembersResponse
-	(*StatusRequest)(nil),            // 43: understudy.control.v1.StatusRequest
-	(*NodeStatus)(nil),               // 44: understudy.control.v1.NodeStatus
-	(*TakeoversRequest)(nil),         // 45: understudy.control.v1.TakeoversRequest
-	(*TakeoversResponse)(nil),        // 46: understudy.control.v1.TakeoversResponse
-	(*WorkflowStatus)(nil),           // 47: understudy.control.v1.WorkflowStatus
-	(*Account)(nil),                  // 48: understudy.control.v1.Account
-	(*StepTotals)(nil),               // 49: understudy.control.v1.StepTotals
-	(*StepBucket)(nil),               // 50: understudy.control.v1.StepBucket
-	(*Unconnected)(nil),              // 51: understudy.control.v1.Unconnected
-	(*WorkflowSlice)(nil),            // 52: understudy.control.v1.WorkflowSlice
-	(*PluginStatus)(nil),             // 53: understudy.control.v1.PluginStatus
-	(*RestartPluginRequest)(nil),     // 54: understudy.control.v1.RestartPluginRequest
-	(*RestartPluginResponse)(nil),    // 55: understudy.control.v1.RestartPluginResponse
-	(*ProgramStatus)(nil),            // 56: understudy.control.v1.ProgramStatus
-	(*Figure)(nil),                   // 57: understudy.control.v1.Figure
-	(*StatusResponse)(nil),           // 58: understudy.control.v1.StatusResponse
-	(*AspectsRequest)(nil),           // 59: understudy.control.v1.AspectsRequest
-	(*AspectsResponse)(nil),          // 60: understudy.control.v1.AspectsResponse
-	(*WovenComponent)(nil),           // 61: understudy.control.v1.WovenComponent
-	(*AgentEvents)(nil),              // 62: understudy.control.v1.AgentEvents
-	nil,                              // 63: understudy.control.v1.MessagePart.MetadataEntry
-	nil,                              // 64: understudy.control.v1.Figure.LabelsEntry
-	(*ExchangeHealthRequest)(nil),    // 65: understudy.control.v1.ExchangeHealthRequest
-	(*v1.ExchangeRequest)(nil),       // 66: understudy.history.v1.ExchangeRequest
-	(*v1.ResendHistoryRequest)(nil),  // 67: understudy.history.v1.ResendHistoryRequest
-	(*ExchangeHealthResponse)(nil),   // 68: understudy.control.v1.ExchangeHealthResponse
-	(*v1.ExchangeResponse)(nil),      // 69: understudy.history.v1.ExchangeResponse
-	(*v1.ResendHistoryResponse)(nil), // 70: understudy.history.v1.ResendHistoryResponse
-	(*v1.Key)(nil),                   // 71: understudy.history.v1.Key
-	(*v11.Position)(nil),             // 72: understudy.cluster.v1.Position
-	(*v11.Term)(nil),                 // 73: understudy.cluster.v1.Term
-	(*v12.HeardAge)(nil),             // 74: understudy.failover.v1.HeardAge
-	(v12.Role)(0),                    // 75: understudy.failover.v1.Role
-	(*v12.StatusResponse)(nil),       // 76: understudy.failover.v1.StatusResponse
-	(*v13.StatusResponse)(nil),       // 77: understudy.cachesync.v1.StatusResponse
-	(*Health)(nil),                   // 78: understudy.control.v1.Health
-	(*v1.SearchHistoryRequest)(nil),  // 79: understudy.history.v1.SearchHistoryRequest
-	(*v1.ShowHistoryRequest)(nil),    // 80: understudy.history.v1.ShowHistoryRequest
-	(*v1.EraseHistoryRequest)(nil),   // 81: understudy.history.v1.EraseHistoryRequest
-	(*v1.SearchHistoryResponse)(nil), // 82: understudy.history.v1.SearchHistoryResponse
-	(*v1.ShowHistoryResponse)(nil),   // 83: understudy.history.v1.ShowHistoryResponse
-	(*v1.EraseHistoryResponse)(nil),  // 84: understudy.history.v1.EraseHistoryResponse
+	(*Share)(nil),                    // 19: understudy.control.v1.Share
+	(*SharedWorkflow)(nil),           // 20: understudy.control.v1.SharedWorkflow
+	(*ReportShareRequest)(nil),       // 21: understudy.control.v1.ReportShareRequest
+	(*ReportShareResponse)(nil),      // 22: understudy.control.v1.ReportShareResponse
+	(*AdoptFailedResponse)(nil),      // 23: understudy.control.v1.AdoptFailedResponse
+	(*InflightMessage)(nil),          // 24: understudy.control.v1.InflightMessage
+	(*ListInflightRequest)(nil),      // 25: understudy.control.v1.ListInflightRequest
+	(*ListInflightResponse)(nil),     // 26: understudy.control.v1.ListInflightResponse
+	(*ShowInflightRequest)(nil),      // 27: understudy.control.v1.ShowInflightRequest
+	(*InflightStep)(nil),             // 28: understudy.control.v1.InflightStep
+	(*ShowInflightResponse)(nil),     // 29: understudy.control.v1.ShowInflightResponse
+	(*ReleaseInflightRequest)(nil),   // 30: understudy.control.v1.ReleaseInflightRequest
+	(*ReleaseInflightResponse)(nil),  // 31: understudy.control.v1.ReleaseInflightResponse
+	(*DropInflightRequest)(nil),      // 32: understudy.control.v1.DropInflightRequest
+	(*DropInflightResponse)(nil),     // 33: understudy.control.v1.DropInflightResponse
+	(*ControlWorkflowsRequest)(nil),  // 34: understudy.control.v1.ControlWorkflowsRequest
+	(*ControlWorkflowsResponse)(nil), // 35: understudy.control.v1.ControlWorkflowsResponse
+	(*ReloadRequest)(nil),            // 36: understudy.control.v1.ReloadRequest
+	(*ReloadClusterRequest)(nil),     // 37: understudy.control.v1.ReloadClusterRequest
+	(*ReloadClusterResponse)(nil),    // 38: understudy.control.v1.ReloadClusterResponse
+	(*NodeReload)(nil),               // 39: understudy.control.v1.NodeReload
+	(*ReloadResponse)(nil),           // 40: understudy.control.v1.ReloadResponse
+	(*HandoverRequest)(nil),          // 41: understudy.control.v1.HandoverRequest
+	(*HandoverResponse)(nil),         // 42: understudy.control.v1.HandoverResponse
+	(*PauseRequest)(nil),             // 43: understudy.control.v1.PauseRequest
+	(*PauseResponse)(nil),            // 44: understudy.control.v1.PauseResponse
+	(*ChangeMembersRequest)(nil),     // 45: understudy.control.v1.ChangeMembersRequest
+	(*ChangeMembersResponse)(nil),    // 46: understudy.control.v1.ChangeMembersResponse
+	(*StatusRequest)(nil),            // 47: understudy.control.v1.StatusRequest
+	(*NodeStatus)(nil),               // 48: understudy.control.v1.NodeStatus
+	(*TakeoversRequest)(nil),         // 49: understudy.control.v1.TakeoversRequest
+	(*TakeoversResponse)(nil),        // 50: understudy.control.v1.TakeoversResponse
+	(*WorkflowStatus)(nil),           // 51: understudy.control.v1.WorkflowStatus
+	(*Account)(nil),                  // 52: understudy.control.v1.Account
+	(*StepTotals)(nil),               // 53: understudy.control.v1.StepTotals
+	(*StepBucket)(nil),               // 54: understudy.control.v1.StepBucket
+	(*Unconnected)(nil),              // 55: understudy.control.v1.Unconnected
+	(*WorkflowSlice)(nil),            // 56: understudy.control.v1.WorkflowSlice
+	(*PluginStatus)(nil),             // 57: understudy.control.v1.PluginStatus
+	(*RestartPluginRequest)(nil),     // 58: understudy.control.v1.RestartPluginRequest
+	(*RestartPluginResponse)(nil),    // 59: understudy.control.v1.RestartPluginResponse
+	(*ProgramStatus)(nil),            // 60: understudy.control.v1.ProgramStatus
+	(*Figure)(nil),                   // 61: understudy.control.v1.Figure
+	(*StatusResponse)(nil),           // 62: understudy.control.v1.StatusResponse
+	(*AspectsRequest)(nil),           // 63: understudy.control.v1.AspectsRequest
+	(*AspectsResponse)(nil),          // 64: understudy.control.v1.AspectsResponse
+	(*WovenComponent)(nil),           // 65: understudy.control.v1.WovenComponent
+	(*AgentEvents)(nil),              // 66: understudy.control.v1.AgentEvents
+	nil,                              // 67: understudy.control.v1.MessagePart.MetadataEntry
+	nil,                              // 68: understudy.control.v1.Figure.LabelsEntry
+	(*ExchangeHealthRequest)(nil),    // 69: understudy.control.v1.ExchangeHealthRequest
+	(*v1.ExchangeRequest)(nil),       // 70: understudy.history.v1.ExchangeRequest
+	(*v1.ResendHistoryRequest)(nil),  // 71: understudy.history.v1.ResendHistoryRequest
+	(*ExchangeHealthResponse)(nil),   // 72: understudy.control.v1.ExchangeHealthResponse
+	(*v1.ExchangeResponse)(nil),      // 73: understudy.history.v1.ExchangeResponse
+	(*v1.ResendHistoryResponse)(nil), // 74: understudy.history.v1.ResendHistoryResponse
+	(*v1.Key)(nil),                   // 75: understudy.history.v1.Key
+	(*v11.Position)(nil),             // 76: understudy.cluster.v1.Position
+	(*v11.Term)(nil),                 // 77: understudy.cluster.v1.Term
+	(*v12.HeardAge)(nil),             // 78: understudy.failover.v1.HeardAge
+	(v12.Role)(0),                    // 79: understudy.failover.v1.Role
+	(*v12.StatusResponse)(nil),       // 80: understudy.failover.v1.StatusResponse
+	(*v13.StatusResponse)(nil),       // 81: understudy.cachesync.v1.StatusResponse
+	(*Health)(nil),                   // 82: understudy.control.v1.Health
+	(*v1.SearchHistoryRequest)(nil),  // 83: understudy.history.v1.SearchHistoryRequest
+	(*v1.ShowHistoryRequest)(nil),    // 84: understudy.history.v1.ShowHistoryRequest
+	(*v1.EraseHistoryRequest)(nil),   // 85: understudy.history.v1.EraseHistoryRequest
+	(*v1.SearchHistoryResponse)(nil), // 86: understudy.history.v1.SearchHistoryResponse
+	(*v1.ShowHistoryResponse)(nil),   // 87: understudy.history.v1.ShowHistoryResponse
+	(*v1.EraseHistoryResponse)(nil),  // 88: understudy.history.v1.EraseHistoryResponse
 }
 var file_understudy_control_v1_control_proto_depIdxs = []int32{
-	26,  // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
-	28,  // 1: understudy.control.v1.ForwardedRequest.drop_inflight:type_name -> understudy.control.v1.DropInflightRequest
+	30,  // 0: understudy.control.v1.ForwardedRequest.release_inflight:type_name -> understudy.control.v1.ReleaseInflightRequest
+	32,  // 1: understudy.control.v1.ForwardedRequest.drop_inflight:type_name -> understudy.control.v1.DropInflightRequest
 	9,   // 2: understudy.control.v1.ForwardedRequest.retry_failed:type_name -> understudy.control.v1.RetryFailedRequest
 	16,  // 3: understudy.control.v1.ForwardedRequest.drop_failed:type_name -> understudy.control.v1.DropFailedRequest
 	3,   // 4: understudy.control.v1.ForwardedRequest.list_failed:type_name -> understudy.control.v1.ListFailedRequest
-	21,  // 5: understudy.control.v1.ForwardedRequest.list_inflight:type_name -> understudy.control.v1.ListInflightRequest
-	43,  // 6: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
-	45,  // 7: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
+	25,  // 5: understudy.control.v1.ForwardedRequest.list_inflight:type_name -> understudy.control.v1.ListInflightRequest
+	47,  // 6: understudy.control.v1.ForwardedRequest.status:type_name -> understudy.control.v1.StatusRequest
+	49,  // 7: understudy.control.v1.ForwardedRequest.takeovers:type_name -> understudy.control.v1.TakeoversRequest
 	6,   // 8: understudy.control.v1.ForwardedRequest.show_failed:type_name -> understudy.control.v1.ShowFailedRequest
-	23,  // 9: understudy.control.v1.ForwardedRequest.show_inflight:type_name -> understudy.control.v1.ShowInflightRequest
-	37,  // 10: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
-	30,  // 11: understudy.control.v1.ForwardedRequest.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsRequest
+	27,  // 9: understudy.control.v1.ForwardedRequest.show_inflight:type_name -> understudy.control.v1.ShowInflightRequest
+	41,  // 10: understudy.control.v1.ForwardedRequest.handover:type_name -> understudy.control.v1.HandoverRequest
+	34,  // 11: understudy.control.v1.ForwardedRequest.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsRequest
 	18,  // 12: understudy.control.v1.ForwardedRequest.adopt_failed:type_name -> understudy.control.v1.AdoptFailedRequest
 	11,  // 13: understudy.control.v1.ForwardedRequest.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchRequest
 	14,  // 14: understudy.control.v1.ForwardedRequest.edit_failed:type_name -> understudy.control.v1.EditFailedRequest
-	32,  // 15: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
-	65,  // 16: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
-	66,  // 17: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
-	67,  // 18: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
-	27,  // 19: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
-	29,  // 20: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
-	10,  // 21: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
-	17,  // 22: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
-	5,   // 23: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
-	22,  // 24: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
-	58,  // 25: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
-	46,  // 26: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
-	8,   // 27: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
-	25,  // 28: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
-	38,  // 29: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
-	31,  // 30: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
-	19,  // 31: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
-	12,  // 32: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 33: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
-	36,  // 34: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	68,  // 35: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
-	69,  // 36: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
-	70,  // 37: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
-	71,  // 38: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
-	2,   // 39: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
-	4,   // 40: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
-	63,  // 41: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
-	2,   // 42: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
-	7,   // 43: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
-	13,  // 44: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
-	2,   // 45: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
-	72,  // 46: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
-	20,  // 47: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
-	20,  // 48: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
-	24,  // 49: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
-	7,   // 50: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
-	47,  // 51: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	35,  // 52: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	36,  // 53: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
-	73,  // 54: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
-	73,  // 55: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
-	74,  // 56: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
-	58,  // 57: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
-	52,  // 58: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
-	51,  // 59: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
-	48,  // 60: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
-	50,  // 61: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
-	53,  // 62: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
-	53,  // 63: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
-	64,  // 64: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
-	75,  // 65: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
-	73,  // 66: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
-	47,  // 67: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	53,  // 68: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
-	76,  // 69: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
-	77,  // 70: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
-	56,  // 71: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	49,  // 72: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
-	44,  // 73: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
-	57,  // 74: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	78,  // 75: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
-	61,  // 76: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	62,  // 77: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	43,  // 78: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	37,  // 79: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	39,  // 80: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	41,  // 81: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,   // 82: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	6,   // 83: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	9,   // 84: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	11,  // 85: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 86: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
-	16,  // 87: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	21,  // 88: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	23,  // 89: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	26,  // 90: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	28,  // 91: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	79,  // 92: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
-	80,  // 93: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
-	67,  // 94: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
-	81,  // 95: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
-	30,  // 96: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	54,  // 97: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	32,  // 98: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	33,  // 99: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
-	59,  // 100: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	58,  // 101: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	38,  // 102: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	40,  // 103: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	42,  // 104: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	5,   // 105: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	8,   // 106: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	10,  // 107: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	12,  // 108: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 109: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
-	17,  // 110: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	22,  // 111: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	25,  // 112: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	27,  // 113: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	29,  // 114: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	82,  // 115: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
-	83,  // 116: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
-	70,  // 117: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
-	84,  // 118: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
-	31,  // 119: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	55,  // 120: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	36,  // 121: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	34,  // 122: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
-	60,  // 123: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	101, // [101:124] is the sub-list for method output_type
-	78,  // [78:101] is the sub-list for method input_type
-	78,  // [78:78] is the sub-list for extension type_name
-	78,  // [78:78] is the sub-list for extension extendee
-	0,   // [0:78] is the sub-list for field type_name
+	36,  // 15: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
+	69,  // 16: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
+	21,  // 17: understudy.control.v1.ForwardedRequest.report_share:type_name -> understudy.control.v1.ReportShareRequest
+	70,  // 18: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
+	71,  // 19: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
+	31,  // 20: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 21: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
+	10,  // 22: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
+	17,  // 23: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
+	5,   // 24: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
+	26,  // 25: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
+	62,  // 26: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
+	50,  // 27: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
+	8,   // 28: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
+	29,  // 29: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
+	42,  // 30: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
+	35,  // 31: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
+	23,  // 32: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
+	12,  // 33: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 34: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
+	40,  // 35: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	72,  // 36: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
+	22,  // 37: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
+	73,  // 38: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
+	74,  // 39: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
+	75,  // 40: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
+	2,   // 41: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
+	4,   // 42: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
+	67,  // 43: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
+	2,   // 44: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
+	7,   // 45: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
+	13,  // 46: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
+	2,   // 47: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
+	20,  // 48: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
+	19,  // 49: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
+	76,  // 50: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
+	24,  // 51: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
+	24,  // 52: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
+	28,  // 53: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
+	7,   // 54: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
+	51,  // 55: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	39,  // 56: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	40,  // 57: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
+	77,  // 58: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
+	77,  // 59: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
+	78,  // 60: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
+	62,  // 61: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
+	56,  // 62: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
+	55,  // 63: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
+	52,  // 64: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
+	54,  // 65: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
+	57,  // 66: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
+	57,  // 67: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
+	68,  // 68: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
+	79,  // 69: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
+	77,  // 70: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
+	51,  // 71: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	57,  // 72: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
+	80,  // 73: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
+	81,  // 74: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
+	60,  // 75: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	53,  // 76: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
+	48,  // 77: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
+	61,  // 78: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
+	82,  // 79: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	19,  // 80: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
+	65,  // 81: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	66,  // 82: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	47,  // 83: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	41,  // 84: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	43,  // 85: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	45,  // 86: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,   // 87: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	6,   // 88: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	9,   // 89: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	11,  // 90: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 91: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
+	16,  // 92: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	25,  // 93: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	27,  // 94: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	30,  // 95: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	32,  // 96: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	83,  // 97: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
+	84,  // 98: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
+	71,  // 99: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
+	85,  // 100: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
+	34,  // 101: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	58,  // 102: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	36,  // 103: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	37,  // 104: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
+	63,  // 105: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	62,  // 106: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	42,  // 107: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	44,  // 108: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	46,  // 109: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	5,   // 110: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	8,   // 111: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	10,  // 112: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	12,  // 113: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 114: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
+	17,  // 115: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	26,  // 116: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	29,  // 117: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	31,  // 118: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 119: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	86,  // 120: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
+	87,  // 121: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
+	74,  // 122: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
+	88,  // 123: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
+	35,  // 124: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	59,  // 125: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	40,  // 126: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	38,  // 127: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
+	64,  // 128: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	106, // [106:129] is the sub-list for method output_type
+	83,  // [83:106] is the sub-list for method input_type
+	83,  // [83:83] is the sub-list for extension type_name
+	83,  // [83:83] is the sub-list for extension extendee
+	0,   // [0:83] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }
@@ -6516,6 +6880,7 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedRequest_EditFailed)(nil),
 		(*ForwardedRequest_Reload)(nil),
 		(*ForwardedRequest_ExchangeHealth)(nil),
+		(*ForwardedRequest_ReportShare)(nil),
 		(*ForwardedRequest_ExchangeHistory)(nil),
 		(*ForwardedRequest_ResendHistory)(nil),
 	}
@@ -6537,6 +6902,7 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedResponse_EditFailed)(nil),
 		(*ForwardedResponse_Reload)(nil),
 		(*ForwardedResponse_ExchangeHealth)(nil),
+		(*ForwardedResponse_ReportShare)(nil),
 		(*ForwardedResponse_ExchangeHistory)(nil),
 		(*ForwardedResponse_ResendHistory)(nil),
 	}
@@ -6547,7 +6913,7 @@ func file_understudy_control_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_control_v1_control_proto_rawDesc), len(file_understudy_control_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   65,
+			NumMessages:   69,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

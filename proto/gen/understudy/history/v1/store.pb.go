@@ -918,8 +918,10 @@ func (x *Transfer) GetFrames() [][]byte {
 }
 
 type ExchangeRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Transfer      *Transfer              `protobuf:"bytes,1,opt,name=transfer,proto3" json:"transfer,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Transfer *Transfer              `protobuf:"bytes,1,opt,name=transfer,proto3" json:"transfer,omitempty"`
+	// The sender keeps only its own records, so the response has erasures but no blocks.
+	UploadOnly    bool `protobuf:"varint,2,opt,name=upload_only,json=uploadOnly,proto3" json:"upload_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -959,6 +961,13 @@ func (x *ExchangeRequest) GetTransfer() *Transfer {
 		return x.Transfer
 	}
 	return nil
+}
+
+func (x *ExchangeRequest) GetUploadOnly() bool {
+	if x != nil {
+		return x.UploadOnly
+	}
+	return false
 }
 
 type ExchangeResponse struct {
@@ -1085,9 +1094,11 @@ const file_understudy_history_v1_store_proto_rawDesc = "" +
 	"\x06sender\x18\x01 \x01(\v2\x1f.understudy.history.v1.ProgressR\x06sender\x129\n" +
 	"\aassumed\x18\x02 \x01(\v2\x1f.understudy.history.v1.ProgressR\aassumed\x12:\n" +
 	"\berasures\x18\x03 \x03(\v2\x1e.understudy.history.v1.ErasureR\berasures\x12\x16\n" +
-	"\x06frames\x18\x04 \x03(\fR\x06frames\"N\n" +
+	"\x06frames\x18\x04 \x03(\fR\x06frames\"o\n" +
 	"\x0fExchangeRequest\x12;\n" +
-	"\btransfer\x18\x01 \x01(\v2\x1f.understudy.history.v1.TransferR\btransfer\"O\n" +
+	"\btransfer\x18\x01 \x01(\v2\x1f.understudy.history.v1.TransferR\btransfer\x12\x1f\n" +
+	"\vupload_only\x18\x02 \x01(\bR\n" +
+	"uploadOnly\"O\n" +
 	"\x10ExchangeResponse\x12;\n" +
 	"\btransfer\x18\x01 \x01(\v2\x1f.understudy.history.v1.TransferR\btransferB\xec\x01\n" +
 	"\x19com.understudy.history.v1B\n" +

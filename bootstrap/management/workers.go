@@ -1,0 +1,180 @@
+package management
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/understudy-ha/understudy/internal/certs"
+	"github.com/understudy-ha/understudy/internal/textfile"
+	"github.com/understudy-ha/understudy/plugins/contract"
+)
+
+// A worker has no mirror, whose connections carry the requests between other nodes. It posts its requests to the management address of
+// any node, which passes them to the master. It logs in as an operator.
+
+const (
+	workerPath = "/worker"
+	// maxWorkerBody leaves room for the fields around the largest failed message.
+	maxWorkerBody = contract.MaxPayload + 1<<20
+	// connectTimeout is how long a worker tries to connect to one node.
+	connectTimeout = 2 * time.Second
+)
+
+// WorkerRelay is an HTTPSource that serves workers. It is found by assertion.
+type WorkerRelay interface {
+	// ServeWorker returns the master's response to an encoded request. An error means that no master could be reached.
+	ServeWorker(ctx context.Context, worker string, request []byte) ([]byte, error)
+}
+
+// serveWorkers adds the path for workers. It accepts any host name, because a browser has no token to send. operators may be nil.
+func serveWorkers(mux *http.ServeMux, operators *login, relay WorkerRelay) {
+	mux.HandleFunc("POST "+workerPath, func(w http.ResponseWriter, r *http.Request) {
+		if operators == nil {
+			http.Error(w, "this node has no management.token.file, so no worker can log in", http.StatusForbidden)
+			return
+		}
+		if _, refused := operators.byToken(r, strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")); refused != nil {
+			refused.write(w)
+			return
+		}
+		control, deadline := http.NewResponseController(w), time.Now().Add(changePatience)
+		_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline)
+		request, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxWorkerBody))
+		if err != nil {
+			http.Error(w, "read the request: "+err.Error(), http.StatusBadRequest)
+			return
+		}
+		response, err := relay.ServeWorker(r.Context(), r.URL.Query().Get("node"), request)
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		w.Header().Set("Content-Type", "application/x-protobuf")
+		_, _ = w.Write(response)
+	})
+}
+
+// UplinkOptions are the properties of a worker.
+type UplinkOptions struct {
+	URLs              []string
+	TokenFile, CAFile string
+}
+
+// Uplink is a worker's connection to its cluster. It is safe for concurrent use.
+type Uplink struct {
+	options UplinkOptions
+	node    string
+	client  *http.Client
+	// current is the index of the URL to try first.
+	current atomic.Int64
+	master  atomic.Pointer[string]
+}
+
+// NewUplink reads the files, and connects to nothing yet. The error begins with the property that is at fault.
+func NewUplink(node string, options UplinkOptions) (*Uplink, error) {
+	secure := &tls.Config{MinVersion: tls.VersionTLS12}
+	if options.CAFile != "" {
+		var err error
+		if secure.RootCAs, err = certs.LoadPool(options.CAFile); err != nil {
+			return nil, fmt.Errorf("worker.ca.file: %w", err)
+		}
+	}
+	u := &Uplink{options: options, node: node, client: &http.Client{
+		Transport: &http.Transport{
+			DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext, TLSClientConfig: secure, TLSHandshakeTimeout: httpReadTimeout,
+			IdleConnTimeout: httpIdleTimeout / 2, MaxIdleConnsPerHost: 4,
+		},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}
+	_, err := u.token()
+	return u, err
+}
+
+// token reads the token file each time, so that a new token counts at once.
+func (u *Uplink) token() (string, error) {
+	path := u.options.TokenFile
+	operators, err := readOperators(path)
+	if err == nil && len(operators) > 1 {
+		err = fmt.Errorf("%s has %d lines with a token; want one", path, len(operators))
+	}
+	var text []byte
+	if err == nil {
+		text, err = os.ReadFile(path)
+	}
+	if err == nil {
+		text, err = textfile.UTF8(text)
+	}
+	if err != nil {
+		return "", fmt.Errorf("worker.token.file: %w", err)
+	}
+	for line := range strings.Lines(string(text)) {
+		if words := strings.Fields(line); len(words) == 2 && words[0] == operators[0].name {
+			return words[1], nil
+		}
+	}
+	return "", fmt.Errorf("worker.token.file: %s changed while it was read", path)
+}
+
+// Master returns the id that SetMaster was given last.
+func (u *Uplink) Master() string {
+	if master := u.master.Load(); master != nil {
+		return *master
+	}
+	return ""
+}
+
+// SetMaster records which node has answered as the master; "" if none has.
+func (u *Uplink) SetMaster(id string) { u.master.Store(&id) }
+
+// Ask sends a request to the master. After a failure the next call begins with another node. A request goes to another node at once only
+// if the first could not be connected to, so it is never served twice.
+func (u *Uplink) Ask(ctx context.Context, request []byte) ([]byte, error) {
+	token, err := u.token()
+	if err != nil {
+		return nil, err
+	}
+	var failures []error
+	first, count := u.current.Load(), int64(len(u.options.URLs))
+	for i := range count {
+		index := (first + i) % count
+		response, err := u.post(ctx, u.options.URLs[index], token, request)
+		if err == nil {
+			return response, nil
+		}
+		u.current.CompareAndSwap(index, (index+1)%count)
+		failures = append(failures, fmt.Errorf("%s: %w", u.options.URLs[index], err))
+		if failed, is := errors.AsType[*net.OpError](err); !is || failed.Op != "dial" || ctx.Err() != nil {
+			break
+		}
+	}
+	return nil, errors.Join(failures...)
+}
+
+func (u *Uplink) post(ctx context.Context, base, token string, body []byte) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, base+workerPath+"?node="+url.QueryEscape(u.node), bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("Authorization", "Bearer "+token)
+	response, err := u.client.Do(request)
+	if err != nil {
+		return nil, errors.Unwrap(err) // without the URL
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		text, _ := io.ReadAll(io.LimitReader(response.Body, 1024))
+		return nil, fmt.Errorf("%s: %s", response.Status, bytes.TrimSpace(text))
+	}
+	return io.ReadAll(io.LimitReader(response.Body, maxWorkerBody))
+}

@@ -1,0 +1,217 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/control"
+	"github.com/understudy-ha/understudy/bootstrap/gate"
+	"github.com/understudy-ha/understudy/bootstrap/supervisor"
+	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
+)
+
+const (
+	// sharedFolder, in the data folder, has the lock of the shim that runs the programs of these workflows.
+	sharedFolder = "all-nodes"
+	// sharedRetry is the pause after a failed start or reload.
+	sharedRetry = 5 * time.Second
+)
+
+// sharedWork runs this node's share of the workflows with nodes: all, whatever its role is. It starts them once a master has said which of
+// them an operator has stopped, and keeps them running while there is no master. sharereport.go has its exchange with the master.
+type sharedWork struct {
+	runner *runner
+	// orders is the master's last response; nil before the first. changed is signalled after each.
+	orders  atomic.Pointer[controlv1.ReportShareResponse]
+	changed chan struct{}
+	// work is nil while the workflows do not run.
+	work atomic.Pointer[workload]
+	// fault is why the last change has failed, and unreported why the master cannot be reached; each nil if all is well.
+	fault, unreported atomic.Pointer[string]
+
+	// Only run uses the remaining fields. cfg is the file that work was built from.
+	cfg     *spec.Config
+	jobs    *supervisor.Jobs
+	retryAt time.Time
+}
+
+func newSharedWork(r *runner) *sharedWork {
+	return &sharedWork{runner: r, changed: make(chan struct{}, 1)}
+}
+
+// adapter returns nil while the workflows do not run.
+func (s *sharedWork) adapter() *adapter.Adapter {
+	if w := s.work.Load(); w != nil {
+		return w.Adapter
+	}
+	return nil
+}
+
+// run works until ctx ends, and then drains.
+func (s *sharedWork) run(ctx context.Context) {
+	if s.runner.engine.Config() == nil {
+		return
+	}
+	reporting, endReports := context.WithCancel(context.WithoutCancel(ctx))
+	var reports sync.WaitGroup
+	reports.Go(func() { s.keepReporting(reporting) })
+	defer reports.Wait()
+	defer endReports()
+	ticker := time.NewTicker(control.ShareInterval)
+	defer ticker.Stop()
+	for {
+		var gaveUp <-chan error
+		if a := s.adapter(); a != nil {
+			gaveUp = a.Failed()
+		}
+		select {
+		case <-ctx.Done():
+			s.record(s.stop(ctx))
+			return
+		case err := <-gaveUp:
+			s.record(errors.Join(err, s.stop(ctx)))
+		case <-s.changed:
+		case <-ticker.C:
+		}
+		if time.Now().After(s.retryAt) && ctx.Err() == nil {
+			s.record(s.reconcile(ctx))
+		}
+	}
+}
+
+// record keeps the result of a change for the status, and logs it if it is new.
+func (s *sharedWork) record(err error) {
+	if err == nil {
+		s.fault.Store(nil)
+		return
+	}
+	s.retryAt = time.Now().Add(sharedRetry)
+	text := control.Text(s.runner.setup.secrets.Hide(err.Error()))
+	if before := s.fault.Swap(&text); before == nil || *before != text {
+		s.runner.log.Error("the workflows with nodes: all do not run as configured on this node", "error", text)
+	}
+}
+
+// reconcile makes the workflows agree with the adapter file, the node's health check and the master's orders.
+func (s *sharedWork) reconcile(ctx context.Context) error {
+	r, orders := s.runner, s.orders.Load()
+	if orders == nil {
+		return nil
+	}
+	if r.uplink != nil && orders.AdapterDigest != r.engine.Config().Digest {
+		r.engine.followMaster(ctx, orders.AdapterDigest)
+		s.retryAt = time.Now().Add(2 * control.ShareInterval) // a check of the file takes time
+	}
+	cfg, w := r.engine.Config(), s.work.Load()
+	switch {
+	case !cfg.HasAllNodes() || r.Host().Status().CheckFault != "":
+		return s.stop(ctx)
+	case w == nil:
+		return s.start(ctx, cfg, orders.Stopped)
+	}
+	return errors.Join(s.obey(ctx, w, orders.Stopped), s.reload(ctx, w, cfg))
+}
+
+func (s *sharedWork) start(ctx context.Context, cfg *spec.Config, stopped []string) error {
+	r, life := s.runner, context.WithoutCancel(ctx)
+	options := r.resources.options
+	options.DataDir, options.Lease, options.Liveness = filepath.Join(options.DataDir, sharedFolder), 0, nil
+	if err := os.MkdirAll(options.DataDir, 0o700); err != nil {
+		return err
+	}
+	s.jobs = supervisor.NewJobs(options)                                                                                            //nolint:contextcheck // it lives until Close
+	w, err := r.engine.build(cfg, s.jobs, r.weaver, adapter.Options{AllNodes: true, Failed: adapter.HandOver(r.commands.HandOver)}) //nolint:contextcheck // as above
+	if err != nil {
+		return errors.Join(err, s.jobs.Close(ctx))
+	}
+	starting, cancel := context.WithTimeout(ctx, r.setup.cfg.StopTimeout)
+	defer cancel()
+	if err = errors.Join(s.jobs.Start(starting, supervisor.Mastership{Context: life}), w.Init(starting)); err == nil {
+		err = w.Start(starting, ports.Run{Gate: gate.AlwaysOpen(life), Mirror: ports.NoMirror{}, Unmirrored: true, Stopped: stopped})
+	}
+	if err != nil {
+		return errors.Join(err, s.close(ctx, w))
+	}
+	s.cfg = cfg
+	s.work.Store(w)
+	r.log.Info("this node runs the workflows with nodes: all")
+	return nil
+}
+
+// stop drains the workflows, even if ctx has ended.
+func (s *sharedWork) stop(ctx context.Context) error {
+	w := s.work.Load()
+	if w == nil {
+		return nil
+	}
+	defer s.work.Store(nil)
+	s.runner.log.Info("this node stops the workflows with nodes: all", "at_most", s.runner.setup.cfg.StopTimeout.String())
+	return s.close(ctx, w)
+}
+
+func (s *sharedWork) close(ctx context.Context, w *workload) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.runner.setup.cfg.StopTimeout)
+	defer cancel()
+	return errors.Join(w.Close(ctx), s.jobs.Close(ctx))
+}
+
+// reload changes the running workflows to another file.
+func (s *sharedWork) reload(ctx context.Context, w *workload, cfg *spec.Config) error {
+	if cfg == s.cfg {
+		return nil
+	}
+	r := s.runner
+	fresh, err := r.setup.factory(cfg, r.log, s.jobs, w.current()) //nolint:contextcheck // a check in a plugin has a timeout of its own
+	if err != nil {
+		return errors.Join(err, fresh.Close(ctx))
+	}
+	ctx, cancel := context.WithTimeout(ctx, control.ReloadTimeout(workflowCount(cfg), r.setup.cfg.StopTimeout))
+	defer cancel()
+	_, faults, err := w.changeOver(ctx, cfg, fresh, func(f ports.Factory) ports.Factory { return f })
+	if err != nil {
+		return fmt.Errorf("reload: %w", err)
+	}
+	s.cfg = cfg
+	return errors.Join(faults...)
+}
+
+// obey stops the workflows that an operator has stopped, and starts the others.
+func (s *sharedWork) obey(ctx context.Context, w *workload, stopped []string) (err error) {
+	here := w.Stopped()
+	for _, workflow := range w.Status().Workflows {
+		change, stop := w.StartWorkflows, slices.Contains(stopped, workflow.ID)
+		if stop == slices.Contains(here, workflow.ID) {
+			continue
+		}
+		if stop {
+			change = w.StopWorkflows
+		}
+		changing, cancel := context.WithTimeout(ctx, s.runner.setup.cfg.StopTimeout)
+		_, failed := change(changing, workflow.ID)
+		cancel()
+		err = errors.Join(err, failed)
+	}
+	return err
+}
+
+// whyIdle returns why this node takes no messages of these workflows, or "" if it does.
+func (s *sharedWork) whyIdle() string {
+	if a := s.adapter(); a != nil {
+		if a.Receiving() {
+			return ""
+		}
+		return "the workflows with nodes: all are stopping"
+	}
+	return *cmp.Or(s.fault.Load(), s.unreported.Load(), new("the workflows with nodes: all do not run"))
+}

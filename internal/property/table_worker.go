@@ -1,0 +1,22 @@
+package property
+
+func workerSection() Section {
+	return Section{
+		Title: "Workers",
+		Text:  "A worker runs only the workflows with `nodes: all`. It has no election and no mirror.",
+		Properties: []Property{
+			{
+				Key: "worker.join", Type: Text, Users: []string{Host},
+				Help: "Makes the node a worker. The management URLs of the cluster's other nodes, separated by commas; any one of them suffices.",
+			},
+			{
+				Key: "worker.token.file", Type: Path, Users: []string{Host},
+				Help: "A file with one line NAME TOKEN, which is also in the `management.token.file` of those nodes.",
+			},
+			{
+				Key: "worker.ca.file", Type: Path, Users: []string{Host},
+				Help: "PEM file with the authorities of their `management.tls.cert`, in place of the system's.",
+			},
+		},
+	}
+}
