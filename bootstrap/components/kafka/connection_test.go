@@ -66,8 +66,8 @@ func testRefusals(t *testing.T, b *broker) {
 	}
 	must(t, kerr.ErrorForCode(request[*kmsg.CreateACLsResponse](closed, &kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{onlyDescribe}}).Results[0].ErrorCode))
 	for options, want := range map[string]string{
-		fmt.Sprintf("brokers: '%s', user: shop, password: wrong, topic: %s", proxy.Address(), open.name): "check user, password and sasl",
-		fmt.Sprintf("brokers: '%s', tls: true, topic: %s", b.TLS, open.name):                             "certificate signed by unknown authority",
+		fmt.Sprintf("brokers: '%s', user: shop, password: wrong, sasl: plain, topic: %s", proxy.Address(), open.name): "check user, password and sasl",
+		fmt.Sprintf("brokers: '%s', tls: true, topic: %s", b.TLS, open.name):                                          "certificate signed by unknown authority",
 		login + ", topic: missing":        "the topic missing does not exist; create it, or set create-topic: true",
 		login + ", topic: " + closed.name: "grant the user access to the topic",
 	} {
