@@ -20,8 +20,10 @@ const (
 	// defaultMaxBytes is Kafka's default for max.message.bytes.
 	defaultMaxBytes = 1048588
 	// mostBytes leaves room for the framing in the largest request that a broker takes by default.
-	mostBytes    = 96 << 20
-	answerRepeat = "written by an earlier attempt"
+	mostBytes = 96 << 20
+	// connectRequests is roughly the number of requests that connect makes.
+	connectRequests = 12
+	answerRepeat    = "written by an earlier attempt"
 )
 
 // topicLimits say which records a topic refuses.
@@ -64,6 +66,9 @@ func (w *writer) disconnect() {
 // connect takes the transactional id. A master reads the markers before that, so that an old master does not displace the new one, and
 // again afterwards, when no other transaction can be committed any more.
 func (w *writer) connect(ctx context.Context, term component.Term) error {
+	// This may outlast the calls that wait. If it ended with them, a slow broker would make it begin again for ever.
+	ctx, cancel := context.WithTimeout(ctx, connectRequests*w.timeout)
+	defer cancel()
 	topic, err := w.admin.ensure(ctx, w.topic)
 	if err != nil {
 		return err
@@ -127,8 +132,7 @@ func (w *writer) write(ctx context.Context, items []*item) error {
 
 // retry repeats a failed transaction with a new transactor, where that cannot cause a duplicate without a mark.
 func (w *writer) retry(ctx context.Context, items []*item) error {
-	ctx, cancel := context.WithTimeout(ctx, w.produceTimeout)
-	defer cancel()
+	limit := time.Now().Add(w.produceTimeout)
 	for failures := 0; ; {
 		err := w.attempt(ctx, undecided(items))
 		if err == nil {
@@ -141,9 +145,7 @@ func (w *writer) retry(ctx context.Context, items []*item) error {
 		switch {
 		case errors.Is(err, component.ErrFenced), errors.Is(err, component.ErrNotLeading), errors.Is(err, errRefusedRecord), isRefusal(err):
 			return err
-		case ctx.Err() != nil:
-			return w.timedOut()
-		case failures == 3, errors.Is(err, errUnconfirmed) && w.allNodes && !w.linked(items[0]):
+		case failures == 3, ctx.Err() != nil, time.Now().After(limit), errors.Is(err, errUnconfirmed) && w.allNodes && !w.linked(items[0]):
 			return err
 		}
 		w.log.Debug("the transaction has failed, trying again", "error", err)
@@ -162,6 +164,13 @@ func (w *writer) attempt(ctx context.Context, items []*item) (err error) {
 			return err
 		}
 	}
+	ctx, cancel := context.WithTimeout(ctx, w.produceTimeout)
+	defer cancel()
+	defer func() {
+		if err != nil && ctx.Err() != nil {
+			err = w.timedOut()
+		}
+	}()
 	if items, err = w.withinLimits(ctx, items); err != nil || len(items) == 0 {
 		return err
 	}

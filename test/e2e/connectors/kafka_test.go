@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/understudy-ha/understudy/internal/testserver"
 	"github.com/understudy-ha/understudy/test/e2e/cluster"
@@ -27,7 +27,7 @@ func TestKafka(t *testing.T) {
 	server := testserver.StartKafka(t, 1)
 	t.Run("master", func(t *testing.T) {
 		topics := newKafkaTopics(t, server, "master")
-		counted := topics.count(topics.adapter("pool: 8", "", "timeout: 3s"))
+		counted := topics.count(topics.adapter("pool: 8", "", ""))
 		counted.Restart = server.Restart
 		topics.checkOrder(counted.run(t))
 	})
@@ -91,7 +91,7 @@ func (k *kafkaTopics) client(options ...kgo.Opt) *kgo.Client {
 }
 
 func (k *kafkaTopics) adapter(workflow, consumer, producer string) string {
-	login := fmt.Sprintf("brokers: '%s', user: shop, password: %s", k.server.Proxies[0].Address(), testserver.KafkaPassword)
+	login := fmt.Sprintf("brokers: '%s', user: shop, password: %s, sasl: plain", k.server.Proxies[0].Address(), testserver.KafkaPassword)
 	return fmt.Sprintf(`adapter:
   id: e2e
   channels:
@@ -177,7 +177,7 @@ func (k *kafkaTopics) checkOrder(result tally) {
 // copy is the client library's own transactional copy, with at most so many records in flight.
 func (k *kafkaTopics) copy(ctx context.Context, n, inFlight int) error {
 	session, err := kgo.NewGroupTransactSession(k.options(
-		kgo.SeedBrokers(k.server.Proxies[0].Address()), kgo.SASL(scram.Auth{User: "shop", Pass: testserver.KafkaPassword}.AsSha512Mechanism()),
+		kgo.SeedBrokers(k.server.Proxies[0].Address()), kgo.SASL(plain.Auth{User: "shop", Pass: testserver.KafkaPassword}.AsMechanism()),
 		kgo.ConsumerGroup(k.in), kgo.ConsumeTopics(k.in), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.TransactionalID(k.in),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ConcurrentTransactionsBackoff(2*time.Millisecond),
 	)...)
