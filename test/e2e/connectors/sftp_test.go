@@ -38,9 +38,12 @@ func TestSFTPStandbyWithoutKey(t *testing.T) {
 	key, err := os.ReadFile(server.KeyFile)
 	must(t, err)
 	options := newServedFolders(t).adapter(1, "sftp", strings.Replace(sftpConnection(server, server.Address), server.KeyFile, "partner.key", 1))
-	options.Nodes, options.Properties = 2, map[string]string{"connection.test.interval": "1s"}
+	clusterKey := filepath.Join(t.TempDir(), "cluster.keys") // the nodes exchange their reports only with one
+	options.Nodes, options.Properties = 2, map[string]string{"connection.test.interval": "1s", "failover.key.file": clusterKey}
 	nodes := newCluster(t, options)
 	first, second := nodes.Nodes[0], nodes.Nodes[1]
+	_, err = first.Command(within(t), "keygen", "-o", clusterKey)
+	must(t, err)
 	must(t, os.WriteFile(filepath.Join(first.Dir, "partner.key"), key, 0o600))
 	_, err = first.Command(within(t), "test-connection")
 	must(t, err)
