@@ -93,7 +93,7 @@ func (s *Store) refreshLocked() error {
 		return nil
 	}
 	settled := time.Since(info.ModTime()) > coarsestTime // until then, another change may get the same time
-	entries, err := dir.ReadDir(-1) // unlike os.ReadDir, it does not sort
+	entries, err := dir.ReadDir(-1)                      // unlike os.ReadDir, it does not sort
 	if err != nil {
 		return fmt.Errorf("failed-message store: %w", err)
 	}
