@@ -8,6 +8,7 @@ import (
 	"io"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -46,7 +47,7 @@ func (f *failedFilter) request(cmd *cobra.Command) (request *controlv1.ListFaile
 			return nil, usageError{fmt.Errorf("--%s is empty; give it a value, or omit it", name)}
 		}
 	}
-	request = &controlv1.ListFailedRequest{Workflow: f.workflow, Cause: f.cause, Match: f.match}
+	request = &controlv1.ListFailedRequest{Workflow: withoutChannel(f.workflow), Cause: f.cause, Match: f.match}
 	if f.since != "" {
 		if request.SinceUnixNano, err = management.ParseMoment(f.since, time.Now()); err != nil {
 			return nil, usageError{fmt.Errorf("--since: %w", err)}
@@ -58,6 +59,14 @@ func (f *failedFilter) request(cmd *cobra.Command) (request *controlv1.ListFaile
 		}
 	}
 	return request, nil
+}
+
+// withoutChannel returns the id of a workflow that may be given as CHANNEL/ID, as status shows it. Ids are unique in an adapter.
+func withoutChannel(workflow string) string {
+	if _, id, _ := strings.Cut(workflow, "/"); id != "" {
+		return id
+	}
+	return workflow
 }
 
 // messageIDs returns the messages that a command is for: those of its arguments, or with --all those on the master that pass the filters.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -50,6 +51,7 @@ func newHistoryCommand(dataDir func() (string, error)) *cobra.Command {
 			if request.UntilUnixNano, err = timeOption("until", until); err != nil {
 				return err
 			}
+			request.Workflow = withoutChannel(request.Workflow)
 			found, err := searchHistory(cmd.Context(), dataDir, &request)
 			if err != nil {
 				return err
@@ -90,8 +92,8 @@ func searchHistory(ctx context.Context, dataDir func() (string, error), request 
 	})
 }
 
-// historyID returns the id of the one message that a text names.
-func historyID(ctx context.Context, dataDir func() (string, error), text string) (string, error) {
+// historyID returns the id of the one message that a text names. With whole, it refuses a key value that stands for only some of the message.
+func historyID(ctx context.Context, dataDir func() (string, error), text string, whole bool) (string, error) {
 	if text == "" {
 		return "", usageError{errors.New("the id is empty")}
 	}
@@ -105,12 +107,17 @@ func historyID(ctx context.Context, dataDir func() (string, error), text string)
 		if m.MessageId == text {
 			return text, nil
 		}
-		ids, lines = append(ids, m.MessageId), append(lines, fmt.Sprintf("%s (%s, %s)", m.MessageId, historyTime(m.ReceivedUnixNano), m.Outcome))
+		ids, lines = append(ids, m.MessageId), append(lines, fmt.Sprintf("%s (%s, %s)", shownID(m.MessageId), historyTime(m.ReceivedUnixNano), m.Outcome))
 	}
 	switch len(ids) {
 	case 0:
 		return text, nil // the node reports that
 	case 1:
+		m := found.Messages[0]
+		if whole && m.File != text && !slices.ContainsFunc(m.Keys, func(k *historyv1.Key) bool { return slices.Equal(k.Values, []string{text}) }) {
+			return "", fmt.Errorf("nothing was sent: the message with %q also has other values of that key, and a copy would repeat them all\n"+
+				"to send the whole message again, give its id: %s", text, shownID(m.MessageId))
+		}
 		return ids[0], nil
 	}
 	return "", fmt.Errorf("several messages match %q; name one of them by its id:\n%s", text, strings.Join(lines, "\n"))
@@ -124,7 +131,7 @@ func newHistoryShowCommand(dataDir func() (string, error)) *cobra.Command {
 		Long: "Prints everything that happened to a message, on all nodes. ID may also be a file name or the value of a business key, if only\n" +
 			"one message has it.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := historyID(cmd.Context(), dataDir, args[0])
+			id, err := historyID(cmd.Context(), dataDir, args[0], false)
 			if err != nil {
 				return err
 			}
@@ -147,9 +154,10 @@ func newHistoryResendCommand(dataDir func() (string, error)) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "resend ID", Short: "send a message again, as a new message", Args: argsExactly(1),
 		Long: "Sends the payload that the history has kept through its workflow again. The copy has a new id, so receivers do not take it for a\n" +
-			"duplicate. The workflow needs the setting history: payloads. ID is as for show.",
+			"duplicate. The workflow needs the setting history: payloads. ID is as for show, but a key value is refused if the message\n" +
+			"has other values of that key too: the copy is always the whole message.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := historyID(cmd.Context(), dataDir, args[0])
+			id, err := historyID(cmd.Context(), dataDir, args[0], true)
 			if err != nil {
 				return err
 			}

@@ -3,6 +3,7 @@ package worker
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -21,6 +22,8 @@ type trail struct {
 	fates     [flow.Fates]int32
 	// running is the result of the step that has started, as far as it is known.
 	running ports.Event
+	// given is the number of parts that the running service got.
+	given int
 	// What the outcome of the message does not say.
 	split, reused, held bool
 }
@@ -95,6 +98,10 @@ func (t *task) recordRequest() {
 	w := t.loop.Workflow
 	switch r := t.request.(type) {
 	case flow.Serve:
+		t.trail.given = 0
+		for _, b := range t.content.batches {
+			t.trail.given += b.Parts()
+		}
 		t.recordStart(ports.Event{Kind: ports.EventService, Step: w.Services[r.Service].ID})
 	case flow.ServePart:
 		t.recordStart(ports.Event{Kind: ports.EventService, Step: w.Services[r.Service].ID, Detail: fmt.Sprintf("part %d", r.Part.Number)})
@@ -144,6 +151,10 @@ func (t *task) recordStep(e *flow.Event) {
 		if event.Err = e.Made.Failed[0].Err; e.Made.Parts > 1 {
 			event.Detail = fmt.Sprintf("%d of them failed", len(e.Made.Failed))
 		}
+	}
+	if r, is := t.request.(flow.Serve); is && e.Result == flow.OK && e.Made.Parts > 0 && e.Made.Parts < t.trail.given &&
+		!t.loop.Workflow.Policy.Services[r.Service].Merges {
+		event.Detail = strings.TrimPrefix(event.Detail+"; "+t.filteredText(t.trail.given-e.Made.Parts), "; ")
 	}
 	if e.Result == flow.DropOrdered {
 		event.Err = errDropped
