@@ -33,6 +33,8 @@ var overridden = map[string]struct{ value, with string }{
 
 	"history.enabled": {"false", ""}, "history.max.age": {"48h", ""}, "history.max.size": {"2MiB", ""},
 
+	"worker.join": {"https://a:9180", "-Dworker.token.file=file"}, "worker.token.file": {"a file", ""}, "worker.ca.file": {"a file", ""},
+
 	"nats.url": {"nats://10.0.0.7:4222", ""}, "nats.bucket": {"roles", ""}, "nats.replicas": {"1", ""},
 	"nats.mirror":           {"true", "-Dprofiler.plugin.factory=nats"},
 	"nats.credentials.file": {"a file", ""}, "nats.ca.file": {"a file", ""},
