@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 
@@ -24,11 +25,8 @@ func printShares(w io.Writer, s *controlv1.StatusResponse) error {
 		if share.Worker {
 			node += " (worker)"
 		}
-		if len(share.Workflows) == 0 {
-			t.add(node, "all", "not running", 0, 0, 0, 0)
-		}
 		for _, f := range share.Workflows {
-			t.add(node, f.Id, f.State, f.Received, f.Produced, f.Failed, f.InFlight)
+			t.add(node, f.Id, cmp.Or(f.State, "not running"), f.Received, f.Produced, f.Failed, f.InFlight)
 		}
 	}
 	fmt.Fprint(w, "\non all nodes:\n")

@@ -1,7 +1,12 @@
 package components
 
 import (
+	"slices"
+
+	"gopkg.in/yaml.v3"
+
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -13,6 +18,10 @@ func (f *Factory) checkOnAllNodes(spec ports.Spec, config part) []error {
 	}
 	if config.served {
 		return fault("the server of adapter.http listens only on the master; with nodes: all, give the %s an address", spec.Kind)
+	}
+	if usesRefreshToken(config.node) {
+		return fault("with nodes: all each node would use the OAuth 2 refresh token, and one use may invalidate it for the others; log in with " +
+			"client credentials, or move this step to a workflow with nodes: master")
 	}
 	if spec.Kind != profiler.KindConsumer {
 		return nil
@@ -30,4 +39,15 @@ func (f *Factory) checkOnAllNodes(spec ports.Spec, config part) []error {
 	return fault("nodes: all needs a source that shares out its messages and redelivers them, such as kafka, jetstream, an amqp queue or http, " +
 		"and this one would give every node the same messages. Use one reader and many workers: read it in a workflow with nodes: master that " +
 		"publishes to a broker, and consume from the broker on all nodes")
+}
+
+// usesRefreshToken reports whether an HTTP client in a component logs in with an OAuth 2 refresh token.
+func usesRefreshToken(node *yaml.Node) bool {
+	return slices.ContainsFunc(benthos.OptionsOf("oauth2", node), func(options *yaml.Node) bool {
+		var login struct {
+			Enabled bool
+			Params  map[string][]string `yaml:"endpoint_params"`
+		}
+		return options.Decode(&login) == nil && login.Enabled && slices.Contains(login.Params["grant_type"], "refresh_token")
+	})
 }

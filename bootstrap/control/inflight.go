@@ -223,6 +223,9 @@ func (s *Service) listInflight(ctx context.Context, most uint32, active bool) (*
 	if v.fault != "" {
 		out.Faults = []string{v.fault}
 	}
+	if s.engine.Config().HasAllNodes() {
+		out.Faults = append(out.Faults, "this does not list the messages that workflows with nodes: all are processing; bootstrap status counts them for each node")
+	}
 	return out, nil
 }
 

@@ -105,7 +105,7 @@ func (s *shares) list() (list []*controlv1.Share) {
 func (s *shares) await(ctx context.Context, workflows []adapter.WorkflowStatus, stopped bool) error {
 	lags := func(w *controlv1.SharedWorkflow) bool {
 		named := slices.ContainsFunc(workflows, func(changed adapter.WorkflowStatus) bool { return changed.ID == w.Id })
-		return named && stopped != (w.State == adapter.StateStopped.String())
+		return named && w.State != "" && stopped != (w.State == adapter.StateStopped.String())
 	}
 	for deadline := time.Now().Add(shareLifetime / 2); ; {
 		var pending, silent []string
@@ -149,8 +149,19 @@ func (s *Service) recordShare(_ context.Context, request *controlv1.ReportShareR
 	if err != nil {
 		return nil, err
 	}
+	if request.GetShare().GetNodeId() == "" {
+		return nil, status.Error(codes.InvalidArgument, "the report names no node")
+	}
 	s.shares.record(request)
-	return &controlv1.ReportShareResponse{MasterId: s.nodeID, AdapterDigest: s.engine.Config().Digest, Stopped: a.Stopped()}, nil
+	cfg := s.engine.Config()
+	orders, shared := &controlv1.ReportShareResponse{MasterId: s.nodeID, AdapterDigest: cfg.Digest, Stopped: a.Stopped()}, cfg.OnAllNodes()
+	// A node with another file must not run a workflow that the master has removed, or runs alone.
+	for _, w := range request.GetShare().GetWorkflows() {
+		if !slices.Contains(shared, w.Id) && !slices.Contains(orders.Stopped, w.Id) {
+			orders.Stopped = append(orders.Stopped, w.Id)
+		}
+	}
+	return orders, nil
 }
 
 // HandOver gives the master a message that has failed in a workflow with nodes: all. It implements adapter.HandOver.

@@ -15,6 +15,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/control"
 	"github.com/understudy-ha/understudy/bootstrap/gate"
 	"github.com/understudy-ha/understudy/bootstrap/supervisor"
@@ -33,17 +34,25 @@ const (
 type sharedWork struct {
 	runner *runner
 	// orders is the master's last response; nil before the first. changed is signalled after each.
-	orders  atomic.Pointer[controlv1.ReportShareResponse]
+	orders  atomic.Pointer[orders]
 	changed chan struct{}
 	// work is nil while the workflows do not run.
 	work atomic.Pointer[workload]
+	// first is the factory of the last start, which has the figures of all reloads since.
+	first atomic.Pointer[components.Factory]
 	// fault is why the last change has failed, and unreported why the master cannot be reached; each nil if all is well.
 	fault, unreported atomic.Pointer[string]
 
 	// Only run uses the remaining fields. cfg is the file that work was built from.
-	cfg     *spec.Config
-	jobs    *supervisor.Jobs
-	retryAt time.Time
+	cfg               *spec.Config
+	jobs              *supervisor.Jobs
+	retryAt, followAt time.Time
+}
+
+// orders is the master's response to a report about the workflows of cfg.
+type orders struct {
+	*controlv1.ReportShareResponse
+	cfg *spec.Config
 }
 
 func newSharedWork(r *runner) *sharedWork {
@@ -109,16 +118,22 @@ func (s *sharedWork) reconcile(ctx context.Context) error {
 	if orders == nil {
 		return nil
 	}
-	if r.uplink != nil && orders.AdapterDigest != r.engine.Config().Digest {
+	if r.uplink != nil && orders.AdapterDigest != r.engine.Config().Digest && time.Now().After(s.followAt) {
 		r.engine.followMaster(ctx, orders.AdapterDigest)
-		s.retryAt = time.Now().Add(2 * control.ShareInterval) // a check of the file takes time
+		s.followAt = time.Now().Add(2 * control.ShareInterval) // a check of the file takes time
 	}
 	cfg, w := r.engine.Config(), s.work.Load()
 	switch {
 	case !cfg.HasAllNodes() || r.Host().Status().CheckFault != "":
 		return s.stop(ctx)
+	case orders.cfg != cfg: // the next report asks about its workflows
+		return nil
 	case w == nil:
 		return s.start(ctx, cfg, orders.Stopped)
+	case slices.ContainsFunc(cfg.OnAllNodes(), func(id string) bool {
+		return slices.Contains(orders.Stopped, id) && !slices.Contains(s.cfg.OnAllNodes(), id)
+	}): // a reload would start it
+		return errors.Join(s.stop(ctx), s.start(ctx, cfg, orders.Stopped))
 	}
 	return errors.Join(s.obey(ctx, w, orders.Stopped), s.reload(ctx, w, cfg))
 }
@@ -144,6 +159,7 @@ func (s *sharedWork) start(ctx context.Context, cfg *spec.Config, stopped []stri
 		return errors.Join(err, s.close(ctx, w))
 	}
 	s.cfg = cfg
+	s.first.Store(w.current())
 	s.work.Store(w)
 	r.log.Info("this node runs the workflows with nodes: all")
 	return nil

@@ -3,11 +3,14 @@ package node
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"google.golang.org/grpc/status"
 
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/control"
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/internal/wait"
@@ -28,9 +31,11 @@ func (s *sharedWork) keepReporting(ctx context.Context) {
 		if pause = control.ShareInterval; !r.engine.Config().HasAllNodes() && s.adapter() == nil {
 			reported = time.Now()
 			s.unreported.Store(nil)
+			s.orders.Store(nil)
 			continue
 		}
-		orders, err := s.report(ctx, false)
+		cfg := r.engine.Config()
+		response, err := s.report(ctx, cfg, false)
 		if err != nil {
 			if pause /= 4; time.Since(reported) > reportPatience && ctx.Err() == nil {
 				s.lostMaster(err)
@@ -38,28 +43,34 @@ func (s *sharedWork) keepReporting(ctx context.Context) {
 			continue
 		}
 		if reported = time.Now(); r.uplink != nil {
-			r.uplink.SetMaster(orders.MasterId)
+			r.uplink.SetMaster(response.MasterId)
 		}
 		s.unreported.Store(nil)
-		s.orders.Store(orders)
+		s.orders.Store(&orders{response, cfg})
 		select {
 		case s.changed <- struct{}{}:
 		default:
 		}
 	}
 	if s.orders.Load() != nil {
-		_, _ = s.report(context.WithoutCancel(ctx), true) // otherwise the master forgets this node a little later
+		_, _ = s.report(context.WithoutCancel(ctx), r.engine.Config(), true) // otherwise the master forgets this node a little later
 	}
 }
 
-func (s *sharedWork) report(ctx context.Context, leaving bool) (*controlv1.ReportShareResponse, error) {
+// report lists each workflow that runs or that cfg has. One that does not run has no state.
+func (s *sharedWork) report(ctx context.Context, cfg *spec.Config, leaving bool) (*controlv1.ReportShareResponse, error) {
 	r := s.runner
-	share := &controlv1.Share{NodeId: r.nodeID, Worker: r.uplink != nil, AdapterDigest: r.engine.Config().Digest}
+	share := &controlv1.Share{NodeId: r.nodeID, Worker: r.uplink != nil, AdapterDigest: cfg.Digest}
 	if a := s.adapter(); a != nil {
 		for _, w := range a.Status().Workflows {
 			share.Workflows = append(share.Workflows, &controlv1.SharedWorkflow{
 				Id: w.ID, State: w.State.String(), Received: w.Received, Produced: w.Produced, Failed: w.Failed, InFlight: w.InFlight,
 			})
+		}
+	}
+	for _, id := range cfg.OnAllNodes() {
+		if !slices.ContainsFunc(share.Workflows, func(w *controlv1.SharedWorkflow) bool { return w.Id == id }) {
+			share.Workflows = append(share.Workflows, &controlv1.SharedWorkflow{Id: id})
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
@@ -96,6 +107,28 @@ func (s *sharedWork) reportProblems() {
 		}}
 	}
 	r.problems.Set(code, reasons)
+}
+
+// addFigures adds the figures of the metric processors in these workflows. The master's copy of a workflow has figures of the same names,
+// which count its retries.
+func (s *sharedWork) addFigures(figures []benthos.Figure) []benthos.Figure {
+	factory := s.first.Load()
+	if factory == nil {
+		return figures
+	}
+	for _, f := range factory.Figures() {
+		i := slices.IndexFunc(figures, func(other benthos.Figure) bool { return other.Name == f.Name && maps.Equal(other.Labels, f.Labels) })
+		switch {
+		case i < 0:
+			figures = append(figures, f)
+		case f.Kind == benthos.FigureGauge:
+			figures[i] = f
+		default:
+			figures[i].Value += f.Value
+			figures[i].Count += f.Count
+		}
+	}
+	return figures
 }
 
 // addToStatus puts this node's share in the place of the master's copy of each workflow, which only has the failed messages.

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/control"
 	"github.com/understudy-ha/understudy/bootstrap/host"
 	"github.com/understudy-ha/understudy/internal/redact"
@@ -80,14 +81,16 @@ func (r *runner) statusWithoutHealth(ctx context.Context) *controlv1.StatusRespo
 	r.shared.addToStatus(out)
 	out.Steps = stepTotals(r.weaver.Totals())
 	out.Figures = memoryFigures(r.setup.budget)
+	var figures []benthos.Figure
 	if factory := r.engine.first.Load(); factory != nil {
-		for _, f := range factory.Figures() {
-			labels := map[string]string{}
-			for key, value := range f.Labels {
-				labels[control.Text(key)] = control.Text(redact.Shorten(value, redact.MaxName))
-			}
-			out.Figures = append(out.Figures, &controlv1.Figure{Name: control.Text(f.Name), Kind: f.Kind, Labels: labels, Value: f.Value, Count: f.Count})
+		figures = factory.Figures()
+	}
+	for _, f := range r.shared.addFigures(figures) {
+		labels := map[string]string{}
+		for key, value := range f.Labels {
+			labels[control.Text(key)] = control.Text(redact.Shorten(value, redact.MaxName))
 		}
+		out.Figures = append(out.Figures, &controlv1.Figure{Name: control.Text(f.Name), Kind: f.Kind, Labels: labels, Value: f.Value, Count: f.Count})
 	}
 	out.Program = r.resources.programStatus()
 	r.pluginStatus(out)

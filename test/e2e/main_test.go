@@ -92,7 +92,7 @@ func newCluster(tb testing.TB, options cluster.Options) *cluster.Cluster {
 		if err := c.Close(); err != nil {
 			tb.Error(err)
 		}
-		for _, node := range c.Nodes {
+		for _, node := range c.All() {
 			for _, line := range node.Log.Lines(0) {
 				if strings.Contains(line.Raw, "DATA RACE") || strings.Contains(line.Raw, "panic:") {
 					tb.Errorf("%s: %s", node.ID, line.Raw)

@@ -23,15 +23,18 @@ func (r *reader) checkAllNodes(w *WorkflowConfig, v values, path string) {
 }
 
 // HasAllNodes reports whether a workflow has nodes: all.
-func (c *Config) HasAllNodes() bool {
+func (c *Config) HasAllNodes() bool { return len(c.OnAllNodes()) > 0 }
+
+// OnAllNodes returns the ids of the workflows with nodes: all.
+func (c *Config) OnAllNodes() (ids []string) {
 	for i := range c.Channels {
 		for k := range c.Channels[i].Workflows {
-			if c.Channels[i].Workflows[k].AllNodes {
-				return true
+			if w := &c.Channels[i].Workflows[k]; w.AllNodes {
+				ids = append(ids, w.ID)
 			}
 		}
 	}
-	return false
+	return ids
 }
 
 // ForAllNodes returns the part of the file that every node runs: the workflows with nodes: all, and the on-errors above them. It has no

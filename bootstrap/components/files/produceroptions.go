@@ -133,8 +133,8 @@ func ReadProducerConfig(options *component.Config, env component.Env) ProducerCo
 			options.Errorf("collect", "needs a single master, so it cannot be used with nodes: all")
 		}
 	}
-	if env.AllNodes && config.IfExists == ExistsKeepBoth && config.Collect == nil {
-		config.StableName = false // another node may overwrite the note of a name
+	if env.AllNodes && config.Collect == nil && (config.IfExists == ExistsKeepBoth || config.IfExists == ExistsAppend) {
+		options.Errorf("if-exists", "%s needs a single writer, so it cannot be used with nodes: all; give each message a name of its own", config.IfExists)
 	}
 	config.Idempotent = config.Idempotent && (config.IfExists == ExistsFail || config.IfExists == ExistsWait)
 	return config

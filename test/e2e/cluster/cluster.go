@@ -32,6 +32,9 @@ type Options struct {
 	Binaries Binaries
 	// Nodes is how many nodes there are: node-1, node-2, ...
 	Nodes int
+	// Keyed gives the nodes a key file. Workers is how many workers there are besides: worker-1, worker-2, ... It implies Keyed.
+	Keyed   bool
+	Workers int
 	// Properties are added to every node's bootstrap.properties and win over the harness's own. An empty value
 	// removes the key.
 	Properties map[string]string
@@ -56,6 +59,8 @@ type Cluster struct {
 	Dir, In, Out, Bad string
 	// Nodes are node-1, node-2, ... in this order.
 	Nodes []*Node
+	// Workers are started and stopped by the test, but Close kills them too.
+	Workers []*Node
 
 	// installed are all binaries that any node has run.
 	installed []Binaries
@@ -131,6 +136,11 @@ func New(options Options) (*Cluster, error) {
 			return nil, err
 		}
 		c.Nodes = append(c.Nodes, node)
+	}
+	if options.Keyed || options.Workers > 0 {
+		if err := errors.Join(c.addKey(), c.addWorkers(options, adapter)); err != nil {
+			return nil, err
+		}
 	}
 	return c, nil
 }
@@ -311,7 +321,7 @@ func (c *Cluster) Stop(ctx context.Context) error {
 // the cluster that have outlived their host, which should never happen, are killed as well and returned as an error. Safe to
 // call twice.
 func (c *Cluster) Close() error {
-	for _, node := range c.Nodes {
+	for _, node := range c.All() {
 		node.Kill()
 	}
 	left := c.leftovers()
@@ -325,7 +335,7 @@ func (c *Cluster) Close() error {
 		faults = append(faults, fmt.Errorf("process %d has outlived its node: %s", process.pid, process.command))
 		killProcess(process.pid)
 	}
-	for _, node := range c.Nodes {
+	for _, node := range c.All() {
 		node.removeSockets()
 	}
 	return errors.Join(faults...)

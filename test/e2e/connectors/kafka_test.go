@@ -31,6 +31,12 @@ func TestKafka(t *testing.T) {
 		counted.Restart = server.Restart
 		topics.checkOrder(counted.run(t))
 	})
+	t.Run("all nodes", func(t *testing.T) {
+		topics := newKafkaTopics(t, server, "all")
+		counted := topics.count(topics.adapter("nodes: all, pool: 8", "session-timeout: 4s", "timeout: 5s"))
+		counted.Cluster.Nodes, counted.Cluster.Keyed, counted.Faults = 3, true, []fault{killMaster, freezeMaster, dropAnswers}
+		topics.checkOrder(counted.run(t))
+	})
 }
 
 func BenchmarkKafka(b *testing.B) {

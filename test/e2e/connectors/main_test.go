@@ -68,7 +68,7 @@ func newCluster(tb testing.TB, options cluster.Options) *cluster.Cluster {
 		if err := c.Close(); err != nil {
 			tb.Error(err)
 		}
-		for _, node := range c.Nodes {
+		for _, node := range c.All() {
 			log := node.Log.String()
 			if strings.Contains(log, "DATA RACE") || strings.Contains(log, "panic:") {
 				tb.Errorf("%s reports a race or a panic", node.ID)
