@@ -106,6 +106,7 @@ func TestKubernetes(t *testing.T) {
 		}
 		return strings.TrimSpace(string(out))
 	}
+	must("apply", "--validate=strict", "--dry-run=server", "-f", "../../examples/workers/kubernetes.yaml")
 	must("apply", "--validate=strict", "-f", examples+"kubernetes.yaml")
 	account := t.TempDir()
 	if err := errors.Join(

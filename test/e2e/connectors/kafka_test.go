@@ -37,6 +37,10 @@ func TestKafka(t *testing.T) {
 		counted.Cluster.Nodes, counted.Cluster.Keyed, counted.Faults = 3, true, []fault{killMaster, freezeMaster, dropAnswers}
 		topics.checkOrder(counted.run(t))
 	})
+	t.Run("workers example", func(t *testing.T) {
+		newKafkaTopics(t, server, "orders")
+		runWorkersExample(t, "kafka.yaml", "KAFKA_BROKERS="+server.Address)
+	})
 }
 
 func BenchmarkKafka(b *testing.B) {

@@ -1,0 +1,32 @@
+adapter:
+  id: orders
+  channels:
+    - workflows:
+        # The master reads each file as a stream, and publishes its rows.
+        - id: read
+          window: 256
+          consumer:
+            sftp:
+              url: ${SFTP_URL}
+              key-file: ${SFTP_KEY_FILE:partner.key}
+              known-hosts: ${SFTP_KNOWN_HOSTS:known_hosts}
+              directory: ${SFTP_DIRECTORY:outbox}
+              filter: "*.csv"
+              records: csv
+          producer:
+            kafka: {brokers: "${KAFKA_BROKERS}", topic: orders-in, key: '${! this.id }'}
+          on-error: store
+        # Every node transforms and delivers rows.
+        - id: deliver
+          nodes: all
+          pool: 8
+          track: {order: this.id}
+          consumer:
+            kafka: {brokers: "${KAFKA_BROKERS}", topic: orders-in, group: deliver}
+          services:
+            - mapping: |
+                root.order = this.id
+                root.quantity = this.quantity.int64()
+          producer:
+            http: {url: "${SHOP_URL}"}
+          on-error: store
