@@ -343,8 +343,11 @@ func printWork(w io.Writer, s *controlv1.StatusResponse) error {
 	if len(s.Others) > 0 && s.Role != failoverv1.Role_ROLE_MASTER {
 		title = "on this node, which does not work; no master has answered:\n"
 	}
+	if s.Worker {
+		title = "on this worker:\n"
+	}
 	for _, other := range s.Others {
-		if other.Status != nil && other.NodeId == s.MasterId && len(other.Status.Workflows) > 0 {
+		if !s.Worker && other.Status != nil && other.NodeId == s.MasterId && len(other.Status.Workflows) > 0 {
 			workflows, title = other.Status.Workflows, "on "+other.NodeId+", which leads:\n"
 		}
 	}

@@ -71,7 +71,9 @@ func nodeRows(s *controlv1.StatusResponse, now time.Time) []nodeRow {
 // ownRow is what a node says of itself.
 func ownRow(s *controlv1.StatusResponse, now time.Time) nodeRow {
 	row := nodeRow{id: s.NodeId, role: "-", health: ownHealth(s), mirror: ownMirror(s), version: cell(s.Version), since: "-"}
-	if s.Role != failoverv1.Role_ROLE_UNSPECIFIED {
+	if s.Worker {
+		row.role = "worker"
+	} else if s.Role != failoverv1.Role_ROLE_UNSPECIFIED {
 		row.role, row.since = glanceRole(s.Role, s.GetElection().GetWitness()), clock(now.Add(-time.Duration(s.RoleSinceNanos)).Round(time.Second))
 	}
 	return row
@@ -96,6 +98,10 @@ func glanceRole(role failoverv1.Role, witness bool) string {
 // ownHealth says whether this node does what its role asks for, or could.
 func ownHealth(s *controlv1.StatusResponse) string {
 	switch {
+	case s.Worker && len(s.Workflows) == 0:
+		return "NOT WORKING"
+	case s.Worker:
+		return "works"
 	case s.GateLapsed:
 		return "LEASE LAPSED"
 	case s.GateOpen && s.Phase != string(host.PhaseStopping):

@@ -17,7 +17,6 @@ import (
 
 	"github.com/understudy-ha/understudy/internal/certs"
 	"github.com/understudy-ha/understudy/internal/textfile"
-	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
 // A worker has no mirror, whose connections carry the requests between other nodes. It posts its requests to the management address of
@@ -25,8 +24,8 @@ import (
 
 const (
 	workerPath = "/worker"
-	// maxWorkerBody leaves room for the fields around the largest failed message.
-	maxWorkerBody = contract.MaxPayload + 1<<20
+	// maxWorkerBody leaves room for the fields around the largest failed message, which has 64 MiB.
+	maxWorkerBody = 65 << 20
 	// connectTimeout is how long a worker tries to connect to one node.
 	connectTimeout = 2 * time.Second
 )

@@ -37,7 +37,9 @@ func (s *sharedWork) keepReporting(ctx context.Context) {
 		cfg := r.engine.Config()
 		response, err := s.report(ctx, cfg, false)
 		if err != nil {
-			if pause /= 4; time.Since(reported) > reportPatience && ctx.Err() == nil {
+			if time.Since(reported) <= reportPatience {
+				pause /= 4
+			} else if ctx.Err() == nil {
 				s.lostMaster(err)
 			}
 			continue

@@ -244,7 +244,7 @@ var importRules = []importRule{
 			"bootstrap/config", "bootstrap/control", "bootstrap/host", "bootstrap/loader", "bootstrap/management", "bootstrap/adapter/...", "bootstrap/supervisor",
 			"internal/componentrpc", "plugins/component", "bootstrap/health", "bootstrap/monitor", "bootstrap/notify/...",
 			"bootstrap/budget", "bootstrap/versions", "bootstrap/components/...", "bootstrap/floating", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
-			"bootstrap/history/...", "internal/diskspace",
+			"bootstrap/history/...", "bootstrap/gate", "internal/diskspace",
 			"proto/gen/...", "internal/boottime", "internal/durable", "internal/property",
 		},
 		anyThird: true,
