@@ -5,6 +5,7 @@ import { heading, paragraph, section } from './elements.js';
 import { causesTable } from './failed.js';
 import { nodesSection } from './nodes.js';
 import { link } from './route.js';
+import { sharesSection } from './shares.js';
 import { loadTakeovers, takeoversSection } from './takeovers.js';
 import { number } from './text.js';
 import { verdictSection } from './verdict.js';
@@ -25,7 +26,7 @@ async function load({ cluster }) {
 function draw(context, { failed, takeovers }) {
   const list = failed && failed.value;
   const problem = (key, title, result) => result && result.fault && section(key, heading(title), paragraph('bad', result.fault));
-  return [verdictSection(context), nodesSection(context), workflowsSection(context, list ? list.causes : []),
+  return [verdictSection(context), nodesSection(context), workflowsSection(context, list ? list.causes : []), sharesSection(context),
     problem('causes', 'Failed messages', failed),
     list && list.causes.length > 0 && section('causes', heading('Failed messages by cause', link('failed', null, `Show all ${number(list.total)}`)), causesTable(context, list, shownCauses)),
     problem('takeovers', 'Latest takeovers', takeovers), takeovers && takeovers.value && takeoversSection(context, takeovers.value, shownTakeovers)];
