@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -84,6 +86,12 @@ func (c *collector) prepare(ctx context.Context, parts []*component.Message, own
 		r := collected{part: *part, key: keyOf(part.Key), ticket: own}
 		var errs [4]error
 		r.name, errs[0] = c.out.config.name(part, component.HostFrom(ctx).Format())
+		// A file is committed before it gets its name, so a name that the server refuses would block all later files.
+		if portable := portableName(r.name); !c.out.config.Named {
+			r.name = portable
+		} else if portable != r.name {
+			errs[0] = fmt.Errorf("%q cannot be the name of a collected file: it must be UTF-8 without control characters and backslashes", r.name)
+		}
 		r.header, errs[1] = part.Text("collect.header")
 		r.footer, errs[2] = part.Text("collect.footer")
 		if part.Key == "" {
@@ -97,6 +105,16 @@ func (c *collector) prepare(ctx context.Context, parts []*component.Message, own
 		records = append(records, r)
 	}
 	return records, refused
+}
+
+// portableName replaces the characters that some servers refuse.
+func portableName(name string) string {
+	return strings.Map(func(char rune) rune {
+		if char < ' ' || char == '\\' {
+			return '_'
+		}
+		return char
+	}, strings.ToValidUTF8(name, "_"))
 }
 
 // deliver returns when the records are in files.
@@ -167,6 +185,9 @@ func (c *collector) flushWhile(ctx context.Context, term component.Term, due fun
 		err := c.flush(ctx, term)
 		if err == nil {
 			continue
+		}
+		if component.IsContent(err) { // the file is that of many messages, and need not even contain the caller's
+			err = errors.New(err.Error())
 		}
 		if ctx.Err() != nil || component.ClassOf(err) != component.ClassTemporary || errors.Is(err, component.ErrNotLeading) {
 			return err

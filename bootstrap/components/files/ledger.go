@@ -242,13 +242,33 @@ func (l *ledger) complete(ctx context.Context, term component.Term, entry *ledge
 func (l *ledger) release(ctx context.Context, entry *ledgerEntry, staged, name string, replace bool) (bool, error) {
 	file, err := l.out.storage.Stat(ctx, staged)
 	if err == nil {
-		err = l.out.move(ctx, file, name, replace, true)
-		return err == nil, err
+		if err = l.out.move(ctx, file, name, replace, true); err != nil {
+			return false, fmt.Errorf("publish a collected file: %w; if the server never accepts the name %q, move %s to another one", err, name, staged)
+		}
+		return true, nil
 	}
-	if errors.Is(err, fs.ErrNotExist) { // unless the whole folder is missing, as an unmounted share is
-		_, err = l.out.storage.Stat(ctx, l.entryName(entry.number))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = l.confirmMoved(ctx, entry, staged)
 	}
 	return false, err
+}
+
+// confirmMoved checks that a staged file is really gone. An unmounted share lacks the whole folder, and FTP has the same reply for a
+// missing file and a locked one.
+func (l *ledger) confirmMoved(ctx context.Context, entry *ledgerEntry, staged string) error {
+	found, err := list(ctx, l.out.storage, l.dir)
+	has := func(name string) bool {
+		return slices.ContainsFunc(found, func(file Entry) bool { return join(l.dir, file.Name) == name })
+	}
+	switch committed := l.entryName(entry.number); {
+	case err != nil:
+		return fmt.Errorf("collect: %w", err)
+	case has(staged):
+		return fmt.Errorf("collect: %s is listed, but cannot be accessed now", staged)
+	case !has(committed):
+		return fmt.Errorf("collect: %s: %w", committed, fs.ErrNotExist)
+	}
+	return nil
 }
 
 // trim removes the oldest entries.

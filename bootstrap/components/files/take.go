@@ -63,7 +63,11 @@ func (in *inbox) fetch(ctx context.Context, c *candidate, listed Entry) (deliver
 	}
 	original, claimed := originalName(c.name)
 	if in.claims && !claimed {
-		if file.Name, err = in.claim(ctx, c); err != nil {
+		// Some servers give a renamed file a new time, and so a new id. A stream would notice that only after its records are delivered.
+		if file.Name, err = in.claim(ctx, c); err == nil && in.config.ByReference() {
+			err = verify(ctx, in.storage, file)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -16,14 +16,17 @@ func IsBaseName(name string) bool {
 	return name != "" && name != "." && name != ".." && !strings.ContainsAny(name, "/\x00")
 }
 
-// CheckNewName returns a content failure for a path that no server with folders can create.
+// CheckNewName returns a content failure for a path that no server with folders can create, or that some take for one in another folder.
 func CheckNewName(name string) error {
 	if strings.Contains(name, "\x00") {
 		return component.Content(fmt.Errorf("the name %q contains a null character", name))
 	}
 	for ; name != "." && name != "/"; name = path.Dir(name) {
-		if base := path.Base(name); len(base) > maxName {
+		switch base := path.Base(name); {
+		case len(base) > maxName:
 			return component.Content(fmt.Errorf("the name %.40q... is longer than %d bytes", base, maxName))
+		case base != ".." && strings.Contains(`\`+base+`\`, `\..\`):
+			return component.Content(fmt.Errorf("the name %q would lead out of its folder on a Windows server", base))
 		}
 	}
 	return nil
