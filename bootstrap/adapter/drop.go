@@ -7,7 +7,6 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
 )
 
@@ -75,7 +74,7 @@ func (r *run) dropUnclaimed(claim *inflight.Claim, id string, with DropOrder) (D
 		out.PossibleDuplicate = w.SentHere || w.Status == flow.InStore && w.PossibleDuplicate
 	}
 	if with.FinishedBy == "" && found {
-		r.recordEnd(&w.Record, ports.OutcomeDropped, with.Why)
+		r.recordDrop(w, with.Why)
 	}
 	with.Log(r.Log, id, out.PossibleDuplicate, "workflow", w.WorkflowID, "step", w.Step, "reason", w.Reason)
 	ctx, cancel := worker.Extended(r.Work, r.Grace)
@@ -115,6 +114,6 @@ func (a *Adapter) DropFailed(ctx context.Context, id string) error {
 	}
 	defer m.claim.Release()
 	a.log.Warn("a message was dropped, as somebody has asked for", "message-id", id, "workflow", m.WorkflowID, "reason", m.Reason)
-	r.recordEnd(&m.Record, ports.OutcomeDropped, "")
+	r.recordDrop(m.Waiting, "")
 	return r.forgetDropped(ctx, id, m.Waiting)
 }

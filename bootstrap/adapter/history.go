@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
@@ -38,6 +39,15 @@ func (r *run) recordEnd(record *flow.Record, outcome ports.Outcome, why string) 
 		tracker = l.Workflow.Tracker
 	}
 	r.RecordEnd(record, tracker, outcome, why)
+}
+
+// recordDrop records that an operator has dropped a waiting message. A failed or held one has been described before, and describing it
+// again would undo an erasure.
+func (r *run) recordDrop(w inflight.Waiting, why string) {
+	if w.Status.ForOperator() {
+		w.Payload = nil
+	}
+	r.recordEnd(&w.Record, ports.OutcomeDropped, why)
 }
 
 // Resend gives a workflow a copy of a message from the history, under a new id. It returns that id when the mirror has the copy.

@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -64,8 +65,18 @@ func selectFailed(all []adapter.FailedMessage, request *controlv1.ListFailedRequ
 
 // mentions reports whether the id, the source or the error of a message contains a text, which is in lower case.
 func mentions(m *adapter.FailedMessage, text string) bool {
-	return strings.Contains(strings.ToLower(m.MessageID), text) || strings.Contains(strings.ToLower(m.Source), text) ||
-		strings.Contains(strings.ToLower(m.Error), text)
+	return contains(m.MessageID, text) || contains(m.Source, text) || contains(m.Error, text)
+}
+
+// random matches UUIDs and hashes. Among thousands of them, some contain any text that is shorter than minInRandom by chance.
+var random = regexp.MustCompile(`[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{32,}`)
+
+const minInRandom = 8
+
+// contains ignores the case of a field. It does not find a short text, such as an order number, inside a UUID or a hash.
+func contains(field, text string) bool {
+	field = strings.ToLower(field)
+	return strings.Contains(field, text) && (len(text) >= minInRandom || strings.Contains(random.ReplaceAllLiteralString(field, "\x00"), text))
 }
 
 // pageEnd is the first message after a page. Unlike an offset, it stays valid while messages come and go.

@@ -80,6 +80,20 @@ func TestFiltersAndCauses(t *testing.T) {
 	}
 }
 
+func TestOrderNumberDoesNotMatchRandomIDs(t *testing.T) {
+	const hash, uuid = "ab76a2e6172bbf47114e5dbaaf3f732b", "0214e6c7-428f-4711-8e55-6cf2658b9f9f"
+	all := []adapter.FailedMessage{
+		{Failed: &ports.Failed{MessageID: hash}},
+		{Failed: &ports.Failed{MessageID: "shop@" + uuid, Error: "request " + uuid + " was refused"}},
+		{Failed: &ports.Failed{MessageID: "shop@4711"}},
+	}
+	for match, want := range map[string]string{"4711": "shop@4711", hash[:8]: hash, uuid: "shop@" + uuid} {
+		if _, ids := selected(t, all, &controlv1.ListFailedRequest{Match: match}); !slices.Equal(ids, []string{want}) {
+			t.Errorf("%s selects %v, want %s", match, ids, want)
+		}
+	}
+}
+
 func TestErrorPatterns(t *testing.T) {
 	for _, test := range []struct {
 		a, b string

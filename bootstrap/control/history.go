@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -45,13 +46,13 @@ func (s *Service) ShowHistory(ctx context.Context, request *historyv1.ShowHistor
 	if err != nil || !request.Payload {
 		return out, historyError(err)
 	}
-	if payload == nil {
-		out.Warnings = append(out.Warnings, noPayload)
-		return out, nil
-	}
-	parts, err := failedstore.Parts(payload)
+	parts, missing, err := keptParts(payload)
 	if err != nil {
 		return nil, grpcError(err)
+	}
+	if missing != "" {
+		out.Warnings = append(out.Warnings, missing)
+		return out, nil
 	}
 	shown, truncated := shownParts(parts, maxShown)
 	for _, part := range shown {
@@ -61,7 +62,17 @@ func (s *Service) ShowHistory(ctx context.Context, request *historyv1.ShowHistor
 	return out, nil
 }
 
-const noPayload = "the history has no payload of this message; a workflow keeps payloads only with the setting history: payloads"
+// keptParts returns the parts of a payload from the history, or why the history lacks their content.
+func keptParts(payload []byte) (parts []failedstore.Part, missing string, err error) {
+	if payload == nil {
+		return nil, "the history has no payload of this message; a workflow keeps payloads only with the setting history: payloads", nil
+	}
+	parts, err = failedstore.Parts(payload)
+	if slices.ContainsFunc(parts, func(part failedstore.Part) bool { return part.ByReference }) {
+		return nil, "the history has no content of this message, because it was read with stream: true; to send it again, put the file into its source", nil
+	}
+	return parts, "", err
+}
 
 // ResendHistory implements management.Source.
 func (s *Service) ResendHistory(ctx context.Context, request *historyv1.ResendHistoryRequest) (*historyv1.ResendHistoryResponse, error) {
@@ -81,8 +92,10 @@ func (s *Service) resend(ctx context.Context, request *historyv1.ResendHistoryRe
 	if err != nil {
 		return nil, historyError(err)
 	}
-	if payload == nil {
-		return nil, status.Error(codes.FailedPrecondition, noPayload)
+	if _, missing, err := keptParts(payload); err != nil {
+		return nil, grpcError(err)
+	} else if missing != "" {
+		return nil, status.Error(codes.FailedPrecondition, missing)
 	}
 	s.logCommand(request.Who, "history resend "+ShellWord(request.MessageId))
 	began := time.Now()

@@ -292,7 +292,12 @@ func (p *partRecord) part(content, text []byte) (*mirrorv1.PayloadPart, error) {
 type Part struct {
 	Content  []byte
 	Metadata map[string]string
+	// ByReference is set if the content has stayed in its source, so that Content is empty.
+	ByReference bool
 }
+
+// metaByReference is message.MetaByReference. That package needs Benthos.
+const metaByReference = "understudy-stream"
 
 // Parts takes the payload of a message apart.
 func Parts(payload []byte) ([]Part, error) {
@@ -306,6 +311,9 @@ func Parts(payload []byte) ([]Part, error) {
 			out := Part{Content: part.GetContent(), Metadata: map[string]string{}}
 			for _, m := range part.GetMeta() {
 				out.Metadata[string(m.GetKey())] = string(m.GetValue())
+				if string(m.GetKey()) == metaByReference && m.GetKind() == mirrorv1.PayloadMetaKind_PAYLOAD_META_KIND_JSON {
+					out.ByReference = string(m.GetValue()) == "true"
+				}
 			}
 			parts = append(parts, out)
 		}

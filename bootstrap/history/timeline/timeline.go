@@ -52,6 +52,7 @@ func Merge(records []*historyv1.Record) (*historyv1.Summary, []*historyv1.Event)
 	slices.SortStableFunc(records, func(a, b *historyv1.Record) int {
 		return cmp.Or(cmp.Compare(a.UnixNano, b.UnixNano), cmp.Compare(a.Node, b.Node))
 	})
+	separateRefused(records)
 	s := &historyv1.Summary{MessageId: records[0].MessageId, Keys: mergeKeys(records)}
 	var events []*historyv1.Event
 	for _, r := range records {

@@ -91,3 +91,20 @@ func TestUncertainKeysOnlyFillGaps(t *testing.T) {
 		t.Errorf("keys: %v", k)
 	}
 }
+
+func TestRefusedKeysAreNotThoseOfTheMessage(t *testing.T) {
+	delivery := func(text string, received int64, order string) *historyv1.Record {
+		r := record(text)
+		r.ReceivedUnixNano, r.Keys = received, []*historyv1.Key{{Name: "order", Values: []string{order}}}
+		return r
+	}
+	refusal := record("a refused@4")
+	refusal.ReceivedUnixNano = 3
+	summary, events := timeline.Merge([]*historyv1.Record{delivery("a received@1 delivered@2", 1, "A"), delivery("a received@3", 3, "B"), refusal})
+	if !timeline.HasKey(summary.Keys, "order", "A") || timeline.HasKey(summary.Keys, "order", "B") || !strings.Contains(events[3].Detail, "order=B") {
+		t.Errorf("the message is %v, with %v", summary, events)
+	}
+	if alone, _ := timeline.Merge([]*historyv1.Record{delivery("a received@3 refused@4", 3, "B")}); !timeline.HasKey(alone.Keys, "order", "B") {
+		t.Errorf("without the first message it is %v", alone)
+	}
+}
