@@ -62,5 +62,10 @@ func (a *authentication) String() string {
 // isRefusal reports whether a handshake has failed for its credentials. The library has no type for that.
 func isRefusal(err error) bool {
 	text := strings.ToLower(err.Error())
-	return errors.Is(err, errNoAnswer) || strings.Contains(text, "unable to authenticate") || strings.Contains(text, "authentication fail")
+	return errors.Is(err, errNoAnswer) || strings.Contains(text, "unable to authenticate") || strings.Contains(text, "authentication fail") ||
+		strings.Contains(text, refusedWithoutPrompt)
 }
+
+// refusedWithoutPrompt is the library's error if a server offers keyboard-interactive, and then refuses it without a question. OpenSSH
+// does that without PAM, and so it is the last error after a wrong password.
+const refusedWithoutPrompt = "unexpected message type 51 (expected 60)"

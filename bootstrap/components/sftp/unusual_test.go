@@ -69,7 +69,7 @@ func serve(t *testing.T, config *ssh.ServerConfig, handlers sftp.Handlers) func(
 
 func TestPasswords(t *testing.T) {
 	t.Parallel()
-	for _, methods := range []string{"password", "interactive", "password interactive"} {
+	for _, methods := range []string{"password", "interactive", "password interactive", "password interactive, no prompt"} {
 		var attempts atomic.Int32
 		check := func(password string) (*ssh.Permissions, error) {
 			if attempts.Add(1); password != "right" {
@@ -83,6 +83,9 @@ func TestPasswords(t *testing.T) {
 		}
 		if strings.Contains(methods, "interactive") {
 			config.KeyboardInteractiveCallback = func(_ ssh.ConnMetadata, ask ssh.KeyboardInteractiveChallenge) (*ssh.Permissions, error) {
+				if strings.Contains(methods, "no prompt") {
+					return nil, errors.New("no devices")
+				}
 				answers, err := ask("", "", []string{"Password: "}, []bool{false})
 				if err != nil {
 					return nil, err
