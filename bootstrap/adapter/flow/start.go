@@ -49,6 +49,14 @@ var (
 	errStored        = errors.New("in the failed-message store")
 )
 
+const reasonNoSource = "the message was read with stream: true, and its file is gone or has changed; " +
+	"the message continues if the file returns unchanged, otherwise drop it"
+
+// Continues reports whether a delivery of the message ends its wait.
+func (k *Known) Continues() bool {
+	return !k.Elsewhere && (k.Status == Awaited || k.Status == OnHold && k.Record.Reason == reasonNoSource)
+}
+
 // NotTaken is the failure of a delivery that the mirror has never been offered, so that its sender can safely send it again.
 func NotTaken(why error) error { return fmt.Errorf("%w (%w)", ports.ErrNotTaken, why) }
 
@@ -81,7 +89,11 @@ func Delivered(p *Policy, a Arrival, known *Known) *Message {
 
 // recognize continues with a delivery whose id waits in the table.
 func (m *Message) recognize(parts int, known *Known) {
-	if known.Status == Awaited && !known.Elsewhere {
+	if known.Continues() {
+		if known.Status == OnHold {
+			m.await(Resume{Step: known.Record.Step}, func(Event) { m.resume(&known.Record) })
+			return
+		}
 		if known.Record.Payload == nil { // it could not be encoded
 			m.expose(MaybeSent)
 			m.parts, m.mirrored = known.Record.Parts, payloadUnknown
@@ -334,6 +346,12 @@ func (m *Message) resume(r *Record) {
 		case e.Result == Failed:
 			m.hold(e.Err.Error())
 			return
+		case e.Content.ByReference && !m.open:
+			m.hold(reasonNoSource)
+			return
+		}
+		if m.fault == nil {
+			m.fault = e.Content.Unreadable
 		}
 		m.first = parseFirstAttempt(m.id, e.Content.FirstAttempt)
 		if m.suspect = m.policy.IsSuspect(r); m.suspect {

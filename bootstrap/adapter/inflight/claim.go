@@ -111,13 +111,13 @@ func (c *Claim) Take(statuses ...flow.Status) (w Waiting, found bool) {
 	return w, found
 }
 
-// Admit returns what is known of a message that a workflow's source has delivered. If that workflow awaits the message, its wait ends.
+// Admit returns what is known of a message that a workflow's source has delivered. If the message waits for that delivery, its wait ends.
 func (c *Claim) Admit(workflow string) (known flow.Known) {
 	c.table.editKnown(c.id, func(r *row) {
 		known.Returned, known.Splits = r.returned, r.splits.Clone()
 		if w := r.waiting; w != nil {
 			known.Status, known.Record, known.Elsewhere = w.Status, w.Record, w.WorkflowID != workflow
-			if w.Status == flow.Awaited && !known.Elsewhere {
+			if known.Continues() {
 				c.table.setWaitingLocked(r, nil)
 			}
 		}

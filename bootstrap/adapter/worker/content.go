@@ -54,7 +54,17 @@ func (t *task) load(r flow.Load) flow.Event {
 		return failed(err)
 	}
 	t.setScope()
-	return flow.Event{Content: flow.Content{Sizes: sizes(c.batches), Forms: c.forms, FirstAttempt: c.batches[0].Meta(flow.MetaFirstAttempt)}}
+	loaded := flow.Content{Sizes: sizes(c.batches), Forms: c.forms, FirstAttempt: c.batches[0].Meta(flow.MetaFirstAttempt)}
+	if b, is := c.batches[0].(standIn); is && c.step == "" {
+		loaded.Unreadable, loaded.ByReference = b.Unreadable(), b.ByReference()
+	}
+	return flow.Event{Content: loaded}
+}
+
+// standIn is a batch that may have something else than the content of its message; see flow.Content.
+type standIn interface {
+	Unreadable() error
+	ByReference() bool
 }
 
 func (t *task) loadDelivery() (err error) {

@@ -111,7 +111,7 @@ func (t *task) begin() bool {
 		return false
 	default:
 		known := t.claim.Admit(t.loop.Workflow.Config.ID)
-		if known.Status == flow.Awaited {
+		if known.Continues() {
 			t.record = new(known.Record)
 		}
 		t.start(flow.Delivered(policy, t.arrival(), &known))

@@ -53,6 +53,8 @@ type inbox struct {
 	// so that listing a large folder does not take all the time.
 	listings    int
 	due, rested time.Time
+	// firstListed is the time of the first listing.
+	firstListed time.Time
 	// worked is set if the present listing had something to deliver, and unbroken while no outage has cut it short. isRescanned is set
 	// once rescanned is closed.
 	worked, unbroken, isRescanned bool
@@ -124,7 +126,7 @@ func (in *inbox) next(ctx context.Context) (*component.Delivery, error) {
 				return delivery, nil
 			}
 		}
-		if in.unbroken && !in.isRescanned {
+		if in.unbroken && !in.isRescanned && !in.awaitsStream() {
 			in.isRescanned = true
 			close(in.rescanned)
 		}
@@ -142,6 +144,22 @@ func (in *inbox) next(ctx context.Context) (*component.Delivery, error) {
 			in.config.Logger.Error("folder cannot be listed, and is tried again", "path", in.at.address(in.at.Directory), "error", err)
 		}
 	}
+}
+
+// awaitsStream reports whether a file of the first listing is still in its quiet time, and is to be streamed. An earlier master may have
+// begun it, and the mirror cannot replace it.
+func (in *inbox) awaitsStream() bool {
+	if !in.config.Stream {
+		return false
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	for _, c := range in.files {
+		if c.failures == 0 && !c.until.IsZero() && c.since.Equal(in.firstListed) {
+			return true
+		}
+	}
+	return false
 }
 
 // wait returns when the next listing is due, or the pause of a file has ended.
@@ -276,6 +294,9 @@ func (in *inbox) enqueue(found []Entry, markers map[string]Entry, names map[uint
 	defer in.mu.Unlock()
 	in.listings, in.unbroken = in.listings+1, true
 	now := time.Now()
+	if in.listings == 1 {
+		in.firstListed = now
+	}
 	for _, entry := range found {
 		c := in.files[entry.Name]
 		if c == nil {

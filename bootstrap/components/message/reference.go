@@ -1,9 +1,15 @@
 package message
 
 import (
+	"crypto/sha256"
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // MetaByReference is true in a part whose content has stayed in its source. It is a boolean, which no header of a sender can be, and it
@@ -18,4 +24,39 @@ func IsByReference(m *service.Message) bool {
 	value, _ := m.MetaGetMut(MetaByReference)
 	marked, _ := value.(bool)
 	return marked
+}
+
+// ByReference reports whether the content of the batch has stayed in its source.
+func (b *Batch) ByReference() bool { return slices.ContainsFunc(b.messages, IsByReference) }
+
+// MetaUnreadable marks the only part of a message whose content is not a record, but what its consumer could not read, or nothing. A
+// Delivery.Fault does not survive the mirror and the store of failed messages; this does. Its value is from [UnreadableMark].
+const MetaUnreadable = "understudy-unreadable"
+
+// UnreadableMark returns a mark that applies until the content is changed.
+func UnreadableMark(content []byte, fault error) string { return markPrefix(content) + fault.Error() }
+
+func markPrefix(content []byte) string {
+	sum := sha256.Sum256(content)
+	return fmt.Sprintf("%x ", sum[:8])
+}
+
+// Unreadable returns a content failure if the batch still has the content for which it got [MetaUnreadable].
+func (b *Batch) Unreadable() error {
+	if len(b.messages) != 1 {
+		return nil
+	}
+	mark := MetaText(b.messages[0], MetaUnreadable)
+	if mark == "" {
+		return nil
+	}
+	content, err := b.messages[0].AsBytes()
+	if err != nil {
+		return err
+	}
+	reason, unchanged := strings.CutPrefix(mark, markPrefix(content))
+	if !unchanged {
+		return nil
+	}
+	return &ports.ContentError{Err: fmt.Errorf("%s; correct the content before a retry, or drop the message", reason)}
 }
