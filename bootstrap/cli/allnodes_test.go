@@ -21,6 +21,7 @@ func TestConfigCheckOfAllNodes(t *testing.T) {
 		"jetstream":      {"", "", ""},
 		"http":           {"", all + "consumer: {http: {address: '127.0.0.1:0', path: /a}}, " + drop, ""},
 		"worker":         {worker, "", ""},
+		"worker's part":  {worker, all + stream + drop + "}, {consumer: {fs: {directory: missing}}, " + drop, ""},
 		"fs":             {"", all + "consumer: {fs: {directory: in, create: true}}, " + drop, "one reader and many workers"},
 		"cron":           {"", all + "consumer: {cron: {schedule: '* * * * *'}}, " + drop, "one reader and many workers"},
 		"shared server":  {"", all + "consumer: {http: {path: /a}}, " + drop, "give the consumer an address"},

@@ -317,7 +317,7 @@ func (s *setup) checkComponents(ctx context.Context) error {
 		s.surveySources(s.adapter, factory)
 		err = s.survey(factory) //nolint:contextcheck // what it builds ends with the factory
 		if s.checkOnly {
-			err = errors.Join(append([]error{err}, factory.Build(ctx, s.adapter.Specs)...)...)
+			err = errors.Join(append([]error{err}, factory.Build(ctx, s.ownPart(s.adapter).Specs)...)...)
 		}
 	}
 	return errors.Join(err, factory.Close(ctx))
@@ -327,11 +327,11 @@ func (s *setup) checkComponents(ctx context.Context) error {
 // the ports may be those of a node that still works.
 func (s *setup) survey(factory *components.Factory) error {
 	s.warnings = append(s.warnings, texts(s.adapter.Warnings)...)
-	faults, warnings := factory.Survey(s.adapter.Specs)
+	faults, warnings := factory.Survey(s.ownPart(s.adapter).Specs)
 	if !s.checkOnly {
 		s.missing, faults = texts(faults), nil
 	} else {
-		more, said := factory.SurveyPorts(s.adapter.Specs)
+		more, said := factory.SurveyPorts(s.ownPart(s.adapter).Specs)
 		faults, warnings = append(faults, more...), append(warnings, said...)
 	}
 	for _, warning := range warnings {

@@ -64,7 +64,7 @@ func TestConnections(ctx context.Context, options Options, workflow string, time
 		err = s.withComponents(ctx, func() error {
 			factory, err := s.factory(s.adapter, slog.New(slog.DiscardHandler), nil, nil) //nolint:contextcheck // a check in a plugin has a timeout of its own
 			if err = errors.Join(err, spec.Check(s.adapter, factory)); err == nil {
-				results = connectionsOf(s.adapter, factory, workflow)
+				results = connectionsOf(s.ownPart(s.adapter), factory, workflow)
 				s.testAll(ctx, results, timeout)
 			}
 			return errors.Join(err, factory.Close(ctx))

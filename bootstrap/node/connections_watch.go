@@ -87,7 +87,7 @@ func (r *runner) watchVersion(ctx context.Context, w *connectionWatch, cfg *spec
 		r.log.Warn("the connection tests may be incomplete", "error", err)
 	}
 	defer func() { _ = factory.Close(context.WithoutCancel(ctx)) }() // nothing of it has been opened
-	w.replace(connectionsOf(cfg, factory, ""))
+	w.replace(connectionsOf(r.setup.ownPart(cfg), factory, ""))
 	for w.testDue(ctx); step(); {
 		w.testDue(ctx)
 	}

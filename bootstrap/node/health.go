@@ -120,7 +120,7 @@ func (m *monitored) CertificateFiles() (files []monitor.CertificateFile) {
 	}
 	if cfg := m.runner.engine.Config(); cfg != nil {
 		files = slices.Concat(files, certificatesIn(cfg.HTTP), certificatesIn(cfg.Resources))
-		for spec := range cfg.Specs {
+		for spec := range m.runner.setup.ownPart(cfg).Specs {
 			files = append(files, certificatesIn(spec.Node)...)
 		}
 	}

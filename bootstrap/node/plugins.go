@@ -82,7 +82,7 @@ func (s *setup) plan(hasMirror bool) []*pluginProcess {
 	for _, name := range s.cfg.Factories {
 		add(name, "")
 	}
-	if s.cfg.Witness { // it has nothing to mirror
+	if s.cfg.Witness || s.isWorker() { // it has nothing to mirror
 		return slices.DeleteFunc(list, func(p *pluginProcess) bool { return p.name == mirrorPlugin })
 	}
 	wanted := s.cfg.CacheSyncEnabled

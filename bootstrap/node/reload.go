@@ -97,7 +97,7 @@ func (e *engine) checkReload(ctx context.Context, request *controlv1.ReloadReque
 		return err
 	}
 	if request.DryRun || e.workload == nil { // it is not built otherwise now
-		return errors.Join(fresh.Build(ctx, cfg.Specs)...)
+		return errors.Join(fresh.Build(ctx, e.setup.ownPart(cfg).Specs)...)
 	}
 	return nil
 }
@@ -118,7 +118,7 @@ func (e *engine) surveyReload(dryRun bool, old, cfg *spec.Config, fresh *compone
 	case dryRun:
 		return nil
 	}
-	faults, warnings := fresh.Survey(cfg.Specs)
+	faults, warnings := fresh.Survey(e.setup.ownPart(cfg).Specs)
 	missing := texts(faults)
 	for _, warning := range slices.Concat(missing, texts(warnings)) {
 		e.log.Warn(warning)

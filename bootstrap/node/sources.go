@@ -27,7 +27,7 @@ type sources struct {
 
 // surveySources replaces the sources by those of an adapter file.
 func (s *setup) surveySources(cfg *spec.Config, factory *components.Factory) {
-	s.sources.Store(&sources{volatile: s.volatileWarning(cfg, factory), inboxes: factory.Inboxes(cfg.Specs)})
+	s.sources.Store(&sources{volatile: s.volatileWarning(cfg, factory), inboxes: factory.Inboxes(s.ownPart(cfg).Specs)})
 }
 
 // sourceWarnings returns the current warnings about the sources.

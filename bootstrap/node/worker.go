@@ -12,6 +12,14 @@ import (
 
 func (s *setup) isWorker() bool { return len(s.cfg.Worker.URLs) > 0 }
 
+// ownPart returns the part of a file that this node may ever run. A worker does not need the folders, keys and servers of the rest.
+func (s *setup) ownPart(cfg *spec.Config) *spec.Config {
+	if s.isWorker() {
+		return cfg.ForAllNodes()
+	}
+	return cfg
+}
+
 // checkWorker refuses the settings of a worker that only a master would use.
 func (s *setup) checkWorker() error {
 	if !s.isWorker() {

@@ -147,6 +147,9 @@ func runWorkersExample(t *testing.T, file, broker string) {
 		})
 		return shop.idle(c.All())
 	})
+	if log := c.Workers[0].Log.String(); strings.Contains(log, "partner.key") {
+		t.Errorf("the worker misses the key of a workflow that it never runs:\n%s", log)
+	}
 	t.Logf("rows=%d requests=%d", rows, shop.count())
 }
 
