@@ -36,7 +36,7 @@ type Probe struct {
 	Active bool `json:"active"`
 	Ready  bool `json:"ready"`
 	// Sharing: it runs the workflows with nodes: all.
-	Sharing bool `json:"sharing,omitempty"`
+	Sharing bool `json:"sharing"`
 	// Reason is why it is not ready.
 	Reason string `json:"reason"`
 }

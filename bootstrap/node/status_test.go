@@ -56,7 +56,7 @@ func TestStatusOfWhatWasMissing(t *testing.T) {
 	r := &runner{setup: &setup{cfg: &config.Config{}}, plugins: &plugins{}, weaver: &profiler.Weaver{}, log: slog.New(slog.DiscardHandler)}
 	r.node.Store(host.New(host.Options{Log: r.log, Clock: func() time.Duration { return 0 }}))
 	r.engine = &engine{setup: r.setup}
-	r.commands = &control.Service{}
+	r.commands, r.shared = &control.Service{}, newSharedWork(r)
 	r.startup.end()
 	r.engine.missing.Store(&[]string{"adapter.yaml:8: no folder"})
 	if w := r.statusWithoutHealth(t.Context()).Warnings; !slices.Contains(w, "when the adapter file was read: adapter.yaml:8: no folder") {

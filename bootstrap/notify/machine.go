@@ -109,10 +109,10 @@ func (m *Machine) Step(in Input) (due []Notification) {
 	m.Ledger.prune(in.Now)
 	for _, channel := range m.config.Channels {
 		d := m.channels[channel]
-		if !informed || d.underWay || in.Now.Before(d.retry) || m.limited(channel, in.Now) {
+		if !informed || d.underWay || in.Now.Before(d.retry) {
 			continue
 		}
-		if events := m.ready(channel, in.Now); len(events) > 0 {
+		if events := m.ready(channel, in.Now); len(events) > 0 && !m.limited(channel, in.Now, slices.ContainsFunc(events, m.isAlarm)) {
 			d.underWay = true
 			due = append(due, Notification{
 				Channel: channel, Cluster: m.config.Cluster, Node: m.config.Node, Time: in.Now, Verdict: in.Verdict.Level, Events: events,
@@ -218,9 +218,18 @@ func (m *Machine) record(now time.Time, kind Kind, r health.Reason) {
 	m.Ledger.record(Event{Kind: kind, Time: now.Round(0), By: m.config.Node, To: to, Reason: r})
 }
 
-// limited reports whether a channel has used up its Burst. A wait of more than two intervals results from a wrong clock, and is ignored.
-func (m *Machine) limited(channel string, now time.Time) bool {
+// isAlarm reports whether an event opens a failing incident that has not occurred lately.
+func (m *Machine) isAlarm(e Event) bool {
+	return e.Kind == Opened && e.Reason.Level == health.Failing && len(m.Ledger.incident(e.Reason.Key()).Events) == 1
+}
+
+// limited reports whether a channel has used up its Burst, which an alarm may exceed by one. A wait of more than two intervals results from
+// a wrong clock, and is ignored.
+func (m *Machine) limited(channel string, now time.Time, alarm bool) bool {
 	wait := m.Ledger.Busy[channel].Add(-(Burst - 1) * m.config.Interval).Sub(now)
+	if alarm && wait <= m.config.Interval {
+		return false
+	}
 	return wait > 0 && wait <= 2*m.config.Interval
 }
 

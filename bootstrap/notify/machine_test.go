@@ -98,6 +98,18 @@ func TestFurtherFailuresAreSummarized(t *testing.T) {
 	b.want(t, "opened | updated | updated")
 }
 
+func TestAlarmPassesTheRateLimit(t *testing.T) {
+	t.Parallel()
+	b := newBench()
+	for range 3 {
+		b.hold(30*time.Second, reason(health.NodeMissing, health.Degraded, 0))
+		b.hold(30 * time.Second)
+	}
+	b.want(t, "opened | resolved | opened | resolved | opened")
+	b.hold(30*time.Second, reason(health.Stalled, health.Failing, 0))
+	b.want(t, "opened | resolved | opened | resolved | opened | resolved opened")
+}
+
 func TestFlappingIsSummarized(t *testing.T) {
 	t.Parallel()
 	b := newBench()

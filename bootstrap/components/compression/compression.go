@@ -37,7 +37,7 @@ func Find(name string) (Algorithm, error) {
 		"zlib":   func(r *bufio.Reader) (io.Reader, error) { return zlib.NewReader(r) },
 		"flate":  func(r *bufio.Reader) (io.Reader, error) { return flate.NewReader(r), nil },
 		"bzip2":  func(r *bufio.Reader) (io.Reader, error) { return bzip2.NewReader(r), nil },
-		"lz4":    func(r *bufio.Reader) (io.Reader, error) { return &lz4Frames{from: r}, nil },
+		"lz4":    func(r *bufio.Reader) (io.Reader, error) { return lz4.NewReader(r), nil },
 		"snappy": func(r *bufio.Reader) (io.Reader, error) { return snappy.NewReader(r), nil },
 	}
 	if all[name] == nil {
@@ -125,46 +125,4 @@ func (w *whole) Read(p []byte) (int, error) {
 			return n, errors.New("there is more data after the end of the compressed stream")
 		}
 	}
-}
-
-// lz4Frames reads any number of frames, as the program lz4 does. Package lz4 stops after the first one, and reports the end of the
-// source inside of a frame as a regular end.
-type lz4Frames struct {
-	from  *bufio.Reader
-	frame *lz4.Reader // nil between frames
-	// legacy is set in a frame of the old format, which ends with the source.
-	legacy bool
-}
-
-func (l *lz4Frames) Read(p []byte) (int, error) {
-	for {
-		if l.frame == nil {
-			magic, err := l.from.Peek(4)
-			if len(magic) == 0 {
-				return 0, err
-			}
-			if magic[0] == 0 || magic[0] == '\r' || magic[0] == '\n' {
-				return 0, io.EOF // padding
-			}
-			l.legacy, l.frame = string(magic) == "\x02\x21\x4c\x18", lz4.NewReader(frameSource{l})
-		}
-		n, err := l.frame.Read(p)
-		if errors.Is(err, io.EOF) {
-			l.frame, err = nil, nil
-		}
-		if n > 0 || err != nil || len(p) == 0 {
-			return n, err
-		}
-	}
-}
-
-// frameSource is the source of a frame, which must not end before the frame does.
-type frameSource struct{ frames *lz4Frames }
-
-func (s frameSource) Read(p []byte) (int, error) {
-	n, err := s.frames.from.Read(p)
-	if errors.Is(err, io.EOF) && !s.frames.legacy {
-		err = errors.New("lz4: the data ends in the middle of a frame")
-	}
-	return n, err
 }
