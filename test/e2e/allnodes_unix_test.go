@@ -305,8 +305,8 @@ func (s *sharedCluster) during(node *cluster.Node, inject func() (end func())) {
 	s.awaitWork("v1", s.All()...)
 	settled(s.t, s.Cluster)
 	content, release := s.hold(node)
+	defer release()
 	end := inject()
-	release()
 	s.feedUntil("another node repeats "+content, func(r *sharedReceiver) bool { return len(r.arrivals[content]) > 1 })
 	end()
 }
