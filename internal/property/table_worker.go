@@ -7,7 +7,8 @@ func workerSection() Section {
 		Properties: []Property{
 			{
 				Key: "worker.join", Type: Text, Users: []string{Host},
-				Help: "Makes the node a worker. The management URLs of the cluster's other nodes, separated by commas; any one of them suffices.",
+				Help: "Makes the node a worker of the cluster that has these management URLs, separated by commas.",
+				Note: "Any one of these nodes suffices.",
 			},
 			{
 				Key: "worker.token.file", Type: Path, Users: []string{Host},
