@@ -123,7 +123,7 @@ func (a *Adapter) RetryBatch(ctx context.Context, ids []string, timeout time.Dur
 	if r == nil {
 		return []BatchOutcome{{Refused: ErrNotRunning}}
 	}
-	limited := func() (context.Context, context.CancelFunc) {
+	limited := func(ctx context.Context) (context.Context, context.CancelFunc) {
 		if timeout <= 0 {
 			return context.WithCancel(ctx)
 		}
@@ -133,7 +133,7 @@ func (a *Adapter) RetryBatch(ctx context.Context, ids []string, timeout time.Dur
 	var ends []<-chan flow.Outcome
 	began := time.Now()
 	for _, id := range ids {
-		starting, cancel := limited()
+		starting, cancel := limited(ctx)
 		end, err := r.startRetry(starting, id)
 		cancel()
 		outcomes, ends = append(outcomes, BatchOutcome{Refused: err}), append(ends, end)
@@ -141,7 +141,7 @@ func (a *Adapter) RetryBatch(ctx context.Context, ids []string, timeout time.Dur
 			break
 		}
 	}
-	waiting, cancel := limited()
+	waiting, cancel := limited(ctx)
 	defer cancel()
 	for i, end := range ends {
 		if end != nil {

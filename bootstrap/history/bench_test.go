@@ -37,7 +37,7 @@ func BenchmarkRecord(b *testing.B) {
 		messages++
 	}
 	h.writer.flush(b.Context())
-	b.ReportMetric(float64(n.size("a"))/float64(messages), "disk-B/op")
+	b.ReportMetric(float64(n.sizeOfA())/float64(messages), "disk-B/op")
 }
 
 // BenchmarkSearch searches a million messages.

@@ -98,9 +98,9 @@ func (n *network) stop(node string) {
 	}
 }
 
-// size returns the bytes in the files of a node.
-func (n *network) size(node string) (total int64) {
-	must(n.tb, filepath.WalkDir(filepath.Join(n.dir, node), func(path string, _ fs.DirEntry, err error) error {
+// sizeOfA returns the bytes in the files of node a.
+func (n *network) sizeOfA() (total int64) {
+	must(n.tb, filepath.WalkDir(filepath.Join(n.dir, "a"), func(path string, _ fs.DirEntry, err error) error {
 		if info, missing := os.Stat(path); missing == nil && !info.IsDir() {
 			total += info.Size()
 		}

@@ -226,8 +226,8 @@ func TestLimits(t *testing.T) {
 		n.start("b")
 		for number := range 4000 {
 			if deliver(a, number); number%40 == 0 {
-				if settle(50 * time.Millisecond); n.size("a") > 128<<10 {
-					t.Fatalf("the history has %d bytes", n.size("a"))
+				if settle(50 * time.Millisecond); n.sizeOfA() > 128<<10 {
+					t.Fatalf("the history has %d bytes", n.sizeOfA())
 				}
 			}
 		}
@@ -240,8 +240,8 @@ func TestLimits(t *testing.T) {
 		if settle(time.Minute + time.Second); count(t, a) != 0 {
 			t.Error("expired messages are found")
 		}
-		if settle(15 * time.Second); n.size("a") > 1024 {
-			t.Errorf("%d bytes are left after the records have expired", n.size("a"))
+		if settle(15 * time.Second); n.sizeOfA() > 1024 {
+			t.Errorf("%d bytes are left after the records have expired", n.sizeOfA())
 		}
 	})
 }
@@ -254,8 +254,8 @@ func TestNoGrowthOnANearlyFullDisk(t *testing.T) {
 				settle(writeInterval)
 			}
 		}
-		if _, _, err := h.Show(t.Context(), orderID(4999), false); err != nil || n.size("a") > 4*(64<<10) {
-			t.Errorf("%d bytes, and the last message: %v", n.size("a"), err)
+		if _, _, err := h.Show(t.Context(), orderID(4999), false); err != nil || n.sizeOfA() > 4*(64<<10) {
+			t.Errorf("%d bytes, and the last message: %v", n.sizeOfA(), err)
 		}
 	})
 }

@@ -145,8 +145,8 @@ func (s *sharedWork) start(ctx context.Context, cfg *spec.Config, stopped []stri
 	if err := os.MkdirAll(options.DataDir, 0o700); err != nil {
 		return err
 	}
-	s.jobs = supervisor.NewJobs(options)                                                                                            //nolint:contextcheck // it lives until Close
-	w, err := r.engine.build(cfg, s.jobs, r.weaver, adapter.Options{AllNodes: true, Failed: adapter.HandOver(r.commands.HandOver)}) //nolint:contextcheck // as above
+	s.jobs = supervisor.NewJobs(options)
+	w, err := r.engine.build(cfg, s.jobs, r.weaver, adapter.Options{AllNodes: true, Failed: adapter.HandOver(r.commands.HandOver)}) //nolint:contextcheck // it lives until Close
 	if err != nil {
 		return errors.Join(err, s.jobs.Close(ctx))
 	}

@@ -69,13 +69,13 @@ func (c *Config) ForMaster() *Config {
 }
 
 // withAllNodes returns a copy in which each component has ports.Spec.AllNodes set or cleared.
-func (w WorkflowConfig) withAllNodes(all bool) WorkflowConfig {
-	w.Consumer.AllNodes, w.Producer.AllNodes, w.OnError = all, all, w.OnError.withAllNodes(all)
-	w.Services = slices.Clone(w.Services)
-	for i := range w.Services {
-		w.Services[i].AllNodes = all
+func (c WorkflowConfig) withAllNodes(all bool) WorkflowConfig {
+	c.Consumer.AllNodes, c.Producer.AllNodes, c.OnError = all, all, c.OnError.withAllNodes(all)
+	c.Services = slices.Clone(c.Services)
+	for i := range c.Services {
+		c.Services[i].AllNodes = all
 	}
-	return w
+	return c
 }
 
 func (h *ErrorHandler) withAllNodes(all bool) *ErrorHandler {

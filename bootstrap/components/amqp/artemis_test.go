@@ -139,7 +139,7 @@ func testEviction(t *testing.T, b broker) {
 	b.put(t, queue, durable("1", "ours"))
 	b.host = &mirrorHost{}
 	held := next(t, b.as(testserver.AMQPAdmin, proxy.Address()).consumer(t, "queue: %s, prefetch: 1", queue))
-	defer proxy.Outage()
+	defer func() { proxy.Outage() }() // so that the frozen consumer closes at once
 	proxy.Partition()
 
 	// Another cluster with the same adapter file consumes from the same queue.

@@ -64,7 +64,7 @@ func testMarkedRepeats(t *testing.T, b broker, queue string) {
 	// The broker's idle timeout takes the message from a frozen consumer.
 	proxy := testserver.NewProxy(t, b.Address)
 	next(t, b.as(testserver.AMQPAdmin, proxy.Address()).consumer(t, "queue: replies, backlog-interval: 0s"))
-	defer proxy.Outage()
+	defer func() { proxy.Outage() }() // so that the frozen consumer closes at once
 	proxy.Partition()
 	frozen := time.Now()
 	expect(t, b.consumer(t, "queue: replies"), "reply")

@@ -116,7 +116,7 @@ func (c *config) dialEndpoint(ctx context.Context, at endpoint, containerID stri
 	}
 	conn := &connection{endpoint: at, socket: newSocket(plain)}
 	conn.alive, conn.end = context.WithCancelCause(context.WithoutCancel(ctx))
-	context.AfterFunc(conn.alive, func() { _ = plain.Close() })
+	context.AfterFunc(conn.alive, func() { _ = plain.Close() }) //nolint:contextcheck // the connection outlives ctx
 	defer context.AfterFunc(ctx, func() { conn.end(ctx.Err()) })()
 	if err := conn.open(ctx, c.tls, containerID); err != nil {
 		conn.end(err)

@@ -159,7 +159,7 @@ func (p *producer) produce(ctx context.Context, part *component.Message, to dest
 	// stoppable bounds the waits after which a repeat does no harm.
 	stoppable, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	defer context.AfterFunc(host.Stopping(), func() {
+	defer context.AfterFunc(host.Stopping(), func() { //nolint:contextcheck // the wait ends with either context
 		if sleep(stoppable, stopGrace) {
 			stop(errStopping)
 		}

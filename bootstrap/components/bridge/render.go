@@ -26,10 +26,12 @@ func compileTemplates(config *component.Config) *templates {
 	t := &templates{notNull: map[string]bool{}}
 	config.Walk(func(_ string, option component.Option, owner *component.Config) {
 		var sources []string
-		if option.Type == component.TypeTemplate {
+		switch option.Type {
+		case component.TypeTemplate:
 			sources = []string{owner.String(option.Name)}
-		} else if option.Type == component.TypeTemplates {
+		case component.TypeTemplates:
 			sources = slices.Sorted(maps.Values(owner.Map(option.Name)))
+		default:
 		}
 		for _, source := range sources {
 			t.notNull[source] = t.notNull[source] || option.NotNull

@@ -61,10 +61,11 @@ func Inspect(source io.Reader) (ascii, valid bool, err error) {
 	ascii = true
 	for buffered := bufio.NewReaderSize(source, piece); ; {
 		text, err := buffered.Peek(piece)
-		if err != nil && !errors.Is(err, io.EOF) {
+		atEnd := errors.Is(err, io.EOF)
+		if err != nil && !atEnd {
 			return false, false, err
 		}
-		if err == nil { // the last character may be incomplete
+		if !atEnd { // the last character may be incomplete
 			last := len(text) - 1
 			for last > len(text)-utf8.UTFMax && !utf8.RuneStart(text[last]) {
 				last--
@@ -74,7 +75,7 @@ func Inspect(source io.Reader) (ascii, valid bool, err error) {
 		if !utf8.Valid(text) {
 			return false, false, nil
 		}
-		if ascii = ascii && utf8.RuneCount(text) == len(text); err != nil {
+		if ascii = ascii && utf8.RuneCount(text) == len(text); atEnd {
 			return ascii, true, nil
 		}
 		_, _ = buffered.Discard(len(text)) // they are buffered

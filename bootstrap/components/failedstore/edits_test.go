@@ -92,7 +92,7 @@ func TestEdit(t *testing.T) {
 			t.Fatalf("edited at %s, and before at %s; %v", f.Edited, before, err)
 		}
 		if parts, err := Parts(f.Payload); err != nil || string(parts[0].Content) != content {
-			t.Errorf("%q, %v", parts, err)
+			t.Errorf("%+v, %v", parts, err)
 		}
 		before = f.Edited
 	}

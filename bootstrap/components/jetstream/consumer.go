@@ -52,7 +52,7 @@ func (c *Consumer) Open(ctx context.Context) error {
 		}
 	}
 	p.start()
-	p.work.Go(func() { c.measure(p) })
+	p.work.Go(func() { c.measure(p) }) //nolint:contextcheck // it runs until Close
 	c.open = p
 	return nil
 }

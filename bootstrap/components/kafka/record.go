@@ -34,7 +34,8 @@ func messageOf(r *kgo.Record) *component.Message {
 		name, value := strings.ToValidUTF8(header.Key, "\uFFFD"), valueOf(header.Value)
 		before, repeated := m.Metadata[name]
 		if list, isList := before.([]any); isList {
-			value = append(list, value)
+			list = append(list, value)
+			value = list
 		} else if repeated {
 			value = []any{before, value}
 		}

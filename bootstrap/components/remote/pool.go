@@ -170,7 +170,7 @@ func (d *download) Read(p []byte) (n int, _ error) {
 		return 0, d.err
 	}
 	failure := d.wire.run(d.ctx, func() (err error) {
-		if n, err = d.file.Read(p[:min(len(p), maxRead)]); err == io.EOF { //nolint:errorlint // only io.EOF itself is the regular end
+		if n, err = d.file.Read(p[:min(len(p), maxRead)]); err == io.EOF { // only io.EOF itself is the regular end
 			d.err, err = io.EOF, nil
 		}
 		return err

@@ -94,7 +94,7 @@ func (u *Upload) Read(p []byte) (int, error) {
 	n, err := u.source.Read(p)
 	u.missing -= int64(n)
 	switch {
-	case err != nil && err != io.EOF: //nolint:errorlint // only io.EOF itself is the regular end of a reader
+	case err != nil && err != io.EOF: // only io.EOF itself is the regular end of a reader
 		u.err = err
 	case u.missing < 0:
 		n, u.err = 0, errors.New("the content is longer than its announced size")

@@ -65,7 +65,7 @@ const rereadAfter = time.Minute
 
 // IsExpired implements credentials.Provider.
 func (l *lookup) IsExpired() bool {
-	if file, is := l.current.(*credentials.FileAWSCredentials); is && file.Expiry.IsExpired() {
+	if file, is := l.current.(*credentials.FileAWSCredentials); is && file.IsExpired() {
 		return time.Since(l.found) > rereadAfter
 	}
 	return l.current == nil || l.current.IsExpired()

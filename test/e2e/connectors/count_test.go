@@ -53,8 +53,6 @@ const (
 	noDuplicates promise = iota
 	// markedDuplicates: at most one arrival of each message lacks the mark.
 	markedDuplicates
-	// anyDuplicates: duplicates are counted, and allowed.
-	anyDuplicates
 )
 
 type fault string

@@ -88,7 +88,7 @@ func perform(ctx context.Context, screen *screen, dist, work string, messages in
 	if err != nil {
 		return "", outcome, err
 	}
-	nodes, err := cluster.New(cluster.Options{Dir: dir, Binaries: binaries, Nodes: 3})
+	nodes, err := cluster.New(cluster.Options{Dir: dir, Binaries: binaries, Nodes: 3}) //nolint:contextcheck // it runs keygen only on request
 	if err != nil {
 		return dir, outcome, err
 	}
