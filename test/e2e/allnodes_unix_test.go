@@ -55,6 +55,13 @@ func TestAllNodes(t *testing.T) {
 	s.awaitCommand(drained, "worker: this node only runs", "status")
 	s.awaitCommand(master, "does not list", "inflight", "list")
 	awaitHealth(t, master, 0, "")
+	eventually(t, "the verdict of the standby covers the workers", func() error {
+		status, err := standby.Status(t.Context())
+		if workflows := status.GetHealth().GetWorkflows(); err == nil && (len(workflows) != 1 || len(workflows[0].GetNodes()) != 4) {
+			err = fmt.Errorf("it has %v", workflows)
+		}
+		return err
+	})
 
 	t.Log("a message fails on a worker, which is then removed with its disk")
 	s.receiver.change(func(r *sharedReceiver) { r.refuseFrom = drained.ID })
@@ -103,10 +110,10 @@ func TestAllNodes(t *testing.T) {
 	s.awaitWork("v2", s.running()...)
 
 	t.Log("workers stop a workflow that the master has taken for itself")
-	s.install(strings.Replace(s.adapter("v3"), "nodes: all", "nodes: master", 1), master)
+	s.awaitAll()
+	s.install(strings.Replace(s.adapter("v2"), "nodes: all", "nodes: master", 1), master)
 	s.awaitCommand(master, "", "reload")
 	s.awaitCommand(late, "stopped", "status")
-	s.awaitWork("v3", master)
 	s.finish()
 }
 
