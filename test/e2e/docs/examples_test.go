@@ -380,7 +380,15 @@ func (s *stage) checkYAML(t *testing.T, block block) {
 		}
 		text = string(written)
 	}
-	s.check(t, "cluster.name=orders\n", text)
+	properties := "cluster.name=orders\n"
+	if strings.Contains(text, "nodes: all") {
+		key := filepath.Join(t.TempDir(), "cluster.key")
+		if out, err := shell(t, s.scratch, "bin/bootstrap keygen -o '"+key+"'"); err != nil {
+			t.Fatal(err, out)
+		}
+		properties += "failover.key.file=" + key + "\n"
+	}
+	s.check(t, properties, text)
 	if block.name != "adapter.yaml" || !s.Nodes[0].Running() {
 		return
 	}
