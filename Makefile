@@ -54,7 +54,8 @@ E2E  := $$(go list ./test/e2e/... | grep -v /e2e/compat)
 # Packages without goroutines, whose simulations take their time.
 CORES      := ./bootstrap/adapter/flow ./failover/election ./failover/wire ./failover/interlok/rules ./cachesync/ledger ./plugins/lease ./plugins/nats/streamlog
 # Packages with many generated cases. make race runs the short selection, and make soak all.
-GENERATED  := ./cachesync ./cachesync/store ./failover ./bootstrap/components/csv ./bootstrap/adapter/simulation
+GENERATED  := ./cachesync ./cachesync/store ./failover ./bootstrap/components/csv ./bootstrap/adapter/simulation \
+              ./bootstrap/components/files ./bootstrap/components/files/records ./bootstrap/notify
 # The elections on servers of others, and what starts those servers.
 ENGINES    := ./internal/testserver ./plugins/lease/... ./plugins/nats ./plugins/etcd ./plugins/kubernetes
 CONCURRENT := $$(go list ./... | grep -v -e /test/e2e $(patsubst .%,-e 'understudy%$$',$(CORES) $(GENERATED)))
