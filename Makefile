@@ -138,7 +138,7 @@ CONNECTOR_TESTS   :=
 
 .PHONY: connectors
 connectors: $(CONNECTOR_SERVERS) $(TEST_TOOLS) ## SFTP, FTP, S3, Kafka and AMQP on real servers; needs Java, Maven, micromamba and the packages of make debs
-	CGO_ENABLED=1 UNDERSTUDY_CONNECTORS=1 $(call go-test,-race -count=1 -vet=off -p=1 -timeout=15m,$(sort $(CONNECTOR_TESTS)))
+	CGO_ENABLED=1 UNDERSTUDY_CONNECTORS=1 $(call go-test,-race -count=1 -vet=off -p=2 -timeout=15m,$(sort $(CONNECTOR_TESTS)))
 
 .PHONY: debs
 debs: ## list the Debian packages that make connectors needs
