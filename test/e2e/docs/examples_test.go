@@ -387,6 +387,12 @@ func (s *stage) checkYAML(t *testing.T, block block) {
 			t.Fatal(err, out)
 		}
 		properties += "failover.key.file=" + key + "\n"
+		file := filepath.Join(s.scratch, "config", "adapter.yaml")
+		before, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer writeFile(t, file, string(before)) // later examples of properties have no key
 	}
 	s.check(t, properties, text)
 	if block.name != "adapter.yaml" || !s.Nodes[0].Running() {
@@ -414,7 +420,7 @@ func complete(content any) (whole map[string]any, ours bool) {
 			return nil, true
 		}
 		settings := []string{"id", "consumer", "services", "producer", "on-error", "pool", "retry", "restart", "throttle", "metrics", "health", "message-id",
-			"acknowledge", "on-takeover", "max-takeovers", "benthos"}
+			"acknowledge", "on-takeover", "max-takeovers", "window", "benthos"}
 		for key, value := range content {
 			if !slices.Contains(settings, key) {
 				return nil, false
