@@ -74,7 +74,7 @@ func (HandOver) Remove(context.Context, string) error { return nil }
 var errBeingRetried = errors.New("an operator is retrying an earlier delivery of the message")
 
 // Adopt takes a message that has failed in a workflow on all nodes. Without an error the message is in this master's store and in the
-// mirror, or an operator has finished it already, so its source may be acknowledged.
+// mirror, or an operator has finished it already, so its source may be acknowledged. Other content under a known id is refused.
 //
 // The message is kept as a possible duplicate: if that acknowledgement is lost, another node gets the message and may deliver it.
 func (a *Adapter) Adopt(ctx context.Context, failed ports.Failed) error {
@@ -91,7 +91,17 @@ func (a *Adapter) Adopt(ctx context.Context, failed ports.Failed) error {
 		return errBeingRetried
 	}
 	defer claim.Release()
-	if r.Table.Get(failed.MessageID).Status != flow.NotWaiting {
+	known := r.Table.Get(failed.MessageID)
+	if known.Status == flow.NotWaiting && r.Receipt != nil {
+		var err error
+		if known.Receipt, err = r.Receipt(ctx, failed.MessageID); err != nil {
+			return err
+		}
+	}
+	if flow.Differ(flow.Receipt(known.Receipt).Digest(), flow.Receipt(failed.Receipt).Digest()) {
+		return ports.ErrIDReused
+	}
+	if known.Status != flow.NotWaiting {
 		return r.stillRunning()
 	}
 	failed.PossibleDuplicate, failed.Replace = true, false

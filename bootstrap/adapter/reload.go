@@ -285,6 +285,11 @@ func (a *Adapter) apply(ctx context.Context, n *reloadPlan) (faults []error) {
 			}
 		}
 	}
+	for _, u := range n.built { // before they are visible: other nodes follow the state of a workflow with nodes: all
+		if a.run != nil && stopped[u.cfg.ID] {
+			u.state.Store(uint32(StateStopped))
+		}
+	}
 	a.swap(n, stuck)
 	faults = append(append(faults, a.dispose(ctx, n.retiredNodes)...), n.builder.factory.ChangeOver(ctx))
 	if a.root.State() == StateClosed {
@@ -303,9 +308,7 @@ func (a *Adapter) apply(ctx context.Context, n *reloadPlan) (faults []error) {
 			faults = append(faults, u.workflow.node.close(ctx))
 		case a.run == nil:
 			faults = append(faults, u.workflow.node.init(ctx))
-		case stopped[u.cfg.ID]:
-			u.state.Store(uint32(StateStopped))
-		default:
+		case !stopped[u.cfg.ID]:
 			u.stats.ClearFailure() // it belongs to the old workflow
 			if err := a.startBuilt(ctx, a.run, u); err != nil {
 				n.failures[u] = err

@@ -36,6 +36,8 @@ type sharedWork struct {
 	// orders is the master's last response; nil before the first. changed is signalled after each.
 	orders  atomic.Pointer[orders]
 	changed chan struct{}
+	// starting is set while the workflows are being started, by orders that may be outdated since.
+	starting atomic.Bool
 	// work is nil while the workflows do not run.
 	work atomic.Pointer[workload]
 	// first is the factory of the last start, which has the figures of all reloads since.
@@ -139,6 +141,8 @@ func (s *sharedWork) reconcile(ctx context.Context) error {
 }
 
 func (s *sharedWork) start(ctx context.Context, cfg *spec.Config, stopped []string) error {
+	s.starting.Store(true)
+	defer s.starting.Store(false)
 	r, life := s.runner, context.WithoutCancel(ctx)
 	options := r.resources.options
 	options.DataDir, options.Lease, options.Liveness = filepath.Join(options.DataDir, sharedFolder), 0, nil

@@ -63,6 +63,10 @@ func (s *sharedWork) keepReporting(ctx context.Context) {
 func (s *sharedWork) report(ctx context.Context, cfg *spec.Config, leaving bool) (*controlv1.ReportShareResponse, error) {
 	r := s.runner
 	share := &controlv1.Share{NodeId: r.nodeID, Worker: r.uplink != nil, AdapterDigest: cfg.Digest}
+	idle := ""
+	if s.starting.Load() { // before the adapter is read, which is set first
+		idle = "starting"
+	}
 	if a := s.adapter(); a != nil {
 		for _, w := range a.Status().Workflows {
 			share.Workflows = append(share.Workflows, &controlv1.SharedWorkflow{
@@ -72,7 +76,7 @@ func (s *sharedWork) report(ctx context.Context, cfg *spec.Config, leaving bool)
 	}
 	for _, id := range cfg.OnAllNodes() {
 		if !slices.ContainsFunc(share.Workflows, func(w *controlv1.SharedWorkflow) bool { return w.Id == id }) {
-			share.Workflows = append(share.Workflows, &controlv1.SharedWorkflow{Id: id})
+			share.Workflows = append(share.Workflows, &controlv1.SharedWorkflow{Id: id, State: idle})
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
