@@ -259,6 +259,12 @@ var importRules = []importRule{
 		why:      "versions keeps and compares adapter files, and builds nothing from them",
 	},
 	{
+		packages: []string{"bootstrap/interlok/..."},
+		ours:     []string{"bootstrap/interlok/...", "bootstrap/adapter/spec", "internal/textfile"},
+		third:    []string{"gopkg.in/yaml.v3", "github.com/magiconair/properties", "golang.org/x/text/encoding/..."},
+		why:      "the translation of adapter.xml produces text, and builds no component",
+	},
+	{
 		packages: []string{"bootstrap/scaffold"},
 		ours:     []string{"plugins/contract/keyring"},
 		why:      "the first configuration is text for people; what reads it is config's",

@@ -1,0 +1,84 @@
+package interlok
+
+import (
+	"bytes"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"golang.org/x/text/encoding/ianaindex"
+)
+
+// maxDepth is the deepest nesting of elements that is read.
+const maxDepth = 200
+
+// parseXML reads one document. It knows only the five predefined entities, and opens nothing.
+func parseXML(file string, text []byte) (*element, error) {
+	decoder := xml.NewDecoder(bytes.NewReader(bytes.TrimPrefix(text, []byte("\uFEFF"))))
+	decoder.CharsetReader = func(label string, input io.Reader) (io.Reader, error) {
+		encoding, err := ianaindex.IANA.Encoding(label)
+		if err != nil || encoding == nil {
+			return nil, errors.New("the encoding is not supported; save the file as UTF-8")
+		}
+		return encoding.NewDecoder().Reader(input), nil
+	}
+	document := &element{}
+	current, texts := document, [][]byte{nil}
+	for {
+		line, _ := decoder.InputPos()
+		token, err := decoder.Token()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if syntax := (*xml.SyntaxError)(nil); errors.As(err, &syntax) {
+			return nil, fmt.Errorf("%s:%d: invalid XML: %s", file, syntax.Line, syntax.Msg)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s:%d: invalid XML: %w", file, line, err)
+		}
+		switch t := token.(type) {
+		case xml.StartElement:
+			if len(texts) > maxDepth {
+				return nil, fmt.Errorf("%s:%d: elements are nested more than %d deep", file, line, maxDepth)
+			}
+			e := newElement(t, file, line)
+			e.parent, current.children = current, append(current.children, e)
+			current, texts = e, append(texts, nil)
+		case xml.EndElement:
+			current.content = string(texts[len(texts)-1])
+			current.value = current.content
+			current, texts = current.parent, texts[:len(texts)-1]
+		case xml.CharData:
+			texts[len(texts)-1] = append(texts[len(texts)-1], t...)
+		case xml.Directive:
+			if len(strings.Fields(string(t))) > 2 {
+				return nil, fmt.Errorf("%s:%d: a DOCTYPE with entities or an external DTD is not supported; use variables or xi:include", file, line)
+			}
+		}
+	}
+	if len(document.children) != 1 {
+		return nil, fmt.Errorf("%s:1: invalid XML: the file has %d root elements instead of one", file, len(document.children))
+	}
+	return document.children[0], nil
+}
+
+const (
+	xincludeNamespace = "http://www.w3.org/2001/XInclude"
+	schemaNamespace   = "http://www.w3.org/2001/XMLSchema-instance"
+	includeElement    = "xi:include"
+)
+
+func newElement(start xml.StartElement, file string, line int) *element {
+	e := &element{name: start.Name.Local, file: file, line: line, attributes: map[string]string{}}
+	if start.Name.Space == xincludeNamespace {
+		e.name = "xi:" + e.name
+	}
+	for _, a := range start.Attr {
+		if a.Name.Space != "xmlns" && a.Name.Local != "xmlns" && a.Name.Space != schemaNamespace {
+			e.attributes[a.Name.Local] = a.Value
+		}
+	}
+	return e
+}
