@@ -2,6 +2,8 @@ package adapter_test
 
 import (
 	"errors"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -30,6 +32,29 @@ func TestAdoptRefusesOtherContent(t *testing.T) {
 		}
 		if kept, err := w.failed.Get(t.Context(), "request"); err != nil || kept.Receipt != "one" || !kept.PossibleDuplicate {
 			t.Errorf("the store has %+v, %v", kept, err)
+		}
+	})
+}
+
+// The master answers reports during a reload. If it left a stopped workflow out of its orders for a moment, other nodes would start it.
+func TestStoppedWorkflowIsListedDuringReload(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		w.sources()
+		a := w.start(t, twoChannels)
+		defer stop(t, a)
+		if _, err := a.StopWorkflows(t.Context(), "two"); err != nil {
+			t.Fatal(err)
+		}
+		var during []string
+		next := *w.factory
+		next.changeOver = func() { during = a.Stopped() } // the new workflow is visible by then, and is not started yet
+		w.factory = &next
+		change, faults, err := w.reload(t, a, strings.Replace(twoChannels, "id: s2, do: x", "id: s2, do: y", 1))
+		if err != nil || faults != nil || !slices.Equal(change.Changed, []string{"two"}) {
+			t.Fatalf("%+v, %v, %v", change, faults, err)
+		}
+		if after := a.Stopped(); !slices.Equal(during, []string{"two"}) || !slices.Equal(after, during) {
+			t.Errorf("stopped during the reload: %v, after it: %v", during, after)
 		}
 	})
 }
