@@ -25,6 +25,8 @@ export function clusterOf(own) {
   }
   const masters = [...said.values()].filter((s) => isMaster(s)).sort((a, b) => count(b.term && b.term.number) - count(a.term && a.term.number));
   const leader = own.alone ? own : masters[0];
+  // A worker has the reports of only the master and itself, so its page shows the master's verdict.
+  if (own.worker && leader && leader.health) own.health = leader.health;
   return { own, said, silent, masters, leader, leaderId: leader ? leader.nodeId : own.masterId };
 }
 

@@ -28,8 +28,16 @@ function stepBox(w, load, step, causes, reasons) {
     failed > 0 && paragraph('', link('failed', { workflow: w.id }, `${plural(failed, 'message')} failed here`)));
 }
 
-function totals(w, load) {
-  const account = w.account || { received: w.received, produced: w.produced, inFlight: w.inFlight };
+// accountOf returns the counts of a workflow. For one with nodes: all they are the sums of the shares.
+function accountOf(w, shares) {
+  const shared = shares.flatMap((share) => share.workflows).filter((other) => other.id === w.id);
+  if (!shared.length) return w.account || { received: w.received, produced: w.produced, inFlight: w.inFlight };
+  const sum = (key) => shared.reduce((total, other) => total + count(other[key]), 0);
+  return { received: sum('received'), produced: sum('produced'), inFlight: sum('inFlight'), stored: sum('failed') };
+}
+
+function totals(w, load, shares) {
+  const account = accountOf(w, shares);
   const parts = fates.filter(([key], i) => i < 2 || count(account[key]) > 0).map(([key, label]) => `${number(account[key])} ${label}`);
   if (count(w.held) > 0) parts.push(`${number(w.held)} held`);
   if (count(w.restarts) > 0) parts.push(plural(w.restarts, 'restart'));
@@ -37,7 +45,7 @@ function totals(w, load) {
   return parts.join(' · ');
 }
 
-function workflow(w, health, causes, operator) {
+function workflow(w, health, shares, causes, operator) {
   const load = health && health.workflows.find((l) => l.id === w.id);
   const reasons = health ? health.reasons.filter((r) => r.workflow === w.id) : [];
   const stopped = w.state === 'stopped' || w.state === 'failed';
@@ -49,7 +57,7 @@ function workflow(w, health, causes, operator) {
         w.lastHour.some((n) => n > 0) && [styled('quiet', 'last hour'), bars(w.lastHour, 60, `messages in each of the last ${w.lastHour.length} minutes, at most ${Math.max(...w.lastHour)}`)],
         link('history', { workflow: w.id }, 'History'), operator && (stopped ? action('Start …', 'start', { id: w.id }) : action('Stop …', 'stop', { id: w.id })))),
     load && element('ol', { class: 'steps' }, load.steps.map((step) => stepBox(w, load, step, causes.filter((c) => c.workflow === w.id), reasons))),
-    paragraph('quiet', totals(w, load)), w.lastError && paragraph('quiet', 'Last error: ', short(withoutPath(w.lastError, w.id), 300)));
+    paragraph('quiet', totals(w, load, shares)), w.lastError && paragraph('quiet', 'Last error: ', short(withoutPath(w.lastError, w.id), 300)));
 }
 
 export function workflowsSection({ cluster, operator }, causes) {
@@ -58,7 +66,7 @@ export function workflowsSection({ cluster, operator }, causes) {
   const programSection = program && section('program', heading('Program'),
     facts([['State', program.state], ['Restarts', count(program.restarts)], program.lastExit && ['Last exit', program.lastExit]]));
   if (!workflows.length) return programSection;
-  const content = leader ? workflows.map((w) => workflow(w, own.health, causes, operator))
+  const content = leader ? workflows.map((w) => workflow(w, own.health, leader.shares || [], causes, operator))
     : empty('No figures, because no master has answered: ', names(workflows.map((w) => w.id)));
   return [programSection, section('work', heading('Workflows', leader && styled('quiet', `Rates of the last minute; counts since ${own.alone ? 'the start' : 'the last takeover'}`)), content)];
 }
