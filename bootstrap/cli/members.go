@@ -84,6 +84,9 @@ func newMembersListCommand(dataDir func() (string, error)) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if s.Worker {
+				return errors.New("this node is a worker, and takes no part in the election; run this on a node that is not a worker")
+			}
 			quorum := s.GetElection().GetQuorum()
 			if output.json() {
 				if quorum == nil {

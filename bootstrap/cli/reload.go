@@ -16,6 +16,9 @@ import (
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
+// assumedNodes is the size of the cluster for the timeout on a worker, which does not know it.
+const assumedNodes = 9
+
 func newReloadCommand(dataDir func() (string, error)) *cobra.Command {
 	r := reloader{dataDir: dataDir}
 	var all bool
@@ -34,6 +37,9 @@ func newReloadCommand(dataDir func() (string, error)) *cobra.Command {
 				return err
 			}
 			r.timeout = control.ReloadTimeout(len(running.Workflows), time.Duration(running.StopTimeoutNanos)) + drainPatience
+			if all && running.Worker {
+				return r.cluster(cmd.Context(), cmd.OutOrStdout(), assumedNodes)
+			}
 			if all {
 				return r.cluster(cmd.Context(), cmd.OutOrStdout(), 1+len(running.GetElection().GetPeers()))
 			}
@@ -96,7 +102,7 @@ func (r *reloader) cluster(ctx context.Context, w io.Writer, nodes int) error {
 			return err
 		}
 		for _, node := range slices.Backward(shown.Nodes) { // the master, if there is one
-			if node.Reload != nil {
+			if node.Reload != nil && !node.Worker {
 				return r.print(w, node.Reload)
 			}
 		}
@@ -121,6 +127,8 @@ func printNodeReloads(w io.Writer, nodes []*controlv1.NodeReload) error {
 		switch {
 		case node.Master:
 			role = "master"
+		case node.Worker:
+			role = "worker"
 		case node.State == control.NodeStopped, node.State == control.NodeUnreachable:
 			role = "-"
 		}
@@ -131,6 +139,8 @@ func printNodeReloads(w io.Writer, nodes []*controlv1.NodeReload) error {
 			inUse = ""
 		case node.State == control.NodeChecked:
 			result = "checked, not reloaded"
+		case node.State == control.NodePending:
+			result = "pending; it reloads when its disk has this version"
 		case node.State == control.NodeStopped:
 			result = "stopped; it reads its own file when it starts"
 		}

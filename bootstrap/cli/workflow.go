@@ -133,6 +133,9 @@ func controlCommand(dataDir func() (string, error), stop bool, cmd *cobra.Comman
 		if err != nil {
 			return err
 		}
+		for _, warning := range forPeople(done).Warnings { // on standard error, to be seen beside JSON too
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
+		}
 		return show(cmd.OutOrStdout(), output, done, printControlled)
 	}
 	output.add(cmd)

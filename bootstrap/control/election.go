@@ -15,7 +15,7 @@ import (
 
 // Handover implements management.Source.
 func (s *Service) Handover(ctx context.Context, request *controlv1.HandoverRequest) (*controlv1.HandoverResponse, error) {
-	if !request.OfMaster {
+	if !request.OfMaster && s.uplink == nil {
 		return s.handover(ctx, request)
 	}
 	return runOnMaster(ctx, s, strings.TrimSpace("handover "+request.To), request, s.handover)
@@ -44,16 +44,19 @@ func (s *Service) handover(ctx context.Context, request *controlv1.HandoverReque
 
 // Pause implements management.Source. The election plugin broadcasts the pause; this node logs the operator's name.
 func (s *Service) Pause(ctx context.Context, request *controlv1.PauseRequest) (*controlv1.PauseResponse, error) {
+	command := "resume"
+	if request.On {
+		command = "pause"
+	}
+	if s.uplink != nil {
+		return fromWorker[*controlv1.PauseResponse](ctx, s, command, request)
+	}
 	failover, err := s.failover()
 	if err != nil {
 		return nil, err
 	}
 	if err := failover.Pause(ctx, request.On); err != nil {
 		return nil, grpcError(err)
-	}
-	command := "resume"
-	if request.On {
-		command = "pause"
 	}
 	s.logCommand(request.Who, command)
 	if request.On {
@@ -120,6 +123,9 @@ func (s *Service) ChangeMembers(ctx context.Context, request *controlv1.ChangeMe
 
 // failover returns the election's plugin.
 func (s *Service) failover() (contract.Failover, error) {
+	if s.uplink != nil {
+		return nil, status.Error(codes.FailedPrecondition, "this node is a worker, and takes no part in the election; run this on the master")
+	}
 	if !s.node.HasElection() {
 		return nil, status.Error(codes.FailedPrecondition, "this node runs without failover")
 	}

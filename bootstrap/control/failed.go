@@ -41,6 +41,9 @@ func failedProto(m adapter.FailedMessage, store *failedstore.Store) *controlv1.F
 
 // ShowFailed implements management.Source.
 func (s *Service) ShowFailed(ctx context.Context, request *controlv1.ShowFailedRequest) (*controlv1.ShowFailedResponse, error) {
+	if s.uplink != nil {
+		return fromWorker[*controlv1.ShowFailedResponse](ctx, s, "failed show "+ShellWord(request.MessageId), request)
+	}
 	own, err := s.showFailed(ctx, request)
 	if request.OfMaster && status.Code(err) == codes.NotFound {
 		if theirs, ok := askMaster[*controlv1.ShowFailedResponse](ctx, s, request); ok {

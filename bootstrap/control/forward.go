@@ -39,6 +39,9 @@ func (e olderMasterError) GRPCStatus() *status.Status { return e.status }
 // runOnMaster calls do, or forwards the request if another node is the master. command is what an operator would run on the master, for the
 // error message.
 func runOnMaster[Q, A proto.Message](ctx context.Context, s *Service, command string, request Q, do func(context.Context, Q) (A, error)) (A, error) {
+	if s.uplink != nil {
+		return fromWorker[A](ctx, s, command, request)
+	}
 	answer, err := do(ctx, request)
 	var notMaster *notMasterError
 	if !errors.As(err, &notMaster) || isForwarded(ctx) {

@@ -185,6 +185,9 @@ func addFlight(m *controlv1.InflightMessage, f adapter.Flight, nodeID string) {
 
 // ListInflight implements management.Source.
 func (s *Service) ListInflight(ctx context.Context, request *controlv1.ListInflightRequest) (*controlv1.ListInflightResponse, error) {
+	if s.uplink != nil {
+		return fromWorker[*controlv1.ListInflightResponse](ctx, s, "inflight list", request)
+	}
 	own, err := s.listInflight(ctx, request.Most, request.Active)
 	if err != nil || !request.OfMaster {
 		return own, err
@@ -231,6 +234,9 @@ func (s *Service) listInflight(ctx context.Context, most uint32, active bool) (*
 
 // ShowInflight implements management.Source.
 func (s *Service) ShowInflight(ctx context.Context, request *controlv1.ShowInflightRequest) (*controlv1.ShowInflightResponse, error) {
+	if s.uplink != nil {
+		return fromWorker[*controlv1.ShowInflightResponse](ctx, s, "inflight show "+ShellWord(request.MessageId), request)
+	}
 	if request.OfMaster {
 		if theirs, ok := askMaster[*controlv1.ShowInflightResponse](ctx, s, request); ok {
 			return theirs, nil

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/understudy-ha/understudy/internal/wait"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	failoverv1 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
 )
@@ -23,6 +24,7 @@ const (
 	NodeUnknown     = "unknown"
 	NodeUnreachable = "unreachable"
 	NodeStopped     = "stopped"
+	NodePending     = "pending"
 )
 
 // ReloadCheckTimeout is how long a node may take to check its adapter file.
@@ -43,6 +45,11 @@ func (s *Service) Reload(ctx context.Context, request *controlv1.ReloadRequest) 
 
 // ReloadCluster implements management.Source. Once the first node is reloaded, it continues when the caller disconnects.
 func (s *Service) ReloadCluster(ctx context.Context, request *controlv1.ReloadClusterRequest) (*controlv1.ReloadClusterResponse, error) {
+	if s.uplink != nil {
+		return fromWorker[*controlv1.ReloadClusterResponse](ctx, s, "reload --all", request)
+	}
+	// A worker may have forwarded this request. The requests that follow from it are new ones, which no node passes on.
+	ctx = context.WithValue(ctx, forwardedKey{}, nil)
 	own := s.node.OwnStatus(ctx)
 	if !own.Alone && own.Election == nil {
 		return nil, status.Error(codes.FailedPrecondition, "nothing was changed: the election plugin does not answer, so the nodes are not known")
@@ -55,7 +62,34 @@ func (s *Service) ReloadCluster(ctx context.Context, request *controlv1.ReloadCl
 	if !request.DryRun && out.Fault != "" {
 		s.log.Error("the reload of the cluster did not complete", "by", Text(request.Who), "reason", out.Fault)
 	}
+	if cfg := s.engine.Config(); !request.DryRun && out.Fault == "" && cfg != nil && cfg.HasAllNodes() {
+		out.Nodes = append(out.Nodes, awaitWorkers(ctx, cfg.Digest, s.sharesOfMaster)...)
+	}
 	return out, nil
+}
+
+// followTimeout is how long a reload of the cluster waits for the workers. Each needs two reports and a check of its file.
+const followTimeout = 5 * ShareInterval
+
+// awaitWorkers returns the state of each worker once all use the file with this digest, or after followTimeout.
+func awaitWorkers(ctx context.Context, digest string, shares func(context.Context) []*controlv1.Share) []*controlv1.NodeReload {
+	for deadline := time.Now().Add(followTimeout); ; {
+		var workers []*controlv1.NodeReload
+		pending := false
+		for _, share := range shares(ctx) {
+			if !share.Worker {
+				continue
+			}
+			worker := &controlv1.NodeReload{NodeId: share.NodeId, Worker: true, State: NodeReloaded, Reload: &controlv1.ReloadResponse{Digest: digest}}
+			if share.AdapterDigest != digest {
+				pending, worker.State, worker.Reload.DigestBefore = true, NodePending, share.AdapterDigest
+			}
+			workers = append(workers, worker)
+		}
+		if !pending || time.Now().After(deadline) || !wait.Sleep(ctx, ShareInterval/4) {
+			return workers
+		}
+	}
 }
 
 // reloadNode sends a request to this node or to another one. An error without a gRPC status means that there is no answer.

@@ -4,20 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/management"
-	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/contract"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
@@ -25,12 +20,8 @@ import (
 // The master does not assign the work of workflows with nodes: all; their broker does. Each node reports its share to the master, gets the
 // operator's orders in return, and hands over the messages that fail.
 
-const (
-	// ShareInterval is the time between two reports of a node.
-	ShareInterval = time.Second
-	// shareLifetime is how long the master lists a node after its last report.
-	shareLifetime = 10 * ShareInterval
-)
+// ShareInterval is the time between two reports of a node.
+const ShareInterval = time.Second
 
 // Uplink is a worker's connection to the master.
 type Uplink interface {
@@ -52,6 +43,22 @@ func (s *Service) ask(ctx context.Context, node string, request []byte) ([]byte,
 	return s.node.Host().Mirror().Ask(ctx, node, request)
 }
 
+// fromWorker sends an operator's command from a worker to the master. command is the equivalent command line.
+func fromWorker[A proto.Message](ctx context.Context, s *Service, command string, request proto.Message) (answer A, err error) {
+	response, err := s.forward(ctx, "", request)
+	switch {
+	case ctx.Err() != nil:
+		return answer, status.FromContextError(ctx.Err()).Err()
+	case err != nil:
+		return answer, status.Errorf(codes.FailedPrecondition, "this node is a worker, and no master has answered it; run on a node that is not a "+
+			"worker: bootstrap %s (%s)", command, Text(err.Error()))
+	case response.Code != 0:
+		return answer, status.Error(codes.Code(response.Code), response.Error)
+	}
+	answer, _ = unwrap(response).(A)
+	return answer, nil
+}
+
 // ServeWorker implements management.WorkerRelay.
 func (s *Service) ServeWorker(ctx context.Context, worker string, request []byte) ([]byte, error) {
 	switch master := s.otherMaster(); {
@@ -65,69 +72,6 @@ func (s *Service) ServeWorker(ctx context.Context, worker string, request []byte
 	return s.ServeNode(ctx, Text(worker), request), nil
 }
 
-// shares has the last report of each node. It is safe for concurrent use.
-type shares struct {
-	mu     sync.Mutex
-	byNode map[string]reportedShare
-}
-
-type reportedShare struct {
-	share *controlv1.Share
-	at    time.Time
-}
-
-func (s *shares) record(request *controlv1.ReportShareRequest) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.byNode == nil {
-		s.byNode = map[string]reportedShare{}
-	}
-	if node := request.GetShare().GetNodeId(); request.Leaving {
-		delete(s.byNode, node)
-	} else {
-		s.byNode[node] = reportedShare{request.Share, time.Now()}
-	}
-}
-
-// list returns the recent reports, sorted by node.
-func (s *shares) list() (list []*controlv1.Share) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	maps.DeleteFunc(s.byNode, func(_ string, r reportedShare) bool { return time.Since(r.at) > shareLifetime })
-	for _, node := range slices.Sorted(maps.Keys(s.byNode)) {
-		list = append(list, s.byNode[node].share)
-	}
-	return list
-}
-
-// await waits until each node that reports has stopped or started these workflows. It fails for a node that stops reporting meanwhile,
-// which may still be working.
-func (s *shares) await(ctx context.Context, workflows []adapter.WorkflowStatus, stopped bool) error {
-	lags := func(w *controlv1.SharedWorkflow) bool {
-		named := slices.ContainsFunc(workflows, func(changed adapter.WorkflowStatus) bool { return changed.ID == w.Id })
-		return named && w.State != "" && stopped != (w.State == adapter.StateStopped.String())
-	}
-	for deadline := time.Now().Add(shareLifetime / 2); ; {
-		var pending, silent []string
-		s.mu.Lock()
-		for _, node := range slices.Sorted(maps.Keys(s.byNode)) {
-			if r := s.byNode[node]; slices.ContainsFunc(r.share.GetWorkflows(), lags) {
-				if pending = append(pending, node); time.Since(r.at) > shareLifetime/2 {
-					silent = append(silent, node)
-				}
-			}
-		}
-		s.mu.Unlock()
-		if len(pending) == 0 {
-			return nil
-		}
-		if len(silent) == len(pending) && time.Now().After(deadline) || !wait.Sleep(ctx, ShareInterval/10) {
-			return fmt.Errorf("the order is recorded, but %s did not confirm it; a node follows when it reaches the master, and bootstrap status "+
-				"shows the state on each", strings.Join(pending, ", "))
-		}
-	}
-}
-
 // toMaster calls do, or sends the request to the master if that is another node. It is runOnMaster for requests that no operator makes.
 func toMaster[Q, A proto.Message](ctx context.Context, s *Service, request Q, do func(context.Context, Q) (A, error)) (A, error) {
 	if master := s.otherMaster(); master != "" || s.uplink != nil {
@@ -138,6 +82,15 @@ func toMaster[Q, A proto.Message](ctx context.Context, s *Service, request Q, do
 
 // Shares returns the nodes that have lately reported to this one.
 func (s *Service) Shares() []*controlv1.Share { return s.shares.list() }
+
+// sharesOfMaster returns the nodes that have lately reported to the master, or nil if it does not answer.
+func (s *Service) sharesOfMaster(ctx context.Context) []*controlv1.Share {
+	if s.otherMaster() == "" {
+		return s.Shares()
+	}
+	master, _ := askMaster[*controlv1.StatusResponse](ctx, s, &controlv1.StatusRequest{})
+	return master.GetShares()
+}
 
 // ReportShare sends this node's share to the master, which may be this node.
 func (s *Service) ReportShare(ctx context.Context, request *controlv1.ReportShareRequest) (*controlv1.ReportShareResponse, error) {

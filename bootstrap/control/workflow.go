@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -71,12 +72,23 @@ func (s *Service) controlWorkflows(ctx context.Context, request *controlv1.Contr
 	case err != nil:
 		return nil, status.Error(codes.Aborted, err.Error())
 	}
-	if err := s.shares.await(ctx, list, request.Stop); err != nil {
+	out, onAllNodes := &controlv1.ControlWorkflowsResponse{}, s.engine.Config().OnAllNodes()
+	var shared []string
+	for _, w := range list {
+		if out.Workflows = append(out.Workflows, WorkflowProto(w)); slices.Contains(onAllNodes, w.ID) {
+			shared = append(shared, w.ID)
+		}
+	}
+	if len(shared) == 0 {
+		return out, nil
+	}
+	if out.Warnings, err = s.shares.await(ctx, shared, request.Stop); err != nil {
 		return nil, status.Error(codes.Aborted, err.Error())
 	}
-	out := &controlv1.ControlWorkflowsResponse{}
-	for _, w := range list {
-		out.Workflows = append(out.Workflows, WorkflowProto(w))
+	for _, w := range out.Workflows {
+		if slices.Contains(shared, w.Id) {
+			s.shares.sum(w)
+		}
 	}
 	return out, nil
 }

@@ -143,7 +143,7 @@ func (u *Uplink) Ask(ctx context.Context, request []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	var failures []error
+	var failures []string
 	first, count := u.current.Load(), int64(len(u.options.URLs))
 	for i := range count {
 		index := (first + i) % count
@@ -152,12 +152,12 @@ func (u *Uplink) Ask(ctx context.Context, request []byte) ([]byte, error) {
 			return response, nil
 		}
 		u.current.CompareAndSwap(index, (index+1)%count)
-		failures = append(failures, fmt.Errorf("%s: %w", u.options.URLs[index], err))
+		failures = append(failures, u.options.URLs[index]+": "+err.Error())
 		if failed, is := errors.AsType[*net.OpError](err); !is || failed.Op != "dial" || ctx.Err() != nil {
 			break
 		}
 	}
-	return nil, errors.Join(failures...)
+	return nil, errors.New(strings.Join(failures, "; "))
 }
 
 func (u *Uplink) post(ctx context.Context, base, token string, body []byte) ([]byte, error) {

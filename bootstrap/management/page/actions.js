@@ -55,7 +55,7 @@ const orders = {
   }),
 };
 
-const states = (r) => r.workflows.map((w) => paragraph('', name(`${w.channel}/${w.id}`), `: ${w.state}`));
+const states = (r) => [r.workflows.map((w) => paragraph('', name(`${w.channel}/${w.id}`), `: ${w.state}`)), r.warnings.map((warning) => paragraph('warn', warning))];
 
 function confirmed(r) {
   return [paragraph('good', r.paused ? 'The cluster is paused.' : 'The cluster is not paused.'),

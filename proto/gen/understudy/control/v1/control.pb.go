@@ -50,6 +50,8 @@ type ForwardedRequest struct {
 	//	*ForwardedRequest_Reload
 	//	*ForwardedRequest_ExchangeHealth
 	//	*ForwardedRequest_ReportShare
+	//	*ForwardedRequest_Pause
+	//	*ForwardedRequest_ReloadCluster
 	//	*ForwardedRequest_ExchangeHistory
 	//	*ForwardedRequest_ResendHistory
 	Request       isForwardedRequest_Request `protobuf_oneof:"request"`
@@ -256,6 +258,24 @@ func (x *ForwardedRequest) GetReportShare() *ReportShareRequest {
 	return nil
 }
 
+func (x *ForwardedRequest) GetPause() *PauseRequest {
+	if x != nil {
+		if x, ok := x.Request.(*ForwardedRequest_Pause); ok {
+			return x.Pause
+		}
+	}
+	return nil
+}
+
+func (x *ForwardedRequest) GetReloadCluster() *ReloadClusterRequest {
+	if x != nil {
+		if x, ok := x.Request.(*ForwardedRequest_ReloadCluster); ok {
+			return x.ReloadCluster
+		}
+	}
+	return nil
+}
+
 func (x *ForwardedRequest) GetExchangeHistory() *v1.ExchangeRequest {
 	if x != nil {
 		if x, ok := x.Request.(*ForwardedRequest_ExchangeHistory); ok {
@@ -350,6 +370,14 @@ type ForwardedRequest_ReportShare struct {
 	ReportShare *ReportShareRequest `protobuf:"bytes,70,opt,name=report_share,json=reportShare,proto3,oneof"`
 }
 
+type ForwardedRequest_Pause struct {
+	Pause *PauseRequest `protobuf:"bytes,71,opt,name=pause,proto3,oneof"`
+}
+
+type ForwardedRequest_ReloadCluster struct {
+	ReloadCluster *ReloadClusterRequest `protobuf:"bytes,72,opt,name=reload_cluster,json=reloadCluster,proto3,oneof"`
+}
+
 type ForwardedRequest_ExchangeHistory struct {
 	ExchangeHistory *v1.ExchangeRequest `protobuf:"bytes,50,opt,name=exchange_history,json=exchangeHistory,proto3,oneof"`
 }
@@ -394,6 +422,10 @@ func (*ForwardedRequest_ExchangeHealth) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_ReportShare) isForwardedRequest_Request() {}
 
+func (*ForwardedRequest_Pause) isForwardedRequest_Request() {}
+
+func (*ForwardedRequest_ReloadCluster) isForwardedRequest_Request() {}
+
 func (*ForwardedRequest_ExchangeHistory) isForwardedRequest_Request() {}
 
 func (*ForwardedRequest_ResendHistory) isForwardedRequest_Request() {}
@@ -423,6 +455,8 @@ type ForwardedResponse struct {
 	//	*ForwardedResponse_Reload
 	//	*ForwardedResponse_ExchangeHealth
 	//	*ForwardedResponse_ReportShare
+	//	*ForwardedResponse_Pause
+	//	*ForwardedResponse_ReloadCluster
 	//	*ForwardedResponse_ExchangeHistory
 	//	*ForwardedResponse_ResendHistory
 	Response      isForwardedResponse_Response `protobuf_oneof:"response"`
@@ -643,6 +677,24 @@ func (x *ForwardedResponse) GetReportShare() *ReportShareResponse {
 	return nil
 }
 
+func (x *ForwardedResponse) GetPause() *PauseResponse {
+	if x != nil {
+		if x, ok := x.Response.(*ForwardedResponse_Pause); ok {
+			return x.Pause
+		}
+	}
+	return nil
+}
+
+func (x *ForwardedResponse) GetReloadCluster() *ReloadClusterResponse {
+	if x != nil {
+		if x, ok := x.Response.(*ForwardedResponse_ReloadCluster); ok {
+			return x.ReloadCluster
+		}
+	}
+	return nil
+}
+
 func (x *ForwardedResponse) GetExchangeHistory() *v1.ExchangeResponse {
 	if x != nil {
 		if x, ok := x.Response.(*ForwardedResponse_ExchangeHistory); ok {
@@ -737,6 +789,14 @@ type ForwardedResponse_ReportShare struct {
 	ReportShare *ReportShareResponse `protobuf:"bytes,70,opt,name=report_share,json=reportShare,proto3,oneof"`
 }
 
+type ForwardedResponse_Pause struct {
+	Pause *PauseResponse `protobuf:"bytes,71,opt,name=pause,proto3,oneof"`
+}
+
+type ForwardedResponse_ReloadCluster struct {
+	ReloadCluster *ReloadClusterResponse `protobuf:"bytes,72,opt,name=reload_cluster,json=reloadCluster,proto3,oneof"`
+}
+
 type ForwardedResponse_ExchangeHistory struct {
 	ExchangeHistory *v1.ExchangeResponse `protobuf:"bytes,50,opt,name=exchange_history,json=exchangeHistory,proto3,oneof"`
 }
@@ -780,6 +840,10 @@ func (*ForwardedResponse_Reload) isForwardedResponse_Response() {}
 func (*ForwardedResponse_ExchangeHealth) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_ReportShare) isForwardedResponse_Response() {}
+
+func (*ForwardedResponse_Pause) isForwardedResponse_Response() {}
+
+func (*ForwardedResponse_ReloadCluster) isForwardedResponse_Response() {}
 
 func (*ForwardedResponse_ExchangeHistory) isForwardedResponse_Response() {}
 
@@ -3300,8 +3364,11 @@ func (x *ControlWorkflowsRequest) GetWho() string {
 }
 
 type ControlWorkflowsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Workflows     []*WorkflowStatus      `protobuf:"bytes,1,rep,name=workflows,proto3" json:"workflows,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// After a start or stop, the counters of a workflow with nodes: all are the sums of the nodes that report.
+	Workflows []*WorkflowStatus `protobuf:"bytes,1,rep,name=workflows,proto3" json:"workflows,omitempty"`
+	// Of a stop: nodes that may still be working, because they stopped reporting earlier.
+	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3339,6 +3406,13 @@ func (*ControlWorkflowsResponse) Descriptor() ([]byte, []int) {
 func (x *ControlWorkflowsResponse) GetWorkflows() []*WorkflowStatus {
 	if x != nil {
 		return x.Workflows
+	}
+	return nil
+}
+
+func (x *ControlWorkflowsResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -3478,7 +3552,7 @@ func (x *ReloadClusterRequest) GetWho() string {
 
 type ReloadClusterResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the reload: the standbys, then the master.
+	// In the order of the reload: the standbys, the master, and then the workers if the master was reloaded.
 	Nodes []*NodeReload `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	// Why the reload was refused or has stopped halfway, and what to do; empty if neither.
 	Fault         string `protobuf:"bytes,2,opt,name=fault,proto3" json:"fault,omitempty"`
@@ -3535,11 +3609,14 @@ type NodeReload struct {
 	NodeId string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	Master bool                   `protobuf:"varint,2,opt,name=master,proto3" json:"master,omitempty"`
 	// checked: its file is valid, and it was not reloaded; reloaded; failed: it is as it was, unless reload.faults says otherwise;
-	// unknown: it did not answer its reload; unreachable; stopped: it reads its file when it starts.
+	// unknown: it did not answer its reload; unreachable; stopped: it reads its file when it starts; pending: a worker that
+	// reloads when its disk has the master's version.
 	State string `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
 	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
 	// The result of its reload, or else of its check; missing if it has neither.
-	Reload        *ReloadResponse `protobuf:"bytes,5,opt,name=reload,proto3" json:"reload,omitempty"`
+	Reload *ReloadResponse `protobuf:"bytes,5,opt,name=reload,proto3" json:"reload,omitempty"`
+	// A worker is not checked, and reloads by itself. Its reload has only the digests.
+	Worker        bool `protobuf:"varint,6,opt,name=worker,proto3" json:"worker,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3607,6 +3684,13 @@ func (x *NodeReload) GetReload() *ReloadResponse {
 		return x.Reload
 	}
 	return nil
+}
+
+func (x *NodeReload) GetWorker() bool {
+	if x != nil {
+		return x.Worker
+	}
+	return false
 }
 
 type ReloadResponse struct {
@@ -6062,7 +6146,7 @@ var File_understudy_control_v1_control_proto protoreflect.FileDescriptor
 
 const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\n" +
-	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a%understudy/failover/v1/failover.proto\x1a#understudy/history/v1/history.proto\x1a!understudy/history/v1/store.proto\"\xe8\f\n" +
+	"#understudy/control/v1/control.proto\x12\x15understudy.control.v1\x1a'understudy/cachesync/v1/cachesync.proto\x1a#understudy/cluster/v1/cluster.proto\x1a\"understudy/control/v1/health.proto\x1a%understudy/failover/v1/failover.proto\x1a#understudy/history/v1/history.proto\x1a!understudy/history/v1/store.proto\"\xfb\r\n" +
 	"\x10ForwardedRequest\x12Z\n" +
 	"\x10release_inflight\x18\x01 \x01(\v2-.understudy.control.v1.ReleaseInflightRequestH\x00R\x0freleaseInflight\x12Q\n" +
 	"\rdrop_inflight\x18\x02 \x01(\v2*.understudy.control.v1.DropInflightRequestH\x00R\fdropInflight\x12N\n" +
@@ -6086,10 +6170,12 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"editFailed\x12>\n" +
 	"\x06reload\x18  \x01(\v2$.understudy.control.v1.ReloadRequestH\x00R\x06reload\x12W\n" +
 	"\x0fexchange_health\x18< \x01(\v2,.understudy.control.v1.ExchangeHealthRequestH\x00R\x0eexchangeHealth\x12N\n" +
-	"\freport_share\x18F \x01(\v2).understudy.control.v1.ReportShareRequestH\x00R\vreportShare\x12S\n" +
+	"\freport_share\x18F \x01(\v2).understudy.control.v1.ReportShareRequestH\x00R\vreportShare\x12;\n" +
+	"\x05pause\x18G \x01(\v2#.understudy.control.v1.PauseRequestH\x00R\x05pause\x12T\n" +
+	"\x0ereload_cluster\x18H \x01(\v2+.understudy.control.v1.ReloadClusterRequestH\x00R\rreloadCluster\x12S\n" +
 	"\x10exchange_history\x182 \x01(\v2&.understudy.history.v1.ExchangeRequestH\x00R\x0fexchangeHistory\x12T\n" +
 	"\x0eresend_history\x183 \x01(\v2+.understudy.history.v1.ResendHistoryRequestH\x00R\rresendHistoryB\t\n" +
-	"\arequest\"\xa8\r\n" +
+	"\arequest\"\xbd\x0e\n" +
 	"\x11ForwardedResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12[\n" +
@@ -6115,7 +6201,9 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"editFailed\x12?\n" +
 	"\x06reload\x18  \x01(\v2%.understudy.control.v1.ReloadResponseH\x00R\x06reload\x12X\n" +
 	"\x0fexchange_health\x18< \x01(\v2-.understudy.control.v1.ExchangeHealthResponseH\x00R\x0eexchangeHealth\x12O\n" +
-	"\freport_share\x18F \x01(\v2*.understudy.control.v1.ReportShareResponseH\x00R\vreportShare\x12T\n" +
+	"\freport_share\x18F \x01(\v2*.understudy.control.v1.ReportShareResponseH\x00R\vreportShare\x12<\n" +
+	"\x05pause\x18G \x01(\v2$.understudy.control.v1.PauseResponseH\x00R\x05pause\x12U\n" +
+	"\x0ereload_cluster\x18H \x01(\v2,.understudy.control.v1.ReloadClusterResponseH\x00R\rreloadCluster\x12T\n" +
 	"\x10exchange_history\x182 \x01(\v2'.understudy.history.v1.ExchangeResponseH\x00R\x0fexchangeHistory\x12U\n" +
 	"\x0eresend_history\x183 \x01(\v2,.understudy.history.v1.ResendHistoryResponseH\x00R\rresendHistoryB\n" +
 	"\n" +
@@ -6330,9 +6418,10 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04stop\x18\x02 \x01(\bR\x04stop\x12#\n" +
 	"\rtimeout_nanos\x18\x03 \x01(\x03R\ftimeoutNanos\x12\x10\n" +
-	"\x03who\x18\x04 \x01(\tR\x03who\"_\n" +
+	"\x03who\x18\x04 \x01(\tR\x03who\"{\n" +
 	"\x18ControlWorkflowsResponse\x12C\n" +
-	"\tworkflows\x18\x01 \x03(\v2%.understudy.control.v1.WorkflowStatusR\tworkflows\"n\n" +
+	"\tworkflows\x18\x01 \x03(\v2%.understudy.control.v1.WorkflowStatusR\tworkflows\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"n\n" +
 	"\rReloadRequest\x12\x17\n" +
 	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x1a\n" +
 	"\bprevious\x18\x02 \x01(\bR\bprevious\x12\x16\n" +
@@ -6344,14 +6433,15 @@ const file_understudy_control_v1_control_proto_rawDesc = "" +
 	"\x03who\x18\x03 \x01(\tR\x03who\"f\n" +
 	"\x15ReloadClusterResponse\x127\n" +
 	"\x05nodes\x18\x01 \x03(\v2!.understudy.control.v1.NodeReloadR\x05nodes\x12\x14\n" +
-	"\x05fault\x18\x02 \x01(\tR\x05fault\"\xa8\x01\n" +
+	"\x05fault\x18\x02 \x01(\tR\x05fault\"\xc0\x01\n" +
 	"\n" +
 	"NodeReload\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x16\n" +
 	"\x06master\x18\x02 \x01(\bR\x06master\x12\x14\n" +
 	"\x05state\x18\x03 \x01(\tR\x05state\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12=\n" +
-	"\x06reload\x18\x05 \x01(\v2%.understudy.control.v1.ReloadResponseR\x06reload\"\xfa\x01\n" +
+	"\x06reload\x18\x05 \x01(\v2%.understudy.control.v1.ReloadResponseR\x06reload\x12\x16\n" +
+	"\x06worker\x18\x06 \x01(\bR\x06worker\"\xfa\x01\n" +
 	"\x0eReloadResponse\x12\x1c\n" +
 	"\tunchanged\x18\x01 \x03(\tR\tunchanged\x12\x18\n" +
 	"\achanged\x18\x02 \x03(\tR\achanged\x12\x14\n" +
@@ -6738,122 +6828,126 @@ var file_understudy_control_v1_control_proto_depIdxs = []int32{
 	36,  // 15: understudy.control.v1.ForwardedRequest.reload:type_name -> understudy.control.v1.ReloadRequest
 	69,  // 16: understudy.control.v1.ForwardedRequest.exchange_health:type_name -> understudy.control.v1.ExchangeHealthRequest
 	21,  // 17: understudy.control.v1.ForwardedRequest.report_share:type_name -> understudy.control.v1.ReportShareRequest
-	70,  // 18: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
-	71,  // 19: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
-	31,  // 20: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
-	33,  // 21: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
-	10,  // 22: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
-	17,  // 23: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
-	5,   // 24: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
-	26,  // 25: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
-	62,  // 26: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
-	50,  // 27: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
-	8,   // 28: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
-	29,  // 29: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
-	42,  // 30: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
-	35,  // 31: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
-	23,  // 32: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
-	12,  // 33: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 34: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
-	40,  // 35: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
-	72,  // 36: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
-	22,  // 37: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
-	73,  // 38: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
-	74,  // 39: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
-	75,  // 40: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
-	2,   // 41: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
-	4,   // 42: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
-	67,  // 43: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
-	2,   // 44: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
-	7,   // 45: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
-	13,  // 46: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
-	2,   // 47: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
-	20,  // 48: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
-	19,  // 49: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
-	76,  // 50: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
-	24,  // 51: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
-	24,  // 52: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
-	28,  // 53: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
-	7,   // 54: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
-	51,  // 55: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	39,  // 56: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
-	40,  // 57: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
-	77,  // 58: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
-	77,  // 59: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
-	78,  // 60: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
-	62,  // 61: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
-	56,  // 62: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
-	55,  // 63: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
-	52,  // 64: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
-	54,  // 65: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
-	57,  // 66: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
-	57,  // 67: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
-	68,  // 68: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
-	79,  // 69: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
-	77,  // 70: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
-	51,  // 71: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
-	57,  // 72: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
-	80,  // 73: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
-	81,  // 74: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
-	60,  // 75: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
-	53,  // 76: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
-	48,  // 77: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
-	61,  // 78: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
-	82,  // 79: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
-	19,  // 80: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
-	65,  // 81: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
-	66,  // 82: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
-	47,  // 83: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
-	41,  // 84: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
-	43,  // 85: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
-	45,  // 86: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
-	3,   // 87: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
-	6,   // 88: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
-	9,   // 89: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
-	11,  // 90: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
-	14,  // 91: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
-	16,  // 92: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
-	25,  // 93: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
-	27,  // 94: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
-	30,  // 95: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
-	32,  // 96: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
-	83,  // 97: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
-	84,  // 98: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
-	71,  // 99: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
-	85,  // 100: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
-	34,  // 101: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
-	58,  // 102: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
-	36,  // 103: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
-	37,  // 104: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
-	63,  // 105: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
-	62,  // 106: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
-	42,  // 107: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
-	44,  // 108: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
-	46,  // 109: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
-	5,   // 110: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
-	8,   // 111: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
-	10,  // 112: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
-	12,  // 113: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
-	15,  // 114: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
-	17,  // 115: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
-	26,  // 116: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
-	29,  // 117: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
-	31,  // 118: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
-	33,  // 119: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
-	86,  // 120: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
-	87,  // 121: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
-	74,  // 122: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
-	88,  // 123: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
-	35,  // 124: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
-	59,  // 125: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
-	40,  // 126: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
-	38,  // 127: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
-	64,  // 128: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
-	106, // [106:129] is the sub-list for method output_type
-	83,  // [83:106] is the sub-list for method input_type
-	83,  // [83:83] is the sub-list for extension type_name
-	83,  // [83:83] is the sub-list for extension extendee
-	0,   // [0:83] is the sub-list for field type_name
+	43,  // 18: understudy.control.v1.ForwardedRequest.pause:type_name -> understudy.control.v1.PauseRequest
+	37,  // 19: understudy.control.v1.ForwardedRequest.reload_cluster:type_name -> understudy.control.v1.ReloadClusterRequest
+	70,  // 20: understudy.control.v1.ForwardedRequest.exchange_history:type_name -> understudy.history.v1.ExchangeRequest
+	71,  // 21: understudy.control.v1.ForwardedRequest.resend_history:type_name -> understudy.history.v1.ResendHistoryRequest
+	31,  // 22: understudy.control.v1.ForwardedResponse.release_inflight:type_name -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 23: understudy.control.v1.ForwardedResponse.drop_inflight:type_name -> understudy.control.v1.DropInflightResponse
+	10,  // 24: understudy.control.v1.ForwardedResponse.retry_failed:type_name -> understudy.control.v1.RetryFailedResponse
+	17,  // 25: understudy.control.v1.ForwardedResponse.drop_failed:type_name -> understudy.control.v1.DropFailedResponse
+	5,   // 26: understudy.control.v1.ForwardedResponse.list_failed:type_name -> understudy.control.v1.ListFailedResponse
+	26,  // 27: understudy.control.v1.ForwardedResponse.list_inflight:type_name -> understudy.control.v1.ListInflightResponse
+	62,  // 28: understudy.control.v1.ForwardedResponse.status:type_name -> understudy.control.v1.StatusResponse
+	50,  // 29: understudy.control.v1.ForwardedResponse.takeovers:type_name -> understudy.control.v1.TakeoversResponse
+	8,   // 30: understudy.control.v1.ForwardedResponse.show_failed:type_name -> understudy.control.v1.ShowFailedResponse
+	29,  // 31: understudy.control.v1.ForwardedResponse.show_inflight:type_name -> understudy.control.v1.ShowInflightResponse
+	42,  // 32: understudy.control.v1.ForwardedResponse.handover:type_name -> understudy.control.v1.HandoverResponse
+	35,  // 33: understudy.control.v1.ForwardedResponse.control_workflows:type_name -> understudy.control.v1.ControlWorkflowsResponse
+	23,  // 34: understudy.control.v1.ForwardedResponse.adopt_failed:type_name -> understudy.control.v1.AdoptFailedResponse
+	12,  // 35: understudy.control.v1.ForwardedResponse.retry_failed_batch:type_name -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 36: understudy.control.v1.ForwardedResponse.edit_failed:type_name -> understudy.control.v1.EditFailedResponse
+	40,  // 37: understudy.control.v1.ForwardedResponse.reload:type_name -> understudy.control.v1.ReloadResponse
+	72,  // 38: understudy.control.v1.ForwardedResponse.exchange_health:type_name -> understudy.control.v1.ExchangeHealthResponse
+	22,  // 39: understudy.control.v1.ForwardedResponse.report_share:type_name -> understudy.control.v1.ReportShareResponse
+	44,  // 40: understudy.control.v1.ForwardedResponse.pause:type_name -> understudy.control.v1.PauseResponse
+	38,  // 41: understudy.control.v1.ForwardedResponse.reload_cluster:type_name -> understudy.control.v1.ReloadClusterResponse
+	73,  // 42: understudy.control.v1.ForwardedResponse.exchange_history:type_name -> understudy.history.v1.ExchangeResponse
+	74,  // 43: understudy.control.v1.ForwardedResponse.resend_history:type_name -> understudy.history.v1.ResendHistoryResponse
+	75,  // 44: understudy.control.v1.FailedMessage.keys:type_name -> understudy.history.v1.Key
+	2,   // 45: understudy.control.v1.ListFailedResponse.messages:type_name -> understudy.control.v1.FailedMessage
+	4,   // 46: understudy.control.v1.ListFailedResponse.causes:type_name -> understudy.control.v1.FailedCause
+	67,  // 47: understudy.control.v1.MessagePart.metadata:type_name -> understudy.control.v1.MessagePart.MetadataEntry
+	2,   // 48: understudy.control.v1.ShowFailedResponse.message:type_name -> understudy.control.v1.FailedMessage
+	7,   // 49: understudy.control.v1.ShowFailedResponse.parts:type_name -> understudy.control.v1.MessagePart
+	13,  // 50: understudy.control.v1.RetryFailedBatchResponse.results:type_name -> understudy.control.v1.RetryFailedResult
+	2,   // 51: understudy.control.v1.AdoptFailedRequest.message:type_name -> understudy.control.v1.FailedMessage
+	20,  // 52: understudy.control.v1.Share.workflows:type_name -> understudy.control.v1.SharedWorkflow
+	19,  // 53: understudy.control.v1.ReportShareRequest.share:type_name -> understudy.control.v1.Share
+	76,  // 54: understudy.control.v1.ListInflightResponse.position:type_name -> understudy.cluster.v1.Position
+	24,  // 55: understudy.control.v1.ListInflightResponse.messages:type_name -> understudy.control.v1.InflightMessage
+	24,  // 56: understudy.control.v1.ShowInflightResponse.message:type_name -> understudy.control.v1.InflightMessage
+	28,  // 57: understudy.control.v1.ShowInflightResponse.steps:type_name -> understudy.control.v1.InflightStep
+	7,   // 58: understudy.control.v1.ShowInflightResponse.parts:type_name -> understudy.control.v1.MessagePart
+	51,  // 59: understudy.control.v1.ControlWorkflowsResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	39,  // 60: understudy.control.v1.ReloadClusterResponse.nodes:type_name -> understudy.control.v1.NodeReload
+	40,  // 61: understudy.control.v1.NodeReload.reload:type_name -> understudy.control.v1.ReloadResponse
+	77,  // 62: understudy.control.v1.HandoverResponse.term:type_name -> understudy.cluster.v1.Term
+	77,  // 63: understudy.control.v1.HandoverResponse.new_term:type_name -> understudy.cluster.v1.Term
+	78,  // 64: understudy.control.v1.PauseResponse.unconfirmed:type_name -> understudy.failover.v1.HeardAge
+	62,  // 65: understudy.control.v1.NodeStatus.status:type_name -> understudy.control.v1.StatusResponse
+	56,  // 66: understudy.control.v1.WorkflowStatus.slices:type_name -> understudy.control.v1.WorkflowSlice
+	55,  // 67: understudy.control.v1.WorkflowStatus.unconnected:type_name -> understudy.control.v1.Unconnected
+	52,  // 68: understudy.control.v1.WorkflowStatus.account:type_name -> understudy.control.v1.Account
+	54,  // 69: understudy.control.v1.StepTotals.buckets:type_name -> understudy.control.v1.StepBucket
+	57,  // 70: understudy.control.v1.RestartPluginResponse.before:type_name -> understudy.control.v1.PluginStatus
+	57,  // 71: understudy.control.v1.RestartPluginResponse.after:type_name -> understudy.control.v1.PluginStatus
+	68,  // 72: understudy.control.v1.Figure.labels:type_name -> understudy.control.v1.Figure.LabelsEntry
+	79,  // 73: understudy.control.v1.StatusResponse.role:type_name -> understudy.failover.v1.Role
+	77,  // 74: understudy.control.v1.StatusResponse.term:type_name -> understudy.cluster.v1.Term
+	51,  // 75: understudy.control.v1.StatusResponse.workflows:type_name -> understudy.control.v1.WorkflowStatus
+	57,  // 76: understudy.control.v1.StatusResponse.plugins:type_name -> understudy.control.v1.PluginStatus
+	80,  // 77: understudy.control.v1.StatusResponse.election:type_name -> understudy.failover.v1.StatusResponse
+	81,  // 78: understudy.control.v1.StatusResponse.mirror:type_name -> understudy.cachesync.v1.StatusResponse
+	60,  // 79: understudy.control.v1.StatusResponse.program:type_name -> understudy.control.v1.ProgramStatus
+	53,  // 80: understudy.control.v1.StatusResponse.steps:type_name -> understudy.control.v1.StepTotals
+	48,  // 81: understudy.control.v1.StatusResponse.others:type_name -> understudy.control.v1.NodeStatus
+	61,  // 82: understudy.control.v1.StatusResponse.figures:type_name -> understudy.control.v1.Figure
+	82,  // 83: understudy.control.v1.StatusResponse.health:type_name -> understudy.control.v1.Health
+	19,  // 84: understudy.control.v1.StatusResponse.shares:type_name -> understudy.control.v1.Share
+	65,  // 85: understudy.control.v1.AspectsResponse.components:type_name -> understudy.control.v1.WovenComponent
+	66,  // 86: understudy.control.v1.AspectsResponse.agents:type_name -> understudy.control.v1.AgentEvents
+	47,  // 87: understudy.control.v1.ControlService.Status:input_type -> understudy.control.v1.StatusRequest
+	41,  // 88: understudy.control.v1.ControlService.Handover:input_type -> understudy.control.v1.HandoverRequest
+	43,  // 89: understudy.control.v1.ControlService.Pause:input_type -> understudy.control.v1.PauseRequest
+	45,  // 90: understudy.control.v1.ControlService.ChangeMembers:input_type -> understudy.control.v1.ChangeMembersRequest
+	3,   // 91: understudy.control.v1.ControlService.ListFailed:input_type -> understudy.control.v1.ListFailedRequest
+	6,   // 92: understudy.control.v1.ControlService.ShowFailed:input_type -> understudy.control.v1.ShowFailedRequest
+	9,   // 93: understudy.control.v1.ControlService.RetryFailed:input_type -> understudy.control.v1.RetryFailedRequest
+	11,  // 94: understudy.control.v1.ControlService.RetryFailedBatch:input_type -> understudy.control.v1.RetryFailedBatchRequest
+	14,  // 95: understudy.control.v1.ControlService.EditFailed:input_type -> understudy.control.v1.EditFailedRequest
+	16,  // 96: understudy.control.v1.ControlService.DropFailed:input_type -> understudy.control.v1.DropFailedRequest
+	25,  // 97: understudy.control.v1.ControlService.ListInflight:input_type -> understudy.control.v1.ListInflightRequest
+	27,  // 98: understudy.control.v1.ControlService.ShowInflight:input_type -> understudy.control.v1.ShowInflightRequest
+	30,  // 99: understudy.control.v1.ControlService.ReleaseInflight:input_type -> understudy.control.v1.ReleaseInflightRequest
+	32,  // 100: understudy.control.v1.ControlService.DropInflight:input_type -> understudy.control.v1.DropInflightRequest
+	83,  // 101: understudy.control.v1.ControlService.SearchHistory:input_type -> understudy.history.v1.SearchHistoryRequest
+	84,  // 102: understudy.control.v1.ControlService.ShowHistory:input_type -> understudy.history.v1.ShowHistoryRequest
+	71,  // 103: understudy.control.v1.ControlService.ResendHistory:input_type -> understudy.history.v1.ResendHistoryRequest
+	85,  // 104: understudy.control.v1.ControlService.EraseHistory:input_type -> understudy.history.v1.EraseHistoryRequest
+	34,  // 105: understudy.control.v1.ControlService.ControlWorkflows:input_type -> understudy.control.v1.ControlWorkflowsRequest
+	58,  // 106: understudy.control.v1.ControlService.RestartPlugin:input_type -> understudy.control.v1.RestartPluginRequest
+	36,  // 107: understudy.control.v1.ControlService.Reload:input_type -> understudy.control.v1.ReloadRequest
+	37,  // 108: understudy.control.v1.ControlService.ReloadCluster:input_type -> understudy.control.v1.ReloadClusterRequest
+	63,  // 109: understudy.control.v1.ControlService.Aspects:input_type -> understudy.control.v1.AspectsRequest
+	62,  // 110: understudy.control.v1.ControlService.Status:output_type -> understudy.control.v1.StatusResponse
+	42,  // 111: understudy.control.v1.ControlService.Handover:output_type -> understudy.control.v1.HandoverResponse
+	44,  // 112: understudy.control.v1.ControlService.Pause:output_type -> understudy.control.v1.PauseResponse
+	46,  // 113: understudy.control.v1.ControlService.ChangeMembers:output_type -> understudy.control.v1.ChangeMembersResponse
+	5,   // 114: understudy.control.v1.ControlService.ListFailed:output_type -> understudy.control.v1.ListFailedResponse
+	8,   // 115: understudy.control.v1.ControlService.ShowFailed:output_type -> understudy.control.v1.ShowFailedResponse
+	10,  // 116: understudy.control.v1.ControlService.RetryFailed:output_type -> understudy.control.v1.RetryFailedResponse
+	12,  // 117: understudy.control.v1.ControlService.RetryFailedBatch:output_type -> understudy.control.v1.RetryFailedBatchResponse
+	15,  // 118: understudy.control.v1.ControlService.EditFailed:output_type -> understudy.control.v1.EditFailedResponse
+	17,  // 119: understudy.control.v1.ControlService.DropFailed:output_type -> understudy.control.v1.DropFailedResponse
+	26,  // 120: understudy.control.v1.ControlService.ListInflight:output_type -> understudy.control.v1.ListInflightResponse
+	29,  // 121: understudy.control.v1.ControlService.ShowInflight:output_type -> understudy.control.v1.ShowInflightResponse
+	31,  // 122: understudy.control.v1.ControlService.ReleaseInflight:output_type -> understudy.control.v1.ReleaseInflightResponse
+	33,  // 123: understudy.control.v1.ControlService.DropInflight:output_type -> understudy.control.v1.DropInflightResponse
+	86,  // 124: understudy.control.v1.ControlService.SearchHistory:output_type -> understudy.history.v1.SearchHistoryResponse
+	87,  // 125: understudy.control.v1.ControlService.ShowHistory:output_type -> understudy.history.v1.ShowHistoryResponse
+	74,  // 126: understudy.control.v1.ControlService.ResendHistory:output_type -> understudy.history.v1.ResendHistoryResponse
+	88,  // 127: understudy.control.v1.ControlService.EraseHistory:output_type -> understudy.history.v1.EraseHistoryResponse
+	35,  // 128: understudy.control.v1.ControlService.ControlWorkflows:output_type -> understudy.control.v1.ControlWorkflowsResponse
+	59,  // 129: understudy.control.v1.ControlService.RestartPlugin:output_type -> understudy.control.v1.RestartPluginResponse
+	40,  // 130: understudy.control.v1.ControlService.Reload:output_type -> understudy.control.v1.ReloadResponse
+	38,  // 131: understudy.control.v1.ControlService.ReloadCluster:output_type -> understudy.control.v1.ReloadClusterResponse
+	64,  // 132: understudy.control.v1.ControlService.Aspects:output_type -> understudy.control.v1.AspectsResponse
+	110, // [110:133] is the sub-list for method output_type
+	87,  // [87:110] is the sub-list for method input_type
+	87,  // [87:87] is the sub-list for extension type_name
+	87,  // [87:87] is the sub-list for extension extendee
+	0,   // [0:87] is the sub-list for field type_name
 }
 
 func init() { file_understudy_control_v1_control_proto_init() }
@@ -6881,6 +6975,8 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedRequest_Reload)(nil),
 		(*ForwardedRequest_ExchangeHealth)(nil),
 		(*ForwardedRequest_ReportShare)(nil),
+		(*ForwardedRequest_Pause)(nil),
+		(*ForwardedRequest_ReloadCluster)(nil),
 		(*ForwardedRequest_ExchangeHistory)(nil),
 		(*ForwardedRequest_ResendHistory)(nil),
 	}
@@ -6903,6 +6999,8 @@ func file_understudy_control_v1_control_proto_init() {
 		(*ForwardedResponse_Reload)(nil),
 		(*ForwardedResponse_ExchangeHealth)(nil),
 		(*ForwardedResponse_ReportShare)(nil),
+		(*ForwardedResponse_Pause)(nil),
+		(*ForwardedResponse_ReloadCluster)(nil),
 		(*ForwardedResponse_ExchangeHistory)(nil),
 		(*ForwardedResponse_ResendHistory)(nil),
 	}
