@@ -136,7 +136,7 @@ func TestLoadFaults(t *testing.T) {
 		"only a comment": {"# nothing\n", []string{"adapter.yaml:1: adapter: the file is empty"}},
 		"null":           {"~\n", []string{"adapter.yaml:1: the file: an empty value is not allowed"}},
 		"no YAML":        {"adapter:\n  id: [\n", []string{"adapter.yaml:", "this is not YAML"}},
-		"XML":            {"\uFEFF<?xml version=\"1.0\"?>\n<adapter>\n  <unique-id>a: b</unique-id>\n</adapter>", []string{"adapter.yaml:1: this is XML", "adapter.config"}},
+		"XML":            {"\uFEFF<?xml version=\"1.0\"?>\n<adapter>\n  <unique-id>a: b</unique-id>\n</adapter>", []string{"adapter.yaml:1: this is XML", "bootstrap import"}},
 		"not text":       {"\xff\xfe\x00", []string{"adapter.yaml"}},
 		"two documents":  {workflowText() + "---\nadapter: {}\n", []string{"adapter.yaml:9: a second YAML document"}},
 		"no adapter":     {"adaptor: {}\n", []string{"adapter.yaml:1: adaptor: unknown key; want adapter, tests", "adapter.yaml:1: adapter: missing"}},

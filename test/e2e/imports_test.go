@@ -232,7 +232,7 @@ var importRules = []importRule{
 		ours: []string{
 			"bootstrap/node", "bootstrap/config", "bootstrap/control", "bootstrap/management", "bootstrap/scaffold", "bootstrap/components/pipelinetest", "bootstrap/supervisor",
 			"bootstrap/adapter/...", "bootstrap/host", "failover", "plugins/contract/...", "proto/gen/...", "internal/kubeapi", "internal/property",
-			"bootstrap/components", "bootstrap/components/catalog", "plugins/component", "internal/spelling", "bootstrap/history/timeline",
+			"bootstrap/components", "bootstrap/components/catalog", "plugins/component", "internal/spelling", "bootstrap/history/timeline", "bootstrap/interlok",
 		},
 		anyThird: true,
 		// Of adapter the ids of messages, of host the takeover reports, of failover the files of a node that is stopped.
@@ -244,7 +244,7 @@ var importRules = []importRule{
 			"bootstrap/config", "bootstrap/control", "bootstrap/host", "bootstrap/loader", "bootstrap/management", "bootstrap/adapter/...", "bootstrap/supervisor",
 			"internal/componentrpc", "plugins/component", "bootstrap/health", "bootstrap/monitor", "bootstrap/notify/...",
 			"bootstrap/budget", "bootstrap/versions", "bootstrap/components/...", "bootstrap/floating", "failover", "failover/tcp", "cachesync/ehcache", "cachesync/peer", "profiler", "plugins/contract/...",
-			"bootstrap/history/...", "bootstrap/gate", "internal/diskspace",
+			"bootstrap/history/...", "bootstrap/gate", "bootstrap/interlok", "internal/diskspace",
 			"proto/gen/...", "internal/boottime", "internal/durable", "internal/property",
 		},
 		anyThird: true,
@@ -261,7 +261,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/interlok/..."},
 		ours:     []string{"bootstrap/interlok/...", "bootstrap/adapter/spec", "internal/textfile"},
-		third:    []string{"gopkg.in/yaml.v3", "github.com/magiconair/properties", "golang.org/x/text/encoding/..."},
+		third:    []string{"gopkg.in/yaml.v3"},
 		why:      "the translation of adapter.xml produces text, and builds no component",
 	},
 	{
@@ -354,7 +354,7 @@ var importRules = []importRule{
 	{
 		packages: []string{"bootstrap/adapter/..."},
 		ours:     []string{"bootstrap/adapter/...", "bootstrap/budget", "bootstrap/health", "profiler", "internal/textfile", "internal/yamltree", "plugins/component"},
-		third:    []string{"gopkg.in/yaml.v3", "github.com/agnivade/levenshtein", "github.com/google/uuid", "github.com/cenkalti/backoff/v5", "golang.org/x/time/rate", "golang.org/x/sync/errgroup"},
+		third:    []string{"gopkg.in/yaml.v3", "github.com/agnivade/levenshtein", "github.com/google/uuid", "github.com/cenkalti/backoff/v5", "golang.org/x/time/rate", "golang.org/x/sync/errgroup", "github.com/magiconair/properties"},
 		why:      "the engine does no I/O: components, gate and mirror come in through its ports",
 	},
 	{

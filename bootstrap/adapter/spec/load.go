@@ -16,6 +16,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/internal/textfile"
 )
 
@@ -42,18 +43,29 @@ func Load(file string) (*Config, error) {
 	return parse(file, text)
 }
 
-func parse(file string, text []byte) (*Config, error) {
-	return parseWith(file, text, func(_, path string) ([]byte, error) { return os.ReadFile(path) })
+func parse(file string, text []byte) (*Config, error) { return LoadGenerated(file, text, nil) }
+
+// LoadGenerated is Load for a text that was generated from file. lines maps its lines to those of the file, which errors then name.
+func LoadGenerated(file string, text []byte, lines map[int]int) (*Config, error) {
+	return parseWith(file, text, lines, func(_, path string) ([]byte, error) { return os.ReadFile(path) })
 }
 
-// parseWith is parse with a function that reads included files.
-func parseWith(file string, text []byte, readFile func(name, path string) ([]byte, error)) (*Config, error) {
+func renumber(n *yaml.Node, lines map[int]int) {
+	if line, found := lines[n.Line]; found {
+		n.Line = line
+	}
+	for _, child := range n.Content {
+		renumber(child, lines)
+	}
+}
+
+// parseWith is LoadGenerated with a function that reads included files.
+func parseWith(file string, text []byte, lines map[int]int, readFile func(name, path string) ([]byte, error)) (*Config, error) {
 	if len(text) > maxFileSize {
 		return nil, fmt.Errorf("%s:1: the file has more than %d bytes", file, maxFileSize)
 	}
 	if bytes.HasPrefix(bytes.TrimLeft(text, "\uFEFF \t\r\n"), []byte("<")) { // no YAML of ours begins so
-		return nil, fmt.Errorf("%s:1: this is XML, as Interlok has it; an adapter file is YAML here, with components of its own: write one beside it, "+
-			"and name it with adapter.config", file)
+		return nil, fmt.Errorf("%s:1: this is XML; convert it with bootstrap import", file)
 	}
 	decoded, err := textfile.UTF8(text)
 	if err != nil {
@@ -64,7 +76,10 @@ func parseWith(file string, text []byte, readFile func(name, path string) ([]byt
 		return nil, withoutSecrets(err, string(decoded))
 	}
 	r := &reader{file: file, texts: []string{string(decoded)}, readFile: readFile, sources: []Source{{Path: file, Text: text}}}
-	cfg := r.config(r.expand(root))
+	renumber(root, lines)
+	root = r.expand(root)
+	r.applyVariableFiles(root)
+	cfg := r.config(root)
 	sum := sha256.Sum256(text)
 	if len(r.included) > 0 {
 		sum = sha256.Sum256(append(sum[:], strings.Join(r.included, " ")...))
@@ -72,7 +87,9 @@ func parseWith(file string, text []byte, readFile func(name, path string) ([]byt
 	cfg.File, cfg.Digest, cfg.Warnings = file, hex.EncodeToString(sum[:]), r.warnings
 	r.addResources(cfg)
 	cfg.Secrets, cfg.Sources = r.secrets, r.sources
-	return cfg, withoutSecrets(r.err(), r.texts...)
+	var secrets redact.Secrets
+	secrets.Add(r.secrets...)
+	return cfg, secrets.Error(withoutSecrets(r.err(), r.texts...))
 }
 
 // yamlLine finds the line in an error of the YAML parser, which has it in the text only.

@@ -27,7 +27,7 @@ const wholeFile = "the file"
 
 // adapterKeys are what the adapter itself has.
 func adapterKeys() []string {
-	return []string{"id", "resources", "http", "on-error", "failed", "channels"}
+	return []string{"id", "resources", "http", "on-error", "failed", "channels", "variables"}
 }
 
 // values are the settings of one mapping.

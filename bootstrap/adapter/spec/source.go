@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 
 	"gopkg.in/yaml.v3"
 
@@ -24,7 +25,7 @@ func LoadSources(file string, sources []Source) (*Config, error) {
 	if len(sources) == 0 {
 		return nil, errors.New("the adapter file is missing")
 	}
-	return parseWith(file, sources[0].Text, func(name, _ string) ([]byte, error) {
+	return parseWith(file, sources[0].Text, nil, func(name, _ string) ([]byte, error) {
 		for _, s := range sources[1:] {
 			if s.Path == name {
 				return s.Text, nil
@@ -48,6 +49,9 @@ func (r *reader) include(name, path string) ([]byte, error) {
 
 // Tree parses the file, and writes out its aliases. It returns nil for a file that is YAML only when its variables are replaced.
 func (s Source) Tree() *yaml.Node {
+	if strings.HasSuffix(s.Path, variablesSuffix) {
+		return variablesTree(s.Text)
+	}
 	text, err := textfile.UTF8(s.Text)
 	if err != nil {
 		return nil

@@ -3,8 +3,11 @@ package spec
 import (
 	"encoding/base64"
 	"fmt"
+	"net/url"
 	"os"
+	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -41,6 +44,11 @@ func valueOf(lookup func(name string) (string, bool), name, fallback, function s
 	if value == "" && fallback != "" {
 		value = fallback[1:]
 	}
+	return convert(name, value, function)
+}
+
+// convert applies the function of ${NAME|function} to a value.
+func convert(name, value, function string) (string, error) {
 	switch function {
 	case "":
 	case "base64decode":
@@ -49,13 +57,46 @@ func valueOf(lookup func(name string) (string, bool), name, fallback, function s
 			return "", fmt.Errorf("environment variable %s is not base64: %w", name, err)
 		}
 		value = string(decoded)
+	case "escape":
+		quoted := strconv.Quote(value)
+		value = quoted[1 : len(quoted)-1]
+	case "urlencode":
+		value = strings.ReplaceAll(url.QueryEscape(value), "+", "%20")
+	case "path":
+		var local bool
+		if value, local = LocalPath(value); !local {
+			return "", fmt.Errorf("variable %s is neither a path nor a file URL", name)
+		}
 	default:
-		return value, fmt.Errorf("${%s|%s}: unknown function %q; allowed here: base64decode", name, function, function)
+		return value, fmt.Errorf("${%s|%s}: unknown function %q; allowed here: base64decode, escape, path, urlencode", name, function, function)
 	}
 	if !utf8.ValidString(value) {
 		return "", fmt.Errorf("environment variable %s is not valid UTF-8", name)
 	}
 	return value, nil
+}
+
+// LocalPath returns the path of a file URL, or a path as it is. As in Interlok, file://localhost/./in is relative to the working
+// directory. local is false for any other URL.
+func LocalPath(text string) (path string, local bool) {
+	rest, isURL := strings.CutPrefix(text, "file:")
+	if !isURL {
+		return text, !strings.Contains(text, "://")
+	}
+	if after, found := strings.CutPrefix(rest, "//"); found {
+		host, tail, _ := strings.Cut(after, "/")
+		if host != "" && host != "localhost" {
+			return text, false
+		}
+		rest = "/" + tail
+	}
+	if decoded, err := url.PathUnescape(rest); err == nil {
+		rest = decoded
+	}
+	if strings.HasPrefix(rest, "/.") || filepath.VolumeName(strings.TrimPrefix(rest, "/")) != "" {
+		rest = strings.TrimPrefix(rest, "/")
+	}
+	return rest, true
 }
 
 // KeepVariables makes ${NAME} in a text safe from being replaced.
