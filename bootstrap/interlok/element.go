@@ -20,6 +20,8 @@ type element struct {
 	parent         *element
 	file           string
 	line           int
+	// includedAt is the xi:include that this element replaces, or nil.
+	includedAt *element
 
 	read, textRead bool
 	// closed means that nothing below this element is reported as unread.
@@ -94,6 +96,24 @@ func (e *element) take(wanted func(*element) bool) []*element {
 func (e *element) ignore(names ...string) {
 	for _, c := range e.take(func(c *element) bool { return slices.Contains(names, c.name) }) {
 		c.closed = true
+	}
+}
+
+// close accepts everything below the element.
+func (e *element) close() {
+	if e != nil {
+		e.closed = true
+	}
+}
+
+// walk visits the element and all below it, without reading them.
+func (e *element) walk(visit func(*element)) {
+	if e == nil {
+		return
+	}
+	visit(e)
+	for _, c := range e.children {
+		c.walk(visit)
 	}
 }
 
@@ -222,7 +242,7 @@ func (e *element) note(gap bool, format string, args ...any) {
 	if e == nil { // required has reported the absence
 		return
 	}
-	f := Finding{File: e.file, Line: e.line, Component: e.kind(), Text: printable(fmt.Sprintf(format, args...)), Gap: gap}
+	f := Finding{File: e.file, Line: e.line, Component: e.kind(), Text: withoutSecrets(printable(fmt.Sprintf(format, args...))), Gap: gap}
 	if !slices.Contains(e.findings, f) {
 		e.findings = append(e.findings, f)
 	}

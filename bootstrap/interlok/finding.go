@@ -1,6 +1,7 @@
 package interlok
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -48,6 +49,24 @@ func collect(e *element, skip map[*element]bool) []Finding {
 		}
 	}
 	return found
+}
+
+// sorted returns each finding once, in the order of the files.
+func sorted(findings []Finding) []Finding {
+	slices.SortFunc(findings, func(a, b Finding) int {
+		return cmp.Or(strings.Compare(a.File, b.File), a.Line-b.Line, strings.Compare(a.String(), b.String()))
+	})
+	return slices.Compact(findings)
+}
+
+// compact returns the first of each text.
+func compact(texts []string) (distinct []string) {
+	for _, text := range texts {
+		if !slices.Contains(distinct, text) {
+			distinct = append(distinct, text)
+		}
+	}
+	return distinct
 }
 
 func unread(e *element) Finding {

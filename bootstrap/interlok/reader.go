@@ -8,7 +8,7 @@ import (
 	"io"
 	"strings"
 
-	"golang.org/x/text/encoding/ianaindex"
+	"github.com/understudy-ha/understudy/internal/textfile"
 )
 
 // maxDepth is the deepest nesting of elements that is read.
@@ -16,14 +16,12 @@ const maxDepth = 200
 
 // parseXML reads one document. It knows only the five predefined entities, and opens nothing.
 func parseXML(file string, text []byte) (*element, error) {
-	decoder := xml.NewDecoder(bytes.NewReader(bytes.TrimPrefix(text, []byte("\uFEFF"))))
-	decoder.CharsetReader = func(label string, input io.Reader) (io.Reader, error) {
-		encoding, err := ianaindex.IANA.Encoding(label)
-		if err != nil || encoding == nil {
-			return nil, errors.New("the encoding is not supported; save the file as UTF-8")
-		}
-		return encoding.NewDecoder().Reader(input), nil
+	text, err := textfile.UTF8(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
 	}
+	decoder := xml.NewDecoder(bytes.NewReader(text))
+	decoder.CharsetReader = textfile.XMLCharset
 	document := &element{}
 	current, texts := document, [][]byte{nil}
 	for {

@@ -1,10 +1,10 @@
 package interlok
 
 import (
-	"net/url"
-	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 )
 
 // maxSharedUses bounds the shared components that one workflow expands, because services that use each other twice grow exponentially.
@@ -18,8 +18,17 @@ type scope struct {
 	variables map[string]string
 	// configDir is the folder of adapter.xml.
 	configDir string
-	// consumer is the workflow's consumer.
-	consumer *element
+	// properties are those of bootstrap.properties.
+	properties map[string]string
+
+	// workflow is the element that is being translated, and consumer and handler are its consumer and its error handler.
+	workflow, consumer, handler *element
+	// workflowID is the name that Interlok gives it.
+	workflowID string
+	// charset is the encoding that the consumer declares for its messages, or "".
+	charset string
+	// These record what the steps so far do: answer a sender, write the message somewhere, name a file after the message's id.
+	replies, keeps, namedByID bool
 	// used are the elements outside the workflow on which it depends. Their findings count for it.
 	used []*element
 	// expanding are the shared services that are being translated, outermost first.
@@ -33,6 +42,21 @@ func (s *scope) use(e *element) {
 		e.read = true
 		s.used = append(s.used, e)
 	}
+}
+
+// walk visits all elements that can act on the workflow's messages.
+func (s *scope) walk(visit func(*element)) {
+	s.workflow.walk(visit)
+	s.handler.walk(visit)
+	for _, shared := range s.sharedServices {
+		shared.walk(visit)
+	}
+}
+
+// mentions reports whether a word occurs in the text of one of those elements.
+func (s *scope) mentions(word string) (found bool) {
+	s.walk(func(e *element) { found = found || strings.Contains(e.value, word) })
+	return found
 }
 
 // lookup returns the shared component that e names, or nil after a gap.
@@ -90,18 +114,25 @@ func (s *scope) resolve(text string) string {
 }
 
 // path returns the local path for the file URL or path in e, with its references. Any other URL is a gap.
-func (s *scope) path(e *element) string {
-	text := strings.TrimSpace(e.ownRef())
-	path, local := localPath(s.resolve(text))
+func (s *scope) path(e *element) string { return s.pathOf(e, strings.TrimSpace(e.ownRef())) }
+
+// pathOf is path for a text that came from e.
+func (s *scope) pathOf(e *element, text string) string {
+	// Interlok does not take the dot for a host, so this URL means the folder at the root.
+	if rest, found := strings.CutPrefix(s.resolve(text), "file://./"); found {
+		e.differs("as in Interlok, this is the absolute path /%s; write file:///./%[1]s for a relative one", rest)
+		return "/" + rest
+	}
+	path, local := spec.LocalPath(s.resolve(text))
 	if !local {
 		e.gap("%s is not a local file", s.resolve(text))
 		return ""
 	}
 	// A reference stays if it is the start of the URL, or lies in its path.
-	kept, _ := localPath(text)
+	kept, _ := spec.LocalPath(text)
 	resolved := s.resolve(kept)
 	if name, rest, found := strings.Cut(strings.TrimPrefix(text, marker), marker); found && strings.HasPrefix(text, marker) {
-		start, _ := localPath(s.resolve(reference(name)))
+		start, _ := spec.LocalPath(s.resolve(reference(name)))
 		kept, resolved = reference(name+"|path")+rest, start+s.resolve(rest)
 		if start == reference(name) { // a variable of the environment
 			return kept
@@ -111,26 +142,4 @@ func (s *scope) path(e *element) string {
 		return kept
 	}
 	return path
-}
-
-// localPath converts a file URL as Interlok writes them: file://localhost/./in and file:///./in are relative to the working directory.
-func localPath(text string) (path string, local bool) {
-	rest, isURL := strings.CutPrefix(text, "file:")
-	if !isURL {
-		return text, !strings.Contains(text, "://")
-	}
-	if after, found := strings.CutPrefix(rest, "//"); found {
-		host, tail, _ := strings.Cut(after, "/")
-		if host != "" && host != "localhost" {
-			return text, false
-		}
-		rest = "/" + tail
-	}
-	if decoded, err := url.PathUnescape(rest); err == nil {
-		rest = decoded
-	}
-	if rest == "/." || strings.HasPrefix(rest, "/./") || strings.HasPrefix(rest, "/../") || filepath.VolumeName(strings.TrimPrefix(rest, "/")) != "" {
-		rest = strings.TrimPrefix(rest, "/")
-	}
-	return rest, true
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,6 +18,35 @@ type object struct {
 	keys    []string
 	values  []any
 	comment string
+	// line is where adapter.xml has this object, or 0.
+	line int
+}
+
+// at makes errors in the object name the line of an element, or of the include that it came from.
+func (o *object) at(e *element) *object {
+	if e != nil {
+		o.line = e.line
+	}
+	for ; e != nil; e = e.parent {
+		if e.includedAt != nil {
+			o.line = e.includedAt.line
+		}
+	}
+	return o
+}
+
+// get returns the value of a key, or nil.
+func (o *object) get(key string) any {
+	if i := slices.Index(o.keys, key); i >= 0 {
+		return o.values[i]
+	}
+	return nil
+}
+
+func (o *object) remove(key string) {
+	if i := slices.Index(o.keys, key); i >= 0 {
+		o.keys, o.values = slices.Delete(o.keys, i, i+1), slices.Delete(o.values, i, i+1)
+	}
 }
 
 // fields returns an object with these keys and values, which alternate.
@@ -57,17 +87,19 @@ type step struct {
 	config any
 }
 
-// mutation returns a step that runs these lines of Bloblang. What they do not assign stays as it is.
-func mutation(lines ...string) step {
-	return step{kind: "mutation", config: strings.Join(lines, "\n")}
+// mapping returns a step that runs these lines of Bloblang. Unless they assign root, the content stays byte for byte.
+func mapping(lines ...string) step {
+	return step{kind: "mapping", config: strings.Join(lines, "\n")}
 }
 
 // render prints a document.
-func render(root *object) ([]byte, error) {
+func render(root *object) ([]byte, error) { return encode(node(root)) }
+
+func encode(root *yaml.Node) ([]byte, error) {
 	var out bytes.Buffer
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
-	if err := encoder.Encode(node(root)); err != nil {
+	if err := encoder.Encode(root); err != nil {
 		return nil, fmt.Errorf("printing the translation: %w", err)
 	}
 	return out.Bytes(), encoder.Close()
@@ -80,7 +112,7 @@ func node(value any) *yaml.Node {
 		if v == nil {
 			return n
 		}
-		n.HeadComment = v.comment
+		n.HeadComment, n.Line = v.comment, v.line
 		for i, key := range v.keys {
 			n.Content = append(n.Content, node(key), node(v.values[i]))
 		}

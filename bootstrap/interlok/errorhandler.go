@@ -1,0 +1,105 @@
+package interlok
+
+import "time"
+
+// maxRetries is the most that a workflow's retry allows.
+const maxRetries = 1000
+
+// nearestHandler returns the error handler of the workflow, else of its channel, else of the adapter; nil if that one does nothing.
+func nearestHandler(s *scope, workflow *element) *element {
+	for e := workflow; e != nil; e = e.parent {
+		handler := e.child("message-error-handler")
+		if handler == nil {
+			continue
+		}
+		s.use(handler)
+		if handler.ignore("unique-id"); handler.kind() == "null-processing-exception-handler" {
+			return nil
+		}
+		return handler
+	}
+	return nil
+}
+
+// handlerTable has an entry for each error handler, which returns the workflow's retry.
+func handlerTable() map[string]func(e *element) *object {
+	return map[string]func(*element) *object{
+		"standard-processing-exception-handler": func(*element) *object { return fields("max", 0) },
+		"retry-message-error-handler": func(e *element) *object {
+			e.ignore("lock-timeout")
+			limit := e.integer("retry-limit", 10)
+			if limit <= 0 || limit > maxRetries {
+				limit = maxRetries
+				e.differs("a message is retried at most %d times", maxRetries)
+			}
+			e.differs("only the failed step is retried, later messages wait behind it, and errors in the content are not retried")
+			return fields("max", limit, "delay", max(e.duration("retry-interval", 10*time.Minute), time.Millisecond), "factor", 1, "steps", "all")
+		},
+	}
+}
+
+// errorHandling sets the workflow's retry, and returns its on-error. Where Interlok would discard a message, it goes to the store.
+func errorHandling(s *scope, settings *object, in consumer) any {
+	e := s.handler
+	if s.workflow.kind() == transactedWorkflow {
+		if strict := s.workflow.boolean("strict", true); e == nil {
+			return "source"
+		} else if strict {
+			s.workflow.gap("a message cannot both go to an error handler and be rolled back; set strict to false, or remove the handler")
+		}
+	}
+	retry, found := choose(e, "error handler", handlerTable())
+	if !found {
+		return "store"
+	}
+	settings.set("retry", retry(e))
+	steps, out := handlerSteps(s, e.child("processing-exception-service"))
+	if len(steps) == 0 && out.keys[0] == "drop" {
+		return "store"
+	}
+	if !s.keeps {
+		e.differs("the handler writes the message nowhere, so a failed message is not kept")
+	}
+	if len(steps) > 0 || readsMetadata(out) {
+		steps = append(in.metadata[:len(in.metadata):len(in.metadata)], steps...)
+	}
+	if s.mentions("workflowId") {
+		steps = append([]step{mapping("meta workflowId = " + quote(s.workflowID))}, steps...)
+	}
+	steps = append(in.original[:len(in.original):len(in.original)], steps...)
+	return fields("original", true).setIf(len(steps) > 0, "services", topLevel(e, steps)).set("producer", out).at(e)
+}
+
+// handlerSteps translates the service of a handler. A handler that only calls a producer gets it as its own.
+func handlerSteps(s *scope, e *element) ([]step, *object) {
+	s.keeps = false
+	if only := soleService(e); only.kind() == "standalone-producer" && !only.has("continue-on-fail") {
+		e.ignore("unique-id")
+		e.child("services").all()
+		only.ignore("unique-id")
+		return finalProducer(s, only.child("producer"), s.connection(only.child("connection")))
+	}
+	steps := handlerServices(s, e)
+	if n := len(steps) - 1; n >= 0 && steps[n].kind == "reply" && !s.keeps {
+		// As the producer, a reply passes the message on to the store if no sender gets it.
+		s.keeps = true
+		return steps[:n], fields("reply", steps[n].config)
+	}
+	return steps, drop()
+}
+
+// soleService returns e, or its only service if e is a list without options.
+func soleService(e *element) *element {
+	if e.kind() != "service-list" {
+		return e
+	}
+	for _, c := range e.children {
+		if c.name != "unique-id" && c.name != "services" {
+			return e
+		}
+	}
+	if list := e.child("services"); list != nil && len(list.children) == 1 {
+		return list.children[0]
+	}
+	return e
+}

@@ -1,0 +1,135 @@
+package interlok
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// requestTimeout is used where Interlok would wait for ever.
+const requestTimeout = 5 * time.Minute
+
+func httpProducer(s *scope, e, connection *element, final bool) producer {
+	needsNo(connection, e)
+	e.ignore("response-header-handler", "ignore-reply-metadata") // a producer discards the response
+	config := producerRequest(s, e)
+	if !final && e.boolean("ignore-server-response-code", false) {
+		config.set("split_response", false)
+	}
+	return producer{kind: "http", config: config}
+}
+
+// producerRequest reads the request of one of the HTTP producers.
+func producerRequest(s *scope, e *element) *object {
+	for name, payload := range map[string]string{"request-body": "input", "response-body": "output"} {
+		if body := e.child(name); body != nil && !strings.HasSuffix(body.kind(), "-payload-data-"+payload+"-parameter") &&
+			body.kind() != "stream-payload-"+payload+"-parameter" {
+			body.unsupported("only the payload is supported as the body")
+		}
+	}
+	url := produceTarget(e, "url")
+	address := interpolate(url.expression(s))
+	if len(url.keys) == 0 {
+		address = template(url.text, url.expression(s))
+	}
+	config := request(s, e, address, requestMethod(e.child("method-provider")), contentType(s, e.child("content-type-provider"), "text/plain"))
+	if e.boolean("always-send-payload", false) {
+		config.remove("body_verbs")
+	}
+	return config.setIf(e.boolean("ignore-server-response-code", false), "any_status", true).
+		setIf(!e.boolean("allow-redirect", true), "follow_redirects", false)
+}
+
+func requestMethod(e *element) string {
+	switch e.kind() {
+	case "", "http-configured-request-method":
+		return strings.TrimSpace(e.text("method", "POST"))
+	case "http-metadata-request-method":
+		return interpolate(metadataOr(e.required("metadata-key").ownText(), e.text("default-method", "POST")) + ".uppercase()")
+	}
+	e.unsupported("this method provider is not supported")
+	return "POST"
+}
+
+// request returns the options that producers and services have in common. As in Interlok, values in the URL are not escaped.
+func request(s *scope, e *element, url, verb, contentType string) *object {
+	config, headers, withBody := fields("url", url, "verb", verb), fields(), []string{"POST", "PUT", "PATCH"}
+	config.setIf(!slices.Contains(withBody, verb), "body_verbs", withBody).set("headers", headers)
+	addHeaders(e.child("request-header-provider"), headers, config, "metadata")
+	headers.set("Content-Type", contentType)
+	switch login := e.child("authenticator"); login.kind() {
+	case "", "http-no-authentication":
+	case "http-configured-username-password":
+		user := login.ref("username", "")
+		if expression(s, login, user) != quote(user) {
+			login.gap("a user name that depends on the message is not supported")
+		}
+		config.set("basic_auth", fields("enabled", true, "username", user, "password", secret(login.child("password"))))
+		login.differs("the password is sent with the first request, by basic authentication")
+	case "http-configured-authorization-header", "apache-http-configured-authorization-header":
+		value := login.required("header-value").ownRef()
+		headers.set("Authorization", template(value, expression(s, login, value)))
+	case "http-metadata-authorization-header", "apache-http-metadata-authorization-header":
+		headers.set("Authorization", interpolate("meta("+quote(login.required("metadata-key").ownText())+")"))
+	default:
+		login.unsupported("this authenticator is not supported")
+	}
+	timeout := requestTimeout
+	if read := e.duration("read-timeout", 0); read > 0 {
+		timeout = read + e.duration("connect-timeout", 0)
+	}
+	e.ignore("connect-timeout")
+	return config.set("timeout", timeout).set("retries", 0)
+}
+
+func requestService(s *scope, e *element) []step {
+	url, method, contentType := strings.TrimSpace(e.required("url").ownRef()), e.text("method", "POST"), e.ref("content-type", "text/plain")
+	verb := strings.ToUpper(strings.TrimSpace(method))
+	if value := expression(s, e, method); value != quote(method) {
+		verb = interpolate("(" + value + ").uppercase()")
+	}
+	config := request(s, e, template(url, expression(s, e, url)), verb, template(contentType, expression(s, e, contentType)))
+	return withID(e, call(s, e, config))
+}
+
+func requestor(s *scope, e *element) []step {
+	producer, connection := e.required("producer"), s.connection(e.child("connection"))
+	if !strings.HasSuffix(producer.kind(), "-http-producer") || producerTable()[producer.kind()] == nil {
+		producer.unsupported("this producer is not supported in a standalone-requestor")
+		connection.close()
+		e.ignore("reply-timeout")
+		return nil
+	}
+	needsNo(connection, producer)
+	messageFactory(producer)
+	producer.ignore("unique-id", "ignore-reply-metadata") // the response is written into the message itself
+	config := producerRequest(s, producer)
+	if timeout := e.child("reply-timeout"); strings.TrimSpace(timeout.text("interval", "")) == "-1" {
+		timeout.close()
+	} else if limit := e.duration("reply-timeout", 0); limit > 0 {
+		config.set("timeout", limit)
+	}
+	return withID(e, call(s, producer, config))
+}
+
+// call returns the steps that replace the content by the response to a request.
+func call(s *scope, e *element, config *object) []step {
+	config.set("split_response", false)
+	handler := e.child("response-header-handler")
+	switch strings.TrimPrefix(strings.Replace(handler.kind(), "okhttp-", "http-", 1), "apache-") {
+	case "", "http-discard-response-headers":
+	case "http-response-headers-as-metadata":
+		prefix := handler.text("metadata-prefix", "")
+		names := spellings(s, prefix)
+		config.set("response_headers", fields("prefix", prefix, "separator", handler.text("metadata-separator", "\t")).setIf(len(names) > 0, "spellings", names))
+	default:
+		handler.unsupported("this handler is not supported")
+	}
+	lines := []string{"meta adphttpresponse = @http_status_code.string()", "meta http_status_code = deleted()"}
+	if s.consumer.kind() == jettyConsumer { // the reply names the charset of the response
+		config.set("extract_headers", fields("include_patterns", []string{"^content-type$"}))
+		lines = append(lines, "meta "+charsetKey+" = "+charsetIn(`@"content-type"`)+".catch(@"+charsetKey+" | deleted())", `meta "content-type" = deleted()`)
+	}
+	s.keeps = true
+	return needingID([]step{{kind: "http", config: config}, mapping(lines...)})
+}

@@ -1,0 +1,3 @@
+package interlok
+
+func javaRegexp(text string) (string, error) { return text, nil }

@@ -1,0 +1,121 @@
+package interlok
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+)
+
+// gapKey is not a key of adapter files, so a file that has it cannot be loaded.
+const gapKey = "not-translated"
+
+// print returns the adapter file, and for each of its lines that of adapter.xml.
+func (a *adapter) print(r *Result) ([]byte, map[int]int, error) {
+	top := fields("id", a.id).setIf(len(a.files) > 0, "variables", a.files).setIf(hasGap(r.Findings), gapKey, gapTexts(r.Findings))
+	channels, stopped := []*object{}, []*object{}
+	for _, c := range a.channels {
+		var workflows []*object
+		for _, w := range c.workflows {
+			printed, err := w.printed()
+			if err != nil {
+				return nil, nil, err
+			}
+			workflows = append(workflows, printed)
+		}
+		switch o := fields("id", c.id, "workflows", workflows).at(c.at); {
+		case len(workflows) == 0:
+		case c.starts:
+			channels = append(channels, o)
+		default:
+			stopped = append(stopped, o)
+		}
+	}
+	tree := node(fields("adapter", top.set("channels", channels)).at(a.root))
+	tree.HeadComment = fmt.Sprintf("Translated from %q by bootstrap import. Keep this file in the same folder.", filepath.Base(a.root.file))
+	shareHandlers(tree, map[string]*yaml.Node{})
+	text, err := encode(tree)
+	if err != nil {
+		return nil, nil, err
+	}
+	var parsed yaml.Node
+	if err := yaml.Unmarshal(text, &parsed); err != nil {
+		return nil, nil, fmt.Errorf("the translation is not valid YAML: %w", err)
+	}
+	lines := map[int]int{}
+	mapLines(tree, parsed.Content[0], 1, lines)
+	if len(stopped) > 0 {
+		more, err := render(fields("channels", stopped))
+		if err != nil {
+			return nil, nil, err
+		}
+		text = append(text, "# These channels have auto-start=false. To run one, remove its comment signs.\n"...)
+		for _, line := range strings.Split(strings.TrimSuffix(string(more), "\n"), "\n")[1:] {
+			text = append(text, "# "+commentSafe.Replace(line)+"\n"...)
+		}
+	}
+	return text, lines, nil
+}
+
+// commentSafe removes what YAML also takes for the end of a line.
+var commentSafe = strings.NewReplacer("\r", " ", "\u0085", " ", "\u2028", " ", "\u2029", " ")
+
+// printed returns the workflow for the adapter file. With a gap it has only the reasons, and the incomplete translation as a comment.
+func (w *workflow) printed() (*object, error) {
+	var notes []string
+	for _, f := range w.findings {
+		if !f.Gap {
+			notes = append(notes, "Difference: "+f.Component+": "+strings.Join(strings.Fields(f.Text), " "))
+		}
+	}
+	if !hasGap(w.findings) {
+		w.settings.comment = strings.Join(compact(notes), "\n")
+		return w.settings, nil
+	}
+	draft, err := render(w.settings)
+	o := fields("id", w.id, gapKey, gapTexts(w.findings)).at(w.at)
+	o.comment = "INCOMPLETE: the parts that are listed below are missing from this draft.\n" + commentSafe.Replace(strings.TrimSpace(string(draft)))
+	return o, err
+}
+
+func gapTexts(findings []Finding) (texts []any) {
+	for _, f := range findings {
+		if f.File = filepath.Base(f.File); f.Gap {
+			texts = append(texts, f.String())
+		}
+	}
+	return texts
+}
+
+// shareHandlers replaces an on-error by an alias if an earlier workflow has the same one.
+func shareHandlers(n *yaml.Node, seen map[string]*yaml.Node) {
+	for i, child := range n.Content {
+		if n.Kind != yaml.MappingNode || i%2 == 0 || n.Content[i-1].Value != "on-error" || child.Kind != yaml.MappingNode {
+			shareHandlers(child, seen)
+			continue
+		}
+		text, _ := encode(child) // an error recurs when the whole file is printed
+		first := seen[string(text)]
+		if first == nil {
+			seen[string(text)] = child
+			continue
+		}
+		if first.Anchor == "" {
+			first.Anchor = fmt.Sprintf("handler-%d", len(seen))
+			seen[first.Anchor] = first // counts it, so that the next anchor differs
+		}
+		n.Content[i] = &yaml.Node{Kind: yaml.AliasNode, Value: first.Anchor, Alias: first}
+	}
+}
+
+// mapLines walks the tree that was printed, whose lines are those of the XML, together with the tree of the printed text.
+func mapLines(printed, parsed *yaml.Node, line int, lines map[int]int) {
+	if printed.Line > 0 {
+		line = printed.Line
+	}
+	lines[parsed.Line] = line
+	for i := range min(len(printed.Content), len(parsed.Content)) {
+		mapLines(printed.Content[i], parsed.Content[i], line, lines)
+	}
+}
