@@ -145,6 +145,10 @@ func TestConfigCheckLooksAtPlugins(t *testing.T) {
 			want: "bootstrap.properties:2: failover.members: no election is loaded, so THIS NODE WORKS AT ONCE",
 		},
 		{
+			name: "a Java member's properties without failover.wire", lines: "failover.multicast.group=224.0.0.4\n", args: []string{"-Dprofiler.plugin.factory="},
+			want: "bootstrap.properties:2: failover.group: no election is loaded, so THIS NODE WORKS AT ONCE",
+		},
+		{
 			name: "a taken port of the election", want: "bootstrap.properties:2: failover.tcp.port: listen tcp :",
 			lines: fmt.Sprintf("failover.tcp.port=%d\nfailover.socket.mode=tcp\nfailover.interface=lo\nfailover.tcp.peers=127.0.0.1:1\n", taken.Addr().(*net.TCPAddr).Port),
 		},

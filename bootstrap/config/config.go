@@ -204,7 +204,8 @@ func Load(options Options) (*Config, []string, error) {
 	l.merge()
 	l.firstAdapter()
 	l.check()
-	l.addFactories(options.Factories)
+	l.addFactories(options.Factories, define(0))
+	l.loadInterlokElection()
 	l.resolveWorkload(options.Program)
 	l.resolveMirror()
 	l.resolvePaths(options.Witness)
@@ -341,14 +342,14 @@ func (l *loader) judge(p property.Property, s setting) bool {
 	return err == nil
 }
 
-// addFactories appends what the command line asks for.
-func (l *loader) addFactories(names []string) {
+// addFactories appends plugins to those of profiler.plugin.factory. from is the place that asks for them.
+func (l *loader) addFactories(names []string, from place) {
 	before := len(l.config.Factories)
 	for _, name := range names {
 		l.config.Factories = appendNew(l.config.Factories, name)
 	}
 	if len(l.config.Factories) != before {
-		l.config.settings[factoryKey] = setting{value: joinNames(l.config.Factories), from: define(0)}
+		l.config.settings[factoryKey] = setting{value: joinNames(l.config.Factories), from: from}
 	}
 }
 

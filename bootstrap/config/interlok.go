@@ -134,6 +134,14 @@ func (l *loader) interlokTimes(v property.Values) {
 	l.preset("cachesync.alone.after", min(times.patience(), 24*time.Hour).String())
 }
 
+// loadInterlokElection loads the plugin that implements failover.wire=interlok. A Java member has no profiler.properties that would name it,
+// and a node without an election would work beside the Java primary. An election on external servers is refused with this wire elsewhere.
+func (l *loader) loadInterlokElection() {
+	if l.config.Interlok != nil && !l.leased() {
+		l.addFactories([]string{property.Failover}, l.config.settings[wireKey].from)
+	}
+}
+
 // preset is a default that differs from that of the table.
 func (l *loader) preset(key, value string) {
 	if _, given := l.given(key); !given {

@@ -193,3 +193,13 @@ func TestInterlokWarnings(t *testing.T) {
 	_, warnings = mustLoad(t, props(append(overTCP, "cachesync.enabled=false")...).write(t), config.Options{})
 	checkLines(t, "warnings", warnings, nil)
 }
+
+// TestInterlokWireLoadsTheElection: a Java member has no profiler.properties, and its replacement must not work beside the primary.
+func TestInterlokWireLoadsTheElection(t *testing.T) {
+	for factories, want := range map[string]string{"": "failover", "metrics": "metrics,failover", "failover,trace": "failover,trace"} {
+		c, _ := mustLoad(t, props("failover.wire=interlok", "profiler.plugin.factory="+factories).write(t), config.Options{})
+		if got := strings.Join(c.Factories, ","); got != want {
+			t.Errorf("profiler.plugin.factory=%s loads %s, want %s", factories, got, want)
+		}
+	}
+}

@@ -70,7 +70,7 @@ func configure(ctx context.Context, options Options, checkOnly bool) (*setup, er
 	faults = append(faults, s.checkPrograms(), s.checkWitness(), s.checkProgram(), s.checkFloating(), s.checkAgents(), s.readWeaves())
 	faults = append(faults, s.checkAspects(s.hasElection()), s.checkOneElection())
 	faults = append(faults, s.checkLeased(), s.checkChannels(), s.checkWorker())
-	s.warnOfQuorumWithoutElection()
+	s.warnOfClusterWithoutElection()
 	if cfg.AdapterFile != "" {
 		s.adapter, err = s.loadAdapter()
 		faults = append(faults, err)
@@ -140,19 +140,26 @@ func (s *setup) checkAgents() error {
 	return errors.Join(faults...)
 }
 
-// warnOfQuorumWithoutElection warns of a node that has the properties of a cluster, but no plugin that could hold an election. That
-// happens when profiler.properties was not copied.
-func (s *setup) warnOfQuorumWithoutElection() {
-	if s.cfg.FailoverMembers == 0 || s.cfg.Witness {
-		return
-	}
+// warnOfClusterWithoutElection warns of a node that has the properties of a cluster member, but no plugin that could hold an election. That
+// happens when profiler.properties was not copied, or when the properties are those of a Java member and failover.wire was not added.
+func (s *setup) warnOfClusterWithoutElection() {
 	plugins := slices.Clone(s.cfg.Factories)
 	for _, agent := range s.options.Agents {
 		plugins = append(plugins, agent.Name)
 	}
-	if !slices.ContainsFunc(plugins, func(name string) bool { return name != property.Metrics && name != property.Trace }) {
-		s.warnings = append(s.warnings, s.placed("failover.members: no election is loaded, so THIS NODE WORKS AT ONCE, BESIDE THE MASTER of the "+
-			"cluster; set profiler.plugin.factory=failover").Error())
+	if s.cfg.Witness || slices.ContainsFunc(plugins, func(name string) bool { return name != property.Metrics && name != property.Trace }) {
+		return
+	}
+	const warning = ": no election is loaded, so THIS NODE WORKS AT ONCE, BESIDE THE MASTER of the cluster; set profiler.plugin.factory=failover"
+	if s.cfg.FailoverMembers > 0 {
+		s.warnings = append(s.warnings, s.placed("failover.members"+warning).Error())
+		return
+	}
+	for _, key := range []string{"failover.secondary.position", "failover.tcp.peers", "failover.group"} {
+		if at := s.cfg.Origin(key); at != "" && at != "default" && !s.isWorker() {
+			s.warnings = append(s.warnings, s.placed(key+warning+", or failover.wire=interlok to join Java members").Error())
+			return
+		}
 	}
 }
 

@@ -141,8 +141,10 @@ func (n *Node) receive(p failover.Packet) {
 	if ping.ID == n.id {
 		return // Multicast is heard by its sender too.
 	}
-	if ping.Host == "" { // Before 3.8 pings do not say it; it is for people only then.
-		ping.Host, _, _ = net.SplitHostPort(p.Source)
+	// Without a port the host is only displayed. Pings before 3.8 have none, and over multicast a Java member sends what its own host name
+	// resolves to, often a loopback address.
+	if source, _, err := net.SplitHostPort(p.Source); err == nil && (ping.Host == "" || ping.Port == 0 && !ping.ID.Ours()) {
+		ping.Host = source
 	}
 	if learner, ok := n.link.Transport.(failover.Learner); ok && ping.Port > 0 {
 		learner.Learn(net.JoinHostPort(ping.Host, strconv.Itoa(ping.Port)))

@@ -230,7 +230,7 @@ func TestNodeAmongJava(t *testing.T) {
 		}
 		status, err := node.Status(t.Context())
 		if err != nil || status.State.Role != election.Standby || len(status.Peers) != 1 || status.Received == 0 ||
-			status.Peers[0].About.Role != election.Master || status.Peers[0].About.Address != "192.0.2.1:0" ||
+			status.Peers[0].About.Role != election.Master || status.Peers[0].About.Address != "192.0.2.1" ||
 			status.State.Leader.Node != status.Peers[0].ID || status.State.Leader.Number == 0 {
 			t.Fatalf("status %+v, %v", status, err)
 		}

@@ -282,6 +282,7 @@ func (s *scan) takeUpLocked(entry string) bool {
 	case s.config.Claims.standing(path, s) == offered:
 	case first:
 		s.waiting[entry] = struct{}{}
+		s.config.Logger.Info("recovering a file that was claimed but not finished", "path", path)
 	case !s.abandonedLocked(entry):
 		return false
 	}

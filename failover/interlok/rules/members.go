@@ -33,8 +33,13 @@ type member struct {
 	conflictFrom, answeredAt time.Duration
 }
 
-// address is host:port for people.
-func (p *member) address() string { return net.JoinHostPort(p.host, strconv.Itoa(p.port)) }
+// address returns the member's address for display. A member has no port over multicast.
+func (p *member) address() string {
+	if p.port == 0 {
+		return p.host
+	}
+	return net.JoinHostPort(p.host, strconv.Itoa(p.port))
+}
 
 func (m *Machine) receive(at time.Duration, ping packet.Ping) {
 	if ping.ID == m.cfg.ID {

@@ -15,7 +15,7 @@ type Member struct {
 	ID string
 	// Ours: it runs this implementation, as its id says.
 	Ours bool
-	// Address is host:port as it says; port 0 over multicast.
+	// Address is host:port, or only the host over multicast.
 	Address string
 	// Primary: it leads, in Term as far as this node knows. Else Position is its place.
 	Primary  bool
