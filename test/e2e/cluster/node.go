@@ -96,10 +96,11 @@ func (n *Node) StartArgs(args ...string) error {
 
 	p := &process{cmd: cmd, done: make(chan struct{})}
 	started := make(chan error)
-	// On Linux the parent-death signal hangs on the thread that starts the child. This goroutine keeps its thread
-	// until the child is gone; the thread then ends with it.
+	// Linux sends the parent-death signal when the thread that started the child ends, so this goroutine keeps its thread until the child
+	// has exited. It must then unlock the thread: if the thread ended, the children that other tests started on it earlier would be killed.
 	go func() {
 		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
 		defer close(p.done)
 		defer file.Close()
 		if err := cmd.Start(); err != nil {

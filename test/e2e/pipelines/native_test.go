@@ -25,6 +25,7 @@ func (p *pipeline) runNative(t testing.TB) outcome {
 	builder.SetLogger(slog.New(slog.NewTextHandler(&log, nil)))
 	stream, err := builder.Build()
 	must(t, err)
+	p.buildResources(ctx, t, stream.Resources())
 	ended := make(chan error, 1)
 	go func() { ended <- stream.Run(ctx) }()
 	answers := p.send(ctx, at)
@@ -39,6 +40,23 @@ func (p *pipeline) runNative(t testing.TB) outcome {
 		t.Fatalf("native Benthos: %v\n%s\n%s", err, difference(p.collect(t, at, r, answers), outcome{}), log.String())
 	}
 	return p.order(p.collect(t, at, r, answers))
+}
+
+// buildResources builds the resources before the stream runs. Benthos builds each at its first use, and two concurrent first uses get
+// an instance each, of which one is never closed.
+func (p *pipeline) buildResources(ctx context.Context, t testing.TB, in *service.Resources) {
+	t.Helper()
+	for kind, build := range map[string]func(label string) error{
+		"cache_resources":      func(label string) error { return in.AccessCache(ctx, label, func(service.Cache) {}) },
+		"rate_limit_resources": func(label string) error { return in.AccessRateLimit(ctx, label, func(service.RateLimit) {}) },
+		"processor_resources":  func(label string) error { return in.AccessProcessor(ctx, label, func(*service.ResourceProcessor) {}) },
+		"output_resources":     func(label string) error { return in.AccessOutput(ctx, label, func(*service.ResourceOutput) {}) },
+	} {
+		resources, _ := p.Config[kind].([]any)
+		for _, resource := range resources {
+			must(t, build(resource.(map[string]any)["label"].(string)))
+		}
+	}
 }
 
 // nativeText is the configuration for Benthos. It has one thread if it does not say otherwise: with more of them the order is lost.
