@@ -13,6 +13,9 @@ import (
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
+// successorWait is how long a handover waits for the node that it names, which a script may have started just before.
+const successorWait = 8 * time.Second
+
 // Handover implements management.Source.
 func (s *Service) Handover(ctx context.Context, request *controlv1.HandoverRequest) (*controlv1.HandoverResponse, error) {
 	if !request.OfMaster && s.uplink == nil {
@@ -31,7 +34,7 @@ func (s *Service) handover(ctx context.Context, request *controlv1.HandoverReque
 	}
 	s.logCommand(request.Who, strings.TrimSpace("handover "+request.To))
 	done, err := s.node.Host().Handover(ctx, host.HandoverRequest{
-		To: request.To, Timeout: time.Duration(request.TimeoutNanos), Reason: "asked for with bootstrap handover",
+		To: request.To, Wait: successorWait, Timeout: time.Duration(request.TimeoutNanos), Reason: "asked for with bootstrap handover",
 	})
 	if err != nil {
 		return nil, grpcError(err)

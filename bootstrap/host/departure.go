@@ -48,6 +48,8 @@ func (d departure) reply(result HandoverResult, err error) {
 type HandoverRequest struct {
 	// To is the node that shall lead; empty for the best one.
 	To string
+	// Wait is how long the node named in To may take to join and catch up. The work continues meanwhile.
+	Wait time.Duration
 	// Timeout limits the drain of messages in flight; 0 means WorkloadOptions.StopTimeout.
 	Timeout time.Duration
 	// Reason is for the log.
@@ -82,7 +84,7 @@ func (n *Node) Handover(ctx context.Context, request HandoverRequest) (HandoverR
 	if err := n.mayHandOver(); err != nil {
 		return HandoverResult{}, err
 	}
-	to, err := n.awaitSuccessor(ctx, request.To)
+	to, err := n.awaitSuccessor(ctx, request.To, request.Wait)
 	if err != nil {
 		return HandoverResult{}, err
 	}
@@ -147,19 +149,33 @@ func roleName(r contract.Role) string {
 	return r.String() + " node"
 }
 
-// awaitSuccessor returns the node that shall lead next, as soon as it can be elected. A voter grants nothing for the detection time after its
-// restart; the work continues while the handover waits for that.
-func (n *Node) awaitSuccessor(ctx context.Context, asked string) (string, error) {
-	for {
+// unreadyError is a refusal that time may lift: the node has not joined yet, or is not fit to lead yet.
+type unreadyError struct{ error }
+
+// Unwrap returns the refusal.
+func (e unreadyError) Unwrap() error { return e.error }
+
+// readyInterval is the time between two looks at a successor that is not ready.
+const readyInterval = 100 * time.Millisecond
+
+// awaitSuccessor returns the node that shall lead next, as soon as it can be elected. A named node may have been started just now, so it
+// gets up to wait to become ready. A voter grants nothing for the detection time after its restart. The work continues during both waits.
+func (n *Node) awaitSuccessor(ctx context.Context, asked string, wait time.Duration) (string, error) {
+	for until := time.Now().Add(wait); ; {
 		p, err := n.successor(ctx, asked)
-		if err != nil || p.ElectableIn <= 0 {
+		pause := p.ElectableIn
+		switch _, unready := errors.AsType[unreadyError](err); {
+		case unready && asked != "" && time.Now().Before(until):
+			pause = readyInterval
+		case err != nil || pause <= 0:
 			return p.NodeID, err
+		default:
+			n.log.Info("the handover waits for a voter that was restarted; the work continues", "to", p.NodeID, "wait", pause.String())
 		}
-		n.log.Info("the handover waits for a voter that was restarted; the work continues", "to", p.NodeID, "wait", p.ElectableIn.String())
 		select {
-		case <-time.After(p.ElectableIn):
+		case <-time.After(pause):
 		case <-ctx.Done():
-			return "", refused("%s cannot be elected yet, because a voter was restarted just now: %v", p.NodeID, context.Cause(ctx))
+			return "", cmp.Or(err, refused("%s cannot be elected yet, because a voter was restarted just now: %v", p.NodeID, context.Cause(ctx)))
 		}
 	}
 }
@@ -187,7 +203,7 @@ func (n *Node) successor(ctx context.Context, asked string) (contract.ElectionPe
 	if asked != "" {
 		peers = slices.DeleteFunc(peers, func(p contract.ElectionPeer) bool { return p.NodeID != asked })
 		if len(peers) == 0 {
-			return none, refused("no node %s is known here; known are: %s", asked, names(inOrder(election)))
+			return none, unreadyError{refused("no node %s is known here; known are: %s", asked, names(inOrder(election)))}
 		}
 	}
 	if len(peers) == 0 {
@@ -202,7 +218,11 @@ func (n *Node) successor(ctx context.Context, asked string) (contract.ElectionPe
 		}
 		reasons = append(reasons, p.NodeID+": "+why)
 	}
-	return none, refused("nobody could take over now\n%s", strings.Join(reasons, "\n"))
+	err = refused("nobody could take over now\n%s", strings.Join(reasons, "\n"))
+	if peers[0].Witness || peers[0].Observer {
+		return none, err
+	}
+	return none, unreadyError{err}
 }
 
 func orUnknown(name string) string {

@@ -80,6 +80,27 @@ func TestHandoverToANamedNode(t *testing.T) {
 	})
 }
 
+func TestHandoverWaitsForANodeThatIsStarting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := leading(t)
+		s.failover.resigned = leadsOfB
+		s.workload.draining = func(ctx context.Context) { _ = s.workload.run.Mirror.Done(ctx, "m1") }
+		if _, err := s.node.Handover(t.Context(), host.HandoverRequest{To: "b", Wait: time.Second}); !errors.Is(err, host.ErrRefused) {
+			t.Errorf("a node that never joins: %v", err)
+		}
+		behind := fitPeer
+		behind.InSync = false
+		time.AfterFunc(time.Second, func() { s.failover.know(behind) })
+		time.AfterFunc(2*time.Second, func() { s.failover.know(fitPeer) })
+		result, err := s.node.Handover(t.Context(), host.HandoverRequest{To: "b", Wait: 3 * time.Second})
+		if err != nil || result.To != "b" {
+			t.Errorf("result %+v, %v", result, err)
+		}
+		s.expect(t, "stop gate-open=true", "follow", "resign 7:a to b")
+		s.end(t)
+	})
+}
+
 func TestHandoverRefused(t *testing.T) {
 	with := func(change func(*contract.ElectionPeer)) contract.ElectionPeer {
 		p := fitPeer
