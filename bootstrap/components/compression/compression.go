@@ -37,7 +37,7 @@ func Find(name string) (Algorithm, error) {
 		"zlib":   func(r *bufio.Reader) (io.Reader, error) { return zlib.NewReader(r) },
 		"flate":  func(r *bufio.Reader) (io.Reader, error) { return flate.NewReader(r), nil },
 		"bzip2":  func(r *bufio.Reader) (io.Reader, error) { return bzip2.NewReader(r), nil },
-		"lz4":    func(r *bufio.Reader) (io.Reader, error) { return lz4.NewReader(r), nil },
+		"lz4":    func(r *bufio.Reader) (io.Reader, error) { return lz4.NewReader(&lz4Frames{source: r}), nil },
 		"snappy": func(r *bufio.Reader) (io.Reader, error) { return snappy.NewReader(r), nil },
 	}
 	if all[name] == nil {
@@ -121,8 +121,10 @@ func (w *whole) Read(p []byte) (int, error) {
 		if err != nil {
 			return n, err
 		}
-		if next != 0 && next != '\r' && next != '\n' {
+		if !isPadding(next) {
 			return n, errors.New("there is more data after the end of the compressed stream")
 		}
 	}
 }
+
+func isPadding(b byte) bool { return b == 0 || b == '\r' || b == '\n' }
