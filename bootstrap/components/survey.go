@@ -28,6 +28,7 @@ func (f *Factory) Survey(specs iter.Seq[ports.Spec]) (faults, warnings []error) 
 	defer func() { faults, warnings = f.secrets.Errors(faults), f.secrets.Errors(warnings) }()
 	var found loopFinder
 	failing := false // messages may come with a failure, which only processors inside of their consumer leave on them
+	var consumer ports.Spec
 	for _, spec := range f.flatten(specs) {
 		source := f.source(spec.File)
 		node, _ := f.resolve(spec)
@@ -38,7 +39,13 @@ func (f *Factory) Survey(specs iter.Seq[ports.Spec]) (faults, warnings []error) 
 			warnings = append(warnings, source.Fault(node.Content[0].Line, "%s: %s", spec.Kind, adviceOnDedupe))
 		}
 		if spec.Kind == profiler.KindConsumer {
-			warnings = append(warnings, f.surveySizes(source, spec, node)...)
+			consumer, warnings = spec, append(warnings, f.surveySizes(source, spec, node)...)
+		}
+		if spec.Kind == profiler.KindProducer { // the first after a consumer is that of its workflow, and the others are on-errors
+			if f.starves(consumer, spec) {
+				warnings = append(warnings, source.Fault(node.Content[0].Line, "%s: %s", spec.Kind, adviceOnGathering))
+			}
+			consumer = ports.Spec{}
 		}
 		warnings = append(warnings, surveyOpenPaths(source, node)...)
 		failing = spec.Kind == profiler.KindConsumer && f.runtime.Has(node, "processors")
@@ -101,6 +108,19 @@ func (f *Factory) rehearse(ctx context.Context, spec ports.Spec) error {
 
 const adviceOnBatching = "a batching inside of another output or in a resource gets no more messages than the workflow's pool at a time, and " +
 	"without a period it waits for ever for the rest; give it a period, or make it the batching of the producer itself"
+
+const adviceOnGathering = "it waits for several messages, but the consumer kafka delivers the next record of a partition only when the one before is " +
+	"done, so each file or batch gets one record of each partition; set order: none on the consumer, and pool: 1 keeps the order"
+
+// starves reports whether a producer waits for more messages than its consumer has in flight.
+func (f *Factory) starves(consumer, producer ports.Spec) bool {
+	if consumer.Type != "kafka" {
+		return false
+	}
+	definition, registered := f.definition(consumer)
+	node, _ := f.resolve(consumer)
+	return registered && f.parse(definition, consumer, node).String("order") == "partition" && f.Traits(producer).Gathers > 1
+}
 
 const adviceOnDedupe = "dedupe takes a message that comes to it again, after a failure or a takeover, for its own repeat, and drops it: it is lost. " +
 	"A message-id of the workflow knows repeats without that; fs has it by itself, and jetstream with message-id: header"
