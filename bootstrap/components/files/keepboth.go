@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,6 +44,10 @@ func newOwners(storage Storage, dir string) *owners {
 	return o
 }
 
+func (o *owners) lockOf(name string) lock {
+	return o.locks[maphash.String(o.seed, name)%uint64(len(o.locks))]
+}
+
 // note is named after the path below the output folder, which nodes may have mounted in different places.
 func (o *owners) note(name string) string {
 	return join(o.dir, digest(path.Clean("/"+name[min(len(name), len(o.dir)-len(ownersFolder)):])))
@@ -65,16 +70,11 @@ func (o *owners) owns(ctx context.Context, name, key string) (bool, error) {
 	return string(noted) == digest(key), unless(err, fs.ErrNotExist)
 }
 
-// keepBoth writes a part under its name or its second name, and returns which.
+// keepBoth writes a part under its name or its second name, and returns which. The lock of the name is held.
 func (o *output) keepBoth(ctx context.Context, part *component.Message, name string) (string, error) {
 	if part.Key == "" {
 		return "", component.Content(errors.New("the message has no id, which keep-both needs"))
 	}
-	lock := o.owners.locks[maphash.String(o.owners.seed, name)%uint64(len(o.owners.locks))]
-	if err := lock.acquire(ctx); err != nil {
-		return "", err
-	}
-	defer lock.release()
 	if o.fence != nil { // from now on an old master cannot take the name
 		if _, err := o.fence.enter(ctx, part.Term); err != nil {
 			return "", err
@@ -104,6 +104,9 @@ func (o *output) takeFirstName(ctx context.Context, part *component.Message, nam
 		return err
 	}
 	if !taken {
+		if marked, err := o.hasMarker(ctx, name); marked || err != nil {
+			return cmp.Or(err, fs.ErrExist)
+		}
 		if err := o.owners.record(ctx, name, part.Key); err != nil {
 			return err
 		}

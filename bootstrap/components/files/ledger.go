@@ -159,11 +159,15 @@ func (l *ledger) commit(ctx context.Context, entry *ledgerEntry, first *componen
 	entry.number, entry.Marker, entry.Replace, entry.ID = l.last()+1, config.Marker, config.IfExists == ExistsReplace, first.ID
 	entry.Staged = fmt.Sprintf("%012d-%s", entry.number, RandomName())
 	if !entry.Replace {
-		switch taken, err := exists(ctx, storage, join(l.out.dir, name)); {
+		taken, err := exists(ctx, storage, join(l.out.dir, name))
+		if !taken && err == nil {
+			taken, err = l.out.hasMarker(ctx, join(l.out.dir, name))
+		}
+		switch {
 		case err != nil:
 			return err
 		case taken && config.IfExists == ExistsWait:
-			return fmt.Errorf("%s already exists; %w", join(l.out.dir, name), errOccupied)
+			return fmt.Errorf("%s or its marker already exists; %w", join(l.out.dir, name), errOccupied)
 		case taken:
 			entry.Name = secondName(name, entry.Staged)
 		}

@@ -31,6 +31,8 @@ type output struct {
 	*publisher
 	config *ProducerConfig
 	owners *owners
+	// waiting has the keys of the parts that have found another message's file under their name, and wait for it.
+	waiting sync.Map
 	// collector is nil if each part gets a file.
 	collector *collector
 	// ready is set when the folder is known to exist.
@@ -127,6 +129,13 @@ func (o *output) produce(ctx context.Context, part *component.Message) (err erro
 			part.Answer = "file " + name
 		}
 	}()
+	if o.config.IfExists == ExistsKeepBoth || o.reusesMarkers() {
+		lock := o.owners.lockOf(name)
+		if err := lock.acquire(ctx); err != nil {
+			return err
+		}
+		defer lock.release()
+	}
 	switch o.config.IfExists {
 	case ExistsAppend:
 		return o.fenced(ctx, part.Term, func(staging string) error { return o.config.Append(ctx, part, name, staging) })
@@ -178,10 +187,33 @@ func (o *output) replace(ctx context.Context, part *component.Message, name stri
 	return o.write(ctx, part, name, true)
 }
 
+// reusesMarkers reports whether the name of a marker may be that of another message's.
+func (o *output) reusesMarkers() bool {
+	return o.config.Marker != "" && !o.config.Idempotent && o.config.IfExists != ExistsReplace
+}
+
+// hasMarker reports whether a marker keeps a name taken. The recipient deletes it after the previous file, so a new file would look
+// complete too early, and then lose its marker.
+func (o *output) hasMarker(ctx context.Context, name string) (bool, error) {
+	if o.config.Marker == "" {
+		return false, nil
+	}
+	return exists(ctx, o.storage, name+o.config.Marker)
+}
+
 // create writes a file whose name must be free.
 func (o *output) create(ctx context.Context, part *component.Message, name string) error {
+	if o.reusesMarkers() {
+		switch marked, err := o.hasMarker(ctx, name); {
+		case unless(err, fs.ErrPermission) != nil: // a partner may allow only writing
+			return err
+		case marked:
+			return o.occupied(part, name+o.config.Marker)
+		}
+	}
 	err := o.write(ctx, part, name, false)
 	if !errors.Is(err, fs.ErrExist) {
+		o.waiting.Delete(part.Key) // even after a failure, the file may be this part's now
 		return err
 	}
 	if o.config.Idempotent {
@@ -193,19 +225,26 @@ func (o *output) create(ctx context.Context, part *component.Message, name strin
 	case unmarked:
 		return o.repeat(ctx, part, name)
 	}
+	return o.occupied(part, name)
+}
+
+// occupied returns the failure of a part whose name another message has.
+func (o *output) occupied(part *component.Message, name string) error {
 	if o.config.IfExists == ExistsWait {
+		o.waiting.Store(part.Key, nil)
 		return fmt.Errorf("%s already exists; %w", name, errOccupied)
 	}
 	return component.Content(fmt.Errorf("%s already exists, and its name does not show whether it is "+
 		"the same message: move it away and retry, put ${! meta(\"message-id\") } into name, or set if-exists", name))
 }
 
-// lacksMarker reports whether an earlier attempt has created the file of a part, but not its marker.
+// lacksMarker reports whether an earlier attempt has created the file of a part, but not its marker. A file also lacks its marker while
+// a recipient takes it, and two messages may have the same content.
 func (o *output) lacksMarker(ctx context.Context, part *component.Message, name string) (bool, error) {
-	if o.config.Marker == "" || !part.PossibleDuplicate {
+	if _, waits := o.waiting.Load(part.Key); waits || o.config.Marker == "" || !part.PossibleDuplicate {
 		return false, nil
 	}
-	if marked, err := exists(ctx, o.storage, name+o.config.Marker); marked || err != nil {
+	if marker, err := (Markers{o.storage, o.config.Marker}).Find(ctx, name); marker.Name != "" || err != nil {
 		return false, err
 	}
 	return holds(ctx, o.storage, name, contentOf(part), o.inPlace())
