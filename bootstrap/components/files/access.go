@@ -183,6 +183,32 @@ func verify(ctx context.Context, storage Storage, file Entry) error {
 	return err
 }
 
+// freshFor is how long after its request a description of a file is still trusted for a removal.
+const freshFor = time.Second
+
+// Recheck returns [ErrChanged] if a file is no longer what Stat has returned for it. An Entry with only a name passes.
+//
+// It is for a server on which a sender can replace a file until it is deleted. Call it on the connection that sends the removal, so that
+// no wait for a connection or a login comes between them. After a late reply it asks again, because this node may have been frozen.
+func Recheck(file Entry, stat func() (Entry, error)) error {
+	if file.Dir || file.ModTime.IsZero() {
+		return nil
+	}
+	for range 3 {
+		began := time.Now()
+		now, err := stat()
+		switch {
+		case err != nil:
+			return err
+		case !sameVersion(now, file):
+			return ErrChanged
+		case time.Since(began) < freshFor:
+			return nil
+		}
+	}
+	return nil // the server is that slow
+}
+
 // probe checks that a folder can be listed, without listing all of it.
 func probe(ctx context.Context, storage Storage, dir string) error {
 	enough := errors.New("enough")

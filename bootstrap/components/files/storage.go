@@ -36,7 +36,7 @@ type Storage interface {
 	// the target, is fs.ErrNotExist. It is called only with Features.Rename.
 	Rename(ctx context.Context, from, to string, replace bool) error
 	// Remove deletes the file file.Name, or the empty folder if file.Dir is set. If file.Version is set and the server can make the
-	// removal conditional on it, another version is [ErrChanged].
+	// removal conditional on it, another version is [ErrChanged]. A Storage that has neither that nor Features.Rename calls [Recheck].
 	Remove(ctx context.Context, file Entry) error
 	// MakeDir creates a folder and its parents, if they are missing. It is called only with Features.Folders.
 	MakeDir(ctx context.Context, dir string) error
@@ -44,9 +44,9 @@ type Storage interface {
 	Close() error
 }
 
-// Copier is a Storage that can copy a file without downloading it. It is used in place of Rename for archiving.
+// Copier is a Storage that can copy a file without downloading it. It is used where Rename is unsupported.
 type Copier interface {
-	// Copy is like Open of from, followed by Write of to without replace.
+	// Copy is like Open of from, followed by an atomic Write of to without replace.
 	Copy(ctx context.Context, from Entry, to string) error
 }
 

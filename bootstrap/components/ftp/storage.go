@@ -89,28 +89,33 @@ func (s *storage) List(ctx context.Context, dir string, visit func(files.Entry) 
 
 // Stat implements files.Storage.
 func (s *storage) Stat(ctx context.Context, name string) (entry files.Entry, err error) {
-	entry.Name = name
 	err = s.do(ctx, "stat", name, func(c *session, name string) error {
-		size, found, err := c.size(name)
-		switch {
-		case err != nil:
-			return err
-		case found && !c.IsGetTimeSupported():
-			return errors.New("the server lacks the MDTM command, without which a changed file cannot be recognized")
-		case found:
-			modified, err := c.GetTime(name)
-			entry.Size, entry.ModTime = size, modified.Truncate(time.Second) // a listing may lack the fraction
-			return c.explain(err, name)
-		}
-		if entry.Dir, err = c.enter(name); entry.Dir || err != nil {
-			return err
-		}
-		if err := c.mustEnter(path.Dir(name)); err != nil {
-			return err
-		}
-		return fs.ErrNotExist
+		entry, err = c.stat(name)
+		return err
 	})
+	entry.Name = name
 	return entry, err
+}
+
+func (c *session) stat(name string) (entry files.Entry, err error) {
+	size, found, err := c.size(name)
+	switch {
+	case err != nil:
+		return entry, err
+	case found && !c.IsGetTimeSupported():
+		return entry, errors.New("the server lacks the MDTM command, without which a changed file cannot be recognized")
+	case found:
+		modified, err := c.GetTime(name)
+		entry.Size, entry.ModTime = size, modified.Truncate(time.Second) // a listing may lack the fraction
+		return entry, c.explain(err, name)
+	}
+	if entry.Dir, err = c.enter(name); entry.Dir || err != nil {
+		return entry, err
+	}
+	if err := c.mustEnter(path.Dir(name)); err != nil {
+		return entry, err
+	}
+	return entry, fs.ErrNotExist
 }
 
 // Open implements files.Storage.
@@ -298,6 +303,11 @@ func (c *session) unlessMissing(name string, failure error) error {
 // Remove implements files.Storage.
 func (s *storage) Remove(ctx context.Context, file files.Entry) error {
 	return s.do(ctx, "remove", file.Name, func(c *session, name string) error {
+		if !s.features.Rename {
+			if err := files.Recheck(file, func() (files.Entry, error) { return c.stat(name) }); err != nil {
+				return err
+			}
+		}
 		if !file.Dir {
 			return c.explain(c.Delete(name), name)
 		}

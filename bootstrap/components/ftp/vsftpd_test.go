@@ -26,7 +26,7 @@ func TestFaults(t *testing.T) {
 	for _, plain := range []bool{false, true} {
 		t.Run(fmt.Sprint("plain=", plain), func(t *testing.T) {
 			server := testserver.StartVsftpd(t, testserver.VsftpdOptions{Plain: plain})
-			remotetest.Faults(t, remotetest.Server{Freeze: server.Freeze, Restart: server.Restart, Locate: func(t *testing.T, more string) files.Location {
+			remotetest.Faults(t, remotetest.Server{Freeze: server.Freeze, Restart: server.Restart, Unconditional: "rename: false,", Locate: func(t *testing.T, more string) files.Location {
 				options := more + optionsFor(server, server.Address, t.TempDir())
 				if plain {
 					options = strings.Replace(options, "ca-file: "+server.CAFile, "tls: false", 1)

@@ -39,7 +39,7 @@ func TestSeaweedFS(t *testing.T) {
 	t.Run("conditions", s.testConditions)
 	t.Run("pages", s.testPages)
 	t.Run("faults", func(t *testing.T) {
-		remotetest.Faults(t, remotetest.Server{Locate: s.locate, Restart: s.Restart, Freeze: func() func() {
+		remotetest.Faults(t, remotetest.Server{Locate: s.locate, Restart: s.Restart, Unconditional: "conditional: false,", Freeze: func() func() {
 			s.Freeze()
 			return s.Thaw
 		}})

@@ -161,6 +161,8 @@ func (s *storage) Remove(ctx context.Context, file files.Entry) error {
 	conditional := ctx
 	if file.Version != "" && s.conditional {
 		conditional = withIfMatch(ctx, file.Version)
+	} else if err := files.Recheck(file, func() (files.Entry, error) { return s.Stat(ctx, file.Name) }); err != nil {
+		return err
 	}
 	err := s.client.RemoveObject(conditional, s.bucket, keyOf(file.Name), minio.RemoveObjectOptions{})
 	if isPreconditionFailed(err) {

@@ -24,7 +24,7 @@ func optionsFor(server *testserver.OpenSSH, address, dir string) string {
 func TestFaults(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartOpenSSH(t, testserver.OpenSSHOptions{})
-	remotetest.Faults(t, remotetest.Server{Freeze: server.Freeze, Restart: server.Restart, Locate: func(t *testing.T, more string) files.Location {
+	remotetest.Faults(t, remotetest.Server{Freeze: server.Freeze, Restart: server.Restart, Unconditional: "rename: false,", Locate: func(t *testing.T, more string) files.Location {
 		return remotetest.Locate(t, backend(), more+optionsFor(server, server.Address, t.TempDir()))
 	}})
 }

@@ -79,13 +79,18 @@ func (s *storage) Stat(ctx context.Context, name string) (entry files.Entry, err
 		return entry, err
 	}
 	err = s.do(ctx, "stat", name, func(c *session) error {
-		info, err := c.Lstat(name)
-		if err == nil {
-			entry = entryOf(name, info)
-		}
+		entry, err = c.stat(name)
 		return err
 	})
 	return entry, err
+}
+
+func (c *session) stat(name string) (files.Entry, error) {
+	info, err := c.Lstat(name)
+	if err != nil {
+		return files.Entry{}, err
+	}
+	return entryOf(name, info), nil
 }
 
 // Open implements files.Storage.
@@ -227,6 +232,11 @@ func (s *storage) Remove(ctx context.Context, file files.Entry) error {
 	return s.do(ctx, "remove", file.Name, func(c *session) error {
 		if file.Dir {
 			return c.RemoveDirectory(file.Name)
+		}
+		if !s.features.Rename {
+			if err := files.Recheck(file, func() (files.Entry, error) { return c.stat(file.Name) }); err != nil {
+				return err
+			}
 		}
 		return c.Remove(file.Name)
 	})

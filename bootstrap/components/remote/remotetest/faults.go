@@ -26,6 +26,8 @@ type Server struct {
 	// Freeze stops the server's processes. Restart kills them, and returns when the server answers again.
 	Freeze  func() (end func())
 	Restart func()
+	// Unconditional are the options for a server that has neither renames nor conditional deletes, each followed by a comma.
+	Unconditional string
 }
 
 // large is more than the buffers between the client and a server on the same machine can hold.
@@ -36,6 +38,7 @@ func Faults(t *testing.T, server Server) {
 	t.Helper()
 	t.Run("names and sizes", server.namesAndSizes)
 	t.Run("failing source", server.failingSource)
+	t.Run("removal of a replaced file", server.replaced)
 	t.Run("frozen server", server.frozen)
 	t.Run("crash during transfers", server.crash)
 }
@@ -82,6 +85,20 @@ func (s Server) failingSource(t *testing.T) {
 			t.Fatalf("a source that %s leaves %q: %v", name, names, err)
 		}
 	}
+}
+
+func (s Server) replaced(t *testing.T) {
+	at := s.Locate(t, s.Unconditional)
+	Must(t, Write(t.Context(), at, "order", Random(1)))
+	old, err := at.Storage.Stat(t.Context(), path.Join(at.Directory, "order"))
+	Must(t, err)
+	Must(t, at.Storage.Write(t.Context(), old.Name, strings.NewReader("new"), 3, true))
+	if err := at.Storage.Remove(t.Context(), old); !errors.Is(err, files.ErrChanged) {
+		t.Fatalf("the removal of the old version gives %v", err)
+	}
+	current, err := at.Storage.Stat(t.Context(), old.Name)
+	Must(t, err)
+	Must(t, at.Storage.Remove(t.Context(), current))
 }
 
 // persist repeats a call that a stall of the machine, or a connection from before a fault, may fail.
