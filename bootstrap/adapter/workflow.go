@@ -39,7 +39,9 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 			flow.Service{ID: s.ID, Checkpoint: s.Checkpoint, Pure: mayBePure && pure.Pure(), Merges: mayMerge && merging.Merges()})
 	}
 	w.Policy.Agents = w.Producer.Hook != nil || len(w.Services) == 0 && w.Step.Hook != nil
-	if w.Consumer = b.consumer(n, cfg.Consumer); w.Consumer != nil {
+	consumer := cfg.Consumer
+	consumer.MayStream = len(cfg.Services) == 0 && !w.Policy.Agents && cfg.LeavesInSource() && b.traits(cfg.Producer).Streams
+	if w.Consumer = b.consumer(n, consumer); w.Consumer != nil {
 		w.Policy.Source = b.source(w)
 	}
 	if inspector, able := b.factory.(ports.Inspector); able && w.Policy.Source.Waits() {

@@ -135,7 +135,7 @@ func (f *Factory) instance(definition component.Definition, spec ports.Spec, nod
 func (f *Factory) env(spec ports.Spec) component.Env {
 	return component.Env{
 		Path: spec.Path, Step: spec.ID, Dir: f.options.Dir, StateDir: f.options.StateDir, MaxContent: f.maxContent(),
-		Logger: f.options.Logger, Process: f.process, Adapter: &f.scope, AllNodes: spec.AllNodes,
+		Logger: f.options.Logger, Process: f.process, Adapter: &f.scope, AllNodes: spec.AllNodes, MayStream: spec.MayStream,
 	}
 }
 

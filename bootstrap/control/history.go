@@ -69,7 +69,7 @@ func keptParts(payload []byte) (parts []failedstore.Part, missing string, err er
 	}
 	parts, err = failedstore.Parts(payload)
 	if slices.ContainsFunc(parts, func(part failedstore.Part) bool { return part.ByReference }) {
-		return nil, "the history has no content of this message, because it was read with stream: true; to send it again, put the file into its source", nil
+		return nil, "the history has no content of this message, because its file was streamed; to send it again, put the file into its source", nil
 	}
 	return parts, "", err
 }

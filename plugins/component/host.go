@@ -25,6 +25,9 @@ type Env struct {
 	// AllNodes is set if the workflow runs on every node at once. It then has no term and no mirror: Message.Term is zero, and
 	// [Host.SaveState] does nothing. A constructor must refuse options that rely on either.
 	AllNodes bool `json:"allNodes,omitempty"`
+	// MayStream is set for a compiled-in consumer whose workflow only moves content, so that it may deliver a [Stream] without
+	// Traits.Streams. It must not do that while [Host.Format] is below FormatRows: an older master would write an empty message.
+	MayStream bool `json:"-"`
 	// Logger is not nil. The node removes secret options from its output.
 	Logger *slog.Logger `json:"-"`
 	// Process is shared by all components of the process, and Adapter by those of one version of the adapter file. Both may be nil.

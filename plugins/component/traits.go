@@ -9,8 +9,8 @@ import (
 // compiled into the node.
 type Traits struct {
 	// Streams is set for a consumer that delivers its content as a [Stream], and for a producer that accepts one. The workflow of such a
-	// consumer must have such a producer, no services, and "on-error: source", because the mirror and the store of failed messages do
-	// not get the content.
+	// consumer must have such a producer and no services. The mirror and the store of failed messages do not get the content, so a
+	// message that fails is returned to its source.
 	Streams bool
 	// Gathers is how many messages may have to wait in a producer until it can write them together; see [Gathering].
 	Gathers int

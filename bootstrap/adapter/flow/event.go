@@ -73,8 +73,8 @@ type Content struct {
 	// Forms and FirstAttempt, the metadata MetaFirstAttempt, are filled by Load only.
 	Forms        ports.Forms
 	FirstAttempt string
-	// Unreadable and ByReference are filled by the Load of a record. Unreadable is the failure of content that its consumer could not
-	// read and that nobody has corrected. ByReference says that the content has stayed in the source.
+	// Unreadable is filled by the Load of a record. It is the failure of content that its consumer could not read and that nobody has
+	// corrected. ByReference says that the content has stayed in the source.
 	Unreadable  error
 	ByReference bool
 }

@@ -14,6 +14,8 @@ import (
 type failures struct {
 	// fault is Delivery.Fault.
 	fault error
+	// byReference says that the content has stayed in the source, so no on-error can take the message.
+	byReference bool
 	// failed says that the message has been counted as failed. attempts counts its ways through the steps that no on-error has ended.
 	failed   bool
 	attempts int
@@ -82,12 +84,12 @@ func (m *Message) divert(f *Failure, taken func(Outcome), untaken func(error)) {
 }
 
 // handlers returns the on-errors for a failure. The store comes last, so that no message is lost because the receiver of failed messages
-// is down. There are none if the sender gets the failure and sends the message again.
+// is down. There are none if the sender gets the failure and sends the message again, or if only the source has the content.
 func (m *Message) handlers(f *Failure) []Handler {
 	p := &m.policy.Errors
 	n := len(p.Handlers)
 	switch {
-	case m.policy.Endless() && m.isWaitedFor() && !ports.IsContent(f.Err):
+	case m.byReference, m.policy.Endless() && m.isWaitedFor() && !ports.IsContent(f.Err):
 		return nil
 	case p.HasStore && (n > 0 && p.Handlers[n-1] != StoreHandler || n == 0 && m.isFromStore()):
 		return append(slices.Clone(p.Handlers), StoreHandler)

@@ -158,7 +158,7 @@ func (m *Message) isPersistent() bool {
 // splits reports whether a failed part becomes a message of its own. It does not with on-error: source, which takes whole messages, nor
 // beside nodes of version 0.1.0, which would repeat the part with its parent.
 func (m *Message) splits() bool {
-	return len(m.policy.Errors.Handlers) > 0 && !m.policy.AllNodes && m.facts.Forms >= ports.PartForms
+	return len(m.policy.Errors.Handlers) > 0 && !m.byReference && !m.policy.AllNodes && m.facts.Forms >= ports.PartForms
 }
 
 // mayLeave reports whether the message may be left to the next master while it waits. It may not if a receiver has a part of it, the

@@ -49,7 +49,7 @@ var (
 	errStored        = errors.New("in the failed-message store")
 )
 
-const reasonNoSource = "the message was read with stream: true, and its file is gone or has changed; " +
+const reasonNoSource = "the message is a streamed file, and that file is gone or has changed; " +
 	"the message continues if the file returns unchanged, otherwise drop it"
 
 // Continues reports whether a delivery of the message ends its wait.
@@ -157,7 +157,7 @@ func (m *Message) accept() {
 
 // loaded counts the parts of the payload that are not in the account yet.
 func (m *Message) loaded(c Content) {
-	m.sizes, m.forms = c.Sizes, c.Forms
+	m.sizes, m.forms, m.byReference = c.Sizes, c.Forms, c.ByReference
 	m.multipart = m.multipart || sum(c.Sizes) > 1
 	m.count(PartReceived, max(0, sum(c.Sizes)-m.parts))
 }

@@ -29,6 +29,8 @@ type Spec struct {
 	Marked bool
 	// AllNodes is set if the component runs on every node at once, without a term and a mirror.
 	AllNodes bool
+	// MayStream is set for a consumer whose workflow does not need the content of a message; see Traits.Streams.
+	MayStream bool
 }
 
 // Traits are the properties of a component that the engine needs before it is built.

@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -24,15 +23,17 @@ func checkStreams(cfg *Config, factory ports.Factory) (faults []error) {
 			if w.Producer.Node != nil && w.Producer.Type != "" && !streams(factory, w.Producer) {
 				fault(w.Producer, "the producer must be fs, sftp, ftp or s3, without append and collect, and its name cannot depend on the content")
 			}
-			if nearest := cmp.Or(w.OnError, channel.OnError, cfg.OnError); nearest == nil || !nearest.Source {
-				fault(w.Consumer, "a file that fails has to stay in its folder; set on-error: source")
-			}
-			if w.Acknowledge == AcknowledgeEarly || w.OnTakeover != TakeoverReplay {
+			if !w.LeavesInSource() {
 				fault(w.Consumer, "a file has to stay in its folder until it is written; remove acknowledge: early and on-takeover")
 			}
 		}
 	}
 	return faults
+}
+
+// LeavesInSource reports whether a message stays in its source until it is done, also across a takeover.
+func (c *WorkflowConfig) LeavesInSource() bool {
+	return c.Acknowledge != AcknowledgeEarly && c.OnTakeover == TakeoverReplay
 }
 
 func streams(factory ports.Factory, spec ports.Spec) bool {

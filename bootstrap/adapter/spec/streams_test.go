@@ -25,8 +25,7 @@ func TestWorkflowsThatStream(t *testing.T) {
 	for workflow, want := range map[string]string{
 		both + ", on-error: source":                     "",
 		"consumer: {other: {}}, producer: {stream: {}}": "",
-		both:                              "set on-error: source",
-		both + ", on-error: {stream: {}}": "set on-error: source",
+		both: "",
 		both + ", on-error: source, services: [{other: {}}]":              "no services",
 		both + ", on-error: source, acknowledge: early":                   "remove acknowledge: early",
 		both + ", on-error: source, on-takeover: drop":                    "on-takeover",

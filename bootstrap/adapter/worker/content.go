@@ -42,7 +42,8 @@ func (t *task) load(r flow.Load) flow.Event {
 		if err := t.loadDelivery(); err != nil {
 			return failed(err)
 		}
-		return flow.Event{Content: flow.Content{Sizes: sizes(c.batches), Forms: c.forms}}
+		b, is := c.batches[0].(standIn)
+		return flow.Event{Content: flow.Content{Sizes: sizes(c.batches), Forms: c.forms, ByReference: is && b.ByReference()}}
 	}
 	c.rewinds, c.forms, c.step = true, c.term.Codec.Forms(t.record.Payload), t.record.Step
 	if c.saved = (snapshot{encoded: t.record.Payload}); c.step == "" {

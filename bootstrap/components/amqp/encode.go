@@ -21,7 +21,7 @@ import (
 )
 
 // reservedProperties begin the names that metadata cannot set. Most of them are instructions to the broker.
-var reservedProperties = []string{propertyPrefix, "_AMQ", "__AMQ", "_HQ", "__HDR_", "JMS", "AMQ_SCHEDULED", "NATIVE_MESSAGE_ID"}
+var reservedProperties = []string{propertyPrefix, "understudy-", "_AMQ", "__AMQ", "_HQ", "__HDR_", "JMS", "AMQ_SCHEDULED", "NATIVE_MESSAGE_ID"}
 
 // headerOptions has the options that replace metadata.
 var headerOptions = map[string]string{

@@ -61,8 +61,8 @@ func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 	}
 	if len(from.Parts) == 0 || slices.Contains(from.Parts, nil) {
 		err = c.misuse("returned a delivery with a missing part")
-	} else if hasStream(from.Parts) && (!c.in.traits.Streams || len(from.Parts) > 1 || from.ID == "") {
-		err = c.misuse("returned a stream, which needs Traits.Streams, an ID and a single part")
+	} else if hasStream(from.Parts) && (!c.in.traits.Streams && !c.in.env.MayStream || len(from.Parts) > 1 || from.ID == "") {
+		err = c.misuse("returned a stream, which needs Traits.Streams or Env.MayStream, an ID and a single part")
 	}
 	if err != nil {
 		delivery.Memory.Release()
@@ -79,6 +79,9 @@ func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 		var replies *service.SyncResponseStore
 		parts, replies = parts.WithSyncResponseStore()
 		delivery.Settle = c.replier(replies, from.Reply, delivery.Settle)
+	}
+	if component.IsContent(from.Fault) && len(parts) == 1 { // or a retry would take what could not be read for the content
+		parts[0].MetaSetMut(message.MetaUnreadable, message.UnreadableMark(from.Parts[0].Content, from.Fault))
 	}
 	if stream := from.Parts[0].Stream; stream != nil {
 		parts[0].MetaSetMut(message.MetaByReference, true)

@@ -262,9 +262,6 @@ func TestTruncatedFileIsSetAside(t *testing.T) {
 		var got []string
 		for delivery := poll(t, consumer); delivery != nil; delivery = poll(t, consumer) {
 			got = append(got, fmt.Sprintf("%s %t", delivery.Parts[0].Content, component.IsContent(delivery.Fault)))
-			if mark := delivery.Parts[0].Meta("understudy-unreadable"); (mark != "") != (delivery.Fault != nil) {
-				t.Errorf("the mark is %q, and the fault %v", mark, delivery.Fault)
-			}
 			must(t, delivery.Settle(t.Context(), nil))
 		}
 		if want := []string{`{"id":"1","name":"a"} false`, "2,b,c true", `{"id":"3","name":"d"} false`, " true"}; !slices.Equal(got, want) {

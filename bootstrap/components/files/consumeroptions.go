@@ -1,6 +1,7 @@
 package files
 
 import (
+	"errors"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -28,6 +29,8 @@ type ConsumerConfig struct {
 	Quiet time.Duration
 	// MaxSize in bytes is the largest file that is read into memory.
 	MaxSize int64
+	// StreamLarger streams the files that are larger than MaxSize, instead of refusing them.
+	StreamLarger bool
 	// Create makes the folder if it is missing.
 	Create bool
 	// Charset turns texts into UTF-8; nil leaves content as it is.
@@ -52,13 +55,27 @@ type Handling struct {
 	StateDir string
 }
 
-// ByReference reports whether files are not read into memory.
-func (h *Handling) ByReference() bool { return h.Stream || h.Records != nil }
+// streams reports whether the producer reads a file of this size from its source.
+func (c *ConsumerConfig) streams(size int64) bool {
+	return c.Stream || c.StreamLarger && size > c.MaxSize
+}
 
-// MessageID returns the id of the message for a file with this id. A streamed file has another one, so that a node on which stream is not
-// set does not continue it from the mirror, which lacks its content.
-func (h *Handling) MessageID(fileID string) string {
-	if h.Stream {
+// ByReference reports whether a file of this size is not read into memory.
+func (c *ConsumerConfig) ByReference(size int64) bool { return c.streams(size) || c.Records != nil }
+
+// ErrMixedCluster is the reason why a file waits for which [ConsumerConfig.AwaitsUpgrade] holds.
+var ErrMixedCluster = errors.New("it is larger than max-size, and is streamed when all nodes have version 0.3.0 or later, or with stream: true")
+
+// AwaitsUpgrade reports whether a file would be streamed, but an older node may take over. That node accepts the same adapter file, and
+// would continue the message from the mirror without its content.
+func (c *ConsumerConfig) AwaitsUpgrade(size int64, host component.Host) bool {
+	return !c.Stream && c.streams(size) && host.Format() < component.FormatRows
+}
+
+// MessageID returns the id of the message for a file with this id and size. A streamed file has another one, so that a node that reads it
+// whole does not continue it from the mirror, which lacks its content.
+func (c *ConsumerConfig) MessageID(fileID string, size int64) string {
+	if c.streams(size) {
 		return digest(fileID, "stream")
 	}
 	return fileID
@@ -106,9 +123,10 @@ func ConsumerOptions(poll string) []component.Option {
 			Doc: "The dated subfolders of the archive, in UTC: `2026-03-31`, `2026-03` or `2026/03/31`."},
 		{Name: "retention", Type: component.TypeDuration, Min: "1s", Doc: "How long archived files are kept, such as `720h`; by default for ever."},
 		// The default leaves room for the metadata: the mirror takes messages of up to 64 MiB in total.
-		{Name: "max-size", Type: component.TypeSize, Default: "60MiB", Doc: "Larger files are reported and left in place. With `records` it limits a record, and with `stream` nothing. " +
+		{Name: "max-size", Type: component.TypeSize, Default: "60MiB", Doc: "Larger files are reported and left in place; unless this is set, a workflow that only " +
+			"[moves files](files.md#move-files-of-any-size) streams them. With `records` it limits a record, and with `stream` nothing. " +
 			"With a mirror at most `63MiB` works; see [limits](../limits.md)."},
-		{Name: "stream", Type: component.TypeBool, Default: "false", Doc: "[Move files of any size](files.md#move-files-of-any-size) without reading them into memory."},
+		{Name: "stream", Type: component.TypeBool, Doc: "`true` [streams](files.md#move-files-of-any-size) every file, and `false` none. By default only large ones are streamed."},
 	}, records.Options(), []component.Option{
 		{Name: "batch", Type: component.TypeInt, Default: "1", Min: "1", Max: "10000", Doc: "How many records become the parts of one message."},
 		{Name: "charset", Type: component.TypeString, Doc: "Convert the content from this [encoding](charset.md) to UTF-8. Without it, content stays byte for byte."},
@@ -152,6 +170,7 @@ func ReadConsumerConfig(options *component.Config, env component.Env) ConsumerCo
 	}
 	config.readAfter(options)
 	config.Records = records.Read(options, config.Charset, config.MaxSize)
+	config.StreamLarger = env.MayStream && !options.Has("max-size") && !options.Has("stream") && config.Records == nil && config.Charset == nil
 	switch {
 	case config.Records == nil && options.Has("batch"):
 		options.Errorf("batch", "is for records")

@@ -149,13 +149,10 @@ func (in *inbox) next(ctx context.Context) (*component.Delivery, error) {
 // awaitsStream reports whether a file of the first listing is still in its quiet time, and is to be streamed. An earlier master may have
 // begun it, and the mirror cannot replace it.
 func (in *inbox) awaitsStream() bool {
-	if !in.config.Stream {
-		return false
-	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for _, c := range in.files {
-		if c.failures == 0 && !c.until.IsZero() && c.since.Equal(in.firstListed) {
+		if in.config.streams(c.listed.Size) && c.failures == 0 && !c.until.IsZero() && c.since.Equal(in.firstListed) {
 			return true
 		}
 	}
@@ -349,7 +346,7 @@ func (in *inbox) quietFor(c *candidate, markers map[string]Entry) (quiet time.Du
 	if in.claims {
 		return quiet, true
 	}
-	if id := in.idOf(c.name, c.listed); in.host.InFlight(in.config.MessageID(id)) {
+	if id := in.idOf(c.name, c.listed); in.host.InFlight(in.config.MessageID(id, c.listed.Size)) {
 		return 0, true
 	}
 	// Within this time the file could be written again, also after it has been deleted, and get the same id.

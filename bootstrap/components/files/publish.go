@@ -108,7 +108,7 @@ func (p *publisher) move(ctx context.Context, file Entry, name string, replace, 
 	content := streamOfFile(p.storage, file)
 	if errors.Is(err, errors.ErrUnsupported) {
 		if copier, is := p.storage.(Copier); is && !replace {
-			err = copier.Copy(ctx, file, name)
+			err = p.below(ctx, name, func() error { return copier.Copy(ctx, file, name) })
 		} else {
 			err = (&publisher{storage: p.storage, features: p.features, subfolders: p.subfolders}).put(ctx, component.Term{}, name, content, replace)
 		}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files/records"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -87,9 +86,6 @@ func (m *recordMessage) parts() []*component.Message {
 		metadata["fs_record"], metadata["fs_line"] = m.from+int64(i)+1, int64(record.Line)
 		for key, value := range record.Metadata {
 			metadata[key] = value
-		}
-		if m.fault != nil {
-			metadata[message.MetaUnreadable] = message.UnreadableMark(record.Content, m.fault)
 		}
 		parts[i] = &component.Message{Content: record.Content, Metadata: metadata}
 	}

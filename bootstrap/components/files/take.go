@@ -29,8 +29,11 @@ func (in *inbox) take(ctx context.Context, c *candidate) *component.Delivery {
 	case known.listed.Irregular:
 		in.refuse(c, "is not a regular file")
 		return nil
-	case known.listed.Size > in.config.MaxSize && !in.config.ByReference():
+	case known.listed.Size > in.config.MaxSize && !in.config.ByReference(known.listed.Size):
 		in.refuse(c, fmt.Sprintf("has %d bytes, max-size is %d: move it away, raise max-size, or set records or stream", known.listed.Size, in.config.MaxSize))
+		return nil
+	case in.config.AwaitsUpgrade(known.listed.Size, in.host):
+		in.postpone(ctx, c, ErrMixedCluster)
 		return nil
 	}
 	delivery, err := in.fetch(ctx, c, known.listed)
@@ -43,7 +46,8 @@ func (in *inbox) take(ctx context.Context, c *candidate) *component.Delivery {
 // fetch claims and reads a file. It returns nil and no error if the file is done already.
 func (in *inbox) fetch(ctx context.Context, c *candidate, listed Entry) (delivery *component.Delivery, err error) {
 	var memory component.Reservation
-	if !in.config.ByReference() {
+	byReference := in.config.ByReference(listed.Size)
+	if !byReference {
 		if memory, err = component.HostFrom(ctx).Reserve(ctx, listed.Size); err != nil {
 			return nil, err
 		}
@@ -64,7 +68,7 @@ func (in *inbox) fetch(ctx context.Context, c *candidate, listed Entry) (deliver
 	original, claimed := originalName(c.name)
 	if in.claims && !claimed {
 		// Some servers give a renamed file a new time, and so a new id. A stream would notice that only after its records are delivered.
-		if file.Name, err = in.claim(ctx, c); err == nil && in.config.ByReference() {
+		if file.Name, err = in.claim(ctx, c); err == nil && byReference {
 			err = verify(ctx, in.storage, file)
 		}
 		if err != nil {
@@ -79,7 +83,7 @@ func (in *inbox) fetch(ctx context.Context, c *candidate, listed Entry) (deliver
 	part := &component.Message{
 		Stream: streamOfFile(in.storage, file), Metadata: Metadata(taken.Original, parent(taken.Original), original, file.Size, file.ModTime),
 	}
-	if !in.config.ByReference() {
+	if !byReference {
 		if part.Content, err = readAll(ctx, part.Stream); err != nil {
 			return nil, err
 		}
@@ -89,7 +93,7 @@ func (in *inbox) fetch(ctx context.Context, c *candidate, listed Entry) (deliver
 	in.update(func() { c.inFlight, c.reported = true, "" })
 	var once sync.Once
 	return &component.Delivery{
-		ID: in.config.MessageID(taken.ID), Parts: []*component.Message{part}, Reservation: memory,
+		ID: in.config.MessageID(taken.ID, file.Size), Parts: []*component.Message{part}, Reservation: memory,
 		Settle: func(ctx context.Context, failure error) (err error) {
 			once.Do(func() { err = in.settle(ctx, c, taken, failure) })
 			return err

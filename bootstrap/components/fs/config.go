@@ -54,7 +54,7 @@ func ReadConsumerConfig(options *component.Config, env component.Env) ConsumerCo
 		config.TooLarge = readDirectory(options, dir, "too-large", path)
 		if within(config.Directory, config.TooLarge) && (config.Recursive || config.TooLarge == config.Directory) {
 			options.Errorf("too-large", "%s is a part of what is consumed; want a folder elsewhere", config.TooLarge)
-		} else if config.ByReference() {
+		} else if config.Stream || config.Records != nil {
 			options.Errorf("too-large", "no file is too large for records or stream; remove it")
 		}
 	}
@@ -62,6 +62,7 @@ func ReadConsumerConfig(options *component.Config, env component.Env) ConsumerCo
 		config.Archive.Directory = filepath.ToSlash(readDirectory(options, dir, "archive", path))
 		config.CheckArchive(options, config.Directory)
 	}
+	config.StreamLarger = config.StreamLarger && config.Shared && config.TooLarge == ""
 	if config.Stream && !config.Shared {
 		options.Errorf("stream", "needs a folder that all nodes share, because the mirror does not get the content")
 	}

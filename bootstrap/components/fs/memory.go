@@ -11,7 +11,7 @@ import (
 // withMemory waits until the memory budget has room for a file, and then lets take claim and read it. If it returns nil without having
 // called take, the next pass finds the file again.
 func (s *scan) withMemory(ctx context.Context, entry string, found info, take func() *component.Delivery) *component.Delivery {
-	if s.config.ByReference() {
+	if s.config.ByReference(found.size) {
 		return take()
 	}
 	began := time.Now()

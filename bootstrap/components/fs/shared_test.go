@@ -98,10 +98,17 @@ func TestArchiveOnAnotherFileSystem(t *testing.T) {
 	}
 	t.Cleanup(func() { must(t, os.RemoveAll(elsewhere)) })
 	s.put("a", "one")
+	written := time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)
+	must(t, errors.Join(os.Chmod(join(s.dir, "in", "a"), 0o640), os.Chtimes(join(s.dir, "in", "a"), written, written)))
 	s.consume(s.consumer(fmt.Sprintf("archive: %q", elsewhere)), "one")
 	expectNames(t, join(s.dir, "in"))
-	if found, _ := filepath.Glob(join(elsewhere, "*", "*")); len(found) != 1 || read(t, found[0]) != "one" {
-		t.Errorf("the archive has %q", found)
+	found, _ := filepath.Glob(join(elsewhere, "*", "*"))
+	if len(found) != 1 || read(t, found[0]) != "one" {
+		t.Fatalf("the archive has %q", found)
+	}
+	info, err := os.Stat(found[0])
+	if must(t, err); info.Mode() != 0o640 || info.ModTime().Sub(written).Abs() > time.Second {
+		t.Errorf("the archived file has the mode %v and the time %v", info.Mode(), info.ModTime())
 	}
 }
 
@@ -144,6 +151,50 @@ func TestStream(t *testing.T) {
 	}
 	expectNames(t, join(s.dir, "in"))
 	expectNames(t, join(s.dir, "out"), "a")
+}
+
+func TestLargeFileIsStreamedByDefault(t *testing.T) {
+	for _, c := range []struct {
+		options   string
+		mayStream bool
+		forms     ports.Forms
+		streamed  bool
+	}{
+		{"", true, ports.NewestForms, true}, {"after: keep", true, ports.NewestForms, true},
+		{"", false, ports.NewestForms, false}, {"", true, ports.PartForms, false}, {"after: keep", true, ports.PartForms, false},
+		{"max-size: 60MiB", true, ports.NewestForms, false}, {"stream: false", true, ports.NewestForms, false},
+		{"shared: false", true, ports.NewestForms, false}, {"charset: utf-8", true, ports.NewestForms, false},
+	} {
+		s := newSite(t)
+		s.env.MayStream = c.mayStream
+		s.put("a", "")
+		must(t, os.Truncate(join(s.dir, "in", "a"), 61<<20))
+		s.put("b", "small")
+		consumer := bridgetest.Build(t, consumerType, s.env, "{directory: in, quiet: 0s, poll: 10ms, "+c.options+"}").Consumer(nil)
+		must(t, consumer.Open(ports.WithForms(t.Context(), func() ports.Forms { return c.forms })))
+		if c.streamed {
+			if batch, _ := receive(t, consumer).Batch.(*message.Batch); !batch.ByReference() {
+				t.Errorf("%+v: the large file is not streamed", c)
+			}
+		}
+		if got := content(t, receive(t, consumer)); got != "small" {
+			t.Errorf("%+v: got %.20q", c, got)
+		}
+		must(t, consumer.Close(t.Context()))
+	}
+}
+
+// The fault of a delivery does not survive the store of failed messages, so the message has to carry it.
+func TestUnreadableContentIsMarked(t *testing.T) {
+	s := newSite(t)
+	s.put("a", "id\n1,2\n3\n")
+	consumer := s.consumer("records: csv, csv: {separator: ',', header-row: 1}")
+	for _, unreadable := range []bool{true, false} {
+		delivery := receive(t, consumer)
+		if batch, _ := delivery.Batch.(*message.Batch); (batch.Unreadable() != nil) != unreadable {
+			t.Errorf("%q: the fault is %v, and the mark %v", content(t, delivery), delivery.Fault, batch.Unreadable())
+		}
+	}
 }
 
 func TestNamesThatNeedTheContent(t *testing.T) {

@@ -29,6 +29,7 @@ type storage struct {
 var (
 	_ files.Storage = (*storage)(nil)
 	_ files.Syncer  = (*storage)(nil)
+	_ files.Copier  = (*storage)(nil)
 )
 
 // timeStep is more than a tick of the clock that kernels use for files.
@@ -143,7 +144,7 @@ func (*storage) Rename(_ context.Context, from, to string, replace bool) error {
 	}
 	err := rename(from, to)
 	switch {
-	case errors.Is(err, syscall.EXDEV) && !replace:
+	case errors.Is(err, errCrossDevice) && !replace:
 		return fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
 	case errors.Is(err, syscall.ENOTDIR):
 		return fmt.Errorf("%w: %w", fs.ErrNotExist, err)

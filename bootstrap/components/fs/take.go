@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
@@ -54,8 +53,10 @@ func (s *scan) offer(ctx context.Context, entry string) *component.Delivery {
 		}
 	case found.size > s.config.MaxSize && s.config.TooLarge != "":
 		s.moveAway(ctx, entry, found)
-	case found.size > s.config.MaxSize && !s.config.ByReference():
+	case found.size > s.config.MaxSize && !s.config.ByReference(found.size):
 		s.refuse(entry, found, s.tooLarge(found.size))
+	case s.config.AwaitsUpgrade(found.size, s.host):
+		s.postpone(entry, found, files.ErrMixedCluster)
 	case claimed && known.failures > 0 && known.seen.identity != found.identity:
 		// An operator mends it, and gets the time that every writer has.
 		back := s.giveBack(entry)
@@ -132,7 +133,7 @@ func (s *scan) moveAway(ctx context.Context, entry string, found info) {
 			return
 		}
 	}
-	if errors.Is(err, syscall.EXDEV) {
+	if errors.Is(err, errCrossDevice) {
 		err = fmt.Errorf("too-large has to be on the same file system as directory: %w", err)
 	}
 	if err != nil {
@@ -224,7 +225,7 @@ func (s *scan) read(entry string, found info) ([]byte, error) {
 		return nil, err
 	}
 	defer file.Close()
-	if s.config.ByReference() {
+	if s.config.ByReference(found.size) {
 		return nil, nil
 	}
 	content := make([]byte, found.size)
@@ -251,7 +252,7 @@ func (s *scan) delivery(entry string, found info, content []byte) *component.Del
 	path := s.path(name)
 	part := &component.Message{Content: content, Metadata: files.Metadata(path, filepath.Dir(path), filepath.ToSlash(name), found.size, modified)}
 	part.Metadata["fs_mode"] = fmt.Sprintf("%04o", found.mode.Perm())
-	if s.config.ByReference() {
+	if s.config.ByReference(found.size) {
 		part.Stream = files.NewStream(path, found.size,
 			func(_ context.Context, offset int64) (io.ReadCloser, error) { return openAt(claim, offset) },
 			func(context.Context) error { return unchanged(claim, found) })
@@ -264,7 +265,7 @@ func (s *scan) delivery(entry string, found info, content []byte) *component.Del
 	}
 	var once sync.Once
 	return &component.Delivery{
-		ID:    s.config.MessageID(done.ID),
+		ID:    s.config.MessageID(done.ID, found.size),
 		Parts: []*component.Message{part},
 		Settle: func(ctx context.Context, failure error) (err error) {
 			once.Do(func() { err = s.settle(ctx, entry, done, found, failure) })

@@ -17,7 +17,7 @@ import (
 const MetaByReference = "understudy-stream"
 
 // ErrByReference is the failure of such a part at a producer that needs the content.
-var ErrByReference = errors.New("the message was read with stream: true, so it has no content, and this producer cannot read it from the source")
+var ErrByReference = errors.New("the message is a streamed file, so it has no content, and this producer cannot read it from the source")
 
 // IsByReference reports whether the content of a part has stayed in its source.
 func IsByReference(m *service.Message) bool {

@@ -1,0 +1,19 @@
+//go:build unix
+
+package fs
+
+import (
+	"io/fs"
+	"os"
+	"syscall"
+)
+
+// errCrossDevice is the failure of a rename to another file system.
+const errCrossDevice = syscall.EXDEV
+
+// copyOwner gives a file the owner and the group of another. Only root may change the owner, but a member may set the group.
+func copyOwner(to *os.File, from fs.FileInfo) {
+	if stat, is := from.Sys().(*syscall.Stat_t); is && to.Chown(int(stat.Uid), int(stat.Gid)) != nil {
+		_ = to.Chown(-1, int(stat.Gid))
+	}
+}
