@@ -19,7 +19,7 @@ func (n *Node) Pause(ctx context.Context, on bool) error {
 		unsaved = n.pauseUnsaved
 	})
 	if unsaved != nil {
-		return fmt.Errorf("the cluster has been told, but this node could not save it, and may have forgotten it after a restart; repeat it when the disk is well: %w", unsaved)
+		return fmt.Errorf("the change was sent to the cluster, but this node could not save it, and may lose it in a restart; repeat it when the disk is writable: %w", unsaved)
 	}
 	return err
 }
@@ -37,7 +37,7 @@ func (n *Node) ChangeMembers(ctx context.Context, remove, add string) ([]string,
 	case <-n.front.Done():
 		return nil, ErrStopped
 	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: somebody else is changing the voters", context.Cause(ctx))
+		return nil, fmt.Errorf("%w: another change of the voters is in progress", context.Cause(ctx))
 	}
 	if remove != "" {
 		if err := n.changeMember(ctx, election.ChangeMembers{Remove: remove, Add: add}); err != nil {
@@ -94,7 +94,7 @@ func (n *Node) changeMember(ctx context.Context, change election.ChangeMembers) 
 		case err != nil:
 			return err
 		case !leads && begun:
-			return errors.New("this node has lost the mastership meanwhile: look at 'bootstrap members list' on the new master")
+			return errors.New("this node has lost the master role meanwhile: look at 'bootstrap members list' on the new master")
 		case refusal == "" && !underWay:
 			return nil
 		case refusal == "":

@@ -54,7 +54,7 @@ func TestKeys(t *testing.T) {
 		}
 		// Both sides say so, and once: else nobody looks for the key when there are two masters.
 		for m, times := range map[*member]int{a: 2, b: 2, plain: 1} {
-			if told := strings.Count(m.log.messages(), "a sender is not heard"); told != times {
+			if told := strings.Count(m.log.messages(), "a sender is ignored"); told != times {
 				t.Errorf("it is told %d times, want %d:\n%s", told, times, m.log.messages())
 			}
 		}
@@ -72,7 +72,7 @@ func TestOtherCluster(t *testing.T) {
 		a := join(t, network, "a", &memoryStore{}, &lines{})
 		joinSet(t, network, "b", &memoryStore{}, &lines{}, nil, inCluster("ordres"))
 		pass(10 * delay)
-		told := a.log.with("another cluster is heard")
+		told := a.log.with("another cluster is detected")
 		if len(told) != 1 || !strings.Contains(told[0], "ordres") || !strings.Contains(told[0], "source=b") {
 			t.Errorf("want one warning that names ordres and b, got %q", told)
 		}
@@ -98,7 +98,7 @@ func TestOtherCluster(t *testing.T) {
 		if err != nil || status.Dropped["other-cluster"] < 100 {
 			t.Errorf("dropped %v, %v", status.Dropped, err)
 		}
-		if told := a.log.with("another cluster is heard"); len(told) != 16 {
+		if told := a.log.with("another cluster is detected"); len(told) != 16 {
 			t.Errorf("%d clusters are named, want 16", len(told))
 		}
 	})
@@ -114,7 +114,7 @@ func TestOtherClusterWithTheKey(t *testing.T) {
 			inCluster("ordres")(cfg)
 		})
 		pass(10 * delay)
-		told := a.log.with("a sender is not heard")
+		told := a.log.with("a sender is ignored")
 		if len(told) != 1 || !strings.Contains(told[0], "cause=forged source=b") || !strings.Contains(told[0], "cluster.name differs") {
 			t.Errorf("want one warning that names b and cluster.name, got %q", told)
 		}

@@ -130,7 +130,7 @@ func NewNode(cfg Config, transport Transport, store Store, log *slog.Logger, clo
 	}
 	log.Info("Creating broadcaster...", "delay", cfg.Delay.String(), "retries", cfg.Retries)
 	if cfg.Members == 0 && saved.Vote.Voters.Settled {
-		log.Warn("this node will not lead: failover.members is not set, and its vote file knows a quorum. Set it as on the other nodes, or, if none shall "+
+		log.Warn("this node will not lead: failover.members is not set, and its vote file records a quorum. Set it as on the other nodes, or, if none shall "+
 			"have one any more, stop all and delete failover/vote in each data.dir", "voters", saved.Vote.Voters.IDs)
 	}
 	return n, nil
@@ -318,7 +318,7 @@ func (n *Node) execute(action election.Action) error {
 		return n.store.SaveVote(a.Vote)
 	case election.SavePause:
 		if n.pauseUnsaved = n.store.SavePause(a.Pause); n.pauseUnsaved != nil {
-			n.log.Error("that promotions are paused, or not, could not be saved: it will be forgotten at the next start if no other node knows it",
+			n.log.Error("the pause state could not be saved: it will be lost at the next start unless another node has it",
 				"error", n.pauseUnsaved)
 		}
 	case election.Send:

@@ -173,7 +173,7 @@ func TestReplaceChecksFirst(t *testing.T) {
 			}
 		}
 		for _, test := range []struct{ old, next, why string }{
-			{"a", "typo", "typo is not heard"}, {"a", "w", "w only observes"}, {"a", "b", "b votes already"}, {"typo", "d", "typo is no voter"},
+			{"a", "typo", "typo is unreachable"}, {"a", "w", "w only observes"}, {"a", "b", "b votes already"}, {"typo", "d", "typo is no voter"},
 			{"c", "d", "hand over first"},
 		} {
 			if list, err := c.ChangeMembers(t.Context(), test.old, test.next); err == nil || !strings.Contains(err.Error(), test.why) {
@@ -206,7 +206,7 @@ func TestChangeKeepsMajority(t *testing.T) {
 			t.Fatal(err)
 		}
 		pass(5 * delay)
-		if list, err := members["c"].ChangeMembers(t.Context(), "b", ""); err == nil || !strings.Contains(err.Error(), "voters [a c] would be no majority") {
+		if list, err := members["c"].ChangeMembers(t.Context(), "b", ""); err == nil || !strings.Contains(err.Error(), "members of [a c] would be no majority") {
 			t.Errorf("remove b: %v, %v", list, err)
 		}
 		if list, err := members["c"].ChangeMembers(t.Context(), "a", ""); err != nil || !slices.Equal(list, []string{"b", "c"}) {
@@ -255,7 +255,7 @@ func TestReplaceLeftHalfDone(t *testing.T) {
 			network.Cut(id, "d") // It is heard, and hears nothing.
 		}
 		list, err := members["c"].ChangeMembers(t.Context(), "a", "d")
-		if err == nil || !strings.Contains(err.Error(), "d has not heard") || !strings.Contains(err.Error(), "a votes no more: the voters are [b c]") {
+		if err == nil || !strings.Contains(err.Error(), "d has not received") || !strings.Contains(err.Error(), "a votes no more: the voters are [b c]") {
 			t.Errorf("%v, %v", list, err)
 		}
 		network.Heal()

@@ -37,7 +37,7 @@ func (s *FileStore) Recover(lost []string) (Recovery, error) {
 	r := Recovery{Before: voters.IDs, InSync: vote.Set.Members, store: s}
 	switch {
 	case !voters.Settled:
-		return r, fmt.Errorf("%s knows no list of voters: the cluster has no quorum, was not born yet, or has its election on servers (NATS, etcd, Kubernetes)", s.path("vote"))
+		return r, fmt.Errorf("%s has no list of voters: the cluster has no quorum, has not formed yet, or has its election on servers (NATS, etcd, Kubernetes)", s.path("vote"))
 	case !voters.Counts(vote.Node, vote.Disk):
 		return r, fmt.Errorf("this node has no vote, the voters are %v: do this on one of them that is left", voters.IDs)
 	}

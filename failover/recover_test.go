@@ -67,7 +67,7 @@ func TestRecover(t *testing.T) {
 // TestRecoverWithoutVoters: there is nothing to recover where no vote was ever cast.
 func TestRecoverWithoutVoters(t *testing.T) {
 	t.Parallel()
-	if _, err := openStore(t, t.TempDir()).Recover([]string{"b"}); err == nil || !strings.Contains(err.Error(), "knows no list of voters") {
+	if _, err := openStore(t, t.TempDir()).Recover([]string{"b"}); err == nil || !strings.Contains(err.Error(), "has no list of voters") {
 		t.Error(err)
 	}
 }

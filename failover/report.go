@@ -61,11 +61,11 @@ func (n *Node) drop(ctx context.Context, cause wire.Cause, packet Packet, err er
 				n.traffic.deaf = map[wire.Cause]bool{}
 			}
 			n.traffic.deaf[cause] = true
-			level, text = slog.LevelWarn, "a sender is not heard; if it is a node of this cluster both can be masters at one time"
+			level, text = slog.LevelWarn, "a sender is ignored; if it is a node of this cluster both can be masters at one time"
 		}
 	case wire.OtherCluster:
 		if n.firstOf(err) {
-			level, text = slog.LevelWarn, "another cluster is heard, and this node takes no part there; if it should, make cluster.name the same on both: each has a master of its own"
+			level, text = slog.LevelWarn, "another cluster is detected, and this node takes no part there; if it should, make cluster.name the same on both: each has a master of its own"
 		}
 	}
 	if n.log.Enabled(ctx, level) { // Avoids allocating the arguments.

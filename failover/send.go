@@ -53,7 +53,7 @@ func (n *Node) send(s election.Send) {
 	}
 	n.traffic.dropped["send-failed"]++
 	if n.quiet.First("send", n.clock()) {
-		n.log.Warn("datagrams cannot be sent, other nodes do not hear this one", "peer", s.To, "error", err)
+		n.log.Warn("datagrams cannot be sent, so this node cannot reach the others", "peer", s.To, "error", err)
 	}
 }
 

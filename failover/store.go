@@ -80,7 +80,7 @@ func (s *FileStore) Load() (Saved, error) {
 				" is stopped everywhere", path, fmt.Sprintf(termFormat, 7, 1))
 		}
 	}
-	if err := s.loadJSON("vote", &saved.Vote, "delete it on this node and admit the node anew with"+
+	if err := s.loadJSON("vote", &saved.Vote, "delete it on this node and readmit the node with"+
 		" 'bootstrap members replace ID ID' on the master"); err != nil {
 		return Saved{}, err
 	}

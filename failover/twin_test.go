@@ -183,7 +183,7 @@ func TestClockSetBackWithoutDisk(t *testing.T) {
 				}
 				a = joinSet(t, network, "a", &memoryStore{}, &lines{}, nil, withID("a", keys...))
 				pass(2 * delay)
-				if state := mustState(a); state.Role == election.Master || !strings.Contains(state.Reason, "the others do not hear this one") {
+				if state := mustState(a); state.Role == election.Master || !strings.Contains(state.Reason, "the others ignore this one") {
 					t.Errorf("at first: %+v", state)
 				}
 				pass(4 * delay)

@@ -267,7 +267,7 @@ func TestHostGonePluginLives(t *testing.T) {
 		if w.a.role() != election.Master {
 			t.Errorf("a is %v: %s\na says:\n%s", w.a.role(), mustState(w.a).Reason, w.a.log.messages())
 		}
-		if log := w.b.log.messages(); !strings.Contains(log, "no heartbeats until it speaks") {
+		if log := w.b.log.messages(); !strings.Contains(log, "no heartbeats until it reports again") {
 			t.Errorf("b says:\n%s", log)
 		}
 	})
@@ -304,7 +304,7 @@ func TestMasterWatchesItsHost(t *testing.T) {
 		p.close("10.0.0.2:4711")
 		p.hangUpOwn("10.0.0.2:4711")
 		synctest.Wait()
-		if log := b.log.messages(); !strings.Contains(log, "no heartbeats until it speaks") {
+		if log := b.log.messages(); !strings.Contains(log, "no heartbeats until it reports again") {
 			t.Errorf("b says:\n%s", log)
 		}
 		pass(10 * delay)

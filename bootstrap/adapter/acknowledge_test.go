@@ -130,8 +130,8 @@ func TestLoadAcknowledge(t *testing.T) {
 	for text, want := range map[string]string{
 		"acknowledge: soon": `adapter.yaml:7: adapter.channels[0].workflows[0].acknowledge: "soon" is not allowed; want one of late, early`,
 		"acknowledge: ''":   `adapter.yaml:7: adapter.channels[0].workflows[0].acknowledge: "" is not allowed; want one of late, early`,
-		"message-id: ''":    `adapter.yaml:7: adapter.channels[0].workflows[0].message-id: "" is not allowed; want an expression, say meta("id")`,
-		"message-id: [a]":   `adapter.yaml:7: adapter.channels[0].workflows[0].message-id: a list is not allowed; want an expression, say meta("id")`,
+		"message-id: ''":    `adapter.yaml:7: adapter.channels[0].workflows[0].message-id: "" is not allowed; want an expression, such as meta("id")`,
+		"message-id: [a]":   `adapter.yaml:7: adapter.channels[0].workflows[0].message-id: a list is not allowed; want an expression, such as meta("id")`,
 	} {
 		if _, err := load(t, workflowText(text)); err == nil || err.Error() != want {
 			t.Errorf("%s: %v", text, err)

@@ -32,7 +32,7 @@ func (a *Adapter) StopWorkflows(ctx context.Context, id string) ([]WorkflowStatu
 				}
 			}
 			u.state.Store(uint32(StateStopped))
-			a.log.Info("the workflow is stopped, as somebody has asked for", "workflow", u.cfg.ID)
+			a.log.Info("the workflow is stopped at an operator's request", "workflow", u.cfg.ID)
 		}
 		if c != nil && len(errs) == 0 && c.node.State() == StateStarted {
 			errs = append(errs, c.node.change(ctx, profiler.TransitionStop, StateStopped, nothing))
@@ -69,7 +69,7 @@ func (a *Adapter) StartWorkflows(ctx context.Context, id string) ([]WorkflowStat
 				errs = append(errs, fmt.Errorf("start workflow %s: %w", u.cfg.ID, err))
 				continue
 			}
-			a.log.Info("the workflow is started, as somebody has asked for", "workflow", u.cfg.ID)
+			a.log.Info("the workflow is started at an operator's request", "workflow", u.cfg.ID)
 		}
 		return errors.Join(errs...)
 	})

@@ -80,7 +80,7 @@ func (r *run) dropUnclaimed(claim *inflight.Claim, id string, with DropOrder) (D
 	ctx, cancel := worker.Extended(r.Work, r.Grace)
 	defer cancel()
 	if err := r.forgetDropped(ctx, id, w); err != nil { // it is dropped all the same: the mirror knows that it is done
-		r.Log.Warn("a message was dropped, but its source or store could not be told", "message-id", id, "error", err)
+		r.Log.Warn("a message was dropped, but its source or store could not be updated", "message-id", id, "error", err)
 	}
 	return out, nil
 }
@@ -113,7 +113,7 @@ func (a *Adapter) DropFailed(ctx context.Context, id string) error {
 		return fmt.Errorf("message %s was not dropped: %w", id, err)
 	}
 	defer m.claim.Release()
-	a.log.Warn("a message was dropped, as somebody has asked for", "message-id", id, "workflow", m.WorkflowID, "reason", m.Reason)
+	a.log.Warn("a message was dropped at an operator's request", "message-id", id, "workflow", m.WorkflowID, "reason", m.Reason)
 	r.recordDrop(m.Waiting, "")
 	return r.forgetDropped(ctx, id, m.Waiting)
 }

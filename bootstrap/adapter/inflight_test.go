@@ -216,7 +216,7 @@ func TestRelease(t *testing.T) {
 					t.Errorf("%+v, %v", outcome, err)
 				}
 				w.expect(t, test.want...)
-				if !strings.Contains(w.logged(), "a message on hold goes on") || !strings.Contains(w.logged(), "by=somebody") {
+				if !strings.Contains(w.logged(), "a held message is released") || !strings.Contains(w.logged(), "by=somebody") {
 					t.Error(w.logged())
 				}
 				if held := a.Status().Workflows[0].Held; held != 0 {

@@ -245,7 +245,7 @@ func (n *node) before(ctx context.Context, at profiler.Joinpoint) error {
 	case at.Transition == profiler.TransitionInit || at.Transition == profiler.TransitionStart:
 		return fmt.Errorf("%s of %s was refused by a hook: %w", at.Transition, at.Path, veto)
 	default:
-		n.log.Warn("a hook refused, and was not heard, because this cannot be refused",
+		n.log.Warn("a hook refused a change that cannot be refused, and was ignored",
 			"component", at.Path, "transition", at.Transition.String(), "error", veto)
 	}
 	return nil

@@ -214,7 +214,7 @@ func TestLoadFaults(t *testing.T) {
 		"deep":          {strings.Repeat("[", 1<<20), []string{"adapter.yaml:"}},
 		"deep blocks":   {strings.Repeat("- ", 1<<18), []string{"adapter.yaml:"}},
 		"huge":          {strings.Repeat("# xxxxxxx\n", 1<<19), []string{"adapter.yaml:1: the file has more than"}},
-		"many faults":   {"adapter:\n" + strings.Repeat("  ? []\n", 100), []string{"and 52 more faults"}},
+		"many faults":   {"adapter:\n" + strings.Repeat("  ? []\n", 100), []string{"and 52 more errors"}},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -316,7 +316,7 @@ func TestLoadRetry(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"{max-messages: 0}": `adapter.failed.max-messages: "0" is not allowed`,
-		"{max-size: 1 mob}": `adapter.failed.max-size: "1 mob" is not allowed; want a size above 0, say 4096, 64MiB or 1GiB`,
+		"{max-size: 1 mob}": `adapter.failed.max-size: "1 mob" is not allowed; want a size above 0, such as 4096, 64MiB or 1GiB`,
 		"{max-size: []}":    `adapter.failed.max-size: a list is not allowed`,
 	} {
 		_, err := load(t, strings.Replace(workflowText(), "  channels:", fmt.Sprintf("  failed: %s\n  channels:", text), 1))

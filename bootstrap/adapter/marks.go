@@ -39,7 +39,7 @@ func (r *run) mark(ctx context.Context, u *unit) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("workflow %s: the mirror could not be told that it is stopped, so the next master would start it: %w", u.cfg.ID, err)
+		return fmt.Errorf("workflow %s: the mirror could not record that it is stopped, so the next master would start it: %w", u.cfg.ID, err)
 	}
 	r.stopMarks[u.cfg.ID] = true
 	return nil
@@ -55,7 +55,7 @@ func (r *run) unmark(ctx context.Context, workflow string) error {
 	id := ports.StopPrefix + workflow
 	err := r.writer().Release(ctx, id)
 	if err != nil {
-		return fmt.Errorf("workflow %s: the mirror could not be told that it is started, so the next master would not start it: %w", workflow, err)
+		return fmt.Errorf("workflow %s: the mirror could not record that it is started, so the next master would not start it: %w", workflow, err)
 	}
 	delete(r.stopMarks, workflow)
 	return nil

@@ -137,7 +137,7 @@ func TestStopThatTheMirrorDoesNotTake(t *testing.T) {
 			a := w.start(t, twoChannels)
 			w.plan(receive, ports.ErrNotLeading)
 			status, err := a.StopWorkflows(within(t, time.Minute), "one")
-			if err == nil || !strings.Contains(err.Error(), "workflow one: the mirror could not be told that it is stopped, so the next master would start it") {
+			if err == nil || !strings.Contains(err.Error(), "workflow one: the mirror could not record that it is stopped, so the next master would start it") {
 				t.Error(err)
 			}
 			if status[0].State != adapter.StateStopped {

@@ -111,7 +111,7 @@ func (a *Adapter) Reload(ctx context.Context, cfg *spec.Config, factory ports.Fa
 	defer a.unlock()
 	switch cfg = a.options.view(cfg); {
 	case cfg.ID != a.id:
-		return change, nil, fmt.Errorf("adapter.id is %q, and was %q: it is the name that the cluster knows the adapter by; restart to change it", cfg.ID, a.id)
+		return change, nil, fmt.Errorf("adapter.id is %q, and was %q: it identifies the adapter in the cluster; restart to change it", cfg.ID, a.id)
 	case a.stuck != nil:
 		return change, nil, a.stuck
 	case a.root.State() == StateStopped || a.root.disposed || a.stopping():

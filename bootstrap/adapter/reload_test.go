@@ -201,7 +201,7 @@ func TestReloadFails(t *testing.T) {
 			t.Error(states(a))
 		}
 		if _, _, err = w.reload(t, a, strings.Replace(twoChannels, "id: orders", "id: other", 1)); err == nil ||
-			err.Error() != `adapter.id is "other", and was "orders": it is the name that the cluster knows the adapter by; restart to change it` {
+			err.Error() != `adapter.id is "other", and was "orders": it identifies the adapter in the cluster; restart to change it` {
 			t.Error(err)
 		}
 		stop(t, a)

@@ -335,7 +335,7 @@ func TestAnswerToNobody(t *testing.T) {
 		a := w.start(t, workflowText("retries: 0"), entry("a", cluster.EntryReceived, "", "a"))
 		source.put("b")
 		synctest.Wait()
-		if !w.done["a"] || !strings.Contains(w.logged(), "its answer has nobody to go to") {
+		if !w.done["a"] || !strings.Contains(w.logged(), "no sender is waiting for its response") {
 			t.Errorf("%v\n%s", w.calls(), w.logged())
 		}
 		time.Sleep(time.Second)

@@ -41,7 +41,7 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []ports.Entry) error {
 			continue
 		}
 		if err := r.takeUp(ctx, e); err != nil {
-			faults = append(faults, fmt.Errorf("take up message %s: %w", e.MessageID, err))
+			faults = append(faults, fmt.Errorf("resume message %s: %w", e.MessageID, err))
 			if ctx.Err() != nil || r.Halted() != nil {
 				break // the others would fail alike
 			}

@@ -229,7 +229,7 @@ func (p *parser) word(word string) {
 func (p *parser) program() {
 	p.args.Program, p.words = p.words, nil
 	if len(p.args.Program) == 0 || p.args.Program[0] == "" {
-		p.fault("-- needs a program behind it: bootstrap bootstrap.properties -- PROGRAM ARGS")
+		p.fault("-- needs a program after it: bootstrap bootstrap.properties -- PROGRAM ARGS")
 	}
 }
 

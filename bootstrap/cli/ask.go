@@ -126,11 +126,11 @@ func ask[T any](ctx context.Context, dataDir func() (string, error), timeout tim
 	}
 	switch {
 	case errors.Is(context.Cause(ctx), context.Canceled):
-		return none, errors.New("interrupted; what has begun goes on, and bootstrap status says how it stands")
+		return none, errors.New("interrupted; the operation continues, and bootstrap status shows its state")
 	case isOver(ctx): // the node may have noticed first
 		return none, lateError{timeout}
 	case status.Code(err) == codes.Unavailable: // gRPC says so, no node does
-		return none, fmt.Errorf("the node has gone before it answered (%s); bootstrap status says whether it runs", status.Convert(err).Message())
+		return none, fmt.Errorf("the connection to the node was lost before it answered (%s); bootstrap status shows whether it is running", status.Convert(err).Message())
 	case status.Code(err) == codes.NotFound:
 		return none, notFoundError{errors.New(status.Convert(err).Message())}
 	}
@@ -158,7 +158,7 @@ func askStatusOf(ctx context.Context, dataDir func() (string, error), ofCluster 
 func askWhenUp(ctx context.Context, dataDir func() (string, error)) (*controlv1.StatusResponse, error) {
 	s, err := askStatus(ctx, dataDir)
 	if err == nil && node.IsStarting(s) {
-		err = fmt.Errorf("this node is starting, and cannot say that yet: %s", s.Reason)
+		err = fmt.Errorf("this node is starting, and cannot answer yet: %s", s.Reason)
 	}
 	return s, err
 }

@@ -17,10 +17,10 @@ func newAspectsCommand(dataDir func() (string, error)) *cobra.Command {
 	var output outputFlag
 	cmd := &cobra.Command{
 		Use:   "aspects",
-		Short: "which joinpoint is hooked by whom",
+		Short: "show which agents hook which joinpoints",
 		Long: "Shows each component of the adapter, and the agents that hook its changes of state (LIFECYCLE), that get its finished steps\n" +
 			"or their totals (STEPS), and that are asked ahead of its steps (MESSAGES), in the order in which they are called. A component\n" +
-			"that nobody hooks is not wrapped. Below, for each agent, what became of its step events.",
+			"without hooks is not wrapped. A second table counts the step events of each agent.",
 		Args: argsExactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			answer, err := ask(cmd.Context(), dataDir, askTimeout,

@@ -118,7 +118,7 @@ func TestNodeThatGoesAway(t *testing.T) {
 		}
 	})
 	code, _, errs := runMain(t)("pause")
-	if code != exitError || !strings.Contains(errs, "the node has gone before it answered") {
+	if code != exitError || !strings.Contains(errs, "the node was lost before it answered") {
 		t.Errorf("%d, %s", code, errs)
 	}
 	_ = listener.Close()
@@ -193,7 +193,7 @@ why      promoted
 phase    running
 gate     open, valid for 4.2s
 stalls   2: this process did not run when it should have
-PAUSED   NOBODY IS PROMOTED, whatever happens; c said so; bootstrap resume ends it
+PAUSED   NOBODY IS PROMOTED, whatever happens; paused by c; bootstrap resume ends it
          w HAS NOT CONFIRMED IT, and may promote itself: not heard for 9s
 quorum   3 voters (a, b, w), 2 are needed
 lease    a majority has given it for another 3.9s
@@ -203,7 +203,7 @@ adapter  orders  started
 mirror   leads, standbys in sync: 1, all committed, index 0
          kept on disk in data/mirror, WHICH CANNOT BE WRITTEN: no space left; peers are found by 230.0.0.1:4446
          turned away: 97 not-authentic
-         settings that nobody has made are those of config/ehcache.xml
+         defaults are taken from config/ehcache.xml
 warning  failover.key.file is not set
 c cannot lead: adapter.yaml:3: no such component
 ! one way: a hears c, but c does not hear a
@@ -214,7 +214,7 @@ why       promoted
 phase     running
 gate      open, valid for 4.2s
 stalls    2: this process did not run when it should have
-PAUSED    NOBODY IS PROMOTED, whatever happens; c said so; bootstrap resume ends it
+PAUSED    NOBODY IS PROMOTED, whatever happens; paused by c; bootstrap resume ends it
           w HAS NOT CONFIRMED IT, and may promote itself: not heard for 9s
 quorum    3 voters (a, b, w), 2 are needed
 lease     a majority has given it for another 3.9s
@@ -228,7 +228,7 @@ mirror    leads, standbys in sync: 1, all committed, index 0
           1 in flight (2 bytes), 3 ids remembered, at 127.0.0.1:1
           kept on disk in data/mirror, WHICH CANNOT BE WRITTEN: no space left; peers are found by 230.0.0.1:4446
           turned away: 97 not-authentic
-          settings that nobody has made are those of config/ehcache.xml
+          defaults are taken from config/ehcache.xml
 warning   failover.key.file is not set
 
 PEER  ROLE                    HEARD      PRIORITY  MIRROR     ACKNOWLEDGED
@@ -325,7 +325,7 @@ func TestStatusOfOthers(t *testing.T) {
 		}, []string{"master    b", "not for election: its check fails: no", "never acts", ", authenticated;", "by its silence only"}},
 		{"a witness", &controlv1.StatusResponse{
 			Role: failoverv1.Role_ROLE_STANDBY, Election: &failoverv1.StatusResponse{Witness: true, Quorum: &failoverv1.Quorum{Members: 3}},
-		}, []string{"this node votes, and never leads", "not born yet: 3 voters"}},
+		}, []string{"this node votes, and never leads", "not formed yet: 3 voters"}},
 		{"one voter", &controlv1.StatusResponse{
 			Role: failoverv1.Role_ROLE_STANDBY, Election: &failoverv1.StatusResponse{Quorum: &failoverv1.Quorum{Voters: []string{"b"}}},
 		}, []string{"1 voter (b), which decides alone"}},
@@ -386,9 +386,9 @@ func TestHandoverCommand(t *testing.T) {
 	if code, out, _ = ask("handover", "c", "-o", "json"); code != exitError || !json.Valid([]byte(out)) || !strings.Contains(out, `"unfinished"`) {
 		t.Errorf("exit code %d, %s", code, out)
 	}
-	node.refuse = status.Error(codes.FailedPrecondition, "nobody could take over now\nb: it cannot lead")
+	node.refuse = status.Error(codes.FailedPrecondition, "no node could take over now\nb: it cannot lead")
 	code, out, errs = ask("handover")
-	if code != exitError || out != "" || errs != "bootstrap: nobody could take over now\n  b: it cannot lead\n" {
+	if code != exitError || out != "" || errs != "bootstrap: no node could take over now\n  b: it cannot lead\n" {
 		t.Errorf("exit code %d, %q, %q", code, out, errs)
 	}
 }
@@ -406,7 +406,7 @@ func TestPauseCommands(t *testing.T) {
 		t.Error(out)
 	}
 	node.overruled = true
-	for command, want := range map[string]string{"pause": "bootstrap resume was said meanwhile", "resume": "bootstrap pause was said on a meanwhile"} {
+	for command, want := range map[string]string{"pause": "bootstrap resume was run meanwhile", "resume": "bootstrap pause was run on a meanwhile"} {
 		if code, _, errs := ask(command); code != exitError || !strings.Contains(errs, want) {
 			t.Errorf("%s: exit code %d, %s", command, code, errs)
 		}
@@ -414,7 +414,7 @@ func TestPauseCommands(t *testing.T) {
 	node.overruled = false
 	node.unconfirmed = []*failoverv1.HeardAge{{NodeId: "c", AgeNanos: 12_000 * ms}, {NodeId: "d", AgeNanos: 300 * ms}}
 	const missing = "bootstrap: c has not confirmed it: not heard for 12s\n  d has not confirmed it: last heard 300ms ago\n"
-	for command, want := range map[string]string{"pause": "may promote itself all the same", "resume": "as if the pause went on"} {
+	for command, want := range map[string]string{"pause": "may still promote itself", "resume": "stays paused"} {
 		code, out, errs := ask(command, "-o", "json")
 		if code != exitError || !strings.HasPrefix(errs, missing) || !strings.Contains(errs, want) {
 			t.Errorf("%s: exit code %d, %s", command, code, errs)

@@ -22,7 +22,7 @@ func (p Process) newCompletionCommand() *cobra.Command {
 	}
 	return &cobra.Command{
 		Use: "completion SHELL", Short: "print the completions for bash, zsh or fish", Args: argsExactly(1), ValidArgs: []string{"bash", "zsh", "fish"},
-		Long: strings.ReplaceAll("Packages install them. Else, for this session and for every new one:\n\n"+
+		Long: strings.ReplaceAll("Packages install them. To install them by hand, for this session and for new ones:\n\n"+
 			"  bash   source <(NAME completion bash)\n"+
 			"         NAME completion bash > ~/.local/share/bash-completion/completions/NAME\n"+
 			"  zsh    source <(NAME completion zsh)\n"+

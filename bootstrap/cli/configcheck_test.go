@@ -111,7 +111,7 @@ func TestConfigCheckLooksAtPlugins(t *testing.T) {
 			do: func() error { return os.WriteFile("lib/audit", nil, 0o755) }, want: "the file is empty", code: exitUsage,
 		},
 		{
-			name: "a wrong checksum", want: "SHA256SUMS says " + sum, code: exitUsage,
+			name: "a wrong checksum", want: "SHA256SUMS lists " + sum, code: exitUsage,
 			do: func() error {
 				return os.WriteFile("lib/SHA256SUMS", []byte(sum+"  failover\n"+sum+"  failover.exe\n"), 0o644)
 			},
@@ -312,7 +312,7 @@ func TestConfigCheckLooksAtTheMachine(t *testing.T) {
 		"warning: ", "bootstrap.properties:1: management.listen: listen tcp " + address, "that is right if this node runs, and has it",
 		"bootstrap.properties:3: management.token.file: token file ", "tokens: line 1: the token, which is the second word, is shorter", "bootstrap.properties:4: management.tls.cert: tls: ",
 		"adapter.yaml:3: http: address: listen tcp ", "adapter.yaml:13: consumer: address: listen tcp ",
-		"adapter.yaml:16: consumer: file begins at the top whenever its workflow starts, so that everything comes again",
+		"adapter.yaml:16: consumer: file begins at the top whenever its workflow starts, so that everything is redelivered",
 		"adapter.yaml:20: consumer: file begins at the top whenever its workflow starts, and by its message-id what was done is known only among the last cachesync.dedupe.count messages",
 	} {
 		if code != exitUsage || !strings.Contains(out+log, want) {

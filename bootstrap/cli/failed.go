@@ -17,11 +17,11 @@ import (
 func newFailedCommand(dataDir func() (string, error)) *cobra.Command {
 	failed := &cobra.Command{
 		Use:   "failed",
-		Short: "the messages that wait for an operator",
-		Long: "Messages that have failed for good (on-error: store, or an on-error that failed itself), and those that are held because they\n" +
-			"cannot go on. Each node keeps what has failed on it, in data.dir/failed; with cachesync the mirror has it as well, so that\n" +
-			"the next master has them all. Lists are complete on the master. It retries and drops as well; any other node of a cluster\n" +
-			"with keys (failover.key.file) has it do that.\n\n" +
+		Short: "list, retry and drop the messages that wait for an operator",
+		Long: "Manages messages that have failed permanently (on-error: store, or an on-error that failed too), and held messages. Each node\n" +
+			"stores its failed messages in data.dir/failed. With cachesync the mirror has them too, so the next master has them all.\n" +
+			"Only the master's list is complete, and only the master retries and drops. In a cluster with a key (failover.key.file),\n" +
+			"the other nodes forward these commands to the master.\n\n" +
 			"ID is the id of a message, a unique prefix of it, or the name of the file that the message came from.",
 		Args: cobra.ArbitraryArgs, // no subcommand, or a misspelt one
 		RunE: func(*cobra.Command, []string) error {
@@ -88,7 +88,7 @@ func clock(t time.Time) string { return t.Local().Format("2006-01-02T15:04:05.00
 func newFailedShowCommand(dataDir func() (string, error)) *cobra.Command {
 	var output outputFlag
 	cmd := &cobra.Command{
-		Use: "show ID", Short: "one message with its metadata and its content", Args: argsExactly(1),
+		Use: "show ID", Short: "show one message with its metadata and content", Args: argsExactly(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return failedResolver(dataDir, output).wrap(cmd.Context(), func(id string) error {
 				m, err := ask(cmd.Context(), dataDir, retryTimeout,
@@ -138,7 +138,7 @@ func newFailedDropCommand(dataDir func() (string, error)) *cobra.Command {
 	var all bool
 	var filter failedFilter
 	cmd := &cobra.Command{
-		Use: "drop ID...", Short: "forget messages for good",
+		Use: "drop ID...", Short: "discard messages permanently",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ids, err := filter.messageIDs(cmd, args, all, dataDir, io.Discard)
 			if err != nil {
@@ -162,7 +162,7 @@ func newFailedDropCommand(dataDir func() (string, error)) *cobra.Command {
 		},
 	}
 	output.add(cmd)
-	cmd.Flags().BoolVar(&all, "all", false, "all that there are, or all that pass the filters")
+	cmd.Flags().BoolVar(&all, "all", false, "all messages, or all that match the filters")
 	filter.add(cmd)
 	return cmd
 }

@@ -141,7 +141,7 @@ func newFailedListCommand(dataDir func() (string, error)) *cobra.Command {
 	var page string
 	var causes bool
 	cmd := &cobra.Command{
-		Use: "list", Short: "which messages wait, and why", Args: argsExactly(0),
+		Use: "list", Short: "list the waiting messages and their errors", Args: argsExactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			request, err := filter.request(cmd)
 			if err != nil {
@@ -170,7 +170,7 @@ func newFailedListCommand(dataDir func() (string, error)) *cobra.Command {
 	}
 	output.add(cmd)
 	filter.add(cmd)
-	cmd.Flags().Uint32Var(&limit, "limit", 0, "list only the newest so many, 0 for all (default: 10000 as text, all as JSON)")
+	cmd.Flags().Uint32Var(&limit, "limit", 0, "list only this many of the newest messages, 0 for all (default: 10000 as text, all as JSON)")
 	cmd.Flags().StringVar(&page, "page", "", "continue with older messages, at the page that the previous list names")
 	cmd.Flags().BoolVar(&causes, "causes", false, "group the messages by cause")
 	return cmd

@@ -27,9 +27,9 @@ func newFailedRetryCommand(dataDir func() (string, error)) *cobra.Command {
 	var filter failedFilter
 	cmd := &cobra.Command{
 		Use: "retry ID...", Short: "send messages through their workflow again",
-		Long: "Sends each message through its workflow again, with its id and its metadata, and waits for its end. With --all the oldest\n" +
-			"message is first, and all workers of the workflow's pool are used. Exit code 1 if a message has not come to its end.\n" +
-			"Content and metadata can be corrected in the folder of the message before.",
+		Long: "Sends each message through its workflow again, with its id and its metadata, and waits for the result. With --all the oldest\n" +
+			"message is first, and all workers of the workflow's pool are used. Exit code 1 if a message has not finished.\n" +
+			"Before a retry, you can correct the content and metadata in the message's folder.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ids, err := filter.messageIDs(cmd, args, all, dataDir, cmd.ErrOrStderr())
 			if err != nil {
@@ -43,8 +43,8 @@ func newFailedRetryCommand(dataDir func() (string, error)) *cobra.Command {
 		},
 	}
 	output.add(cmd)
-	timeout.add(cmd, retryTimeout, "how long to wait for the end of each; it goes on after that")
-	cmd.Flags().BoolVar(&all, "all", false, "all that there are, or all that pass the filters")
+	timeout.add(cmd, retryTimeout, "how long to wait for each result; the retry continues after that")
+	cmd.Flags().BoolVar(&all, "all", false, "all messages, or all that match the filters")
 	filter.add(cmd)
 	return cmd
 }

@@ -200,7 +200,7 @@ func TestFailedCommands(t *testing.T) {
 
 	n.expect(exitUsage, []string{"failed"}, "usage: bootstrap failed list | show ID | retry ID... | drop ID...")
 	n.expect(exitUsage, []string{"failed", "retry"}, "which message?")
-	n.expect(exitUsage, []string{"failed", "drop", "--all", "x"}, "want one of both")
+	n.expect(exitUsage, []string{"failed", "drop", "--all", "x"}, "not both")
 	n.expect(exitUsage, []string{"failed", "list", "-o", "xml"}, "want text or json")
 	n.expect(exitError, []string{"failed", "show", "nonsense"}, "no failed message has this id")
 }
@@ -234,7 +234,7 @@ func TestClockIsThatOfTheLog(t *testing.T) {
 func TestFailedListOfAStandby(t *testing.T) {
 	for master, want := range map[string]string{
 		"b": "node a, which does not lead: the list may be out of date, ask b; its store is /f\nits store is empty, but other nodes may have messages; " +
-			"the master knows, and that is b; run there: bootstrap failed list\n",
+			"the master has them, and that is b; run there: bootstrap failed list\n",
 		"a": "which leads, and is just beginning or finishing its work: the list may not be complete; its store is /f\nits store is empty, but other nodes may " +
 			"have messages; ask again when the work has begun, here or on the next master\n",
 		"": "ask again when one leads\n",

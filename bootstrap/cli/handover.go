@@ -19,11 +19,11 @@ func newHandoverCommand(dataDir func() (string, error)) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "handover [NODE]",
 		Short: "make another node the master",
-		Long: "Asks the master on this machine to make room: it receives nothing new, finishes what is under way, and another node\n" +
-			"leads, the named one or the best. It is refused when none could, with the reason for each. Exit code 1 also if another\n" +
-			"node leads than the named one.\n\n" +
-			"With failover.preempt=true the role comes back by itself, after failover.preempt.delay, to a node of higher priority. To keep\n" +
-			"it where it is for now say bootstrap pause after the handover, and bootstrap resume when that is over.",
+		Long: "Asks the master on this machine to step down: it stops receiving and finishes its messages in flight. Then the named node,\n" +
+			"or the best candidate, becomes master. If no node can take over, the handover is refused with the reason for each node.\n" +
+			"The exit code is also 1 if a node other than the named one becomes master.\n\n" +
+			"With failover.preempt=true the role returns to a node of higher priority after failover.preempt.delay. To prevent that,\n" +
+			"run bootstrap pause after the handover, and bootstrap resume later.",
 		Args: argsAtMost(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := &controlv1.HandoverRequest{TimeoutNanos: int64(timeout), Who: whoAmI()}
@@ -57,7 +57,7 @@ func newHandoverCommand(dataDir func() (string, error)) *cobra.Command {
 		},
 	}
 	output.add(cmd)
-	timeout.add(cmd, 0, "how long what is under way may take to be finished; default stop.timeout")
+	timeout.add(cmd, 0, "how long the messages in flight may take to finish; default stop.timeout")
 	return cmd
 }
 

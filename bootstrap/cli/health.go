@@ -33,7 +33,7 @@ func newHealthCommand(dataDir func() (string, error)) *cobra.Command {
 	var output outputFlag
 	cmd := &cobra.Command{
 		Use:   healthCommand,
-		Short: "whether the cluster is ok, degraded or failing, and why",
+		Short: "show whether the cluster is ok, degraded or failing, and why",
 		Long: "Prints the verdict on the whole cluster, with a remedy for each reason. The exit code is that of a Nagios plugin:\n" +
 			"0 ok, 1 degraded, 2 failing, 3 unknown (the node does not answer, or the command line is wrong).",
 		Args: argsExactly(0),

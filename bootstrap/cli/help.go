@@ -15,8 +15,8 @@ const programName = "bootstrap"
 
 const (
 	introduction = "Runs one node of a cluster. One node, the master, works; the others stand by with a mirror of every message in\n" +
-		"flight, and one of them goes on when the master is gone."
-	environmentText = "Options can also stand in the environment variable " + ToolOptions + "."
+		"flight, and one of them takes over when the master fails."
+	environmentText = "Options can also be set in the environment variable " + ToolOptions + "."
 	exitCodesText   = "Exit codes: 0 clean stop, 2 wrong command line or configuration, 1 everything else."
 )
 

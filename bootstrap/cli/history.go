@@ -127,7 +127,7 @@ func newHistoryShowCommand(dataDir func() (string, error)) *cobra.Command {
 	var output outputFlag
 	var payload bool
 	cmd := &cobra.Command{
-		Use: "show ID", Short: "the timeline of one message", Args: argsExactly(1),
+		Use: "show ID", Short: "show the timeline of one message", Args: argsExactly(1),
 		Long: "Prints everything that happened to a message, on all nodes. ID may also be a file name or the value of a business key, if only\n" +
 			"one message has it.",
 		RunE: func(cmd *cobra.Command, args []string) error {

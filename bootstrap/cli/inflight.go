@@ -30,11 +30,11 @@ const listTimeout = 30 * time.Second
 func newInflightCommand(dataDir func() (string, error)) *cobra.Command {
 	inflight := &cobra.Command{
 		Use:   "inflight",
-		Short: "the messages in flight",
-		Long: "What is under way: received, and not yet done. A node at work says what happens to each; any other says what its mirror\n" +
-			"has, which is what it would go on with. Messages on hold (on-takeover: hold; a source that did not deliver again; a step or\n" +
-			"workflow that the adapter file does not have) wait for release or drop. The master does both; any other node of a cluster\n" +
-			"with keys (failover.key.file) has it do them.\n\nID is the id of a message, or a unique prefix of it.",
+		Short: "list, release and drop the messages in flight",
+		Long: "Manages messages that have been received and are not yet done. The master shows the progress of each; a standby shows what its\n" +
+			"mirror would resume. Held messages (on-takeover: hold; a source that did not redeliver; a step or workflow that the adapter\n" +
+			"file lacks) wait for release or drop. Only the master releases and drops. In a cluster with a key (failover.key.file), the\n" +
+			"other nodes forward these commands to the master.\n\nID is the id of a message, or a unique prefix of it.",
 		Args: cobra.ArbitraryArgs, // no subcommand, or a misspelt one
 		RunE: func(*cobra.Command, []string) error {
 			return usageError{errors.New("usage: bootstrap inflight list | show ID | drop ID... | release ID... (or --all)")}
@@ -54,7 +54,7 @@ func listInflight(ctx context.Context, dataDir func() (string, error), ofMaster 
 func newInflightListCommand(dataDir func() (string, error)) *cobra.Command {
 	var output outputFlag
 	cmd := &cobra.Command{
-		Use: "list", Short: "what is in flight, where it stands, and for how long", Args: argsExactly(0),
+		Use: "list", Short: "list the messages in flight, with their step and age", Args: argsExactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			list, err := listInflight(cmd.Context(), dataDir, !output.json()) // scripts ask each node for its own
 			if err != nil {
@@ -148,7 +148,7 @@ func newInflightShowCommand(dataDir func() (string, error)) *cobra.Command {
 	var output outputFlag
 	var whole bool
 	cmd := &cobra.Command{
-		Use: "show ID", Short: "one message with its steps, its metadata and its content", Args: argsExactly(1),
+		Use: "show ID", Short: "show one message with its steps, metadata and content", Args: argsExactly(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return inflightResolver(dataDir, output).wrap(cmd.Context(), func(id string) error {
 				m, err := ask(cmd.Context(), dataDir, listTimeout,
@@ -219,9 +219,9 @@ func newInflightReleaseCommand(dataDir func() (string, error)) *cobra.Command {
 	var wait timeoutFlag
 	var all bool
 	cmd := &cobra.Command{
-		Use: "release ID...", Short: "let messages on hold go on at their step",
-		Long: "Lets each message that is on hold go on after its last mirrored step, one after the other, as soon as a worker is free. If it fails\n" +
-			"then, and no on-error takes it, it is on hold again. So it is if its workflow stops, or another node takes over, before a worker\n" +
+		Use: "release ID...", Short: "resume held messages at their step",
+		Long: "Resumes each held message after its last mirrored step, one at a time, as soon as a worker is free. The message is held again\n" +
+			"if it fails and no on-error accepts it, or if its workflow stops or another node takes over before a worker\n" +
 			"has it.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ids, err := messageIDs(cmd, args, all, heldIDs(dataDir))
@@ -243,8 +243,8 @@ func newInflightReleaseCommand(dataDir func() (string, error)) *cobra.Command {
 		},
 	}
 	output.add(cmd)
-	cmd.Flags().Var(&wait, "wait", "how long to wait for the end of each, say 30s; else they only begin")
-	cmd.Flags().BoolVar(&all, "all", false, "all that are on hold")
+	cmd.Flags().Var(&wait, "wait", "how long to wait for each result, such as 30s; by default the command does not wait")
+	cmd.Flags().BoolVar(&all, "all", false, "all held messages")
 	return cmd
 }
 
@@ -299,10 +299,10 @@ func newInflightDropCommand(dataDir func() (string, error)) *cobra.Command {
 	var force bool
 	var reason string
 	cmd := &cobra.Command{
-		Use: "drop ID...", Short: "forget messages for good",
-		Long: "Forgets each message for good: it counts as done, and its source is told so. The log says who did it, and why (--reason).\n" +
-			"A message that a worker has is refused. With --force the service or produce under way is cancelled, and the worker drops the\n" +
-			"message then, unless it comes to its end first; a receiver may have it all the same, and the answer says so.",
+		Use: "drop ID...", Short: "discard messages permanently",
+		Long: "Discards each message permanently: it counts as done, and its source is acknowledged. The log records the operator and --reason.\n" +
+			"A message that a worker is processing is refused. With --force the running service or write is cancelled, and the worker drops\n" +
+			"the message unless it finishes first. A receiver may have the message nevertheless; the output then includes a warning.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ids, err := messageIDs(cmd, args, false, nil)
 			if err != nil {
@@ -324,9 +324,9 @@ func newInflightDropCommand(dataDir func() (string, error)) *cobra.Command {
 		},
 	}
 	output.add(cmd)
-	timeout.add(cmd, dropTimeout, "how long to wait for a worker that has the message; it drops it also after that")
+	timeout.add(cmd, dropTimeout, "how long to wait for a worker that has the message; the drop continues after that")
 	cmd.Flags().BoolVar(&force, "force", false, "also a message that is being worked on")
-	cmd.Flags().StringVar(&reason, "reason", "", "why, for the log")
+	cmd.Flags().StringVar(&reason, "reason", "", "the reason, for the log")
 	return cmd
 }
 

@@ -84,7 +84,7 @@ func TestInflightList(t *testing.T) {
 	}
 	for want, list := range map[string]*controlv1.ListInflightResponse{
 		"node a, which does not work: this is what its mirror has, b knows more; its mirror is at index 0, NOT in sync\n" +
-			"its mirror has no message, but lacks what is new; the master knows, and that is b; run there: bootstrap inflight list\n": {NodeId: "a", MasterId: "b", Mirror: true},
+			"its mirror has no message, but lacks what is new; the master has them, and that is b; run there: bootstrap inflight list\n": {NodeId: "a", MasterId: "b", Mirror: true},
 		"node a, which does not work: this is what its mirror has; its mirror is at index 0, in sync\n": {NodeId: "a", Mirror: true, InSync: true},
 		"node a, which leads, and is just beginning or finishing its work; its mirror is at index 0, in sync\nno message is in flight\n": {
 			NodeId: "a", MasterId: "a", Mirror: true, InSync: true,
@@ -186,7 +186,7 @@ func TestInflightReleaseAndDrop(t *testing.T) {
 	}
 	n.refuse = nil
 	n.list.Master, n.list.MasterId, n.released = false, "b", nil
-	if code, _, errs = ask("inflight", "release", "--all"); code != exitError || !strings.Contains(errs, "only the master knows them all, and that is b; run there: bootstrap inflight release --all") || n.released != nil {
+	if code, _, errs = ask("inflight", "release", "--all"); code != exitError || !strings.Contains(errs, "only the master has the complete list, and that is b; run there: bootstrap inflight release --all") || n.released != nil {
 		t.Errorf("exit code %d, %s", code, errs)
 	}
 	n.list.InSync = true // then a standby knows them, too, and has the master release them
@@ -242,7 +242,7 @@ func TestInflightWithoutMirror(t *testing.T) {
 	if !list.Master || list.Mirror || m.State != "received" || m.Activity != "working" || m.Step != "up" || m.Channel != "files" || m.Mirrored || m.ReceivedUnixNano == 0 {
 		t.Errorf("%v", m)
 	}
-	n.expect(exitOK, []string{"inflight", "show", m.MessageId}, "at step slow, working", "up        mapping  done", "slow      sleep    working", "only its worker knows its content")
+	n.expect(exitOK, []string{"inflight", "show", m.MessageId}, "at step slow, working", "up        mapping  done", "slow      sleep    working", "only its worker has its content")
 	n.expect(exitError, []string{"inflight", "show", "nonsense"}, "no message in flight has this id", "bootstrap inflight list shows")
 	n.expect(exitError, []string{"inflight", "release", m.MessageId}, "is not on hold: working")
 	n.expect(exitError, []string{"inflight", "release", "nonsense"}, "no message in flight has this id")
@@ -251,7 +251,7 @@ func TestInflightWithoutMirror(t *testing.T) {
 	n.expect(exitOK, []string{"inflight", "drop", "--force", "--reason", "it hangs", m.MessageId}, "message "+m.MessageId+": dropped\n")
 	n.eventually("its source has let it go", func() bool { return !n.exists("in/a") && !n.exists("in/a.wip") })
 	n.expect(exitOK, []string{"inflight", "list"}, "no message is in flight")
-	if log := n.log.String(); !strings.Contains(log, "a message in flight was dropped, as somebody has asked for") || !strings.Contains(log, "it hangs") {
+	if log := n.log.String(); !strings.Contains(log, "a message in flight was dropped at an operator's request") || !strings.Contains(log, "it hangs") {
 		t.Error("the log does not say who has dropped it, and why")
 	}
 }

@@ -27,9 +27,9 @@ func newInitCommand() *cobra.Command {
 	var options scaffold.Options
 	cmd := &cobra.Command{
 		Use: "init [-- PROGRAM...]", Short: "write a configuration for this machine",
-		Long: "Writes bootstrap.properties, profiler.properties, adapter.yaml and, for a new cluster, the key. It changes no file that is there.\n" +
+		Long: "Writes bootstrap.properties, profiler.properties, adapter.yaml and, for a new cluster, the key. It changes no existing file.\n" +
 			"The recommended cluster has three nodes, or two and a witness: give --members 3 on every machine.\n" +
-			"On every further machine, copy the key first, and name a node that is there: bootstrap init --join HOST --key cluster.key\n" +
+			"On every further machine, copy the key first, and name an existing node: bootstrap init --join HOST --key cluster.key\n" +
 			"A program after -- runs on the master in place of workflows.",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if dash := cmd.ArgsLenAtDash(); dash >= 0 {
@@ -73,9 +73,9 @@ func newInitCommand() *cobra.Command {
 	cmd.Flags().IntVar(&options.Members, "members", 0, "the number of voters of a quorum, usually 3; the same on every machine")
 	cmd.Flags().BoolVar(&options.Witness, "witness", false, "this node only votes")
 	cmd.Flags().StringVar(&join, "join", "", "the name or address of a node of the cluster")
-	cmd.Flags().StringVar(&options.Key, "key", "", "a copy of the cluster's key, if it does not lie in the folder already")
+	cmd.Flags().StringVar(&options.Key, "key", "", "a copy of the cluster's key, unless it is already in the folder")
 	cmd.Flags().StringVar(&options.NodeID, "node-id", "", "the id of this node; default the name of the machine")
-	cmd.Flags().StringVar(&options.Dir, "dir", "", "the folder for the files; default "+config.SystemDir+" if that is there, else config")
+	cmd.Flags().StringVar(&options.Dir, "dir", "", "the folder for the files; default "+config.SystemDir+" if it exists, otherwise config")
 	return cmd
 }
 

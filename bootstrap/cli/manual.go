@@ -16,7 +16,7 @@ func (p Process) newManualCommand() *cobra.Command {
 	pages := []string{"commands", "properties"}
 	return &cobra.Command{
 		Use: "manual [PAGE]", Short: "print a manual page, for man -l -", Args: argsAtMost(1), ValidArgs: pages,
-		Long: "There are two pages: commands and properties. Packages install them: man 1 understudy and man 5 understudy. Else:\n\n" +
+		Long: "There are two pages: commands and properties. Packages install them: man 1 understudy and man 5 understudy. Without a package:\n\n" +
 			"  bootstrap manual | man -l -\n" +
 			"  bootstrap manual properties | man -l -",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -52,7 +52,7 @@ func (p Process) commandsPage(root *cobra.Command) string {
 		page.item(o.name+o.value, o.meaning)
 	}
 	page.section("COMMANDS")
-	page.text("-D and -cp say which node is meant, as at its start.")
+	page.text("-D and -cp select the node; give the same values as at its start.")
 	page.commands(root)
 	page.section("FILES")
 	page.item(config.SystemDir, "configuration: bootstrap.properties, profiler.properties, adapter.yaml and the key of the cluster")
@@ -63,7 +63,7 @@ func (p Process) commandsPage(root *cobra.Command) string {
 	page.section("EXIT STATUS")
 	page.text(strings.TrimPrefix(exitCodesText, "Exit codes: "))
 	page.section("SIGNALS")
-	page.item("SIGTERM, SIGINT", "clean stop: the work is finished within stop.timeout, and the next node is told; a second one ends the node at once")
+	page.item("SIGTERM, SIGINT", "clean stop: the work is finished within stop.timeout, and another node takes over; a second signal stops the node at once")
 	page.item("SIGHUP", p.named("the same as bootstrap reload"))
 	page.section("SEE ALSO")
 	page.line(`.BR ` + p.Name + ` (5)`)
@@ -100,8 +100,8 @@ func (p Process) propertiesPage() string {
 	page.section("NAME")
 	page.line(p.Name + ` \- properties of a node`)
 	page.section("DESCRIPTION")
-	page.text("They stand in " + config.SystemDir + "/bootstrap.properties, one key=value a line, or are given as -Dkey=value, which wins. " +
-		p.named("bootstrap -configcheck says what is wrong, with file and line."))
+	page.text("Properties are set in " + config.SystemDir + "/bootstrap.properties, one key=value a line, or are given as -Dkey=value, which wins. " +
+		p.named("bootstrap -configcheck reports errors, with file and line."))
 	for _, s := range property.Sections() {
 		page.section(strings.ToUpper(s.Title))
 		page.text(p.named(plain(s.Text)))

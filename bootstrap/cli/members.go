@@ -36,10 +36,10 @@ func newMembersCommand(dataDir func() (string, error)) *cobra.Command {
 		changeCommand(dataDir, "add NODE", "make a node a voter", 1, func(args []string) *controlv1.ChangeMembersRequest {
 			return &controlv1.ChangeMembersRequest{Add: args[0]}
 		}),
-		changeCommand(dataDir, "remove NODE", "a node votes no longer", 1, func(args []string) *controlv1.ChangeMembersRequest {
+		changeCommand(dataDir, "remove NODE", "remove a voter", 1, func(args []string) *controlv1.ChangeMembersRequest {
 			return &controlv1.ChangeMembersRequest{Remove: args[0]}
 		}),
-		changeCommand(dataDir, "replace OLD NEW", "a node votes in place of another; NEW may be OLD, for one that lost its disk", 2,
+		changeCommand(dataDir, "replace OLD NEW", "replace a voter; NEW may be OLD, for a node that lost its disk", 2,
 			func(args []string) *controlv1.ChangeMembersRequest {
 				return &controlv1.ChangeMembersRequest{Remove: args[0], Add: args[1]}
 			}),
@@ -60,7 +60,7 @@ func changeCommand(dataDir func() (string, error), use, short string, args int, 
 				return err
 			}
 			if len(answer.Voters) == 1 { // on standard error, to be seen beside JSON, too
-				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s alone decides now: without it nobody can be elected; give another node a vote with bootstrap members add NODE\n",
+				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s alone decides now: without it no master can be elected; give another node a vote with bootstrap members add NODE\n",
 					answer.Voters[0])
 			}
 			return show(cmd.OutOrStdout(), output, answer, printVoters)
@@ -108,10 +108,10 @@ func printMembers(w io.Writer, s *controlv1.StatusResponse) error {
 		_, err := fmt.Fprintf(w, "%s decide who leads, and the nodes do not vote; bootstrap status shows the nodes\n", servers)
 		return err
 	case quorum == nil:
-		_, err := fmt.Fprintln(w, "this cluster has no quorum: failover.members is not set, so nobody votes")
+		_, err := fmt.Fprintln(w, "this cluster has no quorum: failover.members is not set, so there are no voters")
 		return err
 	case len(quorum.Voters) == 0:
-		_, err := fmt.Fprintf(w, "the cluster has not been born yet: %d voters are enrolled when they first meet\n", quorum.Members)
+		_, err := fmt.Fprintf(w, "the cluster has not formed yet: %d voters are enrolled when they first meet\n", quorum.Members)
 		return err
 	}
 	peers := map[string]*failoverv1.PeerStatus{}

@@ -26,7 +26,7 @@ import (
 func messageIDs(cmd *cobra.Command, args []string, all bool, list func(context.Context) ([]string, error)) ([]string, error) {
 	switch {
 	case all && len(args) > 0:
-		return nil, usageError{errors.New("--all and ids; want one of both")}
+		return nil, usageError{errors.New("give either --all or ids, not both")}
 	case all:
 		ids, err := list(cmd.Context())
 		if err == nil && len(ids) == 0 {
@@ -115,7 +115,7 @@ func askMaster(node, master, command string) error {
 	if master == "" || master == node {
 		return errors.New("only a master at work can do this, and this node is not one")
 	}
-	return fmt.Errorf("only the master knows them all, and that is %s; run there: bootstrap %s", master, command)
+	return fmt.Errorf("only the master has the complete list, and that is %s; run there: bootstrap %s", master, command)
 }
 
 // whereToAsk says which node has the whole list, if this one may lack messages.
@@ -126,5 +126,5 @@ func whereToAsk(node, master, command string) string {
 	case node:
 		return "ask again when the work has begun, here or on the next master"
 	}
-	return "the master knows, and that is " + master + "; run there: bootstrap " + command
+	return "the master has them, and that is " + master + "; run there: bootstrap " + command
 }

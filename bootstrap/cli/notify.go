@@ -12,7 +12,7 @@ import (
 
 func newNotifyCommand(options config.Options) *cobra.Command {
 	notify := &cobra.Command{
-		Use: "notify", Short: "the channels for notifications", Args: cobra.ArbitraryArgs,
+		Use: "notify", Short: "test the notification channels", Args: cobra.ArbitraryArgs,
 		RunE: func(*cobra.Command, []string) error { return usageError{errors.New("usage: bootstrap notify test")} },
 	}
 	notify.AddCommand(&cobra.Command{

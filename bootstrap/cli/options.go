@@ -10,15 +10,15 @@ type startOption struct {
 // startOptions are all options of a start, but for those that a JVM knows and Parse passes over.
 var startOptions = []startOption{
 	{"-D", "key=value", "overrides a property; any key"},
-	{"-agent:", "NAME[=OPTIONS]", "loads lib/NAME and hangs its hooks onto the adapter; may be repeated"},
+	{"-agent:", "NAME[=OPTIONS]", "loads lib/NAME and attaches its hooks to the adapter; may be repeated"},
 	{"-javaagent:", "PATH", "the same for a path to a jar; aspectjweaver is built in"},
 	{"-cp", " FOLDER[:FOLDER]", "where configuration files are looked for; default config, then the working folder"},
 	{"-Xmx", "512m", "soft limit of the memory"},
 	{"--failover", "", "as profiler.plugin.factory=failover"},
 	{"-witness", "", "votes in a cluster with failover.members, never leads; needs no adapter and no mirror"},
 	{"-configcheck", "", "checks the configuration and the plugins' files, starts nothing"},
-	{"-plugin-debug", " NAME", "says how to run a plugin under a debugger, starts nothing"},
+	{"-plugin-debug", " NAME", "explains how to run a plugin under a debugger, starts nothing"},
 	{"--", " PROGRAM ARGS", "runs a program while this node is master, as workload.command does"},
-	{"-version", "", "says the version"},
+	{"-version", "", "prints the version"},
 	{"-help", "", "prints this text"},
 }

@@ -19,18 +19,18 @@ import (
 func newPauseCommand(dataDir func() (string, error)) *cobra.Command {
 	return pauseCommand(dataDir, true, &cobra.Command{
 		Use:   "pause",
-		Short: "let nobody be promoted, in the whole cluster",
-		Long: "From now on no node is promoted, whatever happens to the master; one that works goes on. It survives restarts, and ends\n" +
-			"with bootstrap resume. Any node can be asked. Exit code 1 also if not all nodes that this one knows have confirmed it within\n" +
-			"two delays: they are named, and learn of it as soon as they hear one of the others.",
+		Short: "suspend automatic failover in the whole cluster",
+		Long: "No node is promoted, even if the master fails; the current master continues. The pause survives restarts, and ends with\n" +
+			"bootstrap resume. Run it on any node. The exit code is also 1 if a known node has not confirmed the pause within twice\n" +
+			"failover.delay. Such nodes are listed, and receive the pause as soon as they reach another node.",
 	})
 }
 
 func newResumeCommand(dataDir func() (string, error)) *cobra.Command {
 	return pauseCommand(dataDir, false, &cobra.Command{
 		Use:   "resume",
-		Short: "end a pause",
-		Long: "Ends what bootstrap pause began, in the whole cluster. Any node can be asked. Exit code 1 also if not all nodes have confirmed\n" +
+		Short: "resume automatic failover",
+		Long: "Ends the pause in the whole cluster. Run it on any node. The exit code is also 1 if a known node has not confirmed\n" +
 			"it, as with bootstrap pause.",
 	})
 }
@@ -65,9 +65,9 @@ func pauseCommand(dataDir func() (string, error), on bool, cmd *cobra.Command) *
 // overruled is the error for a pause or resume that came at the same time as the opposite: the last word counts.
 func overruled(r *controlv1.PauseResponse) error {
 	if r.Paused {
-		return fmt.Errorf("bootstrap pause was said on %s meanwhile, and that is what counts", r.PausedBy)
+		return fmt.Errorf("bootstrap pause was run on %s meanwhile, and takes precedence", r.PausedBy)
 	}
-	return errors.New("bootstrap resume was said meanwhile, and that is what counts")
+	return errors.New("bootstrap resume was run meanwhile, and takes precedence")
 }
 
 // unconfirmed names the nodes that may not know of a pause, or of its end, and says what that means.
@@ -80,9 +80,9 @@ func unconfirmed(r *controlv1.PauseResponse, patience int64) error {
 		fmt.Fprintf(&text, "%s has not confirmed it: %s\n", node.NodeId, lastHeard(node, patience))
 	}
 	if r.Paused {
-		text.WriteString("who runs and hears none of the others may promote itself all the same; who hears one learns of the pause by itself")
+		text.WriteString("a running node that reaches no other node may still promote itself; it receives the pause when it reaches one")
 	} else {
-		text.WriteString("who hears none of the others is not promoted, as if the pause went on; who hears one learns of its end by itself")
+		text.WriteString("a node that reaches no other node stays paused; it resumes when it reaches one")
 	}
 	return errors.New(text.String())
 }
@@ -95,7 +95,7 @@ func lastHeard(heard *failoverv1.HeardAge, patience int64) string {
 }
 
 func printPause(w io.Writer, r *controlv1.PauseResponse) error {
-	text := "the cluster is no longer paused: who can lead may be promoted"
+	text := "the cluster is no longer paused: an eligible node may be promoted"
 	if r.Paused {
 		nobody := "nobody"
 		if len(r.Unconfirmed) > 0 {

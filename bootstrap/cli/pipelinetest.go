@@ -16,10 +16,10 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-const testHelp = `Runs the tests that stand below tests: in an adapter file or in a pipeline of Benthos, or beside it in NAME_benthos_test.yaml.
+const testHelp = `Runs the tests under the key tests: in an adapter file or a Benthos pipeline, or beside it in NAME_benthos_test.yaml.
 They have the form of Benthos's unit tests. Without a file it takes the adapter file of this node. A folder stands for all files in it.
 
-Nothing but the tested processors is started, but these do what they do: give a test mocks for those that call others.`
+Only the tested processors are started. Their side effects are real, so mock those that call other systems.`
 
 // newTestCommand tests pipelines; it asks no node. adapterFile is that of the configuration.
 func newTestCommand(adapterFile func() (string, error), withComponents pluginComponents) *cobra.Command {

@@ -37,11 +37,11 @@ func (p Process) pluginDebug(args Args) error {
 
     bootstrap -Dplugin.start.timeout=10m bootstrap.properties
 
-   The node attaches to the plugin in place of starting it. While you look at a breakpoint the node waits: for what a plugin is
-   told first as long as plugin.start.timeout says, for a lifecycle hook ten seconds, for the election failover.delay x
+   The node attaches to the plugin in place of starting it. At a breakpoint the node waits: for the first
+   call to a plugin up to plugin.start.timeout, for a lifecycle hook ten seconds, for the election failover.delay x
    failover.retries. The plugin is neither verified nor encrypted nor ended by the node.
 
-A plugin of a node that runs can be looked at as well, with its pid from bootstrap plugins: dlv attach PID. An election that does
+You can also debug a plugin of a running node, with its pid from bootstrap plugins: dlv attach PID. An election that does
 not answer for 10 s, or failover.delay x failover.retries if that is longer, is killed and started again.
 `, "NAME", args.PluginDebug), file, contract.EnvDebug, contract.EnvReattach)
 	return err

@@ -21,7 +21,7 @@ func newPluginsCommand(dataDir func() (string, error)) *cobra.Command {
 	var output outputFlag
 	cmd := &cobra.Command{
 		Use:   "plugins",
-		Short: "the plugins of this node, and how they are",
+		Short: "list the plugins of this node and their state",
 		Args:  argsExactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := askWhenUp(cmd.Context(), dataDir)
@@ -46,11 +46,11 @@ func newPluginsRestartCommand(dataDir func() (string, error)) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "restart NAME",
-		Short: "replace a plugin's process by a new one of the file that lies in lib now",
+		Short: "restart a plugin from the file that is now in lib",
 		Long: "Upgrades a plugin while the node runs. Put the new file beside the old one in lib, rename it over the old one, and write its\n" +
-			"new line into SHA256SUMS; then restart. The new file is verified and started before the old process is ended, so that one\n" +
-			"that cannot run changes nothing. An agent that only watches, and any plugin of a standby, costs no takeover. The master's\n" +
-			"election and mirror do: that is refused; bootstrap handover first, then restart here.",
+			"new line into SHA256SUMS; then restart. The new file is verified and started before the old process is ended, so a file\n" +
+			"that cannot run changes nothing. Restarting an observing agent, or any plugin of a standby, causes no takeover. Restarting the\n" +
+			"master's election or mirror would, and is refused: run bootstrap handover first.",
 		Args: argsExactly(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			done, err := ask(cmd.Context(), dataDir, time.Duration(timeout),
@@ -67,7 +67,7 @@ func newPluginsRestartCommand(dataDir func() (string, error)) *cobra.Command {
 		},
 	}
 	output.add(cmd)
-	timeout.add(cmd, restartTimeout, "how long to wait for the new process; the restart goes on after that")
+	timeout.add(cmd, restartTimeout, "how long to wait for the new process; the restart continues after that")
 	cmd.Flags().BoolVar(&force, "force", false, "even if another node takes over")
 	return cmd
 }
@@ -126,7 +126,7 @@ func printPluginTable(w io.Writer, s *controlv1.StatusResponse) error {
 func wakeUp(p *controlv1.PluginStatus) string {
 	switch {
 	case slices.Contains(p.Services, contract.ServiceFailover):
-		return "the node starts it anew by itself"
+		return "the node restarts it automatically"
 	case slices.Contains(p.Services, contract.ServiceCacheSync):
 		return "bootstrap plugins restart " + p.Name + "; with cachesync.store=memory that drops what only this node had in flight"
 	}
@@ -134,7 +134,7 @@ func wakeUp(p *controlv1.PluginStatus) string {
 }
 
 func printRestarted(w io.Writer, r *controlv1.RestartPluginResponse) error {
-	_, err := fmt.Fprintf(w, "%s runs anew, after %s: version %s, before %s; pid %d, before %d; checksum %.12s, before %.12s\n", r.After.GetName(), fine(r.TookNanos),
+	_, err := fmt.Fprintf(w, "%s was restarted, after %s: version %s, before %s; pid %d, before %d; checksum %.12s, before %.12s\n", r.After.GetName(), fine(r.TookNanos),
 		cell(r.After.GetVersion()), cell(r.Before.GetVersion()), r.After.GetPid(), r.Before.GetPid(),
 		cell(r.After.GetChecksum()), cell(r.Before.GetChecksum()))
 	return err

@@ -68,7 +68,7 @@ cachesync: it has not answered for 7s at least; if it stays like that: bootstrap
 		t.Errorf("exit code %d, %s", code, errs)
 	}
 	_, out, _ = ask("plugins", "restart", "slow", "--force")
-	if out != "slow runs anew, after 250.0 ms: version 2, before 1; pid 20, before 10; checksum bbbbbbbbbbbb, before aaaaaaaaaaaa\n" {
+	if out != "slow was restarted, after 250.0 ms: version 2, before 1; pid 20, before 10; checksum bbbbbbbbbbbb, before aaaaaaaaaaaa\n" {
 		t.Error(out)
 	}
 	code, _, errs = ask("plugins", "restart", "gone", "--force", "--timeout", "10ms")

@@ -22,7 +22,7 @@ const roleLabel = "understudy/role"
 // newPodLabelCommand is for hooks.on.role in Kubernetes: with the label a Service can send everything to the master's pod.
 func (p Process) newPodLabelCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "pod-label ROLE", Short: "label the Kubernetes pod that this is with the role of its node", Args: usageArgs(cobra.MinimumNArgs(1)),
+		Use: "pod-label ROLE", Short: "label this Kubernetes pod with the role of its node", Args: usageArgs(cobra.MinimumNArgs(1)),
 		Long: "Made for hooks.on.role=" + p.Name + " pod-label, which adds the role, the term and the master. A Service that selects the label\n" +
 			roleLabel + "=master follows the master. The pod of a master takes the label from the one before it, whose machine may be lost. The\n" +
 			"service account has to be allowed to get, list and patch pods. POD_NAME names the pod if its host name does not.",

@@ -22,7 +22,7 @@ func printProgram(t *rows, p *controlv1.ProgramStatus) {
 	if p.Pid > 0 {
 		line += fmt.Sprintf(", pid %d", p.Pid)
 	}
-	line += fmt.Sprintf(", %d restarts in this mastership", p.Restarts)
+	line += fmt.Sprintf(", %d restarts in this term", p.Restarts)
 	if p.LastExit != "" {
 		line += ", last " + p.LastExit
 	}

@@ -47,7 +47,7 @@ func TestParseProgram(t *testing.T) {
 		t.Errorf("%v, %+v", err, got)
 	}
 	for _, args := range [][]string{{"--"}, {"x.properties", "--", ""}} {
-		if _, err := cli.Parse(args, ""); err == nil || !strings.Contains(err.Error(), "-- needs a program behind it") {
+		if _, err := cli.Parse(args, ""); err == nil || !strings.Contains(err.Error(), "-- needs a program after it") {
 			t.Errorf("%q: %v", args, err)
 		}
 	}

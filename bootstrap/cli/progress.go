@@ -46,7 +46,7 @@ func underWay(dataDir func() (string, error)) func(context.Context) string {
 	return func(ctx context.Context) string {
 		s, err := askStatusOf(ctx, dataDir, true)
 		if err != nil {
-			return "the node does not say how far it is"
+			return "the node does not report its progress"
 		}
 		workflows := s.Workflows
 		for _, other := range s.Others {

@@ -17,9 +17,9 @@ func newRecoverCommand(dataDir func() (string, error)) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "recover LOST...",
-		Short: "go on without voters that are lost for good, when they are a majority; this node is stopped",
-		Long: "Takes voters that will never run again from the list on this node's disk, without asking anybody: the way out when the others\n" +
-			"are no majority. Without --force it says what it would do, and what that risks.",
+		Short: "remove a majority of voters that is permanently lost; run it on a stopped node",
+		Long: "Removes voters that will never run again from the list on this node's disk, without a vote. Use it when the remaining voters\n" +
+			"are not a majority. Without --force it only prints what it would do, and the risks.",
 		Args: usageArgs(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, lost []string) (err error) {
 			path, err := dataDir()
@@ -49,7 +49,7 @@ func newRecoverCommand(dataDir func() (string, error)) *cobra.Command {
 		},
 	}
 	output.add(cmd)
-	cmd.Flags().BoolVar(&force, "force", false, "do it: none of LOST will ever run again")
+	cmd.Flags().BoolVar(&force, "force", false, "confirm that none of LOST will ever run again")
 	return cmd
 }
 
@@ -57,7 +57,7 @@ func newRecoverCommand(dataDir func() (string, error)) *cobra.Command {
 func recoveryRisk(r failover.Recovery, lost []string) string {
 	names := strings.Join(lost, ", ")
 	text := fmt.Sprintf("members recover: NOTHING HAS BEEN CHANGED YET. The voters would be %s, in place of %s.\n"+
-		"THIS GIVES UP WHAT THE QUORUM PROMISES. If one of %s still runs, or is started where this node cannot hear it, there can be two masters\n"+
+		"THIS GIVES UP WHAT THE QUORUM PROMISES. If one of %s still runs, or is started where this node cannot reach it, there can be two masters\n"+
 		"that work at one time. Messages in flight that only they had are lost.\n", strings.Join(r.After, ", "), strings.Join(r.Before, ", "), names)
 	if len(r.InSync) > 0 {
 		text += "The last that are known to have had all messages: " + strings.Join(r.InSync, ", ") + ". Prefer one of them if it is left.\n"

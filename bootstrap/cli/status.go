@@ -25,7 +25,7 @@ func newStatusCommand(dataDir func() (string, error)) *cobra.Command {
 	var verbose bool
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "who leads, and how this node is",
+		Short: "show the master, the other nodes and the state of this node",
 		Long:  "Asks the node that runs on this machine with the same data.dir, which asks the others. Every node answers, whatever its role.",
 		Args:  argsExactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -37,7 +37,7 @@ func newStatusCommand(dataDir func() (string, error)) *cobra.Command {
 		},
 	}
 	output.add(cmd)
-	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "also the network, the mirror's settings, who hears whom, and the plugins")
+	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "also the network, the mirror's settings, which nodes reach each other, and the plugins")
 	return cmd
 }
 
@@ -134,13 +134,13 @@ func printNode(t *rows, s *controlv1.StatusResponse) {
 func printElection(t *rows, s *controlv1.StatusResponse) {
 	e := s.Election
 	if e.Paused {
-		t.row("PAUSED", "NOBODY IS PROMOTED, whatever happens; %s said so; bootstrap resume ends it", e.PausedBy)
+		t.row("PAUSED", "NOBODY IS PROMOTED, whatever happens; paused by %s; bootstrap resume ends it", e.PausedBy)
 		for _, node := range e.PauseUnconfirmed {
 			t.row("", "%s HAS NOT CONFIRMED IT, and may promote itself: %s", node.NodeId, lastHeard(node, s.PatienceNanos))
 		}
 	}
 	if e.Observer {
-		t.row("observer", "this node takes part, says what it would do, and never acts")
+		t.row("observer", "this node takes part, logs what it would do, and never acts")
 	}
 	if e.Witness {
 		t.row("witness", "this node votes, and never leads")
@@ -225,7 +225,7 @@ func printQuorum(t *rows, q *failoverv1.Quorum, s *controlv1.StatusResponse) {
 	}
 	switch len(q.Voters) {
 	case 0:
-		t.row("quorum", "not born yet: %d voters are enrolled when they first meet", q.Members)
+		t.row("quorum", "not formed yet: %d voters are enrolled when they first meet", q.Members)
 	case 1:
 		t.row("quorum", "1 voter (%s), which decides alone", q.Voters[0])
 	default:
@@ -241,7 +241,7 @@ func printQuorum(t *rows, q *failoverv1.Quorum, s *controlv1.StatusResponse) {
 	case q.LeaseNanos > 0:
 		t.row("lease", "a majority has given it for another %s", node.Age(q.LeaseNanos))
 	default:
-		t.row("lease", "LAPSED: no majority has been heard in time")
+		t.row("lease", "LAPSED: no majority has responded in time")
 	}
 	if len(q.Voters) > 0 && !slices.Contains(q.Voters, s.NodeId) {
 		t.row("vote", "this node has none; bootstrap members add or replace on the master gives it one")
@@ -303,7 +303,7 @@ func printMirrorSettings(t *rows, m *cachesyncv1.StatusResponse) {
 		t.row("", "turned away: %s", dropped)
 	}
 	if m.Ehcache != "" {
-		t.row("", "settings that nobody has made are those of %s", m.Ehcache)
+		t.row("", "defaults are taken from %s", m.Ehcache)
 	}
 }
 
@@ -377,7 +377,7 @@ func printWorkflows(w io.Writer, workflows []*controlv1.WorkflowStatus) error {
 			fmt.Fprintf(w, "%s/%s WAITS: its %s has no connection since %s: %s\n", f.Channel, f.Id, u.Step, since(u.SinceUnixNano), u.Error)
 		}
 		if f.EndedUnixNano != 0 {
-			fmt.Fprintf(w, "%s/%s has ENDED at %s: its consumer will give no more; bootstrap workflow stop and start let it begin anew\n",
+			fmt.Fprintf(w, "%s/%s has ENDED at %s: its consumer will give no more; bootstrap workflow stop and start restart it\n",
 				f.Channel, f.Id, since(f.EndedUnixNano))
 		}
 	}

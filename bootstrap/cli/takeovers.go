@@ -15,7 +15,7 @@ func newTakeoversCommand(dataDir func() (string, error)) *cobra.Command {
 	var output outputFlag
 	cmd := &cobra.Command{
 		Use:   "takeovers",
-		Short: "this node's changes of role, and how each went",
+		Short: "list this node's changes of role, with their timing",
 		Long: "Lists the reports in data.dir/takeovers, the oldest first: one for each change of role of this node. The node need not\n" +
 			"run.",
 		Args: argsExactly(0),

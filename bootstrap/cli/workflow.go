@@ -18,9 +18,9 @@ import (
 func newWorkflowCommand(dataDir func() (string, error)) *cobra.Command {
 	workflow := &cobra.Command{
 		Use:   "workflow",
-		Short: "the workflows of the adapter",
+		Short: "list, start and stop workflows",
 		Long: "Lists the workflows, and starts and stops them on the running master, one or all of a channel. What is stopped stays so until\n" +
-			"it is started, whichever node leads by then; without cachesync, until this mastership ends.",
+			"it is started, whichever node leads by then; without cachesync, until this term ends.",
 		Args: cobra.ArbitraryArgs, // no subcommand, or a misspelt one
 		RunE: func(*cobra.Command, []string) error {
 			return usageError{errors.New("usage: bootstrap workflow list | metrics [ID] | start ID | stop ID")}
@@ -30,7 +30,7 @@ func newWorkflowCommand(dataDir func() (string, error)) *cobra.Command {
 		controlCommand(dataDir, false, &cobra.Command{Use: "start ID", Short: "start a workflow, or all of a channel"}),
 		controlCommand(dataDir, true, &cobra.Command{
 			Use: "stop ID", Short: "stop a workflow, or all of a channel",
-			Long: "Nothing new is received; what is under way is finished until the timeout, the rest is given back to its source.",
+			Long: "The workflow stops receiving. Messages in flight may finish until the timeout; the rest are returned to their source.",
 		}))
 	return workflow
 }
@@ -38,7 +38,7 @@ func newWorkflowCommand(dataDir func() (string, error)) *cobra.Command {
 func newWorkflowListCommand(dataDir func() (string, error)) *cobra.Command {
 	var output outputFlag
 	cmd := &cobra.Command{
-		Use: "list", Short: "the workflows and how they are", Args: argsExactly(0),
+		Use: "list", Short: "list the workflows and their state", Args: argsExactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := askWhenUp(cmd.Context(), dataDir)
 			if err != nil {
@@ -54,7 +54,7 @@ func newWorkflowListCommand(dataDir func() (string, error)) *cobra.Command {
 func newWorkflowMetricsCommand(dataDir func() (string, error)) *cobra.Command {
 	var output outputFlag
 	cmd := &cobra.Command{
-		Use: "metrics [ID]", Short: "messages per slice of time, of workflows that keep them (metrics: in the adapter file)", Args: argsAtMost(1),
+		Use: "metrics [ID]", Short: "show messages per time slice, for workflows with metrics: in the adapter file", Args: argsAtMost(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, err := askWhenUp(cmd.Context(), dataDir)
 			if err != nil {
@@ -88,7 +88,7 @@ func workflowID(s *controlv1.StatusResponse, name string) string {
 
 func printSlices(w io.Writer, r *controlv1.ControlWorkflowsResponse) error {
 	if !slices.ContainsFunc(r.Workflows, func(f *controlv1.WorkflowStatus) bool { return len(f.Slices) > 0 }) {
-		_, err := fmt.Fprintln(w, "no figures yet; the master keeps them for workflows with metrics: in the adapter file")
+		_, err := fmt.Fprintln(w, "no metrics yet; the master keeps them for workflows with metrics: in the adapter file")
 		return err
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)

@@ -30,11 +30,11 @@ func (f *Factory) members(spec ports.Spec) (members []ports.Spec, faults []error
 		}
 	}
 	if list.Kind != yaml.SequenceNode || len(list.Content) == 0 {
-		return nil, append(faults, source.Fault(list.Line, "producer all: want a list of producers, say [{fs: {directory: out}}, {fs: {directory: copy}}]"))
+		return nil, append(faults, source.Fault(list.Line, "producer all: want a list of producers, such as [{fs: {directory: out}}, {fs: {directory: copy}}]"))
 	}
 	for i, item := range list.Content {
 		if item.Kind != yaml.MappingNode || len(item.Content) != 2 {
-			faults = append(faults, source.Fault(item.Line, "producer all: want one producer here, say fs: {directory: out}"))
+			faults = append(faults, source.Fault(item.Line, "producer all: want one producer here, such as fs: {directory: out}"))
 			continue
 		}
 		member, number := spec, "."+strconv.Itoa(i+1)

@@ -47,12 +47,12 @@ func TestCheck(t *testing.T) {
 		"good fs producer with everything": {producer, "fs: {directory: out, name: 'a/b.txt', subfolders: true, if-exists: append, separator: '', permissions: '0640', " +
 			"folder-permissions: 0o750, fsync: false}", nil},
 		"more fs faults": {consumer, "fs:\n  directory: in\n  filter: ['*', {a: b}]\n  exclude: 'regexp:('\n  too-large: in\n  orphan-after: never\n  direction: left", []string{
-			"adapter.yaml:3: consumer fs: filter: want a list of texts", `adapter.yaml:4: consumer fs: exclude: "regexp:(": want a pattern for file names, say *.json, or a regular expression`,
+			"adapter.yaml:3: consumer fs: filter: want a list of texts", `adapter.yaml:4: consumer fs: exclude: "regexp:(": want a pattern for file names, such as *.json, or a regular expression`,
 			"adapter.yaml:5: consumer fs: too-large: |is a part of what is consumed", "adapter.yaml:6: consumer fs: orphan-after: |want a duration",
 			"adapter.yaml:7: consumer fs: direction: |down, up"}},
 		"path pattern without recursive": {consumer, "fs: {directory: in, filter: 'a/*'}", []string{"adapter.yaml:1: consumer fs: filter: a pattern with / is for paths below the folder, which only recursive: true looks at"}},
 		"fs producer faults": {producer, "fs:\n  directory: out\n  permissions: rw\n  folder-permissions: 0\n  if-exists: append\n  subfolders: [a]", []string{
-			`adapter.yaml:3: producer fs: permissions: "rw": want permissions as octal digits, say "0640"`, "adapter.yaml:4: producer fs: folder-permissions: ",
+			`adapter.yaml:3: producer fs: permissions: "rw": want permissions as octal digits, such as "0640"`, "adapter.yaml:4: producer fs: folder-permissions: ",
 			"adapter.yaml:5: producer fs: if-exists: append wants a name", "adapter.yaml:6: producer fs: subfolders: want true or false"}},
 		"bad bloblang inline": {service, "\n\nmapping: 'root = ('", []string{"adapter.yaml:3: |"}},
 		"wrong type":          {producer, "file:\n  path: [a]", []string{"adapter.yaml:2: |"}},
@@ -83,10 +83,10 @@ func TestCheck(t *testing.T) {
 			"adapter.yaml:2: producer: fan_out_fail_fast can report success although an output failed|use fan_out_sequential_fail_fast"}},
 		"outputs in turn": {producer, "broker: {pattern: fan_out_sequential_fail_fast, outputs: [{drop: {}}, {reject: no}]}", nil},
 		"ours inside of others": {consumer, "broker:\n  inputs:\n  - fs: {directory: in}\n    processors: []\n  - cron: {schedule: '@daily'}\n  - sequence: {inputs: [{type: jetstream}]}\n  - fsx: {}", []string{
-			"adapter.yaml:3: consumer broker: fs stands by itself, as a workflow's consumer or producer, and cannot be inside of another component|make a workflow for each; or take file,",
-			"adapter.yaml:5: consumer broker: cron stands by itself, |or take generate,", "adapter.yaml:6: consumer broker: jetstream stands by itself, |make a workflow for each",
+			"adapter.yaml:3: consumer broker: fs can only be a workflow's consumer or producer, and cannot be inside of another component|make a workflow for each; or take file,",
+			"adapter.yaml:5: consumer broker: cron can only be|or take generate,", "adapter.yaml:6: consumer broker: jetstream can only be|make a workflow for each",
 			"adapter.yaml:7: consumer broker: unable to infer component type: fsx"}},
-		"ours in an output": {producer, "fallback: [{fs: {directory: a}}, {drop: {}}]", []string{"adapter.yaml:1: producer fallback: fs stands by itself, "}},
+		"ours in an output": {producer, "fallback: [{fs: {directory: a}}, {drop: {}}]", []string{"adapter.yaml:1: producer fallback: fs can only be"}},
 		"aliases":           {consumer, "broker:\n  inputs:\n    - &one\n      generate: {mapping: root = 1, count: 1}\n    - *one\n    - <<: *one\n      processors: []", nil},
 		"alias of itself":   {consumer, "broker: &a\n  inputs: [*a]", []string{"adapter.yaml:2: alias *a contains itself"}},
 	}
@@ -140,7 +140,7 @@ func TestVariablesReachComponents(t *testing.T) {
 func TestResourceFaultsHaveLinesAndDoNotHideOthers(t *testing.T) {
 	const ours = "output_resources: [{label: out, fs: {directory: out}}]"
 	if _, err := components.New(components.Options{File: "adapter.yaml", Resources: parse(t, ours)}); err == nil ||
-		!strings.HasPrefix(err.Error(), "adapter.yaml:1: resources: fs stands by itself, ") {
+		!strings.HasPrefix(err.Error(), "adapter.yaml:1: resources: fs can only be") {
 		t.Errorf("a resource of ours: %v", err)
 	}
 	text := "\n\ncache_resources:\n  - label: a\n    memory:\n      ttl: ${NOPE}\n" +

@@ -101,7 +101,7 @@ func TestMessageIDLeavesTheMessageAsItIs(t *testing.T) {
 func TestMessageIDFaults(t *testing.T) {
 	const input = `generate: {mapping: 'root = 1', count: 1}`
 	for expression, want := range map[string]string{
-		`'${! meta("id") }'`: `adapter.yaml:1: message-id: "${! meta(\"id\") }": want an expression of Bloblang without ${! }, say meta("id")`,
+		`'${! meta("id") }'`: `adapter.yaml:1: message-id: "${! meta(\"id\") }": want an expression of Bloblang without ${! }, such as meta("id")`,
 		`'meta('`:            `adapter.yaml:1: message-id: "meta(": required: expected `,
 		`'nosuch(1)'`:        `adapter.yaml:1: message-id: "nosuch(1)": unrecognised function 'nosuch'`,
 	} {

@@ -123,7 +123,7 @@ func (f *Factory) starves(consumer, producer ports.Spec) bool {
 }
 
 const adviceOnDedupe = "dedupe takes a message that comes to it again, after a failure or a takeover, for its own repeat, and drops it: it is lost. " +
-	"A message-id of the workflow knows repeats without that; fs has it by itself, and jetstream with message-id: header"
+	"A message-id of the workflow detects duplicates without that; fs supplies ids automatically, and jetstream with message-id: header"
 
 // inVain says why a component gets none of the failed messages that it is there for. Benthos marks a message whose processor has failed, and
 // goes on with it; here its way through the workflow ends.
@@ -145,9 +145,9 @@ func again(spec ports.Spec) string {
 		"and with cachesync.store=memory until all nodes are down"
 	if spec.MessageID != nil {
 		return "and by its message-id what was done is known only " + remembered +
-			"; if the source has more, everything comes again: raise these, or take fs, which consumes each file once"
+			"; if the source has more, everything is redelivered: raise these, or take fs, which consumes each file once"
 	}
-	return "so that everything comes again after a restart and a takeover; take fs, which consumes each file once, or give the workflow a " +
+	return "so that everything is redelivered after a restart and a takeover; take fs, which consumes each file once, or give the workflow a " +
 		"message-id, by which what was done is known " + remembered
 }
 

@@ -473,7 +473,7 @@ func TestSharedServerIsTaken(t *testing.T) {
 
 func TestSharedServerFaults(t *testing.T) {
 	for text, want := range map[string]string{
-		"{}":                            "adapter.yaml:1: http: address is missing; say address: 0.0.0.0:8080",
+		"{}":                            "adapter.yaml:1: http: address is missing; for example, address: 0.0.0.0:8080",
 		"{address: here}":               `adapter.yaml:1: http: address: "here": want host:port`,
 		"{address: ':1', cert-file: a}": "cert-file and key-file belong together; want both or none",
 		"{address: ':1', cert-file: a, key-file: b}": "no such file or directory",

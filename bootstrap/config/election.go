@@ -60,7 +60,7 @@ func (l *loader) crossCheckElection() {
 			"between the nodes: one that resets connections in a master's name can feign its death")
 	}
 	if members, _ := l.given(membersKey); l.config.FailoverMembers == 2 {
-		l.warnAt(members.from, membersKey, "with 2 voters nobody works when either of them is down; want 3, of which one may be a witness")
+		l.warnAt(members.from, membersKey, "with 2 voters no node works when either of them is down; want 3, of which one may be a witness")
 	}
 	if witness, given := l.given(witnessKey); given && l.config.FailoverMembers == 0 {
 		l.warnAt(witness.from, witnessKey, "there is nothing to vote on without failover.members")

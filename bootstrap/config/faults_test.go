@@ -126,7 +126,7 @@ func TestFaults(t *testing.T) {
 			at + `management.token.file: tokens would cross the network for everybody to read; set management.tls.cert and management.tls.key, or listen on 127.0.0.1 only`,
 		}},
 		{"tokens that nobody can use", props("management.token.file=bootstrap.properties"), config.Options{}, []string{
-			at + `management.token.file: management.listen is not set, so nobody could log in`,
+			at + `management.token.file: management.listen is not set, so no operator could log in`,
 		}},
 		{"a page with half of a certificate", props("management.tls.cert=bootstrap.properties", "management.listen=[::1]:9180"), config.Options{}, []string{
 			at + `management.tls.cert: management.tls.key is not set; both belong together`,
@@ -175,8 +175,8 @@ func TestValues(t *testing.T) {
 	const (
 		noDuration = ` is not a duration; want milliseconds (1500), or a number with a unit (1.5s, 200ms, 2m)`
 		noID       = ` is not allowed; want at most 64 letters, digits, dots, dashes and underscores`
-		noPlugin   = ` is not the name of a plugin; want the name of a file in lib.dir, say failover`
-		noAddress  = ` is not an address; want host:port, say 10.0.0.7:0 or [fd00::7]:4447`
+		noPlugin   = ` is not the name of a plugin; want the name of a file in lib.dir, such as failover`
+		noAddress  = ` is not an address; want host:port, such as 10.0.0.7:0 or [fd00::7]:4447`
 		noPeer     = ` is not a peer; want host:port;host:port, and an IPv6 address in brackets, [fd00::7]:2710`
 		noGroup    = ` is not a multicast group; want an IPv4 address from 224.0.0.0 to 239.255.255.255`
 	)
@@ -305,7 +305,7 @@ func TestAllFaultsAtOnce(t *testing.T) {
 		`bootstrap.properties:1: failover.retries: "1" is not allowed; want a whole number from 3 to 1000`,
 		`bootstrap.properties:2: a value without a key; want key=value`,
 		`bootstrap.properties:3: log.level: "loud" is not allowed; want trace, debug, info, warn or error`,
-		`config/profiler.properties:2: profiler.plugin.factory: "a/b" is not the name of a plugin; want the name of a file in lib.dir, say failover`,
+		`config/profiler.properties:2: profiler.plugin.factory: "a/b" is not the name of a plugin; want the name of a file in lib.dir, such as failover`,
 		`-D: failover.port: "x" is not allowed; want a whole number from 1 to 65535`,
 		`-D: failover.delay: "y" is not a duration; want milliseconds (1500), or a number with a unit (1.5s, 200ms, 2m)`,
 	})
@@ -348,7 +348,7 @@ func TestWarnings(t *testing.T) {
 			"bootstrap.properties:1: failoevr.members: not a key of this version; did you mean failover.members?",
 		}},
 		{"a quorum that bears no loss", props("failover.members=2"), nil, []string{
-			"bootstrap.properties:1: failover.members: with 2 voters nobody works when either of them is down; want 3, of which one may be a witness",
+			"bootstrap.properties:1: failover.members: with 2 voters no node works when either of them is down; want 3, of which one may be a witness",
 		}},
 		{"a silence that tcp does not bear", props("failover.socket.mode=tcp", "failover.tcp.peers=b:2710", "failover.delay=20"), nil, []string{
 			"bootstrap.properties:3: failover.delay: with failover.socket.mode=tcp a master that is silent for delay x retries = 100ms may just have " +
@@ -374,7 +374,7 @@ func TestWarnings(t *testing.T) {
 			"bootstrap.properties:4: failover.jgroups.cluster.name: means nothing here: JGroups is not spoken here; " +
 				"failover.socket.mode=tcp does without multicast",
 			"bootstrap.properties:5: adapterConfigUrl.1: means nothing here: there is no second adapter to fall back to; adapterConfigUrl.0 is the only one of the list that is read",
-			"bootstrap.properties:6: startAdapterQuietly: means nothing here: a node whose adapter does not start says so, " +
+			"bootstrap.properties:6: startAdapterQuietly: means nothing here: a node whose adapter does not start logs that, " +
 				"gives the role up and does not stand for election; it is never quiet about it",
 			"-D: interlok.config.url: read as adapter.config",
 			"-D: interlok.failover.debug: means nothing here: log.level=debug shows what the election does",
@@ -386,7 +386,7 @@ func TestWarnings(t *testing.T) {
 			"bootstrap.properties:1: jmxserviceurl: means nothing here: there is no JMX; bootstrap status asks a node, metrics.listen is for monitoring",
 			"bootstrap.properties:2: webServerConfigUrl: means nothing here: there is no Jetty; the address at which workflows listen stands " +
 				"in the adapter file, under http",
-			"bootstrap.properties:3: loggingConfigUrl: means nothing here: there is no log4j; log.level and log.format say what is logged, and how",
+			"bootstrap.properties:3: loggingConfigUrl: means nothing here: there is no log4j; log.level and log.format control what is logged, and how",
 			"bootstrap.properties:4: enableLocalJndiServer: means nothing here: there is no JNDI; what workflows share stands in the adapter file, " +
 				"under resources",
 		}},
@@ -396,7 +396,7 @@ func TestWarnings(t *testing.T) {
 		}},
 		{"a position and a priority", props("failover.slave.position=1", "failover.priority=-1"), nil, []string{
 			"bootstrap.properties:1: failover.slave.position: read as failover.secondary.position",
-			"bootstrap.properties:1: failover.slave.position: failover.priority is given too, and says the same in another way: " +
+			"bootstrap.properties:1: failover.slave.position: failover.priority is given too, and has the same purpose in another way: " +
 				"position k is the priority 10000 - k; keep one of them",
 		}},
 		{"evidence and a quorum", props("failover.members=3", "failover.evidence=true"), nil, []string{

@@ -34,14 +34,14 @@ func deadKeys() map[string]string {
 	return map[string]string{
 		"failover.jgroups.": "JGroups is not spoken here; failover.socket.mode=tcp does without multicast",
 		"adapterConfigUrl.": "there is no second adapter to fall back to; adapterConfigUrl.0 is the only one of the list that is read",
-		"startAdapterQuietly": "a node whose adapter does not start says so, gives the role up and does not stand for election; " +
+		"startAdapterQuietly": "a node whose adapter does not start logs that, gives the role up and does not stand for election; " +
 			"it is never quiet about it",
 		"interlok.failover.debug": "log.level=debug shows what the election does",
 		"operationTimeout":        "stop.timeout is how long a stop may take",
 		"managementComponents":    "there is neither JMX nor Jetty to start; management.listen and metrics.listen are for who watches a node",
 		"jmxserviceurl":           "there is no JMX; bootstrap status asks a node, metrics.listen is for monitoring",
 		"webServerConfigUrl":      "there is no Jetty; the address at which workflows listen stands in the adapter file, under http",
-		"loggingConfigUrl":        "there is no log4j; log.level and log.format say what is logged, and how",
+		"loggingConfigUrl":        "there is no log4j; log.level and log.format control what is logged, and how",
 		"enableLocalJndiServer":   "there is no JNDI; what workflows share stands in the adapter file, under resources",
 	}
 }
@@ -288,7 +288,7 @@ func (l *loader) checkPosition() {
 		return
 	}
 	if _, both := l.given(priorityKey); both {
-		l.warnAt(position.from, cmp.Or(position.spelled, positionKey), "failover.priority is given too, and says the same in "+
+		l.warnAt(position.from, cmp.Or(position.spelled, positionKey), "failover.priority is given too, and has the same purpose in "+
 			"another way: position k is the priority 10000 - k; keep one of them")
 		return
 	}

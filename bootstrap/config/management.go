@@ -44,7 +44,7 @@ func (l *loader) management() {
 	switch {
 	case !given:
 	case m.Listen == "":
-		l.faultIn(tokens, tokenFileKey, "%s is not set, so nobody could log in", listenKey)
+		l.faultIn(tokens, tokenFileKey, "%s is not set, so no operator could log in", listenKey)
 	case l.value(managementCertKey) == "" && !onLoopback(m.Listen):
 		l.faultIn(tokens, tokenFileKey, "tokens would cross the network for everybody to read; set %s and %s, or listen on 127.0.0.1 only", managementCertKey, managementKeyKey)
 	}

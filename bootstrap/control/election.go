@@ -69,7 +69,7 @@ func (s *Service) Pause(ctx context.Context, request *controlv1.PauseRequest) (*
 	}
 	election, err := waitUntilConfirmed(ctx, failover, s.cfg.FailoverDelay)
 	if err != nil {
-		return nil, status.Errorf(codes.Unknown, "the cluster has been told, but who has heard it is not known: %v", err)
+		return nil, status.Errorf(codes.Unknown, "the change was sent to the cluster, but it is not known which nodes received it: %v", err)
 	}
 	answer := &controlv1.PauseResponse{Paused: election.Paused, Unconfirmed: election.Proto().PauseUnconfirmed}
 	if election.Paused {
@@ -112,7 +112,7 @@ func (s *Service) ChangeMembers(ctx context.Context, request *controlv1.ChangeMe
 	switch role := s.node.Host().Role(); {
 	case role.Role == contract.RoleMaster:
 	case role.MasterID == "":
-		return nil, status.Error(codes.FailedPrecondition, "only a master can change the voters, and nobody is known to lead")
+		return nil, status.Error(codes.FailedPrecondition, "only a master can change the voters, and no master is known")
 	default:
 		return nil, status.Errorf(codes.FailedPrecondition, "only the master can change the voters, and that is %s; ask there", role.MasterID)
 	}

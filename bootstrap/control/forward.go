@@ -61,7 +61,7 @@ func runOnMaster[Q, A proto.Message](ctx context.Context, s *Service, command st
 	case codes.Code(response.Code) == codes.Unimplemented:
 		return none, olderMasterError{runThere(response.Error)}
 	case response.Code != 0:
-		return none, status.Errorf(codes.Code(response.Code), "%s, the master, says: %s", notMaster.master, response.Error)
+		return none, status.Errorf(codes.Code(response.Code), "%s, the master, reports: %s", notMaster.master, response.Error)
 	}
 	answer, _ = unwrap(response).(A)
 	return answer, nil

@@ -81,9 +81,9 @@ func (s *Service) inflight(ctx context.Context, id string) (*inflightView, error
 	switch {
 	case err == nil:
 	case !v.master && v.masterID != "":
-		return nil, status.Errorf(codes.FailedPrecondition, "%s, and does not work, so it knows of no messages; ask the master, %s", err, v.masterID)
+		return nil, status.Errorf(codes.FailedPrecondition, "%s, and does not work, so it has no messages; ask the master, %s", err, v.masterID)
 	case !v.master:
-		return nil, status.Errorf(codes.FailedPrecondition, "%s, and does not work, so it knows of no messages", err)
+		return nil, status.Errorf(codes.FailedPrecondition, "%s, and does not work, so it has no messages", err)
 	case !errors.Is(err, host.ErrNoMirror):
 		v.fault = "only what the engine knows: " + err.Error()
 	}
@@ -263,7 +263,7 @@ func (s *Service) showInflight(ctx context.Context, request *controlv1.ShowInfli
 	out := &controlv1.ShowInflightResponse{NodeId: s.nodeID, Master: v.master, MasterId: v.masterID, Message: messages[0]}
 	s.steps(out)
 	if !out.Message.Mirrored {
-		out.Fault = cmp.Or(v.fault, "no mirror has it: only its worker knows its content")
+		out.Fault = cmp.Or(v.fault, "no mirror has it: only its worker has its content")
 		return out, nil
 	}
 	parts, err := failedstore.Parts(v.table.Entries[0].Payload)

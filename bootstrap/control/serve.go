@@ -82,7 +82,7 @@ func (s *Service) ServeNode(ctx context.Context, node string, question []byte) [
 func (s *Service) serveForwarded(ctx context.Context, node string, request proto.Message) (proto.Message, error) {
 	serve, known := handlers[proto.MessageName(request)]
 	if !known {
-		return nil, status.Error(codes.Unimplemented, "this build does not know the request; upgrade it")
+		return nil, status.Error(codes.Unimplemented, "this build does not support the request; upgrade it")
 	}
 	m := request.ProtoReflect()
 	if who := m.Descriptor().Fields().ByName("who"); who != nil {

@@ -101,7 +101,7 @@ func (s *Service) Aspects(ctx context.Context, request *controlv1.AspectsRequest
 
 // logCommand logs a change that an operator has requested. command is the equivalent command line.
 func (s *Service) logCommand(who, command string) {
-	s.log.Info("an operator asks for a change", "command", command, "by", cmp.Or(Text(who), "somebody who gives no name"))
+	s.log.Info("an operator asks for a change", "command", command, "by", cmp.Or(Text(who), "an unnamed operator"))
 }
 
 // otherMaster returns the id of the master if that is another node, and "" if it is this one or not known.

@@ -44,12 +44,12 @@ func (n *Node) takeUp(ctx context.Context, taker Taker, tally *tally, in []contr
 	taken := entries(in, nil)
 	fresh, known := tally.adopt(taken)
 	if err := taker.TakeUp(ctx, taken); err != nil {
-		n.log.Warn("not every message that only a returning node held could be taken up; the mirror has them all, for the next mastership, too",
+		n.log.Warn("not every message that only a returning node held could be resumed; the mirror keeps them all for the next term",
 			"messages", len(taken), "error", err)
 		return
 	}
 	if fresh > 0 {
-		n.log.Info("messages that only a returning node held are taken up", "messages", fresh)
+		n.log.Info("messages that only a returning node held are resumed", "messages", fresh)
 	}
 	if known > 0 {
 		n.log.Warn("a returning node was producing messages that are in flight here, too: they are possible duplicates", "messages", known)

@@ -67,7 +67,7 @@ func (a *AgentLink) Before(ctx context.Context, at profiler.Joinpoint) error {
 	ctx = promoted(context.WithoutCancel(ctx))
 	a.events.add(func() {
 		if err := a.askBefore(ctx, at); err != nil {
-			a.log.Warn("an agent that only observes has refused a change, and was not heard", "component", at.Path, "error", err)
+			a.log.Warn("an agent that only observes has refused a change, and was ignored", "component", at.Path, "error", err)
 		}
 	})
 	return nil
@@ -140,7 +140,7 @@ func (a *AgentLink) passBy(ctx context.Context, when string, at profiler.Joinpoi
 		return
 	}
 	a.alone.Store(time.Now().Add(leaveAlone).UnixNano())
-	log.Warn("an agent did not answer; going on without it, and not asking it for a while; bootstrap plugins restart starts it anew",
+	log.Warn("an agent did not answer; going on without it, and not asking it for a while; bootstrap plugins restart restarts it",
 		"for", leaveAlone.String())
 }
 

@@ -61,7 +61,7 @@ func TestAgentThatHangsIsLeftAlone(t *testing.T) {
 		if since := link.LeftAlone(); !since.Equal(time.Now()) {
 			t.Errorf("left alone since %s", since)
 		}
-		if !strings.Contains(said.String(), "bootstrap plugins restart starts it anew") || strings.Count(said.String(), "\n") != 1 {
+		if !strings.Contains(said.String(), "bootstrap plugins restart restarts it") || strings.Count(said.String(), "\n") != 1 {
 			t.Errorf("said %s", &said)
 		}
 		at.Transition = profiler.TransitionStop

@@ -117,7 +117,7 @@ func TestVetoAfterThePromotion(t *testing.T) {
 		s.failover.become(leadsOfB)
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		if _, report, _ := s.failover.now(); report.CanLead || !strings.HasSuffix(report.Reason, "or when nobody leads") {
+		if _, report, _ := s.failover.now(); report.CanLead || !strings.HasSuffix(report.Reason, "or when no node leads") {
 			t.Errorf("the election heard %+v", report)
 		}
 		time.Sleep(time.Minute)

@@ -113,19 +113,19 @@ func (n *Node) Handover(ctx context.Context, request HandoverRequest) (HandoverR
 	case end := <-done:
 		return end.result, end.err
 	case <-ctx.Done():
-		return HandoverResult{}, fmt.Errorf("the handover to %s has begun and goes on, but nobody waits for it any more: %w", to, context.Cause(ctx))
+		return HandoverResult{}, fmt.Errorf("the handover to %s has begun and continues, but the caller has stopped waiting: %w", to, context.Cause(ctx))
 	}
 }
 
 // mayHandOver returns an error if this node is not a working master with a valid lease.
 func (n *Node) mayHandOver() error {
 	if n.opt.Part == Alone {
-		return refused("this node runs without failover, so nobody could take over")
+		return refused("this node runs without failover, so no node could take over")
 	}
 	role, _ := n.election.role()
 	if role.Role != contract.RoleMaster {
 		if role.MasterID == "" {
-			return refused("this node is a %s, and nobody is known to lead", roleName(role.Role))
+			return refused("this node is a %s, and no master is known", roleName(role.Role))
 		}
 		return refused("this node is a %s; %s leads. Ask there: bootstrap handover, on the machine of %s with its data.dir",
 			roleName(role.Role), role.MasterID, role.MasterID)
@@ -137,7 +137,7 @@ func (n *Node) mayHandOver() error {
 		return refused("this node leads, but its work is not running (%s); try again when it is", phase)
 	}
 	if g := n.gate.State(); !g.Open {
-		return refused("the lease of this node has lapsed: a majority of the voters has not been heard in time, so nobody could be told")
+		return refused("the lease of this node has lapsed: a majority of the voters has not responded in time, so the handover cannot be announced")
 	}
 	return nil
 }
@@ -194,7 +194,7 @@ func (n *Node) successor(ctx context.Context, asked string) (contract.ElectionPe
 		return none, fmt.Errorf("ask the election who could lead: %w", err)
 	}
 	if election.Paused {
-		return none, refused("the cluster is paused (by %s): nobody would be promoted; bootstrap resume ends that", orUnknown(election.PausedBy))
+		return none, refused("the cluster is paused (by %s): no node would be promoted; bootstrap resume ends that", orUnknown(election.PausedBy))
 	}
 	if asked == n.opt.NodeID {
 		return none, refused("%s leads already", asked)
@@ -207,7 +207,7 @@ func (n *Node) successor(ctx context.Context, asked string) (contract.ElectionPe
 		}
 	}
 	if len(peers) == 0 {
-		return none, refused("no other node is known, so nobody could take over")
+		return none, refused("no other node is known, so none could take over")
 	}
 	mirrors := n.mirrorPeers(ctx)
 	var reasons []string
@@ -218,7 +218,7 @@ func (n *Node) successor(ctx context.Context, asked string) (contract.ElectionPe
 		}
 		reasons = append(reasons, p.NodeID+": "+why)
 	}
-	err = refused("nobody could take over now\n%s", strings.Join(reasons, "\n"))
+	err = refused("no node could take over now\n%s", strings.Join(reasons, "\n"))
 	if peers[0].Witness || peers[0].Observer {
 		return none, err
 	}
@@ -283,9 +283,9 @@ func (n *Node) whyNot(p contract.ElectionPeer, mirrors map[string]contract.Mirro
 	case p.Observer:
 		return "it only observes"
 	case p.Age > 2*cmp.Or(n.opt.Election.Beat, n.opt.Election.Delay):
-		return fmt.Sprintf("it has not been heard for %s", p.Age.Round(time.Millisecond))
+		return fmt.Sprintf("it has been silent for %s", p.Age.Round(time.Millisecond))
 	case !p.CanLead:
-		return "it cannot lead: " + cmp.Or(p.Obstacle, "it does not say why")
+		return "it cannot lead: " + cmp.Or(p.Obstacle, "it reports no reason")
 	case !n.opt.Mirror || n.opt.Election.Unnamed:
 		return ""
 	case known && !mirror.InSync:
@@ -299,7 +299,7 @@ func (n *Node) whyNot(p contract.ElectionPeer, mirrors map[string]contract.Mirro
 // follow waits for the next master after a resignation, then completes the report and replies to the caller.
 func (n *Node) follow(ctx context.Context, term contract.Term, resigned time.Duration, d departure, c Change, result HandoverResult) {
 	patience := 2*n.opt.Election.Patience + n.opt.Election.Delay
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("nobody has taken over within %s", patience))
+	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("no node has taken over within %s", patience))
 	defer cancel()
 	role, heard, err := n.election.succession(ctx, term)
 	result.Takeover = max(0, heard-resigned)
@@ -307,7 +307,7 @@ func (n *Node) follow(ctx context.Context, term contract.Term, resigned time.Dur
 	case err != nil:
 		err = fmt.Errorf("the role was given up, but %w; this node stands for election again", err)
 	case role.Role == contract.RoleMaster:
-		err = errors.New("the role was given up, but nobody took it: this node leads again, in term " + role.Term.String())
+		err = errors.New("the role was given up, but no other node took it: this node leads again, in term " + role.Term.String())
 	default:
 		result.To, result.NewTerm = role.MasterID, role.MasterTerm
 		c.Ended.Successor, c.Ended.SuccessorTerm, c.Ended.Takeover = role.MasterID, role.MasterTerm.String(), Millis(result.Takeover)

@@ -32,7 +32,7 @@ func (e *election) disagreementLocked(now time.Duration) string {
 	if e.leased {
 		remedy = "this passes when the servers of the election answer this node again; if it stays, give all nodes the same servers and cluster.name"
 	}
-	return fmt.Sprintf("its mirror hears that %s leads (term %s), but its election does not hear that node: %s; separate clusters need a "+
+	return fmt.Sprintf("its mirror reports that %s leads (term %s), but its election receives nothing from that node: %s; separate clusters need a "+
 		"cachesync.port of their own", s.term.Node, s.term, remedy)
 }
 

@@ -27,7 +27,7 @@ func TestNodeStandsByForAMasterOfTheMirror(t *testing.T) {
 		s := newStage(t, true)
 		s.mirror.master.Store(follows(term8))
 		time.Sleep(10 * time.Second)
-		if can, why := stands(s); can || !strings.Contains(why, "its mirror hears that b leads (term 8:b), but its election does not hear that node") {
+		if can, why := stands(s); can || !strings.Contains(why, "its mirror reports that b leads (term 8:b), but its election receives nothing from that node") {
 			t.Errorf("it stands: %v, %s", can, why)
 		}
 		s.mirror.master.Store(nil) // That node is gone.

@@ -479,7 +479,7 @@ func (e *election) open(ctx context.Context) (*gate.Pass, error) {
 			return pass, nil
 		}
 		if r.Role != contract.RoleMaster {
-			return nil, fmt.Errorf("the election says %s: %s", r.Role, r.Reason)
+			return nil, fmt.Errorf("the election reports %s: %s", r.Role, r.Reason)
 		}
 		e.ask()
 		select {

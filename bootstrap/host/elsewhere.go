@@ -50,7 +50,7 @@ func (n *Node) finishedElsewhere(ctx context.Context, concluder Concluder, term 
 		done, err := concluder.FinishedElsewhere(seeing, found.NodeID, ids)
 		cancel()
 		if err != nil {
-			n.log.Warn("messages that a returning node had finished could not be dropped here: they may come twice, or wait for an operator",
+			n.log.Warn("messages that a returning node had finished could not be dropped here: they may be duplicated, or wait for an operator",
 				"node", found.NodeID, "error", err)
 		}
 		r.DroppedCount, r.Dropped = len(done.Dropped), done.Dropped

@@ -120,14 +120,14 @@ func TestHandoverRefused(t *testing.T) {
 		{"a witness", []contract.ElectionPeer{with(func(p *contract.ElectionPeer) { p.Witness = true })}, "", nil, "b: it is a witness"},
 		{"an observer", []contract.ElectionPeer{with(func(p *contract.ElectionPeer) { p.Observer = true })}, "b", nil, "b: it only observes"},
 		{"it cannot lead", []contract.ElectionPeer{with(func(p *contract.ElectionPeer) { p.CanLead, p.Obstacle = false, "no room" })}, "", nil, "b: it cannot lead: no room"},
-		{"it is silent", []contract.ElectionPeer{with(func(p *contract.ElectionPeer) { p.Age = 3 * time.Second })}, "", nil, "b: it has not been heard for 3s"},
+		{"it is silent", []contract.ElectionPeer{with(func(p *contract.ElectionPeer) { p.Age = 3 * time.Second })}, "", nil, "b: it has been silent for 3s"},
 		{"it is not in sync", []contract.ElectionPeer{with(func(p *contract.ElectionPeer) { p.InSync = false })}, "", nil, "b: its mirror is not in sync"},
 		{"the mirror knows better", []contract.ElectionPeer{fitPeer}, "", func(s *stage) {
 			s.mirror.peers = []contract.MirrorPeer{{NodeID: "b", LagEntries: 7}}
 		}, "b: its mirror is not in sync, 7 entries behind"},
 		{"each has its reason", []contract.ElectionPeer{
 			with(func(p *contract.ElectionPeer) { p.InSync = false }), {NodeID: "c", Witness: true},
-		}, "", nil, "nobody could take over now\nb: its mirror is not in sync\nc: it is a witness"},
+		}, "", nil, "no node could take over now\nb: its mirror is not in sync\nc: it is a witness"},
 		{"paused", []contract.ElectionPeer{fitPeer}, "", func(s *stage) {
 			s.failover.status.Paused, s.failover.status.PausedBy = true, "c"
 		}, "the cluster is paused (by c)"},
@@ -167,7 +167,7 @@ func TestHandoverInASlowerCluster(t *testing.T) {
 		s.failover.promote(term7)
 		s.expect(t, "lead 7:a", "start term=7:a in-flight=1")
 		if _, err := s.node.Handover(t.Context(), host.HandoverRequest{}); !errors.Is(err, host.ErrRefused) ||
-			!strings.Contains(err.Error(), "b: it has not been heard for 6.001s") {
+			!strings.Contains(err.Error(), "b: it has been silent for 6.001s") {
 			t.Errorf("a silent node: %v", err)
 		}
 		peer.Age = 6 * time.Second
@@ -249,7 +249,7 @@ func TestHandoverThatNobodyTakes(t *testing.T) {
 	for _, again := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			s := leading(t, fitPeer)
-			want := "nobody has taken over within 11s"
+			want := "no node has taken over within 11s"
 			if again {
 				s.failover.resigned = contract.RoleReport{Role: contract.RoleMaster, Term: contract.Term{Number: 9, Node: "a"}, Valid: time.Minute}
 				want = "this node leads again, in term 9:a"
@@ -282,7 +282,7 @@ func TestHandoverWithoutPatience(t *testing.T) {
 		s.workload.draining = func(context.Context) { time.Sleep(time.Minute) }
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := s.node.Handover(ctx, host.HandoverRequest{}); err == nil || !strings.Contains(err.Error(), "goes on") {
+		if _, err := s.node.Handover(ctx, host.HandoverRequest{}); err == nil || !strings.Contains(err.Error(), "has begun and continues") {
 			t.Error(err)
 		}
 		if _, err := s.node.Handover(t.Context(), host.HandoverRequest{}); !errors.Is(err, host.ErrRefused) {

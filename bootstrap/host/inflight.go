@@ -20,11 +20,11 @@ func (l *MirrorLink) InFlight(ctx context.Context, messageID string) (contract.E
 	}
 	lister, ok := plugin.(contract.Lister)
 	if !ok {
-		return contract.EntryList{}, fmt.Errorf("%w that says what it holds", ErrNoMirror)
+		return contract.EntryList{}, fmt.Errorf("%w that lists its messages", ErrNoMirror)
 	}
 	list, err := lister.Entries(ctx, messageID)
 	if errors.Is(err, contract.ErrNotServed) {
-		return contract.EntryList{}, fmt.Errorf("%w that says what it holds: %s is older than this bootstrap", ErrNoMirror, l.name())
+		return contract.EntryList{}, fmt.Errorf("%w that lists its messages: %s is older than this bootstrap", ErrNoMirror, l.name())
 	}
 	return list, err
 }
@@ -44,7 +44,7 @@ func (l *MirrorLink) available() (contract.CacheSync, error) {
 // Finished returns which of the failed messages are finished according to this node's mirror; see contract.Finisher. The error wraps
 // ErrNoMirror if there is no mirror that supports the query.
 func (l *MirrorLink) Finished(ctx context.Context, ids []string, before contract.HeldMessages) ([]string, contract.HeldMessages, error) {
-	const unable = "that knows which messages have come to their end"
+	const unable = "that reports which messages have finished"
 	plugin, err := l.available()
 	if err != nil {
 		return nil, contract.HeldMessages{}, err

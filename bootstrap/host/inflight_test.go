@@ -38,7 +38,7 @@ func TestInFlight(t *testing.T) {
 				t.Errorf("%v; want %q", err, text)
 			}
 		}
-		refused(host.ErrNoMirror, "no mirror that says what it holds")
+		refused(host.ErrNoMirror, "no mirror that lists its messages")
 		finished := func() ([]string, error) {
 			ids, _, err := s.node.Mirror().Finished(t.Context(), []string{"a"}, contract.HeldMessages{})
 			return ids, err

@@ -233,7 +233,7 @@ func (n *Node) standDown(ctx context.Context, m *mastership, d departure) error 
 	resigned := n.opt.Clock()
 	err = n.election.resign(ctx, m.term, d.to)
 	if err != nil {
-		n.log.Warn("the resignation was not said; the others wait for silence", "error", err)
+		n.log.Warn("the resignation could not be sent; the other nodes take over after the detection time", "error", err)
 	}
 	n.doNotStand(d.reason)
 	n.reportEnd(m.term, resigned, d, end)
@@ -268,7 +268,7 @@ func (n *Node) noteSurvival(ctx context.Context, m *mastership) {
 	ctx, cancel := context.WithTimeout(ctx, survivalTimeout)
 	defer cancel()
 	if err := ports.WriteMark(ctx, m.sealed, ports.SurvivedMark, strings.Join(terms, "\n")); err != nil {
-		n.log.Debug("the mirror has not heard that the messages left were survived", "error", err)
+		n.log.Debug("the mirror has not recorded that this node survived the remaining messages", "error", err)
 	}
 }
 
@@ -282,7 +282,7 @@ func (n *Node) followAgain(ctx context.Context) {
 	defer cancel()
 	refusedBy, err := plugin.Follow(ctx)
 	if err != nil {
-		n.log.Warn("the mirror was not let go", "error", err)
+		n.log.Warn("the mirror could not be released", "error", err)
 	}
 	if !refusedBy.IsZero() {
 		n.fenced(refusedBy)
@@ -309,7 +309,7 @@ func (n *Node) drain(ctx context.Context, m *mastership, d departure) (*EndRepor
 	if len(left) == 0 {
 		return end, nil
 	}
-	end.Fate = "they are in the mirror: whoever leads next goes on with each after its last mirrored step"
+	end.Fate = "they are in the mirror: the next master resumes each after its last mirrored step"
 	if m.sealed != nil && !shared {
 		end.Fate = "no other node is known to have them: this one goes on with them if its mirror is on a disk (cachesync.store=disk), else they are lost, " +
 			"but for those that a source delivers again"

@@ -103,7 +103,7 @@ func (l *MirrorLink) watch(ctx context.Context) {
 			}
 			l.recordTerm(s.Position.Term, &pinging)
 			if refused {
-				l.gate.ShutTerm(g.Term, "a standby knows the higher term "+s.RefusedBy.String())
+				l.gate.ShutTerm(g.Term, "a standby has seen the higher term "+s.RefusedBy.String())
 			}
 			if s.Stalled {
 				l.gate.Shut(mirrorStalled)
@@ -176,6 +176,6 @@ func (l *MirrorLink) resubscribe(ctx context.Context, what string, ask func() er
 		if !wait.Sleep(ctx, l.opt.Election.Delay) {
 			return
 		}
-		l.log.Debug("the mirror no longer says "+what+"; it is asked again", "error", err)
+		l.log.Debug("the mirror no longer reports "+what+"; it is asked again", "error", err)
 	}
 }

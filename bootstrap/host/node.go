@@ -352,7 +352,7 @@ func (n *Node) master(ctx context.Context, healthy func()) (err error) {
 	defer func() {
 		n.election.set(func(h *health) {
 			if h.canLead {
-				h.canLead, h.reason = false, "the adapter is being built anew"
+				h.canLead, h.reason = false, "the adapter is being rebuilt"
 			}
 		})
 		n.discard(ctx, w)
@@ -430,7 +430,7 @@ func (n *Node) withdraw(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
 	if err := n.election.resign(ctx, role.Term, ""); err != nil {
-		n.log.Warn("the resignation was not said; the others wait for silence", "error", err)
+		n.log.Warn("the resignation could not be sent; the other nodes take over after the detection time", "error", err)
 	}
 }
 

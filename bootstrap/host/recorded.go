@@ -55,6 +55,6 @@ func (l *MirrorLink) relayRecorded(ctx context.Context, plugin contract.CacheSyn
 
 // pauseRelay waits before a failed call to the mirror is retried. It returns false if ctx has ended.
 func (l *MirrorLink) pauseRelay(ctx context.Context, err error) bool {
-	l.log.Debug("the mirror could not be told that its in-sync set is recorded; it is told again", "error", err)
+	l.log.Debug("could not notify the mirror that its in-sync set is recorded; retrying", "error", err)
 	return wait.Sleep(ctx, l.election.every)
 }

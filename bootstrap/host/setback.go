@@ -89,7 +89,7 @@ func (s *setbacks) obstacle(now time.Duration, led bool) string {
 	case now < s.until && !s.rechecked:
 		return fmt.Sprintf("it gave the role up: %s; it stands for election again in %s", s.reason, (s.until - now).Round(time.Second))
 	case now < max(s.until, s.yields) && led:
-		return fmt.Sprintf("it gave the role up: %s; it stands for election again in %s, or when nobody leads", s.reason, (max(s.until, s.yields) - now).Round(time.Second))
+		return fmt.Sprintf("it gave the role up: %s; it stands for election again in %s, or when no node leads", s.reason, (max(s.until, s.yields) - now).Round(time.Second))
 	}
 	return ""
 }

@@ -109,7 +109,7 @@ func compare(path string, want []byte) error {
 		return fmt.Errorf("checksum of %s: %w", path, err)
 	}
 	if !same {
-		return fmt.Errorf("%s has the SHA-256 %x but %s says %x; if you have replaced the plugin on purpose, replace its line too",
+		return fmt.Errorf("%s has the SHA-256 %x but %s lists %x; if you have replaced the plugin on purpose, replace its line too",
 			path, hash.Sum(nil), sumsFile, want)
 	}
 	return nil

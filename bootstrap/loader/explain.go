@@ -66,7 +66,7 @@ func (p *process) ending() string {
 	case p.killed && !p.state.Exited():
 		return "killed by the host"
 	case p.state.String() == "signal: killed":
-		return "killed, and not by this node: by somebody, or by the kernel for want of memory (dmesg tells)"
+		return "killed, and not by this node: by another process, or by the kernel for lack of memory (see dmesg)"
 	}
 	return p.state.String()
 }
@@ -108,7 +108,7 @@ func explainStart(path string, err error) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("a loader or interpreter that it needs is not there; build it with CGO_ENABLED=0: %w", err)
 	case errors.Is(err, syscall.ETXTBSY):
-		return fmt.Errorf("somebody is writing to it; put a new version beside it and rename it: %w", err)
+		return fmt.Errorf("another process is writing to it; put a new version beside it and rename it: %w", err)
 	case errors.Is(err, syscall.EMFILE):
 		return fmt.Errorf("this node has no file descriptors left; raise their limit (ulimit -n, or LimitNOFILE= of systemd): %w", err)
 	case errors.Is(err, syscall.EAGAIN):

@@ -31,7 +31,7 @@ func startGuard(plugin *exec.Cmd, linger *Linger, logger *slog.Logger) (wait fun
 		}
 	}
 	if err := guard.Start(); err != nil {
-		logger.Debug("nobody ends what the plugin starts when the host is killed", "error", err)
+		logger.Debug("the plugin's child processes will not be stopped if the host is killed", "error", err)
 		return func() {}, inherited
 	}
 	if inherited != nil {

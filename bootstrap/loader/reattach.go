@@ -34,7 +34,7 @@ func (l *Library) attach(ctx context.Context, name string, to Reattached) (*Plug
 		close(process.exited)
 		close(process.done)
 	})
-	process.logger.Warn("attached to a plugin that somebody else has started: NOT VERIFIED, NOT ENCRYPTED, for debugging only",
+	process.logger.Warn("attached to a plugin that this node did not start: NOT VERIFIED, NOT ENCRYPTED, for debugging only",
 		"pid", to.PID, "address", address.String())
 	client := plugin.NewClient(&plugin.ClientConfig{
 		HandshakeConfig: contract.Handshake(), VersionedPlugins: contract.VersionedPlugins(name),

@@ -33,7 +33,7 @@ func (s *Supervisor) Restart(ctx context.Context) error {
 	select {
 	case s.requests <- order:
 	case <-s.ended:
-		return fmt.Errorf("plugin %s: nobody watches over it any more", s.name)
+		return fmt.Errorf("plugin %s: it is no longer supervised", s.name)
 	case <-ctx.Done():
 		return fmt.Errorf("plugin %s: it is being started just now, and was not restarted: %w", s.name, context.Cause(ctx))
 	}

@@ -173,7 +173,7 @@ func TestRestartStartsWhatIsDown(t *testing.T) {
 			t.Error(err)
 		}
 		s.die()
-		if err := supervisor.Restart(t.Context()); err == nil || !strings.Contains(err.Error(), "nobody watches over it") {
+		if err := supervisor.Restart(t.Context()); err == nil || !strings.Contains(err.Error(), "no longer supervised") {
 			t.Errorf("after the end: %v", err)
 		}
 	})

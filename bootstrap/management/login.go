@@ -104,13 +104,13 @@ func (l *login) byToken(r *http.Request, token string) (who operator, refused *r
 	case wait > 0:
 		return who, &refusal{code: http.StatusTooManyRequests, text: "too many wrong tokens came from this address; try again later", wait: wait}
 	}
-	l.log.Warn("somebody has given a wrong token over HTTP", "from", r.RemoteAddr)
+	l.log.Warn("a client has sent a wrong token over HTTP", "from", r.RemoteAddr)
 	return who, &refusal{code: http.StatusUnauthorized, text: "no operator of this node has this token"}
 }
 
 func (l *login) unreadable(err error) *refusal {
-	l.log.Error("nobody can log in over HTTP", "error", err)
-	return &refusal{code: http.StatusServiceUnavailable, text: "the token file of this node cannot be used; its log says why"}
+	l.log.Error("no operator can log in over HTTP", "error", err)
+	return &refusal{code: http.StatusServiceUnavailable, text: "the token file of this node cannot be used; its log has the reason"}
 }
 
 // state is what the page knows of the login.

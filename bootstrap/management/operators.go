@@ -90,7 +90,7 @@ func parseOperators(text []byte) (operators []operator, err error) {
 		return nil, err
 	}
 	if len(operators) == 0 {
-		return nil, errors.New("it names nobody; write a name and a token on a line")
+		return nil, errors.New("it names no operator; write a name and a token on a line")
 	}
 	return operators, nil
 }

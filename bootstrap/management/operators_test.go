@@ -17,7 +17,7 @@ func TestReadOperators(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "tokens")
 	for text, want := range map[string]string{
 		"# who may\n\nalice " + secret + "\r\nbob\t" + secret + "4\n": "",
-		"":                                     "names nobody",
+		"":                                     "names no operator",
 		"alice\n":                              "line 1: want a name and a token",
 		"# x\nalice " + secret + " too\n":      "line 2: want a name and a token",
 		"alice " + secret[1:]:                  "line 1: the token, which is the second word, is shorter",

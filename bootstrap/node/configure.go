@@ -82,7 +82,7 @@ func configure(ctx context.Context, options Options, checkOnly bool) (*setup, er
 		}
 	}
 	if cfg.CacheSyncEnabled == config.ToggleOn && len(cfg.Factories) == 0 {
-		faults = append(faults, fmt.Errorf("%s: cachesync.enabled: a mirror needs an election that says who writes it; "+
+		faults = append(faults, fmt.Errorf("%s: cachesync.enabled: a mirror needs an election that chooses its writer; "+
 			"name one in profiler.plugin.factory, such as failover", cfg.Origin("cachesync.enabled")))
 	}
 	if checkOnly { // else they are looked at while they are used
@@ -233,7 +233,7 @@ func (s *setup) checkWitness() error {
 			"nodes have, by default the id of their adapter"))
 	}
 	if s.cfg.FailoverMembers == 0 {
-		faults = append(faults, errors.New("failover.members: without it nobody votes, so a witness is of no use; set what the other nodes have"))
+		faults = append(faults, errors.New("failover.members: without it there are no voters, so a witness is of no use; set what the other nodes have"))
 	}
 	if !slices.ContainsFunc(s.cfg.Factories, func(name string) bool {
 		return name != property.Metrics && name != property.Trace && name != mirrorPlugin

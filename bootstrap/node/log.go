@@ -106,7 +106,7 @@ type nodeHandler struct {
 
 func (h nodeHandler) Handle(ctx context.Context, r slog.Record) error {
 	if lost := h.out.missed(); lost > 0 {
-		gap := slog.NewRecord(r.Time, slog.LevelWarn, "lines of this log were lost, because nobody took them in time", 0)
+		gap := slog.NewRecord(r.Time, slog.LevelWarn, "lines of this log were lost, because they were not read in time", 0)
 		gap.Add("lines", lost)
 		_ = h.Handler.Handle(ctx, gap)
 	}

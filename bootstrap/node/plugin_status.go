@@ -114,17 +114,17 @@ func (r *runner) restartRefusal(p *pluginProcess) string {
 		return ""
 	}
 	const way = "; make another node the master first (bootstrap handover), restart the plugin on this one then, and go on with the " +
-		"other nodes; or say --force"
+		"other nodes; or use --force"
 	switch {
 	case p.election:
-		return fmt.Sprintf("this node is the master, and %s holds its election: to restart it would shut the gate at once, and another "+
+		return fmt.Sprintf("this node is the master, and %s holds its election: to restart it would close the gate at once, and another "+
 			"node would take over as after a crash%s", p.name, way)
 	case p.components != nil:
 		return fmt.Sprintf("this node is the master, and its workflows may be using the components of %s: a restart would interrupt their calls "+
 			"as a crash does%s", p.name, way)
 	case p.mirrors:
 		return fmt.Sprintf("this node is the master, and %s is its mirror: a new process of it cannot go on with the old one's term, so the "+
-			"gate would shut, and another node would take over as after a crash%s", p.name, way)
+			"gate would close, and another node would take over as after a crash%s", p.name, way)
 	}
 	return ""
 }

@@ -333,7 +333,7 @@ func (set *plugins) attach(node *host.Node, premain contract.Premain) error {
 		hooks := loader.Hooks{Up: up, Down: down}
 		if !p.election && !p.mirrors {
 			hooks.GivenUp = func(err error) {
-				p.log.Error("an agent is gone, and the node goes on without it; bootstrap plugins restart tries at once to bring it back",
+				p.log.Error("an agent has exited, and the node continues without it; bootstrap plugins restart tries at once to bring it back",
 					"plugin", p.name, "error", err, "next", restart.Rest.String())
 			}
 		}

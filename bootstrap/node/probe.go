@@ -26,7 +26,7 @@ func (r *runner) listenHTTP() (closer func() error, err error) {
 		return nil, err
 	}
 	if err := options.Check(); err != nil { // the node can work without operators, and they can be mended while it runs
-		r.warn(r.setup.placed(err.Error()).Error() + ": nobody can log in over HTTP until this is mended")
+		r.warn(r.setup.placed(err.Error()).Error() + ": no operator can log in over HTTP until this is fixed")
 	}
 	if h.FellBack() {
 		r.warn("management.listen: " + options.Listen + " is taken, so the web page of this node is at " + h.URL() + management.PagePath)
@@ -97,5 +97,5 @@ func notReady(s host.Status, alone bool) string {
 	case s.Role.Role == contract.RoleStandby:
 		return cmp.Or(s.CannotLead, "it does not stand for election")
 	}
-	return cmp.Or(s.Role.Reason, "the election has not said yet what this node is")
+	return cmp.Or(s.Role.Reason, "the election has not reported this node's role yet")
 }

@@ -91,7 +91,7 @@ func (e *engine) checkReload(ctx context.Context, request *controlv1.ReloadReque
 		return fmt.Errorf("the adapter file has changed since it was checked: its digest is %.12s, and was %.12s", cfg.Digest, request.Digest)
 	}
 	if cfg.ID != old.ID {
-		return fmt.Errorf("adapter.id is %q, and was %q: it is the name that the cluster knows the adapter by; restart to change it", cfg.ID, old.ID)
+		return fmt.Errorf("adapter.id is %q, and was %q: it identifies the adapter in the cluster; restart to change it", cfg.ID, old.ID)
 	}
 	if err := e.surveyReload(request.DryRun, old, cfg, fresh); err != nil { //nolint:contextcheck // what it builds ends with the factory
 		return err

@@ -226,7 +226,7 @@ func (r *runner) warnAboutMissingParts() {
 		return
 	}
 	if r.plugins.mirror() == nil && !cfg.Witness && !cfg.WithoutAdapter {
-		why := cfg.LibDir + " has no cachesync plugin (put it there, or say that it is meant: cachesync.enabled=false)"
+		why := cfg.LibDir + " has no cachesync plugin (put it there, or confirm that you want no mirror: cachesync.enabled=false)"
 		if cfg.CacheSyncEnabled == config.ToggleOff {
 			why = "cachesync.enabled=false"
 		}
@@ -237,7 +237,7 @@ func (r *runner) warnAboutMissingParts() {
 	case cfg.FailoverKeyFile != "" || cfg.Interlok != nil: // There is no cure for Interlok's pings, and the plugin says so.
 	case !slices.Contains(cfg.Factories, electionPlugin): // Another election knows by itself who may take part, and a mirror on its servers, too.
 		if !certified && r.plugins.mirror() != nil && !cfg.NATSMirror {
-			r.warn("failover.key.file is not set: THE MIRROR IS NOT AUTHENTICATED, whoever can send to this node's network can read and change " +
+			r.warn("failover.key.file is not set: THE MIRROR IS NOT AUTHENTICATED, anyone who can send to this node's network can read and change " +
 				"messages in flight; bootstrap keygen makes a key")
 		}
 	default:
@@ -245,7 +245,7 @@ func (r *runner) warnAboutMissingParts() {
 		if certified {
 			what = "ONLY THE MIRROR IS"
 		}
-		r.warn("failover.key.file is not set: " + what + " AUTHENTICATED, whoever can send to this node's network can take part in the " +
+		r.warn("failover.key.file is not set: " + what + " AUTHENTICATED, anyone who can send to this node's network can take part in the " +
 			"election; bootstrap keygen makes a key")
 	}
 }

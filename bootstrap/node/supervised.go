@@ -15,7 +15,7 @@ import (
 func notifySystemd(ctx context.Context, answers func(), log *slog.Logger) (wait func()) {
 	tell := func(state string) {
 		if _, err := daemon.SdNotify(false, state); err != nil {
-			log.Warn("systemd was not told how this node is", "state", state, "error", err)
+			log.Warn("could not send the status to systemd", "state", state, "error", err)
 		}
 	}
 	tell(daemon.SdNotifyReady)

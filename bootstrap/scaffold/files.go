@@ -23,7 +23,7 @@ func properties(written Written, options Options) string {
 	if options.Lib != "" {
 		lib = "lib.dir=" + options.Lib + "\n"
 	}
-	return fmt.Sprintf(`# Every property: docs/configuration.md of Understudy. bootstrap -configcheck says what is wrong.
+	return fmt.Sprintf(`# Every property: docs/configuration.md of Understudy. bootstrap -configcheck reports errors.
 
 # Another name on each machine.
 node.id=%s

@@ -142,7 +142,7 @@ func placeKey(path string, options Options) (made bool, err error) {
 		return false, err
 	}
 	if options.Join.IsValid() {
-		return false, fmt.Errorf("%w: copy cluster.key from %s to this machine, by scp say, and name the copy with --key", ErrNoKey, options.Join)
+		return false, fmt.Errorf("%w: copy cluster.key from %s to this machine, for example with scp, and name the copy with --key", ErrNoKey, options.Join)
 	}
 	return true, keyring.Generate().Create(path)
 }

@@ -108,7 +108,7 @@ func launchShim(ctx context.Context, opt Options, kind shimKind, lock *os.File, 
 	}
 	if kind.runsProgram() && !opt.Config.NoCgroup {
 		if s.cgroup, err = makeCgroup(cgroupName(s.mark)); err != nil {
-			opt.Log.Debug("there is no control group for the program: descent alone tells what belongs to it", "reason", err)
+			opt.Log.Debug("there is no control group for the program: its processes are found only by their ancestry", "reason", err)
 		}
 		with.GroupDir = s.cgroup.dir
 	}

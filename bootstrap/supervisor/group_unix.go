@@ -152,7 +152,7 @@ func (g *group) fork(command []string, attr *syscall.ProcAttr) (pid int, remark 
 			return pid, "", nil
 		}
 		// Either the control group or the program caused the failure. Retrying without the group shows which.
-		remark = fmt.Sprintf("the program could not be started in its control group (%v), so that only descent tells what belongs to it", err)
+		remark = fmt.Sprintf("the program could not be started in its control group (%v), so its processes are found only by their ancestry", err)
 	}
 	attr.Sys = attributes(nil)
 	if pid, err = syscall.ForkExec(command[0], command, attr); err == nil && remark != "" {

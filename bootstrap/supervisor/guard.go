@@ -64,7 +64,7 @@ type guard struct {
 
 // The stop reasons that originate in the guard.
 const (
-	whyLease    = "the mastership was not renewed in time"
+	whyLease    = "the lease was not renewed in time"
 	whyHostGone = "the host is gone"
 	whyLeft     = "its first process has ended"
 )
@@ -94,7 +94,7 @@ func (g *guard) run(now time.Duration) error {
 }
 
 // errShort rejects a start if so little of the lease is left that the program would have to be stopped immediately.
-var errShort = errors.New("what is left of the mastership is too short to start the program")
+var errShort = errors.New("what is left of the lease is too short to start the program")
 
 // notStarted undoes run after the program failed to start.
 func (g *guard) notStarted() []action {

@@ -30,7 +30,7 @@ func ShimMain() int {
 	return 0
 }
 
-var errNotOurs = errors.New("this is a part of bootstrap, which starts it by itself for a workload.command")
+var errNotOurs = errors.New("this is a part of bootstrap, which starts it automatically for a workload.command")
 
 func serve() error {
 	s, err := newShim()

@@ -100,7 +100,7 @@ func (t *tenure) run() {
 			t.begin()
 		case <-lost:
 			lost = nil
-			t.ask(boottime.Now()+t.w.opt.Config.StopTimeout, "the mastership was lost")
+			t.ask(boottime.Now()+t.w.opt.Config.StopTimeout, "the master role was lost")
 		case r := <-t.w.stop:
 			t.stopping = true
 			t.ask(r.deadline, "the node stops it")
@@ -143,7 +143,7 @@ func (t *tenure) endOverdue() {
 		return
 	}
 	if left := t.shim.endProgram(margin / 2); left > 0 {
-		t.w.log.Warn("the mastership is nearly over, and the shim had not ended the program: the node itself has killed it", "processes", left)
+		t.w.log.Warn("the lease is nearly over, and the shim had not ended the program: the node itself has killed it", "processes", left)
 	}
 }
 
@@ -152,7 +152,7 @@ func (t *tenure) order(o order) {
 		return
 	}
 	if err := t.shim.order(o); err != nil {
-		t.lose(fmt.Errorf("the shim of the program takes no orders: %w", err))
+		t.lose(fmt.Errorf("the shim of the program accepts no commands: %w", err))
 	}
 }
 
@@ -297,7 +297,7 @@ func (t *tenure) judge(how exit, text string) {
 	default:
 		t.over = true
 		t.w.change(func(s *Status) { s.State = StateFinished })
-		t.w.log.Info("the program's work is done: it is not started again under this mastership", "how", text)
+		t.w.log.Info("the program's work is done: it is not started again in this term", "how", text)
 	}
 }
 

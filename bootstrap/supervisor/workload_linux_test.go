@@ -522,7 +522,7 @@ func TestListenerCanBeClosed(t *testing.T) {
 // Nobody starts a shim by hand.
 func TestShimByHand(t *testing.T) {
 	out, err := exec.Command(os.Args[0], supervisor.ShimArgument).CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "which starts it by itself for a workload.command") {
+	if err == nil || !strings.Contains(string(out), "which starts it automatically for a workload.command") {
 		t.Errorf("%v: %s", err, out)
 	}
 }

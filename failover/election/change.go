@@ -46,7 +46,7 @@ func (c *change) begin(request ChangeMembers, current quorum.Voters, nodes elect
 	}
 	if setPending {
 		// Only the old voters have the last in-sync set. After two changes, a majority might include none of them.
-		return quorum.Voters{}, "the voters have not heard yet which mirrors are in sync in this term: try again"
+		return quorum.Voters{}, "the voters have not yet recorded which mirrors are in sync in this term: try again"
 	}
 	var target quorum.Voters
 	if request.Remove != "" {
@@ -56,7 +56,7 @@ func (c *change) begin(request ChangeMembers, current quorum.Voters, nodes elect
 	}
 	if !nodes.hearsMajority(target) {
 		return quorum.Voters{}, fmt.Sprintf(
-			"those that are heard, and vote, of the voters %v would be no majority, and nobody could work: start the others first", target.IDs)
+			"the reachable, voting members of %v would be no majority, and no node could work: start the others first", target.IDs)
 	}
 	c.target = target
 	if current.Stamp.Number != c.term {
@@ -91,7 +91,7 @@ func (r ChangeMembers) check(current quorum.Voters, nodes electorate) string {
 		return reason
 	}
 	if r.Remove == "" && !nodes.knowsList(r.Add, current) {
-		return r.Add + " has not heard of the current list of voters yet: try again"
+		return r.Add + " has not received the current list of voters yet: try again"
 	}
 	return ""
 }

@@ -73,10 +73,10 @@ func (i *identity) laterIsForged() bool { return i.later >= math.MaxInt64 }
 // obstacle explains to an operator why an unheard node cannot lead.
 func (i *identity) obstacle() string {
 	if i.laterIsForged() {
-		return "somebody uses the id " + i.id + " with a boot number that no start can have: the others do not hear this node; give it another node.id"
+		return "a sender uses the id " + i.id + " with a boot number that no start can have: the others ignore this node; give it another node.id"
 	}
 	return fmt.Sprintf("another node uses the id %s, or this one used it before it lost data.dir: "+
-		"the others do not hear this one until that has been silent for %v", i.id, i.suspicion)
+		"the others ignore this one until that has been silent for %v", i.id, i.suspicion)
 }
 
 // renewalAt returns when this node takes a greater boot number if the later incarnation stays silent; never if it need not or cannot.
@@ -221,11 +221,11 @@ func (m *Machine) receiveUnheard(at time.Duration, unheard []Unheard) {
 			continue
 		}
 		if m.role.is(Master) {
-			m.becomeStandby("the others do not hear this node: they know a later start of " + m.cfg.ID)
+			m.becomeStandby("the others ignore this node: they have seen a later start of " + m.cfg.ID)
 		}
 		if m.self.noteLaterLife(u.Boot, heardAt) {
-			m.report(DuplicateID, m.cfg.ID, "the others do not hear this node: they know a later start of its id. Either another node uses "+
-				"that too, or data.dir was lost and the clock is behind; then it is heard again soon")
+			m.report(DuplicateID, m.cfg.ID, "the others ignore this node: they have seen a later start of its id. Either another node uses "+
+				"that too, or data.dir was lost and the clock is behind; then it is accepted again soon")
 		}
 	}
 }
@@ -237,7 +237,7 @@ func (m *Machine) renewBoot() {
 	}
 	m.saveBoot()
 	m.presence.next = m.now
-	m.report(Revived, m.cfg.ID, "the other node with this id has been silent for %v: this one has taken boot number %d, and the others hear it again",
+	m.report(Revived, m.cfg.ID, "the other node with this id has been silent for %v: this one has taken boot number %d, and the others accept it again",
 		m.now-m.self.laterAt, m.self.boot)
 }
 

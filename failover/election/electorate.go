@@ -90,7 +90,7 @@ func (e electorate) lostVoteRemedy(v quorum.Voters, id string) string {
 		return "a majority of the voters has lost its vote files: stop all nodes, and see 'bootstrap members recover " + strings.Join(lost, " ") +
 			"' on another voter"
 	}
-	return "it has lost its vote file: admit it anew with 'bootstrap members replace " + id + " " + id + "' on the master"
+	return "it has lost its vote file: readmit it with 'bootstrap members replace " + id + " " + id + "' on the master"
 }
 
 // hearsMajority reports whether a majority of v is live and able to vote. This node counts as live.
@@ -132,7 +132,7 @@ func (e electorate) inadmissible(id string) string {
 	switch facts, _ := e.facts(id); {
 	case id == e.self:
 	case !e.peers.hears(id, e.now):
-		return id + " is not heard: start it first"
+		return id + " is unreachable: start it first"
 	case facts.observer:
 		return id + " only observes"
 	case facts.members == 0:

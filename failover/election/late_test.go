@@ -300,7 +300,7 @@ func TestBestMirrorCannotLead(t *testing.T) {
 	clear(c.network.cut)
 	c.startAll(rest)
 	c.run(4 * simRetries * simDelay)
-	if why := rest[0].machine.State().Reason; len(c.masters()) > 0 || !strings.Contains(why, "if it cannot, mend it, or stop it") {
+	if why := rest[0].machine.State().Reason; len(c.masters()) > 0 || !strings.Contains(why, "if it cannot, repair it, or stop it") {
 		t.Errorf("masters %v; a says: %s", c.masters(), why)
 	}
 	c.kill(out)

@@ -58,7 +58,7 @@ func (m *Machine) lead(master *mastership) {
 	if !m.host.speaks(m.now) || m.now < master.quietUntil {
 		if !master.muted {
 			master.muted = true
-			m.report(Muted, "", "%s: no heartbeats until it speaks", m.host.silence(m.now))
+			m.report(Muted, "", "%s: no heartbeats until it reports again", m.host.silence(m.now))
 		}
 		return
 	}
@@ -68,7 +68,7 @@ func (m *Machine) lead(master *mastership) {
 	}
 	if master.muted {
 		master.muted = false
-		m.report(Unmuted, "", "the host speaks: heartbeats go on")
+		m.report(Unmuted, "", "the host reports again: heartbeats continue")
 		master.nextBeat = m.now
 	}
 	m.recordSet(master)

@@ -66,7 +66,7 @@ func (m *Machine) Quorum() (q Quorum, ok bool) {
 		q.Acknowledged = master.support.All()
 		for _, id := range m.vote.Voters.IDs {
 			if q.Abstaining[id] == "" && m.unacknowledged(master, id) {
-				q.Abstaining[id] = "it is heard, and has not acknowledged this master for " + m.cfg.Suspicion().String() +
+				q.Abstaining[id] = "it is reachable, and has not acknowledged this master for " + m.cfg.Suspicion().String() +
 					": either nothing that it sends to this node alone arrives here, or it has granted a later claim, and the next election frees it " +
 					"('bootstrap handover')"
 			}
@@ -199,7 +199,7 @@ func (m *Machine) explain() (text, obstacle string) {
 	case m.role.is(Starting):
 		text = "listens for a master"
 	case m.role.reason == reasonResigned:
-		text = "this node has resigned, and nobody leads yet"
+		text = "this node has resigned, and no node leads yet"
 	case m.role.reason == leads(m.leader.term):
 		text = m.leader.term.Node + " led in term " + m.leader.term.String() + ": " + m.suspicion(0).String()
 	default:

@@ -85,9 +85,9 @@ func (m *Machine) saveVote() {
 func (m *Machine) withheld() string {
 	switch {
 	case len(m.vote.Voters.IDs) == 0:
-		return fmt.Sprintf("the cluster has not been born yet: for the first election all %d voters have to run, and hear each other", m.cfg.Members)
+		return fmt.Sprintf("the cluster has not formed yet: for the first election all %d voters have to run, and reach each other", m.cfg.Members)
 	case !m.vote.Voters.Settled:
-		return fmt.Sprintf("the cluster has not been born yet: %v must still agree to the voters %v; if one of them, or its disk, is lost for good, or it "+
+		return fmt.Sprintf("the cluster has not formed yet: %v must still agree to the voters %v; if one of them, or its disk, is lost for good, or it "+
 			"keeps to other voters, stop all, and delete failover/vote in each data.dir", m.undecided(), m.vote.Voters.IDs)
 	case !m.vote.Voters.Has(m.cfg.ID):
 		return "it is not on the list of voters"

@@ -25,7 +25,7 @@ func (m *Machine) quorumObstacle() string {
 	if m.quorumKnownBy != "" {
 		return "failover.members is not set here, and " + m.quorumKnownBy + " has a quorum: set it as there"
 	}
-	return "failover.members is not set here, and the vote file knows a quorum: set it as on the other nodes, or, if none shall have one any more, " +
+	return "failover.members is not set here, and the vote file records a quorum: set it as on the other nodes, or, if none shall have one any more, " +
 		"stop all and delete failover/vote in each data.dir"
 }
 
@@ -67,7 +67,7 @@ func (m *Machine) unreachable() string {
 	case len(v.IDs) == 0 || !v.Settled:
 		return "no quorum yet: " + m.withheld()
 	case !m.electorate().hearsMajority(v):
-		text := "no quorum: too few of the voters are heard"
+		text := "no quorum: too few of the voters are reachable"
 		if silent := m.electorate().abstaining(v); len(silent) > 0 {
 			text += "; without a vote: " + strings.Join(slices.Sorted(maps.Keys(silent)), ", ")
 		}

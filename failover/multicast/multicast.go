@@ -157,7 +157,7 @@ func (t *Transport) SendTo(address string, datagram []byte) error {
 		return err
 	}
 	if !to.Addr().Is4() {
-		return fmt.Errorf("the address %s is not IPv4, which is all that multicast nodes speak", address)
+		return fmt.Errorf("the address %s is not IPv4, and multicast nodes support only IPv4", address)
 	}
 	if err := failover.CheckDatagram(datagram); err != nil {
 		return err

@@ -21,7 +21,7 @@ func listenGroup(group netip.AddrPort) (*net.UDPConn, error) {
 		return nil, fmt.Errorf("%w; is another program using the port for itself? Free it or choose another one", err)
 	}
 	if err := onlyOwnGroups(conn); err != nil {
-		return nil, errors.Join(fmt.Errorf("hear no groups that others have joined: %w", err), conn.Close())
+		return nil, errors.Join(fmt.Errorf("ignore groups that other sockets have joined: %w", err), conn.Close())
 	}
 	setReadBuffer(conn)
 	return conn, nil
@@ -54,7 +54,7 @@ func (t *Transport) configure() error {
 		return fmt.Errorf("set the TTL to %d: %w; it must be between 0 and 255", t.cfg.TTL, err)
 	}
 	if err := t.options.SetMulticastLoopback(true); err != nil {
-		return fmt.Errorf("let other processes of this machine hear this one: %w", err)
+		return fmt.Errorf("enable multicast loopback: %w", err)
 	}
 	// The socket is bound to the wildcard address, so it gets unicast datagrams, and on some systems those of groups that
 	// other processes have joined. Where the system tells the destination, they are dropped.

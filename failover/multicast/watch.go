@@ -96,11 +96,11 @@ func (t *Transport) follow(lost bool) bool {
 	}
 	if err != nil {
 		if !lost {
-			t.cfg.Log.Warn("the network interface has gone: other nodes do not hear this one, nor does it hear them", "group", t.group.String(), "interface", before.Name, "error", err)
+			t.cfg.Log.Warn("the network interface has gone: this node cannot reach the others, nor they this one", "group", t.group.String(), "interface", before.Name, "error", err)
 		}
 		return true
 	}
-	t.cfg.Log.Info("the network interface is there again, the group was joined anew", "group", t.group.String(), "interface", found.Name, "address", t.Address())
+	t.cfg.Log.Info("the network interface is there again, the group was joined again", "group", t.group.String(), "interface", found.Name, "address", t.Address())
 	return false
 }
 

@@ -114,7 +114,7 @@ func (s site) defaultAddress() (ip netip.Addr, reason string, err error) {
 			}
 		}
 	}
-	return netip.Addr{}, "", fmt.Errorf("%s: this machine has no address that other nodes could be told; set it", keyHost)
+	return netip.Addr{}, "", fmt.Errorf("%s: this machine has no address that other nodes could use; set it", keyHost)
 }
 
 // chooseNIC takes, of the addresses that failover.interface means, the one at which the others look for this node. A node that

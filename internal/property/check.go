@@ -182,7 +182,7 @@ func checkAddress(value string) error {
 		_, err = strconv.ParseUint(port, 10, 16)
 	}
 	if err != nil || strings.ContainsFunc(host, unicode.IsSpace) {
-		return fmt.Errorf("%s is not an address; want host:port, say 10.0.0.7:0 or [fd00::7]:4447", Quote(value))
+		return fmt.Errorf("%s is not an address; want host:port, such as 10.0.0.7:0 or [fd00::7]:4447", Quote(value))
 	}
 	return nil
 }
@@ -317,7 +317,7 @@ func parsePlugins(value string) ([]string, error) {
 			continue
 		}
 		if strings.Trim(name, nameBytes) != "" || name[0] == '.' || name[0] == '-' {
-			return nil, fmt.Errorf("%s is not the name of a plugin; want the name of a file in lib.dir, say failover", Quote(name))
+			return nil, fmt.Errorf("%s is not the name of a plugin; want the name of a file in lib.dir, such as failover", Quote(name))
 		}
 		names = append(names, name)
 	}

@@ -15,8 +15,8 @@ func CheckLeased(plugin string, properties map[string]string) error {
 	for _, other := range []struct{ key, value, why string }{
 		{"failover.members", "", "the servers vote, not the nodes"},
 		{"failover.witness", "", "the servers vote, so that no witness is needed"},
-		{"failover.observe", "true", "only the failover plugin knows observers"},
-		{"failover.preempt", "true", "a master keeps the role until it is gone; bootstrap handover moves it"},
+		{"failover.observe", "true", "only the failover plugin supports observers"},
+		{"failover.preempt", "true", "a master keeps the role until it stops or fails; bootstrap handover moves it"},
 		{"failover.wire", "interlok", "an Interlok cluster does not look at the servers"},
 	} {
 		value := strings.TrimSpace(properties[other.key])

@@ -37,21 +37,21 @@ func nodeSection() Section {
 			{
 				Key: "node.id", Type: Name, Users: []string{Host},
 				Help: "The name of this node in its cluster; two nodes must never share one.",
-				Note: "Without it the node draws an id at its first start and keeps it in `data.dir`, in the file `node-id`.",
+				Note: "Without it the node generates an id at its first start and keeps it in `data.dir`, in the file `node-id`.",
 			},
 			{
 				Key: "cluster.name", Type: Text, Shared: true, Users: []string{Host},
-				Help: "The name of the cluster; nodes with another name are strangers, even on the same group and port.",
+				Help: "The name of the cluster; nodes with another name are ignored, even on the same group and port.",
 				Note: "Without it the id of the adapter is the name.",
 			},
 			{
 				Key: "data.dir", Type: Path, Default: "data", Users: []string{Host},
-				Help: "The folder for what the node keeps: its id, term, control socket and journal.",
-				Note: "Each node needs a folder of its own.",
+				Help: "The folder for the node's state: its id, term, control socket and journal.",
+				Note: "Each node needs a separate folder.",
 			},
 			{
 				Key: "stop.timeout", Type: Duration, Min: "1ms", Max: "24h", Default: "30s", Users: []string{Host},
-				Help: "How long a clean stop may take before the node stops hard.",
+				Help: "How long a clean stop may take before the node exits without finishing.",
 			},
 			{
 				Key: "connection.test.interval", Type: Duration, Min: "0s", Max: "168h", Default: "10m", Users: []string{Host},
@@ -61,7 +61,7 @@ func nodeSection() Section {
 			{
 				Key: "management.listen", Type: Address, Users: []string{Host},
 				Help: "The address of the HTTP probes for load balancers and supervisors: /livez, /readyz, /activez, /primary, /replica and /status.",
-				Note: "/ui/ is a page for people. Without an address there is none of this.",
+				Note: "/ui/ is the web page. Without an address the node serves neither.",
 			},
 			{
 				Key: "management.listen.fallback", Type: Bool, Default: "false", Users: []string{Host},
@@ -80,8 +80,8 @@ func nodeSection() Section {
 			},
 			{
 				Key: "management.tls.cert", Type: Path, Users: []string{Host},
-				Help: "PEM file with the certificate for that address, which then speaks HTTPS only.",
-				Note: "A renewed file counts without a restart.",
+				Help: "PEM file with the certificate for that address, which then serves HTTPS only.",
+				Note: "A renewed file takes effect without a restart.",
 			},
 			{
 				Key: "management.tls.key", Type: Path, Users: []string{Host},
@@ -101,7 +101,7 @@ func programSection() Section {
 			{
 				Key: "workload.command", Type: Command, Users: []string{Host},
 				Help: "The program and its arguments.",
-				Note: "Quotes keep blanks together; nothing is expanded.",
+				Note: "Quotes keep words together; nothing is expanded.",
 			},
 			{
 				Key: "workload.dir", Type: Path, Users: []string{Host},
@@ -114,16 +114,16 @@ func programSection() Section {
 			},
 			{
 				Key: "workload.stop.timeout", Type: Duration, Min: "1ms", Max: "24h", Default: "2s", Users: []string{Host},
-				Help: "How long the program may take to end when the node loses the mastership; then all its processes are killed.",
+				Help: "How long the program may take to exit when the node loses the master role; then all its processes are killed.",
 				Note: "It must fit into `failover.delay` x `failover.retries`: 2.8 s at most with the defaults. A clean stop may take `stop.timeout`.",
 			},
 			{
 				Key: "workload.restart", Type: Choice, Choices: []string{"always", "on-failure", "never"}, Default: "always", Users: []string{Host},
-				Help: "Whether the program is started again when it ends by itself.",
+				Help: "Whether the program is restarted when it exits.",
 			},
 			{
 				Key: "workload.restart.max", Type: Integer, Min: "0", Max: "2147483647", Default: "5", Users: []string{Host},
-				Help: "How often the program is started again within the window before the node gives the mastership up.",
+				Help: "How often the program is restarted within the window before the node steps down.",
 			},
 			{
 				Key: "workload.restart.window", Type: Duration, Min: "1s", Max: "24h", Default: "1m", Users: []string{Host},
@@ -131,7 +131,7 @@ func programSection() Section {
 			},
 			{
 				Key: "workload.cooldown", Type: Duration, Min: "0s", Max: "24h", Default: "30s", Users: []string{Host},
-				Help: "How long the node does not stand for election after its program has cost it the mastership.",
+				Help: "How long the node does not stand for election after it has stepped down because its program failed.",
 			},
 			{
 				Key: "workload.promote", Type: Command, Users: []string{Host},
@@ -159,7 +159,7 @@ func programSection() Section {
 			},
 			{
 				Key: "workload.cgroup", Type: Choice, Choices: []string{"auto", "false"}, Default: "auto", Users: []string{Host},
-				Help: "Whether the program gets a control group of its own, if one can be made, so that no process of it can escape.",
+				Help: "Whether the program gets a dedicated control group, if one can be created, so that no process of it can escape.",
 			},
 		},
 	}
@@ -175,7 +175,7 @@ func logSection() Section {
 			},
 			{
 				Key: "log.level", Type: Choice, Choices: []string{"trace", "debug", "info", "warn", "error"}, Default: "info", Users: []string{Host},
-				Help: "The least level that is logged; trace shows the start and stop of each component.",
+				Help: "The lowest level that is logged; trace shows the start and stop of each component.",
 			},
 		},
 	}
@@ -203,7 +203,7 @@ func pluginSection() Section {
 			},
 			{
 				Key: "plugin.checksums", Type: Choice, Choices: []string{"auto", "enforce", "warn", "off"}, Default: "auto", Users: []string{Host},
-				Help: "Whether a plugin that differs from `SHA256SUMS` is refused (enforce), named in the log (warn) or not looked at (off).",
+				Help: "Whether a plugin that differs from `SHA256SUMS` is refused (enforce), named in the log (warn) or not checked (off).",
 				Note: "auto enforces the list if there is one, and warns if there is none.",
 			},
 			{
@@ -213,7 +213,7 @@ func pluginSection() Section {
 			},
 			{
 				Key: "org.aspectj.weaver.loadtime.configuration", Type: Path, Default: "META-INF/profiler-aop.xml", Users: []string{Host},
-				Help: "The weave files, separated by semicolons: they say which joinpoints exist.",
+				Help: "The weave files, separated by semicolons: they define which joinpoints exist.",
 				Note: "A file that is not found under its name may be built in, as `META-INF/profiler-aop.xml` is.",
 			},
 		},
@@ -226,12 +226,12 @@ func healthSection() Section {
 		Properties: []Property{
 			{
 				Key: "failover.check", Type: Probe, Users: []string{Host},
-				Help: "A program with its arguments, healthy if it ends with 0, or a URL, healthy if it answers with 2xx.",
-				Note: "After `failover.check.fall` bad answers in a row a master stops its work in order and hands over. The first answer after a start counts at once.",
+				Help: "A program with its arguments, healthy if it exits with 0, or a URL, healthy if it answers with 2xx.",
+				Note: "After `failover.check.fall` failed checks in a row a master stops cleanly and hands over. The first result after a start takes effect at once.",
 			},
 			{
 				Key: "failover.check.on", Type: Choice, Choices: []string{"always", "master"}, Default: "always", Users: []string{Host},
-				Help: "Where the check runs: on every node, or only where the work is done.",
+				Help: "Where the check runs: on every node, or only on the master.",
 				Note: "With always, a standby that is not healthy does not stand for election: right for what a node needs, such as a disk or a database. master is right for " +
 					"what the work itself does.",
 			},
@@ -245,15 +245,15 @@ func healthSection() Section {
 			},
 			{
 				Key: "failover.check.rise", Type: Integer, Min: "1", Max: "1000", Default: "2", Users: []string{Host},
-				Help: "How many good answers in a row make a node healthy again.",
+				Help: "How many successful checks in a row make a node healthy again.",
 			},
 			{
 				Key: "failover.check.fall", Type: Integer, Min: "1", Max: "1000", Default: "3", Users: []string{Host},
-				Help: "How many bad answers in a row make a node unhealthy.",
+				Help: "How many failed checks in a row make a node unhealthy.",
 			},
 			{
 				Key: "failover.check.cooldown", Type: Duration, Min: "0s", Max: "24h", Default: "1m", Users: []string{Host},
-				Help: "How long a node does not stand for election after its check has cost it the mastership, so that the role does not bounce.",
+				Help: "How long a node does not stand for election after it has stepped down because its check failed, so that the role does not flap.",
 				Note: "With `failover.check.on=always` the time ends early when the node is healthy again and no node leads.",
 			},
 			{
@@ -301,7 +301,7 @@ func observerSection() Section {
 			},
 			{
 				Key: "trace.sample", Type: Number, Min: "0", Max: "1", Default: "1", Users: []string{Trace},
-				Help: "The part of all messages that is traced.",
+				Help: "The fraction of messages that is traced.",
 			},
 			{
 				Key: "trace.ca.file", Type: Path, Users: []string{Trace},

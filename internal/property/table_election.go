@@ -9,12 +9,12 @@ func electionSection() Section {
 			{
 				Key: "failover.interface", Type: Text, Example: "lo", Users: []string{Host, Failover, CacheSync},
 				Help: "The network interface that the nodes share, by its name, its address or its network; without it the system chooses.",
-				Note: "`lo` keeps everything on this machine: right for a first try, wrong for anything else.",
+				Note: "`lo` keeps everything on this machine: use it only for local tests.",
 			},
 			{
 				Key: "failover.group", Old: []string{"failover.multicast.group"}, Type: Group, Default: "230.0.0.1", Interlok: "224.0.0.4", Shared: true,
 				Users: []string{Host, Failover, CacheSync},
-				Help:  "The multicast group on which the nodes hear each other.",
+				Help:  "The multicast group on which the nodes exchange heartbeats.",
 			},
 			{
 				Key: "failover.port", Old: []string{"failover.multicast.port"}, Type: Integer, Min: "1", Max: "65535", Default: "2710", Interlok: "4446", Shared: true,
@@ -28,7 +28,7 @@ func electionSection() Section {
 			{
 				Key: "failover.delay", Type: Duration, Unit: "ms", Min: "10ms", Max: "1h", Default: "1000", Shared: true, Users: []string{Host, Failover, CacheSync, NATS, Etcd, Kubernetes},
 				Help: "The time between two heartbeats of a node.",
-				Note: "A master counts as gone when `failover.retries` heartbeats in a row did not come: after 5 s with the defaults. A shorter time is less patient with a busy machine.",
+				Note: "A master counts as failed when `failover.retries` heartbeats in a row are missing: after 5 s with the defaults. With a shorter time, a busy machine is more easily taken for a failed one.",
 			},
 			{
 				Key: "failover.retries", Type: Integer, Min: "3", Max: "1000", Default: "5", Shared: true, Users: []string{Host, Failover, CacheSync, NATS, Etcd, Kubernetes},
@@ -37,8 +37,8 @@ func electionSection() Section {
 			{
 				Key: "failover.evidence", Type: Bool, Default: "true", Quorum: "false", Shared: true, Users: []string{Host, Failover, NATS, Etcd, Kubernetes},
 				Help: "Whether the standbys watch a TCP socket of the master's process, which shows its crash within milliseconds.",
-				Note: "A firewall that answers in the name of the master (REJECT with tcp-reset) can feign a crash: set false where there is one between the nodes. " +
-					"With `failover.members` the default is false, because a feigned death would break what the quorum promises.",
+				Note: "A firewall that answers in the name of the master (REJECT with tcp-reset) can look like a crash: set false where there is one between the nodes. " +
+					"With `failover.members` the default is false, because a false report of a crash could create a second master.",
 			},
 			{
 				Key: "failover.liveness.listen", Type: Address, Users: []string{Host},
@@ -50,7 +50,7 @@ func electionSection() Section {
 			},
 			{
 				Key: "failover.preempt", Type: Bool, Default: "false", Shared: true, Users: []string{Host, Failover},
-				Help: "Whether a healthy master hands over to a node of higher priority that comes later.",
+				Help: "Whether a healthy master hands over to a node of higher priority that joins later.",
 			},
 			{
 				Key: "failover.preempt.delay", Type: Duration, Min: "0s", Max: "24h", Default: "0s", Shared: true, Users: []string{Failover},
@@ -59,7 +59,7 @@ func electionSection() Section {
 			{
 				Key: "failover.key.file", Type: Path, Users: []string{Host, Failover, CacheSync},
 				Help: "The file with the key that all nodes of the cluster share; `bootstrap keygen` makes one.",
-				Note: "A second key in it serves a change of keys. Without a key file nothing is authenticated: any sender on the group's network can take part in the election.",
+				Note: "It can hold a second key during a key rotation. Without a key file nothing is authenticated: any sender on the group's network can take part in the election.",
 			},
 			{
 				Key: "failover.observe", Type: Bool, Default: "false", Users: []string{Failover},
@@ -73,12 +73,12 @@ func quorumSection() Section {
 	return Section{
 		Title: "Quorum",
 		Text: "With a quorum there is one master at any time, whatever the network does: only a majority of the voters can make a master, and a master that has lost the " +
-			"majority stops its work in time. Without a quorum each side of a cut network has a master until it heals.",
+			"majority stops its work in time. Without a quorum each side of a network partition has a master until the partition heals.",
 		Properties: []Property{
 			{
 				Key: "failover.members", Type: Integer, Unit: "voters", Min: "0", Max: "9", Shared: true, Users: []string{Host, Failover}, rule: noSingleVoter,
 				Help: "How many voters the cluster has when it starts for the first time; without it, or with 0, there is no quorum.",
-				Note: "Take three or five; an even number gains nothing. `bootstrap members` changes the voters later.",
+				Note: "Use three or five; an even number gains nothing. `bootstrap members` changes the voters later.",
 			},
 			{
 				Key: "failover.witness", Type: Text, Shared: true, Users: []string{Host, Failover},
@@ -86,14 +86,14 @@ func quorumSection() Section {
 			},
 			{
 				Key: "failover.drift", Type: Number, Min: "0", Max: "0.2", Default: "0.05", Shared: true, Users: []string{Failover, NATS, Etcd, Kubernetes},
-				Help: "By which part the clock of any node may run too fast or too slow; 0.05 is 5 %.",
-				Note: "A greater part makes the lease of a master shorter.",
+				Help: "The fraction by which the clock of any node may run too fast or too slow; 0.05 is 5 %.",
+				Note: "A larger value makes the lease of a master shorter.",
 			},
 			{
 				// No default: the host hands defaults to the plugins as if they were set, and this one depends on the election.
 				Key: "failover.unclean", Type: Bool, Shared: true, Users: []string{Host, Failover, NATS, Etcd, Kubernetes},
 				Help: "Whether a node whose mirror is not in sync may lead when no other node can; messages in flight may be missing then.",
-				Note: "The default is false with `failover.members`, and where servers of others hold the role; else it is true.",
+				Note: "The default is false with `failover.members`, and with NATS, etcd or Kubernetes; otherwise it is true.",
 			},
 		},
 	}
@@ -109,7 +109,7 @@ func addressSection() Section {
 				Key: "failover.socket.mode", Type: Choice, Choices: []string{"multicast", "tcp"}, Default: "multicast", Shared: true,
 				Users: []string{Host, Failover, CacheSync}, rule: noJGroups,
 				Help: "How the nodes reach each other.",
-				Note: "With the plugins `nats` and `kubernetes` it is tcp, and nothing else has to be set: the servers know the nodes.",
+				Note: "With the plugins `nats` and `kubernetes` it is tcp, and nothing else has to be set: the nodes find each other through the servers.",
 			},
 			{
 				Key: "failover.tcp.port", Type: Integer, Min: "1", Max: "65535", Default: "2710", Interlok: none, Users: []string{Host, Failover, CacheSync},
@@ -122,7 +122,7 @@ func addressSection() Section {
 			{
 				Key: "failover.tcp.peers", Type: Peers, Users: []string{Host, Failover, CacheSync},
 				Help: "The other nodes, as host:port;host:port.",
-				Note: "One other node is enough, and the list may be the same everywhere. An IPv6 address stands in brackets.",
+				Note: "One other node is enough, and the list may be the same everywhere. Put an IPv6 address in brackets.",
 			},
 		},
 	}
@@ -131,18 +131,18 @@ func addressSection() Section {
 func interlokSection() Section {
 	return Section{
 		Title: "Member of an Interlok cluster",
-		Text: "With `failover.wire=interlok` the node is a member of a cluster of Interlok 3.4 or later, speaks as its nodes do and keeps their rules. There is no quorum, " +
+		Text: "With `failover.wire=interlok` the node is a member of a cluster of Interlok 3.4 or later, and follows its protocol and rules. There is no quorum, " +
 			"evidence, preemption or authentication; a key for one of these is named at the start. `failover.delay` is only how often the host reports to the plugin. " +
 			"`failover.tcp.port` must be set with `failover.socket.mode=tcp`.",
 		Properties: []Property{
 			{
 				Key: "failover.wire", Type: Choice, Choices: []string{"understudy", "interlok"}, Default: "understudy", Shared: true, Users: []string{Host, Failover, CacheSync},
-				Help: "Which protocol the election speaks.",
+				Help: "The protocol of the election.",
 			},
 			{
 				Key: "failover.secondary.position", Old: []string{"failover.slave.position"}, Type: Integer, Min: "0", Max: "9999", Users: []string{Host, Failover},
 				Help: "The position of this node in the order of succession.",
-				Note: "In a cluster of our own, position k is the priority 10000 - k, so that a node with a position comes before all nodes without one.",
+				Note: "In an Understudy cluster, position k is the priority 10000 - k, so that a node with a position comes before all nodes without one.",
 			},
 			{
 				Key: "failover.ping.interval.seconds", Type: Integer, Unit: "s", Min: "1", Max: "3600", Interlok: "3", Shared: true, Users: []string{Host, Failover},

@@ -3,8 +3,8 @@ package property
 func etcdSection() Section {
 	return Section{
 		Title: "Election on etcd",
-		Text: "With `profiler.plugin.factory=etcd` the role is a key on etcd servers ([how](etcd.md)). What is said above about `failover.*` and NATS holds " +
-			"there, too. The files are read again for each new connection.",
+		Text: "With `profiler.plugin.factory=etcd` the role is a key on etcd servers ([how](etcd.md)). The `failover.*` properties apply as with NATS. " +
+			"The files are read again for each new connection.",
 		Properties: []Property{
 			{
 				Key: "etcd.endpoints", Type: Servers, Default: "http://127.0.0.1:2379", Users: []string{Etcd},
@@ -13,11 +13,11 @@ func etcdSection() Section {
 			},
 			{
 				Key: "etcd.prefix", Type: Text, Default: "/understudy/", Shared: true, Users: []string{Etcd},
-				Help: "What all keys begin with; clusters with different names can share it.",
+				Help: "The prefix of all keys; clusters with different names can share it.",
 			},
 			{
 				Key: "etcd.login.file", Type: Path, Users: []string{Etcd},
-				Help: "A file with a line USER:PASSWORD, for servers that want a login.",
+				Help: "A file with a line USER:PASSWORD, for servers that require a login.",
 				Note: "Its mode is 0600.",
 			},
 			{
@@ -26,7 +26,7 @@ func etcdSection() Section {
 			},
 			{
 				Key: "etcd.cert.file", Type: Path, Users: []string{Etcd},
-				Help: "PEM file with the certificate of this node, for servers that want one.",
+				Help: "PEM file with the certificate of this node, for servers that require one.",
 			},
 			{
 				Key: "etcd.key.file", Type: Path, Users: []string{Etcd},

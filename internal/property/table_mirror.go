@@ -3,7 +3,7 @@ package property
 func mirrorSection() Section {
 	return Section{
 		Title: "Mirror",
-		Text:  "The cachesync plugin mirrors messages in flight. Without it a crash loses the messages in flight of workflows whose source does not deliver again.",
+		Text:  "The cachesync plugin mirrors messages in flight. Without it a crash loses the messages in flight of workflows whose source does not redeliver.",
 		Properties: []Property{
 			{
 				Key: "cachesync.enabled", Type: Choice, Choices: []string{"auto", "true", "false"}, Default: "auto", Users: []string{Host},
@@ -20,7 +20,7 @@ func mirrorSection() Section {
 			},
 			{
 				Key: "cachesync.lag.timeout", Type: Duration, Min: "10ms", Max: "1h", Default: "2s", Users: []string{CacheSync},
-				Help: "How long a standby may answer nothing before the master no longer waits for it.",
+				Help: "How long a standby may be silent before the master no longer waits for it.",
 			},
 			{
 				Key: "cachesync.min.insync", Type: Integer, Unit: "standbys", Min: "1", Max: "63", Default: "1", Users: []string{CacheSync},
@@ -28,18 +28,18 @@ func mirrorSection() Section {
 			},
 			{
 				Key: "cachesync.alone", Type: Choice, Choices: []string{"go-on", "wait"}, Default: "go-on", Users: []string{CacheSync},
-				Help: "What a master does with fewer standbys in sync: work on, with a warning, or stand still until they are back.",
+				Help: "What a master does with fewer standbys in sync: continue with a warning, or pause until they are back.",
 				Note: "With go-on a second fault may lose what only the first node had. With wait, neither of two nodes can work without the other.",
 			},
 			{
 				Key: "cachesync.alone.after", Type: Duration, Min: "0s", Max: "24h", Users: []string{CacheSync},
-				Help: "How long all standbys that were in sync have to be silent before the master goes on without them.",
+				Help: "How long all standbys that were in sync have to be silent before the master continues without them.",
 				Note: "Without it, as long as a takeover takes: `failover.delay` x (`failover.retries` + 1), and a quarter of `cachesync.lag.timeout`. With a shorter time a master that " +
 					"is cut off can commit messages that the next master does not have.",
 			},
 			{
 				Key: "cachesync.dedupe.count", Type: Integer, Unit: "messages", Min: "0", Max: "100000000", Default: "100000", Users: []string{CacheSync, NATS},
-				Help: "How many ids of finished messages are remembered, so that a message that comes again is not done again.",
+				Help: "How many ids of finished messages are remembered, so that a redelivered message is not processed again.",
 			},
 			{
 				Key: "cachesync.dedupe.time", Type: Duration, Min: "0s", Default: "24h", Users: []string{CacheSync, NATS},
@@ -58,7 +58,7 @@ func mirrorNetworkSection() Section {
 	return Section{
 		Title: "Network of the mirror",
 		Text: "The three certificate files replace what `failover.key.file` provides. Set all of them on every node, or none. Every holder of a certificate of " +
-			"`cachesync.tls.ca` is a node of this cluster, so take an authority that signs nothing else. Renewed files count without a restart.",
+			"`cachesync.tls.ca` is a node of this cluster, so use an authority that signs nothing else. Renewed files take effect without a restart.",
 		Properties: []Property{
 			{
 				Key: "cachesync.group", Type: Group, Default: "230.0.0.1", Shared: true, Users: []string{Host, CacheSync},

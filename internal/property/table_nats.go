@@ -12,17 +12,17 @@ func natsSection() Section {
 			},
 			{
 				Key: "nats.bucket", Type: Name, Default: "understudy", Shared: true, Users: []string{NATS},
-				Help: "The key-value bucket with the role; it is made if it is not there, and clusters with different names can share it.",
+				Help: "The key-value bucket with the role; it is created if it is missing, and clusters with different names can share it.",
 			},
 			{
 				Key: "nats.replicas", Type: Integer, Min: "1", Max: "5", Default: "3", Shared: true, Users: []string{NATS},
 				Help: "On how many NATS servers the bucket, and the mirror's stream, are kept when they are made.",
-				Note: "A single server can only do 1: without that server nobody works then.",
+				Note: "A single server supports only 1, and no node works while that server is down.",
 			},
 			{
 				Key: "nats.mirror", Type: Bool, Default: "false", Shared: true, Users: []string{Host, NATS},
 				Help: "Whether the NATS servers keep the messages in flight, too ([how](nats.md#messages-in-flight-on-the-servers)), in place of the cachesync plugin.",
-				Note: "Of the cachesync properties only `cachesync.dedupe.count` and `cachesync.dedupe.time` count then. Change it only while no message is in flight, on all nodes at one time: the two mirrors do not know each other.",
+				Note: "Of the cachesync properties only `cachesync.dedupe.count` and `cachesync.dedupe.time` count then. Change it only while no message is in flight, on all nodes at one time: the two mirrors share no data.",
 			},
 			{
 				Key: "nats.credentials.file", Type: Path, Users: []string{NATS},

@@ -63,19 +63,19 @@ func TestValuesAndDefaults(t *testing.T) {
 
 func TestErrorsHavePositions(t *testing.T) {
 	for text, want := range map[string]string{
-		"{}":                               "line 1: url is missing; say url: x://host",
-		"url: ''":                          "line 1: url: must not be empty; say x://host",
-		"url: [a]":                         "line 1: url: want text, say x://host",
+		"{}":                               "line 1: url is missing; for example, url: x://host",
+		"url: ''":                          "line 1: url: must not be empty; for example, x://host",
+		"url: [a]":                         "line 1: url: want text, such as x://host",
 		"url: u\nmode: saef":               `line 2: mode: unknown value "saef"; allowed here: safe, fast`,
 		"url: u\ncount: 0":                 `line 2: count: "0": want a whole number, 1 or more`,
 		"url: u\ncount: 10":                `line 2: count: "10": want a whole number, at most 9`,
 		"url: u\nwait: 1ms":                "line 2: wait: 1ms is too short: at least 10ms",
-		"url: u\nsize: 9999999999GiB":      `line 2: size: "9999999999GiB": want a size in bytes above 0, say 4096, 10kB or 64MiB`,
+		"url: u\nsize: 9999999999GiB":      `line 2: size: "9999999999GiB": want a size in bytes above 0, such as 4096, 10kB or 64MiB`,
 		"url: u\ntags:\n- a\n- [b]":        "line 4: tags: want a list of texts",
-		"url: u\nlogin:\n  password: p":    "line 3: login.user is missing; say user: me",
+		"url: u\nlogin:\n  password: p":    "line 3: login.user is missing; for example, user: me",
 		"url: u\nlogin: me":                "line 2: login: want a mapping",
 		"url: u\nroutes:\n- to: a\n- t: b": `line 4: unknown option "routes.t"; did you mean "to"? allowed here: to`,
-		"count:\nurl: u\nwait: x":          "line 1: count: want a whole number\nline 3: wait: \"x\": want a duration, say 200ms or 5s",
+		"count:\nurl: u\nwait: x":          "line 1: count: want a whole number\nline 3: wait: \"x\": want a duration, such as 200ms or 5s",
 	} {
 		if err := component.Parse(options, node(t, text), "").Err(); err == nil || err.Error() != want {
 			t.Errorf("%q: got %v, want %s", text, err, want)

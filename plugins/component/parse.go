@@ -17,8 +17,8 @@ import (
 var expected = map[Type]string{
 	TypeString: "text", TypeFile: "text", TypeTemplate: "text",
 	TypeStrings: "text, or a list of texts", TypeExpressions: "text, or a list of texts",
-	TypeBool: "true or false", TypeInt: "a whole number", TypeDuration: "a duration, say 200ms", TypeSize: "a size, say 64MiB",
-	TypePermissions: `permissions, say "0640"`,
+	TypeBool: "true or false", TypeInt: "a whole number", TypeDuration: "a duration, such as 200ms", TypeSize: "a size, such as 64MiB",
+	TypePermissions: `permissions, such as "0640"`,
 	TypeInts:        "a list of whole numbers", TypeTemplates: "a mapping of names to texts", TypeAny: "a value",
 	TypeMap: "a mapping of names to texts", TypeObject: "a mapping", TypeObjects: "a list of mappings",
 }
@@ -28,7 +28,7 @@ var expected = map[Type]string{
 func Parse(options []Option, node Node, dir string) *Config {
 	config := &Config{options: options, node: node, dir: dir, report: &report{}}
 	if node.Shape != ShapeMapping {
-		config.report.add(node.Line, "", "wants a mapping, say {"+example(options)+"}")
+		config.report.add(node.Line, "", "wants a mapping, such as {"+example(options)+"}")
 	}
 	config.parse()
 	return config
@@ -68,7 +68,7 @@ func (c *Config) parseOption(option Option) any {
 			return value
 		}
 	} else if name := c.prefix + option.Name; option.Required && !c.absent {
-		c.report.add(c.node.Line, name, fmt.Sprintf("%s is missing; say %s", name, example([]Option{option})))
+		c.report.add(c.node.Line, name, fmt.Sprintf("%s is missing; for example, %s", name, example([]Option{option})))
 	}
 	if option.Type == TypeObject {
 		return c.nested(option, Node{Line: c.node.Line}, true)
@@ -93,7 +93,7 @@ func (c *Config) parseValue(option Option, node Node) any {
 	case option.Type == TypeObject && node.Shape == ShapeMapping:
 		return c.nested(option, node, false)
 	case option.Required && empty && (list || node.Shape == ShapeScalar):
-		c.errorAt(node.Line, option.Name, "must not be empty; say "+cmp.Or(option.Example, expected[option.Type]))
+		c.errorAt(node.Line, option.Name, "must not be empty; for example, "+cmp.Or(option.Example, expected[option.Type]))
 	case option.Type == TypeObjects && node.Shape == ShapeList:
 		var objects []*Config
 		for _, item := range c.itemsOf(option, node, ShapeMapping, expected[TypeObjects]) {
@@ -162,7 +162,7 @@ func (o Option) want() string {
 	case len(o.Choices) > 0:
 		return "one of " + strings.Join(o.Choices, ", ")
 	case o.Required && o.Example != "":
-		return expected[o.Type] + ", say " + o.Example
+		return expected[o.Type] + ", such as " + o.Example
 	}
 	return expected[o.Type]
 }
@@ -190,13 +190,13 @@ func (o Option) parseScalar(text string) (any, error) {
 	case TypeSize:
 		value, ok := ParseSize(text)
 		if !ok {
-			return nil, fmt.Errorf("%q: want a size in bytes above 0, say 4096, 10kB or 64MiB", text)
+			return nil, fmt.Errorf("%q: want a size in bytes above 0, such as 4096, 10kB or 64MiB", text)
 		}
 		return value, nil
 	case TypePermissions:
 		value, err := strconv.ParseUint(strings.TrimPrefix(text, "0o"), 8, 32)
 		if err != nil || value == 0 || value > 0o7777 {
-			return nil, fmt.Errorf(`%q: want permissions as octal digits, say "0640"`, text)
+			return nil, fmt.Errorf(`%q: want permissions as octal digits, such as "0640"`, text)
 		}
 		return fs.FileMode(value), nil
 	}
@@ -227,7 +227,7 @@ func (o Option) parseDuration(text string) (any, error) {
 	most, noMax := time.ParseDuration(o.Max)
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("%q: want a duration, say 200ms or 5s", text)
+		return nil, fmt.Errorf("%q: want a duration, such as 200ms or 5s", text)
 	case value < least:
 		return nil, fmt.Errorf("%s is too short: at least %s", text, least)
 	case noMax == nil && value > most:

@@ -73,7 +73,7 @@ func (s *store) Check(ctx context.Context) (warnings []string, err error) {
 			faults = append(faults, fmt.Errorf("etcd.endpoints: %s and %s are not of one etcd cluster: each would have a master of its own", first.url, f.url))
 		}
 		for _, alarm := range f.alarms {
-			warnings = append(warnings, fmt.Sprintf("etcd.endpoints: %s says: %s; etcdctl alarm list", f.url, strings.TrimSpace(alarm)))
+			warnings = append(warnings, fmt.Sprintf("etcd.endpoints: %s reports: %s; etcdctl alarm list", f.url, strings.TrimSpace(alarm)))
 		}
 	}
 	if first == nil && !refused {

@@ -123,13 +123,13 @@ func (s *server) replicas(ctx context.Context) (warnings []string) {
 		}
 		for _, replica := range info.Cluster.Replicas {
 			if replica.Offline || !replica.Current {
-				warnings = append(warnings, fmt.Sprintf("nats.bucket: the NATS server %s, which should keep a copy of the bucket, is gone or lags behind", replica.Name))
+				warnings = append(warnings, fmt.Sprintf("nats.bucket: the NATS server %s, which should keep a copy of the bucket, is down or lags behind", replica.Name))
 			}
 		}
 		return nil
 	})
 	if err != nil {
-		warnings = append(warnings, fmt.Sprintf("nats.bucket: how many servers keep the bucket cannot be told: %v", err))
+		warnings = append(warnings, fmt.Sprintf("nats.bucket: how many servers keep the bucket cannot be determined: %v", err))
 	}
 	return warnings
 }

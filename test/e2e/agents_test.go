@@ -252,7 +252,7 @@ func TestUpgradeAgentUnderLoad(t *testing.T) {
 	if out, err := master.Command(within(t), "plugins"); err != nil || !strings.Contains(out, "example: the file in lib is another one than that which runs") {
 		t.Errorf("%s, %v", out, err)
 	}
-	if out, err := master.Command(within(t), "plugins", "restart", "example"); err != nil || !strings.HasPrefix(out, "example runs anew, after ") {
+	if out, err := master.Command(within(t), "plugins", "restart", "example"); err != nil || !strings.HasPrefix(out, "example was restarted, after ") {
 		t.Errorf("%s, %v", out, err)
 	} else {
 		t.Log(out)
@@ -335,7 +335,7 @@ func TestUpgradeByForce(t *testing.T) {
 			want := feed(t, c, "before", 200)
 			writer(t, c.Journals(), "", time.Time{})
 			replaceFile(t, binaries.Lib, name)
-			if out, err := master.Command(within(t), "plugins", "restart", name, "--force"); err != nil || !strings.HasPrefix(out, name+" runs anew, after ") {
+			if out, err := master.Command(within(t), "plugins", "restart", name, "--force"); err != nil || !strings.HasPrefix(out, name+" was restarted, after ") {
 				t.Errorf("%s, %v", out, err)
 			}
 			says(t, master, "plugin is restarted by an operator", `"plugin":"`+name+`"`, `"force":true`)
@@ -387,7 +387,7 @@ func TestUpgradeToABadFile(t *testing.T) {
 			}
 		}
 	}
-	refused("has the SHA-256", "SHA256SUMS says")
+	refused("has the SHA-256", "SHA256SUMS lists")
 	if err := cluster.WriteChecksums(binaries.Lib); err != nil {
 		t.Fatal(err)
 	}

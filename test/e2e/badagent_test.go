@@ -235,7 +235,7 @@ func TestAgentIsGivenUpAndBroughtBack(t *testing.T) {
 	if process, err := os.FindProcess(int(pluginOf(t, node, "badagent").Pid)); err != nil || process.Kill() != nil {
 		t.Fatal(err)
 	}
-	says(t, node, "an agent is gone, and the node goes on without it; bootstrap plugins restart tries at once to bring it back", "no licence")
+	says(t, node, "an agent has exited, and the node continues without it; bootstrap plugins restart tries at once to bring it back", "no licence")
 	if p := pluginOf(t, node, "badagent"); p.State != "given up" || !strings.Contains(p.LastError, "no licence") {
 		t.Errorf("%v", p)
 	}

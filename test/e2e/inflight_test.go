@@ -287,7 +287,7 @@ func TestInflightFromAStandby(t *testing.T) {
 	want := feed(t, c, "held", messages)
 	drained(t, c)
 	list := inFlight(t, first, messages, working)
-	turnedDown(t, second, first.ID+", the master, says: message "+list.Messages[0].MessageId+" is not on hold: working", "inflight", "release", list.Messages[0].MessageId)
+	turnedDown(t, second, first.ID+", the master, reports: message "+list.Messages[0].MessageId+" is not on hold: working", "inflight", "release", list.Messages[0].MessageId)
 	first.Kill()
 	if settled(t, c) != second {
 		t.Fatal("the standby does not lead")
@@ -318,7 +318,7 @@ func TestInflightFromAStandby(t *testing.T) {
 		t.Errorf("%v, %v", line.Raw, err)
 	}
 	for _, change := range []string{"retry", "drop"} {
-		turnedDown(t, first, second.ID+", the master, says: no failed message has this id", "failed", change, ids[1])
+		turnedDown(t, first, second.ID+", the master, reports: no failed message has this id", "failed", change, ids[1])
 	}
 	mirrorOf(t, first, func(m *cachesyncv1.StatusResponse) bool { return m.GetState().GetInSync() }, "in sync")
 	if text, err := first.Command(within(t), "inflight", "release", "--all"); err != nil || strings.Count(text, "\n") != messages-2 {

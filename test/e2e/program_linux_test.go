@@ -256,7 +256,7 @@ func TestPreferredNodeFails(t *testing.T) {
 	}
 	eventually(t, "node-2 has failed, and leaves the role to node-1", func() error {
 		status, err := preferred.Status(within(t))
-		if err == nil && (status.GetMasterId() != sound.ID || !strings.Contains(status.GetCannotLead(), "or when nobody leads")) {
+		if err == nil && (status.GetMasterId() != sound.ID || !strings.Contains(status.GetCannotLead(), "or when no node leads")) {
 			err = fmt.Errorf("%q leads; %s", status.GetMasterId(), status.GetCannotLead())
 		}
 		return err

@@ -25,7 +25,7 @@ func TestVotersLostForGood(t *testing.T) {
 	drained(t, c)
 	left, dead := others(c, master)[0], others(c, master)[1]
 	vote(t, left, born...)
-	refuses(t, master, "typo is not heard", "members", "replace", left.ID, "typo")
+	refuses(t, master, "typo is unreachable", "members", "replace", left.ID, "typo")
 
 	dead.Kill()
 	if err := fresh.Start(); err != nil {

@@ -61,5 +61,5 @@ func (o *DropOrder) Log(log *slog.Logger, id string, possibleDuplicate bool, att
 		log.Warn("a message in flight is done: another node had finished it by itself", append(attrs, "finished-by", o.FinishedBy)...)
 		return
 	}
-	log.Warn("a message in flight was dropped, as somebody has asked for", append(attrs, "by", o.Who, "why", o.Why)...)
+	log.Warn("a message in flight was dropped at an operator's request", append(attrs, "by", o.Who, "why", o.Why)...)
 }

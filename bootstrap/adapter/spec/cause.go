@@ -48,7 +48,7 @@ var (
 
 func causeInLine(line string) string {
 	if oddBlank.MatchString(line) {
-		return "there is a no-break space: YAML wants plain blanks before a text and behind a colon"
+		return "there is a no-break space: YAML requires plain spaces before a text and after a colon"
 	}
 	if strings.HasPrefix(line, "```") {
 		return "there is ```, which marks code in a Markdown text: remove that line"

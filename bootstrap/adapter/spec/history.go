@@ -40,7 +40,7 @@ func (r *reader) history(w *WorkflowConfig, v values, path string) {
 		r.fault(n, path, "has no effect with history: off; remove one of them")
 		return
 	case n.Kind != yaml.MappingNode || len(n.Content) == 0 || len(n.Content) > 2*maxTrackedKeys:
-		r.fault(n, path, "%s is not allowed; want 1 to %d business keys, each with an expression, say {order: this.order.id}", show(n), maxTrackedKeys)
+		r.fault(n, path, "%s is not allowed; want 1 to %d business keys, each with an expression, such as {order: this.order.id}", show(n), maxTrackedKeys)
 		return
 	}
 	track := *n

@@ -228,7 +228,7 @@ func (r *reader) fault(at *yaml.Node, key, format string, args ...any) {
 
 func (r *reader) err() error {
 	if r.more > 0 {
-		r.faults = append(r.faults, fmt.Errorf("%s: and %d more faults", r.file, r.more))
+		r.faults = append(r.faults, fmt.Errorf("%s: and %d more errors", r.file, r.more))
 	}
 	return errors.Join(r.faults...)
 }

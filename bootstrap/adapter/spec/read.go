@@ -155,7 +155,7 @@ func (r *reader) required(at *yaml.Node, v values, path, key string, kind profil
 	n, ok := v[key]
 	if !ok {
 		if v != nil {
-			r.fault(at, path+"."+key, "missing; want one %s, say {fs: {directory: %s}}", key, key)
+			r.fault(at, path+"."+key, "missing; want one %s, such as {fs: {directory: %s}}", key, key)
 		}
 		return ports.Spec{}
 	}
@@ -187,7 +187,7 @@ func (r *reader) onError(v values, path, place string) *ErrorHandler {
 		}
 	}
 	if n.Kind != yaml.MappingNode {
-		r.fault(n, path+".on-error", "%s is not allowed; want store (the failed-message store), or a producer, say {fs: {...}}; "+
+		r.fault(n, path+".on-error", "%s is not allowed; want store (the failed-message store), or a producer, such as {fs: {...}}; "+
 			"or source, which gets the message back, or pass, which lets it go on with its error on it", show(n))
 		return nil
 	}
@@ -198,7 +198,7 @@ func (r *reader) onError(v values, path, place string) *ErrorHandler {
 // component reads a mapping with the component's type as the one key that is not the engine's own.
 func (r *reader) component(n *yaml.Node, path string, kind profiler.Kind, place, id string, own ...string) (ports.Spec, values) {
 	if n.Kind != yaml.MappingNode {
-		r.fault(n, path, "%s is not allowed; want a mapping with the type of the %s as key, say {fs: {...}}", show(n), kind)
+		r.fault(n, path, "%s is not allowed; want a mapping with the type of the %s as key, such as {fs: {...}}", show(n), kind)
 		return ports.Spec{}, nil
 	}
 	v, part := values{}, *n
@@ -365,7 +365,7 @@ func (r *reader) expression(v values, path, key string) *yaml.Node {
 		return nil
 	}
 	if n.Kind != yaml.ScalarNode || strings.TrimSpace(n.Value) == "" || n.Tag == "!!null" {
-		r.fault(n, path+"."+key, "%s is not allowed; want an expression, say meta(\"id\")", show(n))
+		r.fault(n, path+"."+key, "%s is not allowed; want an expression, such as meta(\"id\")", show(n))
 		return nil
 	}
 	return n

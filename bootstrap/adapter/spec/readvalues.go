@@ -85,7 +85,7 @@ func (r *reader) throttle(v values, path string) Throttle {
 	path += ".throttle"
 	own := r.mapping(n, path, "count", "per", "burst")
 	if _, given := own["count"]; own != nil && !given {
-		r.fault(n, path+".count", "missing; want how many messages there may be, say {count: 100, per: 1s}")
+		r.fault(n, path+".count", "missing; want how many messages there may be, such as {count: 100, per: 1s}")
 	}
 	return Throttle{
 		Count: r.number(own, path, "count", 1, 1, maxThrottle), Burst: r.number(own, path, "burst", 1, 1, maxThrottle),
@@ -128,7 +128,7 @@ func (r *reader) duration(v values, path, key string, standard, low time.Duratio
 	}
 	d, err := time.ParseDuration(n.Value)
 	if n.Kind != yaml.ScalarNode || err != nil || d < low || d > maxPause {
-		r.fault(n, path+"."+key, "%s is not allowed; want a duration from %s to %s, say 200ms or 5s", show(n), low, maxPause)
+		r.fault(n, path+"."+key, "%s is not allowed; want a duration from %s to %s, such as 200ms or 5s", show(n), low, maxPause)
 		return standard
 	}
 	return d
@@ -158,6 +158,6 @@ func (r *reader) size(v values, path, key string, standard int64) int64 {
 			return size
 		}
 	}
-	r.fault(n, path+"."+key, "%s is not allowed; want a size above 0, say 4096, 64MiB or 1GiB", show(n))
+	r.fault(n, path+"."+key, "%s is not allowed; want a size above 0, such as 4096, 64MiB or 1GiB", show(n))
 	return standard
 }

@@ -44,7 +44,7 @@ func (l *Loop) showToAgents(hook profiler.MessageHook, at profiler.MessagePoint,
 	defer ports.Recover("message hook", &err)
 	readable, ok := batch.(ports.Readable)
 	if !ok {
-		return fmt.Errorf("an agent wants to see the message, and a %T cannot be shown", batch)
+		return fmt.Errorf("an agent requested the message, and a %T cannot be shown", batch)
 	}
 	return hook.Ahead(l.ctx, at, agentView{batch: batch, Readable: readable})
 }

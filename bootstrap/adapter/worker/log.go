@@ -39,19 +39,19 @@ func (t *task) log(n *flow.Note) {
 	case flow.NoteAlreadyHeld:
 		line(log.Info, "a message was delivered that the mirror holds for an operator")
 	case flow.NoteOtherWorkflow:
-		line(log.Info, "a message was delivered that another workflow has begun with, and is given back for it")
+		line(log.Info, "a message was delivered that another workflow has begun with, and is returned to its source")
 	case flow.NoteReused:
 		line(log.Warn, "a message is refused because its id belongs to a message with different content")
 	case flow.NoteTakenUp:
-		line(log.Info, "a message in flight is taken up", "step", n.Step, "possible-duplicate", n.Duplicate)
+		line(log.Info, "a message in flight is resumed", "step", n.Step, "possible-duplicate", n.Duplicate)
 	case flow.NoteRetried:
-		line(log.Info, "a message is tried again, as somebody has asked for", "step", n.Step)
+		line(log.Info, "a message is retried at an operator's request", "step", n.Step)
 	case flow.NoteReleased:
-		line(log.Warn, "a message on hold goes on, as somebody has asked for", "step", n.Step, "reason", n.Text, "by", t.retry.Who)
+		line(log.Warn, "a held message is released at an operator's request", "step", n.Step, "reason", n.Text, "by", t.retry.Who)
 	case flow.NoteNobodyWaits:
-		line(log.Warn, "a request was replayed, and its answer has nobody to go to", "step", n.Step)
+		line(log.Warn, "a request was replayed, and no sender is waiting for its response", "step", n.Step)
 	case flow.NoteFenced:
-		line(log.Error, "another node leads, as the receiver knows", "step", n.Step, "error", n.Err)
+		line(log.Error, "the receiver reports that another node leads", "step", n.Step, "error", n.Err)
 	case flow.NoteOnError:
 		line(log.Warn, "a message failed and is with on-error", "step", n.Step, "error", n.Err, "on-error", n.Text)
 	case flow.NoteOnErrorFailed:
@@ -63,13 +63,13 @@ func (t *task) log(n *flow.Note) {
 	case flow.NoteHeld:
 		line(log.Error, "a message is held for an operator", "reason", n.Text)
 	case flow.NoteReturned:
-		line(log.Warn, "a message failed and is given back to its source", "error", n.Err)
+		line(log.Warn, "a message failed and is returned to its source", "error", n.Err)
 	case flow.NoteLeft:
 		line(log.Info, "a message is left as it is", "reason", n.Err)
 	case flow.NoteLost:
 		line(log.Error, LostText, "reason", n.Err)
 	case flow.NoteStopped:
-		line(log.Info, "a message is given back, as its workflow stops")
+		line(log.Info, "a message is returned to its source, because its workflow is stopping")
 	}
 }
 

@@ -21,7 +21,7 @@ func (t *task) pause(r flow.Pause) flow.Event {
 		completed = t.sleep(t.announceRetry(r), leave, nil)
 	case flow.BeforeAttempt:
 		pause := w.nextPause()
-		l.Workflow.Log.Warn("a message failed that nobody else has, trying again", "message-id", t.id, "error", r.Err, "pause", pause)
+		l.Workflow.Log.Warn("a message failed of which there is no other copy, trying again", "message-id", t.id, "error", r.Err, "pause", pause)
 		completed = t.sleep(pause, l.receiving.Done(), nil)
 	case flow.BeforeOffer:
 		pause := outagePauses.After(r.Try)

@@ -40,7 +40,7 @@ func (t *task) acknowledge(senderError error) flow.Event {
 	defer cancel()
 	if err := t.takeSettle()(ctx, senderError); err != nil {
 		l.Workflow.Stats.Failure(err)
-		l.Workflow.Log.Warn("the source could not be told that a message is done", "message-id", t.id, "error", err)
+		l.Workflow.Log.Warn("a finished message could not be acknowledged to its source", "message-id", t.id, "error", err)
 	}
 	return flow.Event{}
 }
@@ -52,7 +52,7 @@ func (t *task) giveBack(failure error) {
 	defer cancel()
 	if err := t.takeSettle()(ctx, failure); err != nil {
 		l.Workflow.Stats.Failure(err)
-		l.Workflow.Log.Warn("a message could not be given back to its source", "message-id", t.id, "error", err)
+		l.Workflow.Log.Warn("a message could not be returned to its source", "message-id", t.id, "error", err)
 	}
 }
 
@@ -108,7 +108,7 @@ func (t *task) rest(e *flow.Rest) {
 	if e.Status == flow.InStore {
 		w.Changed = time.Now()
 	} else if w.Payload, err = c.encode(from); err != nil {
-		l.Workflow.Log.Error("a message cannot be encoded, and begins anew if it is delivered again", "message-id", t.id, "error", err)
+		l.Workflow.Log.Error("a message cannot be encoded, and starts from the beginning if it is delivered again", "message-id", t.id, "error", err)
 	}
 	l.term.Table.Put(w)
 }

@@ -101,7 +101,7 @@ func (t *Term) EndTrial(working context.Context, id string) {
 	ctx, cancel := outlasting(working, t.Grace/10)
 	defer cancel()
 	if err := t.lastWriter().Release(ctx, ports.TrialPrefix+id); err != nil {
-		t.Log.Warn("the mirror has not heard that a message was survived: whoever leads next will hold it, if it is in flight still",
+		t.Log.Warn("the mirror has not recorded that this node survived a suspect message: the next master will hold it if it is still in flight",
 			"message-id", id, "error", err)
 	}
 }

@@ -121,7 +121,7 @@ func (r *Runtime) Check(
 	if !r.config.Served {
 		for _, line := range unserved(node) {
 			faults = append(faults, source.Fault(line,
-				"%s: it has no address: set one here, say address: 0.0.0.0:8080, or in adapter.http, which several can share", what))
+				"%s: it has no address: set one here, such as address: 0.0.0.0:8080, or in adapter.http, which several can share", what))
 		}
 	}
 	return faults
@@ -217,7 +217,7 @@ func (r *Runtime) standaloneFault(kind Kind, reason string) string {
 		if kind == KindOutput {
 			advice = "list several producers in all, as in producer: {all: [...]}"
 		}
-		return fmt.Sprintf("%s stands by itself, as a workflow's consumer or producer, and cannot be inside of another component or a resource; %s%s",
+		return fmt.Sprintf("%s can only be a workflow's consumer or producer, and cannot be inside of another component or a resource; %s%s",
 			name, advice, substitutes[name])
 	}
 	return ""

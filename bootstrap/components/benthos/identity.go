@@ -30,7 +30,7 @@ type Identity struct {
 // ParseIdentity reads a message-id, in which the variables have been replaced.
 func ParseIdentity(source document.Source, node *yaml.Node) (*Identity, error) {
 	if strings.Contains(node.Value, "${!") {
-		return nil, source.Fault(node.Line, `message-id: %q: want an expression of Bloblang without ${! }, say meta("id")`, node.Value)
+		return nil, source.Fault(node.Line, `message-id: %q: want an expression of Bloblang without ${! }, such as meta("id")`, node.Value)
 	}
 	query, err := bloblang.Parse("root.id = " + node.Value)
 	if err == nil {
@@ -147,7 +147,7 @@ func (c *Identified) Receive(ctx context.Context) (*ports.Delivery, error) {
 	}
 	id, err := c.identity.of(batch)
 	if err != nil {
-		c.log.Warn("a message has no id by message-id: it is taken for a new one, should it come again", "component", c.path, "error", err)
+		c.log.Warn("a message has no id by message-id: if it is redelivered, it counts as a new message", "component", c.path, "error", err)
 		return delivery, nil
 	}
 	delivery.MessageID, delivery.Digest = c.path+"@"+id, digestFor(batch, id)

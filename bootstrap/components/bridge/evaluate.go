@@ -124,7 +124,7 @@ func parseExpressions(expressions []string) (*bloblang.Executor, error) {
 	for i, expression := range expressions {
 		if _, err := bloblang.Parse("root.v = " + expression); err != nil {
 			text, _, _ := strings.Cut(err.Error(), "\n")
-			invalid = append(invalid, fmt.Sprintf("value %d, %q: want an expression of Bloblang, say this.id or meta(\"message-id\"): %s", i+1, expression, text))
+			invalid = append(invalid, fmt.Sprintf("value %d, %q: want an expression of Bloblang, such as this.id or meta(\"message-id\"): %s", i+1, expression, text))
 		}
 		fmt.Fprintf(&all, "root.v%d = %s\n", i, expression)
 	}

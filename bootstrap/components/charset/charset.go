@@ -44,7 +44,7 @@ func lookUp(name string) (encoding.Encoding, error) {
 	if found, err := ianaindex.IANA.Encoding(plain); err == nil && found != nil {
 		return found, nil
 	}
-	return nil, fmt.Errorf("unknown encoding %q; say auto, utf-8, windows-1252, iso-8859-15, utf-16, cp850, shift_jis and the like", name)
+	return nil, fmt.Errorf("unknown encoding %q; use auto, utf-8, windows-1252, iso-8859-15, utf-16, cp850, shift_jis and the like", name)
 }
 
 // Decoder turns texts into UTF-8. It is safe for concurrent use.

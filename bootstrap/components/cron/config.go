@@ -51,7 +51,7 @@ func readConfig(options *component.Config, env component.Env) Config {
 	if zone != "" {
 		var err error
 		if location, err = time.LoadLocation(zone); err != nil {
-			options.Errorf("timezone", "%q: want a time zone, say Europe/Berlin: %v", zone, err)
+			options.Errorf("timezone", "%q: want a time zone, such as Europe/Berlin: %v", zone, err)
 			return config
 		}
 	}
@@ -87,11 +87,11 @@ func Parse(text string, location *time.Location) (cron.Schedule, error) {
 		text = strings.Join(fields[:6], " ")
 	}
 	if strings.Contains(text, "?") && numberedDay.MatchString(strings.TrimSpace(text)) {
-		return nil, fmt.Errorf("with a ? this is Quartz's form, in which weekday 2 is Monday; in cron it is Tuesday. Want names, say MON-FRI")
+		return nil, fmt.Errorf("with a ? this is Quartz's form, in which weekday 2 is Monday; in cron it is Tuesday. Want names, such as MON-FRI")
 	}
 	schedule, err := parser.Parse(text)
 	if err != nil {
-		return nil, fmt.Errorf(`want five fields (minute hour day month weekday), or six with seconds first, say "0 8 * * MON-FRI": %w`, err)
+		return nil, fmt.Errorf(`want five fields (minute hour day month weekday), or six with seconds first, such as "0 8 * * MON-FRI": %w`, err)
 	}
 	switch s := schedule.(type) {
 	case *cron.SpecSchedule:

@@ -26,7 +26,7 @@ func TestNumberedWeekdaysOfQuartz(t *testing.T) {
 		"0 8 * * 1":           false,
 	} {
 		_, err := cron.Parse(text, time.UTC)
-		if refused && (err == nil || !strings.Contains(err.Error(), "Want names, say MON-FRI")) || !refused && err != nil {
+		if refused && (err == nil || !strings.Contains(err.Error(), "Want names, such as MON-FRI")) || !refused && err != nil {
 			t.Errorf("%s: %v, want it refused: %t", text, err, refused)
 		}
 	}

@@ -104,7 +104,7 @@ func (c *Consumer) lookAtTakeover(t *ticks, vacancy component.Takeover, now time
 	case vacancy.Mirrored:
 		t.after, t.takeover.from, t.takeover.to = since, since, now
 	default:
-		c.config.Logger.Warn("a tick was due while another node took over, and is skipped: without a mirror nobody knows whether it was done", "due", due)
+		c.config.Logger.Warn("a tick was due while another node took over, and is skipped: without a mirror there is no record of whether it was done", "due", due)
 	}
 }
 

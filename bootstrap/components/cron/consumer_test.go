@@ -302,12 +302,12 @@ func TestTimeZonesAndForms(t *testing.T) {
 
 func TestFaults(t *testing.T) {
 	for text, want := range map[string]string{
-		"{}":                                      `line 1: schedule is missing; say schedule: "0 8 * * MON-FRI"`,
+		"{}":                                      `line 1: schedule is missing; for example, schedule: "0 8 * * MON-FRI"`,
 		"{schedule: often}":                       `line 1: schedule: "often": want five fields (minute hour day month weekday), or six with seconds first`,
 		"{schedule: '0 0 30 2 *'}":                "there is no such time within the next five years",
 		"{schedule: '0 0 8 * * ? 2030'}":          "a year (2030) is not supported",
 		"{schedule: 'TZ=UTC 0 8 * * *'}":          "the time zone belongs into timezone",
-		"{schedule: '@daily', timezone: Mars/X}":  `timezone: "Mars/X": want a time zone, say Europe/Berlin`,
+		"{schedule: '@daily', timezone: Mars/X}":  `timezone: "Mars/X": want a time zone, such as Europe/Berlin`,
 		"{schedule: '@daily', missed: all}":       `missed: unknown value "all"; allowed here: once, skip`,
 		"{schedule: '@daily', missed-within: 1d}": `missed-within: "1d": want a duration`,
 		"{schedule: '@daily', schedul: x}":        `unknown option "schedul"; did you mean "schedule"?`,

@@ -49,7 +49,7 @@ func readPatterns(options *component.Config, key string) []Pattern {
 	for _, text := range options.Strings(key) {
 		pattern, ok := ParsePattern(text)
 		if !ok {
-			options.Errorf(key, "%q: want a pattern for file names, say *.json, or a regular expression, say regexp:^a[0-9]+$", text)
+			options.Errorf(key, "%q: want a pattern for file names, such as *.json, or a regular expression, such as regexp:^a[0-9]+$", text)
 		}
 		patterns = append(patterns, pattern)
 		for _, meant := range meantPatterns(text) {

@@ -159,7 +159,7 @@ func TestOrphansAreTakenUp(t *testing.T) {
 		if got, took := content(t, d), time.Since(began); got != "orphan" || took < time.Minute || took > time.Minute+5*time.Second {
 			t.Errorf("%q after %s", got, took)
 		}
-		if out.count("nobody has finished it for long") != 1 {
+		if out.count("its claim has been abandoned for too long") != 1 {
 			t.Error("not reported once")
 		}
 		must(t, d.Settle(t.Context(), nil))

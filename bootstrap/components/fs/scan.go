@@ -309,7 +309,7 @@ func (s *scan) abandonedLocked(entry string) bool {
 	if s.config.OrphanAfter <= 0 || time.Since(known.since) < s.config.OrphanAfter {
 		return false
 	}
-	s.config.Logger.Warn("file is taken up: nobody has finished it for long", "path", s.path(entry), "orphan-after", s.config.OrphanAfter)
+	s.config.Logger.Warn("file is recovered: its claim has been abandoned for too long", "path", s.path(entry), "orphan-after", s.config.OrphanAfter)
 	return true
 }
 

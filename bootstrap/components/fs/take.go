@@ -106,10 +106,10 @@ func (s *scan) waitsForEarlier(entry string, known file) bool {
 	reason := ""
 	switch {
 	case failing:
-		reason = "an earlier file of this name is claimed, and its message fails: mend that, or remove the claimed file"
+		reason = "an earlier file of this name is claimed, and its message fails: fix that, or remove the claimed file"
 	case waits && !ours:
 		reason = "an earlier file of this name is claimed by another consumer, or by one that has died; " +
-			"it is taken up after orphan-after, or by whoever opens the folder next"
+			"it is recovered after orphan-after, or by the next consumer that opens the folder"
 	}
 	if reason != "" && known.loggedReason != reason {
 		s.update(entry, func(f *file) { f.loggedReason = reason })

@@ -48,7 +48,7 @@ func newWatch(watcher *Watcher, log *slog.Logger) *watch {
 	if watcher.users == 0 {
 		system, err := fsnotify.NewWatcher()
 		if err != nil {
-			log.Warn("the system does not tell of new files, they are found by the poll", "error", err)
+			log.Warn("the system does not report new files, they are found by the poll", "error", err)
 			return nil
 		}
 		watcher.system, watcher.folders = system, map[string]map[*watch]struct{}{}
@@ -110,7 +110,7 @@ func (w *watch) add(dir string) {
 	}
 	if !w.failed[failed] {
 		w.failed[failed] = true
-		w.log.Warn("the system does not tell of new files here, they are found by the poll", "path", dir, "error", err)
+		w.log.Warn("the system does not report new files here, they are found by the poll", "path", dir, "error", err)
 	}
 }
 

@@ -139,7 +139,7 @@ func readStream(options *component.Config) StreamConfig {
 		config.Retention = jetstream.InterestPolicy
 	}
 	if config.Create && len(config.Subjects) == 0 {
-		options.Errorf("create-stream", "a stream that is to be created wants subjects, say stream-subjects: [\"orders.>\"]")
+		options.Errorf("create-stream", "a stream that is to be created needs subjects, such as stream-subjects: [\"orders.>\"]")
 	}
 	return config
 }
@@ -196,7 +196,7 @@ func readMetadata(options *component.Config) []string {
 	}
 	for _, pattern := range patterns {
 		if _, err := path.Match(pattern, ""); err != nil {
-			options.Errorf("metadata", "%q: want a pattern, say fs_*: %v", pattern, err)
+			options.Errorf("metadata", "%q: want a pattern, such as fs_*: %v", pattern, err)
 		}
 	}
 	return patterns

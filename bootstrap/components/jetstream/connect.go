@@ -81,7 +81,7 @@ func checkConnection(options *component.Config, config ConnectionConfig) {
 		options.Errorf("url", "want one of credentials-file, nkey-file, token, and user with password, not %d of them", ways)
 	}
 	if config.Password != "" && config.User == "" {
-		options.Errorf("password", "wants a user beside it")
+		options.Errorf("password", "requires a user")
 	}
 	if config.InboxPrefix != "" {
 		checkSubject(options, "inbox-prefix", config.InboxPrefix, false)

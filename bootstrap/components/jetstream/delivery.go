@@ -71,7 +71,7 @@ func (p *puller) settle(ctx context.Context, h *unsettled, failure error) error 
 	}
 	err := h.msg.NakWithDelay(p.delay(h.msg, failure))
 	if err != nil {
-		return p.wrap(fmt.Sprintf("give back message %s", place(h.msg)), err)
+		return p.wrap(fmt.Sprintf("requeue message %s", place(h.msg)), err)
 	}
 	return nil
 }

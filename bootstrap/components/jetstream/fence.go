@@ -159,7 +159,7 @@ func (f *fence) last(ctx context.Context, stream jetstream.Stream) (uint64, comp
 	}
 	found, err := component.ParseTerm(string(msg.Data))
 	if err != nil {
-		return 0, component.Term{}, unfit("what stands there is no term (%v): take a subject that nobody else writes to", err)
+		return 0, component.Term{}, unfit("it contains no term (%v): use a subject that nothing else writes to", err)
 	}
 	return msg.Sequence, found, nil
 }

@@ -216,7 +216,7 @@ func (p *publisher) say(found *jetstream.StreamConfig) {
 	known := remembers(found, p.config.DuplicateWindow)
 	p.remembers.Store(known)
 	if p.config.DuplicateWindow > 0 && !known {
-		p.conn.log.Info("the stream forgets ids when its server restarts, so what may come twice is marked",
+		p.conn.log.Info("the stream forgets ids when its server restarts, so possible duplicates are marked",
 			"retention", found.Retention.String(), "storage", found.Storage.String())
 	}
 	if limits := evicts(found); p.config.Fence != "" && limits != "" {
@@ -247,7 +247,7 @@ func (p *publisher) fits(found jetstream.StreamConfig) error {
 	case p.config.Fence != "" && found.Metadata[metaVersion] == "":
 		return unfit("the server of the stream is older than 2.11, and does not look at the fence: upgrade it, or leave fence out")
 	case p.config.Fence != "" && found.Retention == jetstream.InterestPolicy:
-		return unfit("the stream keeps a message only as long as somebody waits for it (retention: interest), so the fence would not stay; take limits")
+		return unfit("the stream keeps a message only while a consumer needs it (retention: interest), so the fence would not stay; take limits")
 	case found.Mirror != nil:
 		return unfit("the stream is a mirror of %s: publish to that", found.Mirror.Name)
 	}

@@ -98,7 +98,7 @@ func (p *puller) stop(ctx context.Context) {
 		err = p.conn.current.Load().nc.FlushWithContext(ctx)
 	}
 	if err != nil && fetched > 0 {
-		p.conn.log.Warn("what was fetched could not be given back: it is delivered again when ack-wait is over", "messages", fetched,
+		p.conn.log.Warn("fetched messages could not be requeued: they are redelivered after ack-wait", "messages", fetched,
 			"url", p.conn.where(), "error", err)
 	}
 	p.conn.close()
@@ -194,7 +194,7 @@ func (p *puller) fits(found jetstream.ConsumerConfig) error {
 	case found.HeadersOnly:
 		return unfit("the consumer delivers headers without content: make another (without --headers-only)")
 	case found.AckPolicy != jetstream.AckExplicitPolicy:
-		return unfit("the consumer has ack policy %s; a message must be acknowledged by itself, when it is done: make another (--ack=explicit)",
+		return unfit("the consumer has ack policy %s; a message must be acknowledged individually, when it is done: make another (--ack=explicit)",
 			found.AckPolicy)
 	case len(want) > 0 && !slices.Equal(filter, want):
 		return unfit("the consumer is for [%s], and subject says [%s]: change one of them, or take another durable",

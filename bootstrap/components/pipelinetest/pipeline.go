@@ -162,7 +162,7 @@ func (p *pipeline) find(name string) (*yaml.Node, error) {
 		case 0:
 			return nil, fmt.Errorf("%s has no %q; %s", p.file, name, spelling.Allowed(name, slices.Collect(maps.Keys(p.names))))
 		default:
-			return nil, fmt.Errorf("%s has %q %d times; name it by its place, say /pipeline/processors/0, or WORKFLOW/SERVICE", p.file, name, len(found))
+			return nil, fmt.Errorf("%s has %q %d times; name it by its place, such as /pipeline/processors/0, or WORKFLOW/SERVICE", p.file, name, len(found))
 		}
 	}
 	node := p.root

@@ -208,7 +208,7 @@ tests:
 		"the only workflow: ok", "a variable: ok",
 		"which: DIR/two/adapter.yaml has 2 workflows; say which with target_processors: in-to-out, other",
 		"by workflow: ok",
-		`of several: DIR/two/adapter.yaml has "price" 2 times; name it by its place, say /pipeline/processors/0, or WORKFLOW/SERVICE`,
+		`of several: DIR/two/adapter.yaml has "price" 2 times; name it by its place, such as /pipeline/processors/0, or WORKFLOW/SERVICE`,
 		"of one: ok",
 	}
 	if got := run(t, dir, pipelinetest.Options{}); !slices.Equal(got, want) {

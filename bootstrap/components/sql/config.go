@@ -176,7 +176,7 @@ func readConsumerConfig(options *component.Config, env component.Env) ConsumerCo
 func readStatement(options *component.Config, d *dialect) string {
 	statement, values := options.String("statement"), len(options.Strings("values"))
 	if strings.Contains(statement, "${!") {
-		options.Errorf("statement", "what a message says has no place in a statement: put %s there, and an expression into values", d.placeholder(1))
+		options.Errorf("statement", "message content must not be part of a statement: put %s there, and an expression into values", d.placeholder(1))
 	} else if wants := d.placeholders(statement); statement != "" && wants != values {
 		options.Errorf("values", "the statement has %d placeholders (%s), and here are %d values", wants, d.placeholder(1), values)
 	}

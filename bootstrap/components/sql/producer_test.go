@@ -106,7 +106,7 @@ func TestServerIsAway(t *testing.T) {
 // What is wrong with the options is said before a server is asked, without the password.
 func TestFaults(t *testing.T) {
 	for name, test := range map[string]struct{ options, want string }{
-		"content in the statement": {"url: postgres://h/d\nstatement: insert into a values ('${! this.x }')", "what a message says has no place in a statement: put $1 there"},
+		"content in the statement": {"url: postgres://h/d\nstatement: insert into a values ('${! this.x }')", "message content must not be part of a statement: put $1 there"},
 		"too few values":           {"url: postgres://h/d\nstatement: insert into a values ($1, '$3', $2)\nvalues: [this.a]", "the statement has 2 placeholders ($1), and here are 1 values"},
 		"no expression":            {"url: mysql://h/d\nstatement: insert into a values (?)\nvalues: ['this is']", `value 1, "this is": want an expression of Bloblang`},
 		"other database":           {"url: oracle://u:SECRET@h\nstatement: x", "want one that begins with postgres:// or mysql://"},

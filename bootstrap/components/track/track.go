@@ -49,7 +49,7 @@ func New(source document.Source, consumer ports.Spec, hide func(string) string) 
 	var faults []error
 	for name, node := range document.Pairs(consumer.Track) {
 		if strings.Contains(node.Value, "${!") {
-			faults = append(faults, source.Fault(node.Line, "track.%s: %q: want an expression of Bloblang without ${! }, say this.order.id", name.Value, node.Value))
+			faults = append(faults, source.Fault(node.Line, "track.%s: %q: want an expression of Bloblang without ${! }, such as this.order.id", name.Value, node.Value))
 			continue
 		}
 		query, err := bloblang.Parse("root.value = " + node.Value)

@@ -67,6 +67,6 @@ export function workflowsSection({ cluster, operator }, causes) {
     facts([['State', program.state], ['Restarts', count(program.restarts)], program.lastExit && ['Last exit', program.lastExit]]));
   if (!workflows.length) return programSection;
   const content = leader ? workflows.map((w) => workflow(w, own.health, leader.shares || [], causes, operator))
-    : empty('No figures, because no master has answered: ', names(workflows.map((w) => w.id)));
+    : empty('No metrics, because no master has answered: ', names(workflows.map((w) => w.id)));
   return [programSection, section('work', heading('Workflows', leader && styled('quiet', `Rates of the last minute; counts since ${own.alone ? 'the start' : 'the last takeover'}`)), content)];
 }

@@ -80,7 +80,7 @@ func (s *Sets) Explain(l Lack, claimant Mirror) string {
 		return fmt.Sprintf(hint, "its mirror has lost what it had in the in-sync set", s.Last, s.awaited(claimant.Node))
 	case Behind:
 		best := s.best(claimant)
-		return fmt.Sprintf("the mirror of %s was in a later in-sync set, %v/%d: that node has to lead; if it cannot, mend it, or stop it, and messages in "+
+		return fmt.Sprintf("the mirror of %s was in a later in-sync set, %v/%d: that node has to lead; if it cannot, repair it, or stop it, and messages in "+
 			"flight that only it had are lost", best.Node, best.Holds.Term, best.Holds.Version)
 	}
 	return ""

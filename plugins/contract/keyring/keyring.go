@@ -142,7 +142,7 @@ func parseKey(line string) (key [KeySize]byte, err error) {
 // Text gives the content of the ring's file.
 func (r Ring) Text() []byte {
 	var text bytes.Buffer
-	text.WriteString("# The keys of an Understudy cluster. Whoever has this file can take part in it. The first key seals, all open.\n")
+	text.WriteString("# The keys of an Understudy cluster. Anyone with this file can join it. The first key signs, and all are accepted.\n")
 	for i, key := range r.keys {
 		fmt.Fprintf(&text, "# key %s\n%s%s\n", r.Fingerprints()[i], prefix, base64.StdEncoding.EncodeToString(key[:]))
 	}

@@ -93,7 +93,7 @@ func (p *plugin) startLocked(ctx context.Context, premain contract.Premain) erro
 	go func() {
 		err := m.node.Run(life)
 		if err != nil {
-			p.log.Error("the election has ended on this node: this plugin ends, to be started anew", "error", err)
+			p.log.Error("the election has ended on this node: this plugin exits, and will be restarted", "error", err)
 		}
 		ended <- errors.Join(err, m.transport.Close())
 		if err != nil && p.die != nil {

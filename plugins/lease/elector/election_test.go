@@ -257,7 +257,7 @@ func TestMirrorOnServers(t *testing.T) {
 // TestMissingRights: nodes that may not do what they need to know each other elect a master all the same, and the log says what is missing. It does
 // not while all goes well, nor when the servers are away.
 func TestMissingRights(t *testing.T) {
-	for method, want := range map[string]string{"": "", "Put": "it cannot write its own key", "Watch": "it cannot follow the keys"} {
+	for method, want := range map[string]string{"": "", "Put": "it cannot write its own key", "Watch": "it cannot watch the keys"} {
 		synctest.Test(t, func(t *testing.T) {
 			m, clock := newMemory(), func() time.Duration { return time.Hour + time.Duration(time.Now().UnixNano()) }
 			var all []*contracttest.Candidate
@@ -281,7 +281,7 @@ func TestMissingRights(t *testing.T) {
 			for _, n := range all {
 				n.Stop()
 			}
-			if got := strings.Count(log.String(), "not hear"); !strings.Contains(log.String(), want) || (got > 0) != (want != "") {
+			if got := strings.Count(log.String(), "the others"); !strings.Contains(log.String(), want) || (got > 0) != (want != "") {
 				t.Errorf("%q is refused, and the log says:\n%s", method, log.String())
 			}
 		})

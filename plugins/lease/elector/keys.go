@@ -41,7 +41,7 @@ func (c *campaign) watchKeys(ctx context.Context) {
 		})
 		if ctx.Err() == nil {
 			c.log.Debug("the watch of the bucket has ended, and begins again", "error", err)
-			c.warnIfRepeated(&failures, !sawChange, "this node does not hear the others, nor do the mirrors: it cannot follow the keys", err)
+			c.warnIfRepeated(&failures, !sawChange, "this node and its mirror receive nothing from the others: it cannot watch the keys", err)
 		}
 		wait.Sleep(ctx, beat/4)
 	}
@@ -133,7 +133,7 @@ func (c *campaign) announce(ctx context.Context) {
 		err = c.bucket.Put(request, key, value)
 		cancel()
 		if ctx.Err() == nil {
-			c.warnIfRepeated(&failures, err != nil, "the others do not hear this node, nor its mirror: it cannot write its own key", err)
+			c.warnIfRepeated(&failures, err != nil, "the others cannot find this node or its mirror: it cannot write its own key", err)
 			// Only the first failure of a series counts as a lost connection: each loss restarts a standby's wait, and the servers may be
 			// refusing only this key.
 			if err != nil && !failedBefore {

@@ -82,9 +82,9 @@ func (n *node) note(err error) {
 	defer n.mu.Unlock()
 	switch {
 	case err != nil && !n.silent:
-		n.log.Warn("the node did not say how it is; understudy_status_up is 0 until it does", "error", err)
+		n.log.Warn("the node did not report its status; understudy_status_up is 0 until it does", "error", err)
 	case err == nil && n.silent:
-		n.log.Info("the node says again how it is")
+		n.log.Info("the node reports its status again")
 	}
 	n.silent = err != nil
 }
@@ -95,21 +95,21 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 
 var (
 	statusUp  = desc("status_up", "Whether the node answered how it is; 0: all else about it is missing.")
-	buildInfo = desc("build_info", "Always 1; the labels say who this is.", "version", "node", "cluster")
+	buildInfo = desc("build_info", "Always 1; the labels identify the node.", "version", "node", "cluster")
 
 	active       = desc("active", "1 while this node may do the work: it is the master and its gate is open, or it runs without an election.")
 	running      = desc("workload_running", "Whether the workload runs; 0 on an active node: it is still starting, or cannot.")
 	role         = desc("role", "1 for the role that the node has, 0 for the others.", "role")
 	roleSeconds  = desc("role_seconds", "How long it has had that role.")
-	termNumber   = desc("term", "Number of the mastership that the node holds or follows; 0 if it knows of none.")
+	termNumber   = desc("term", "Number of the term that the node leads or follows; 0 if there is none.")
 	gateOpen     = desc("gate_open", "Whether messages may pass.")
-	gateLapsed   = desc("gate_lapsed", "Whether the gate is shut until the lease comes back in the same term.")
+	gateLapsed   = desc("gate_lapsed", "Whether the gate is closed until the lease is renewed in the same term.")
 	gateSeconds  = desc("gate_valid_seconds", "How long the gate stays open without a word of the election.")
 	canLead      = desc("can_lead", "Whether this node stands for election.")
-	paused       = desc("paused", "Whether nobody may be promoted in the cluster.")
-	stalls       = desc("stalls_total", "How often the node was found to have stood still.")
+	paused       = desc("paused", "Whether promotions are paused in the cluster.")
+	stalls       = desc("stalls_total", "How often the node's process was found to have stalled.")
 	uptime       = desc("uptime_seconds", "How long the node has been up.")
-	peerSeen     = desc("peer_last_seen_seconds", "How long ago another node was heard.", "peer")
+	peerSeen     = desc("peer_last_seen_seconds", "Time since the last datagram from another node.", "peer")
 	datagramsOut = desc("datagrams_sent_total", "Datagrams that the election sent.")
 	datagramsIn  = desc("datagrams_received_total", "Datagrams that the election received.")
 	datagramsBad = desc("datagrams_dropped_total", "Datagrams that the election dropped: foreign, forged, old, broken.", "reason")
@@ -132,14 +132,14 @@ var (
 
 	workflowLabels   = []string{"workflow", "channel"}
 	workflowStarted  = desc("workflow_started", "Whether a workflow works.", workflowLabels...)
-	messagesReceived = desc("messages_received_total", "Messages that a workflow received in this mastership.", workflowLabels...)
+	messagesReceived = desc("messages_received_total", "Messages that a workflow received in this term.", workflowLabels...)
 	messagesProduced = desc("messages_produced_total", "Messages that it produced.", workflowLabels...)
 	messagesFailed   = desc("messages_failed_total", "Failures of its messages.", workflowLabels...)
 	messagesTwice    = desc("messages_duplicates_total", "Messages that were done before, and were only acknowledged.", workflowLabels...)
 	messagesInFlight = desc("messages_in_flight", "Messages that are under way.", workflowLabels...)
 	messagesHeld     = desc("messages_held", "Messages that wait for an operator.", workflowLabels...)
 	messagesStored   = desc("messages_stored", "Failed messages that the node keeps.", workflowLabels...)
-	partsEnded       = desc("parts_total", "Parts of messages in this mastership, by what has become of them; received and added are those that came.", "workflow", "channel", "account")
+	partsEnded       = desc("parts_total", "Parts of messages in this term, by what has become of them; received and added are those that came.", "workflow", "channel", "account")
 	partsInFlight    = desc("parts_in_flight", "Parts of messages that are under way or held.", workflowLabels...)
 	workflowRestarts = desc("workflow_restarts_total", "How often a workflow was restarted because its consumer or producer failed.", workflowLabels...)
 )

@@ -352,7 +352,7 @@ func TestStreamsOfOthers(t *testing.T) {
 	a := join(t, "a", connect, properties...)
 	await(t, "the status says what is wrong", func() error {
 		status, err := a.Status(t.Context())
-		if err == nil && !strings.Contains(status.Fault, "drops old messages by itself") {
+		if err == nil && !strings.Contains(status.Fault, "drops old messages automatically") {
 			err = fmt.Errorf("fault %q", status.Fault)
 		}
 		return err
@@ -365,7 +365,7 @@ func TestStreamsOfOthers(t *testing.T) {
 			t.Errorf("the check says %v, want %q", err, want)
 		}
 	}
-	check("nats.mirror: stream understudy_mirror_v1_orders: it drops old messages by itself")
+	check("nats.mirror: stream understudy_mirror_v1_orders: it drops old messages automatically")
 	config.Discard = jetstream.DiscardNew
 	if _, err := js.UpdateStream(t.Context(), config); err != nil {
 		t.Fatal(err)

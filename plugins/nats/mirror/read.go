@@ -51,7 +51,7 @@ func (r *replica) readOnce() error {
 		return nil
 	}
 	if !r.created.IsZero() && !r.created.Equal(found.created) || found.Sequence < reader.Last() {
-		r.log.Warn("the mirror's stream is not the one of before; somebody has deleted or restored it", "stream", r.config.stream)
+		r.log.Warn("the mirror's stream has been deleted or restored", "stream", r.config.stream)
 		reader.Rewind()
 	}
 	r.created = found.created
@@ -87,7 +87,7 @@ func (r *replica) readOnce() error {
 		switch {
 		case err == nil:
 		case resumes || r.ready: // The servers may have gone back, and another master has written since.
-			r.log.Warn("the mirror's stream does not go on from what this node has read, and is read anew", "stream", r.config.stream, "error", err)
+			r.log.Warn("the mirror's stream does not continue from what this node has read, and is read again", "stream", r.config.stream, "error", err)
 			reader.Rewind()
 			lost = true
 			cancel()

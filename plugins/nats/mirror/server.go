@@ -127,9 +127,9 @@ func (s *server) explain(err error) error {
 func checkStream(c jetstream.StreamConfig) error {
 	switch {
 	case c.Retention != jetstream.LimitsPolicy:
-		return fmt.Errorf("its retention is %v, so that messages in flight would be lost; delete it, and it is made anew", c.Retention)
+		return fmt.Errorf("its retention is %v, so that messages in flight would be lost; delete it, and it is recreated", c.Retention)
 	case c.MaxAge > 0 || c.MaxMsgsPerSubject > 0 || (c.MaxMsgs > 0 || c.MaxBytes > 0) && c.Discard != jetstream.DiscardNew:
-		return errors.New("it drops old messages by itself, so that messages in flight would be lost; delete it, and it is made anew, or take its limits away")
+		return errors.New("it drops old messages automatically, so that messages in flight would be lost; delete it, and it is recreated, or take its limits away")
 	}
 	return nil
 }
@@ -258,7 +258,7 @@ func (s *server) consume(ctx context.Context, after uint64, seen func(uint64, *s
 		}
 		term := parseTerm(m.Headers().Get(termHeader))
 		if term.IsZero() {
-			s.log.Warn("a message in the mirror's stream is passed over: somebody else writes to its subject", "subject", s.config.subject, "sequence", about.Sequence.Stream)
+			s.log.Warn("a message in the mirror's stream is skipped: another client writes to its subject", "subject", s.config.subject, "sequence", about.Sequence.Stream)
 		}
 		part := m.Headers().Get(partHeader)
 		seen(about.Sequence.Stream, &streamlog.Frame{

@@ -133,7 +133,7 @@ func (r *replica) resync(writer *streamlog.Writer, failures int) bool {
 		if fits := writer.SetLimits(r.stream.limits()); same && writer.Resume(found.Place) && fits {
 			return
 		}
-		r.log.Warn("the mirror's stream is not as this node has left it, or takes smaller messages; everything is written down anew", "stream", r.config.stream, "last", found.Sequence)
+		r.log.Warn("the mirror's stream is not as this node has left it, or takes smaller messages; everything is written again", "stream", r.config.stream, "last", found.Sequence)
 		writer.Restart(found.Sequence)
 		r.created = found.created
 	})

@@ -183,7 +183,7 @@ func (o *outbox) send(ctx context.Context, events []profiler.StepEvent) {
 // warn passes on what a collector says that has taken all spans. It is said once, until something else is.
 func (o *outbox) warn(text string) {
 	if o.warned != text {
-		o.log.Warn("the collector has taken the spans, and has something to say", "warning", text)
+		o.log.Warn("the collector has accepted the spans, with a warning", "warning", text)
 	}
 	o.warned = text
 }

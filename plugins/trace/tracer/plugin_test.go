@@ -498,7 +498,7 @@ func TestCollectorThatWarns(t *testing.T) {
 		if err := o.close(); err != nil {
 			t.Fatal(err)
 		}
-		if log := lines.String(); o.dropped.Load() != 0 || o.exported.Load() != 12 || strings.Count(log, "\n") != 1 || !strings.Contains(log, "has taken the spans") {
+		if log := lines.String(); o.dropped.Load() != 0 || o.exported.Load() != 12 || strings.Count(log, "\n") != 1 || !strings.Contains(log, "has accepted the spans") {
 			t.Errorf("%d dropped, %d exported; the log says\n%s", o.dropped.Load(), o.exported.Load(), log)
 		}
 	})

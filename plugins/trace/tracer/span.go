@@ -92,7 +92,7 @@ func (s *spans) span(e *profiler.StepEvent, id trace.TraceID) sdktrace.ReadOnlyS
 		Resource: s.resource, InstrumentationScope: s.scope, Attributes: attributes(e),
 	}
 	if e.Failed {
-		stub.Status = sdktrace.Status{Code: codes.Error, Description: "the step failed; the node's log says how"}
+		stub.Status = sdktrace.Status{Code: codes.Error, Description: "the step failed; the node's log has the error"}
 	}
 	message := s.message(key)
 	if e.StepType == profiler.KindWorkflow {

@@ -183,7 +183,7 @@ func TestPartitionHandsOver(t *testing.T) {
 	if len(by) != len(want) {
 		t.Errorf("%d files came out of %d", len(by), len(want))
 	}
-	if taken := messagesIn(next, "messages that only a returning node held are taken up"); taken != float64(len(lonely)) {
+	if taken := messagesIn(next, "messages that only a returning node held are resumed"); taken != float64(len(lonely)) {
 		t.Errorf("%s says that it has taken up %v messages, want %d", next.ID, taken, len(lonely))
 	}
 }

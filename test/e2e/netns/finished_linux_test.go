@@ -78,7 +78,7 @@ func TestPartitionFinishedElsewhere(t *testing.T) {
 
 	s.net.cut(old.ID)
 	next := s.leads(s.others(old))
-	s.eventually(next.ID+" has taken the messages up", saidTimes(next, len(both), "a message in flight is taken up"))
+	s.eventually(next.ID+" has taken the messages up", saidTimes(next, len(both), "a message in flight is resumed"))
 	release(old)
 	s.awaitProduced("the loser finishes them", both)
 	s.awaitMirrored(old, 0, true)

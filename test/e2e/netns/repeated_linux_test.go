@@ -23,7 +23,7 @@ func TestPartitionRepeatIsMarked(t *testing.T) {
 
 	s.net.cut(old.ID)
 	next := s.leads(s.others(old))
-	s.eventually(next.ID+" has taken the messages up", saidTimes(next, len(both), "a message in flight is taken up"))
+	s.eventually(next.ID+" has taken the messages up", saidTimes(next, len(both), "a message in flight is resumed"))
 	// Its receiver does not answer, and nobody knows what it has got.
 	if err := os.Remove(filepath.Join(old.Dir, "out")); err != nil {
 		t.Fatal(err)

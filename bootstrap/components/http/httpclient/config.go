@@ -76,11 +76,11 @@ func readConfig(options *component.Config, env component.Env) config {
 		options.Errorf("url", wantURL)
 	}
 	if _, err := parseURL(c.oauth2.tokenURL); c.oauth2.enabled && err != nil {
-		options.Errorf("oauth2", "token_url: want the address that gives out tokens, say https://login.example.com/token")
+		options.Errorf("oauth2", "token_url: want the address that gives out tokens, such as https://login.example.com/token")
 	}
 	if text := options.String("proxy_url"); text != "" {
 		if c.proxy, err = url.Parse(text); err != nil || c.proxy.Host == "" {
-			options.Errorf("proxy_url", "want the address of a proxy, say http://proxy:3128")
+			options.Errorf("proxy_url", "want the address of a proxy, such as http://proxy:3128")
 		}
 	}
 	return c

@@ -38,7 +38,7 @@ func readOAuth2(options *component.Config) oauth2Config {
 		}
 	}
 	if !valid {
-		options.Errorf("endpoint_params", "want a list of texts for each name, say {audience: [shop]}")
+		options.Errorf("endpoint_params", "want a list of texts for each name, such as {audience: [shop]}")
 	}
 	return c
 }

@@ -97,7 +97,7 @@ func (p *Producer) deliver(ctx context.Context, parts []*component.Message, d de
 		return err
 	}
 	if err := component.HostFrom(ctx).Reply(answers); err != nil {
-		p.log.Warn("the answer cannot be passed on: nobody waits for it", "error", err)
+		p.log.Warn("the answer cannot be passed on: no sender is waiting for it", "error", err)
 	}
 	return nil
 }

@@ -64,7 +64,7 @@ func (m *Mux) Expect(paths []string) {
 
 func notNow(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Retry-After", "1")
-	http.Error(w, "nobody takes messages here at the moment; try again", http.StatusServiceUnavailable)
+	http.Error(w, "no workflow takes messages here at the moment; try again", http.StatusServiceUnavailable)
 }
 
 // Forget takes the paths of a component away that is closed.

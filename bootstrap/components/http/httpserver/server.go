@@ -53,7 +53,7 @@ func ReadConfig(options *component.Config) Config {
 		ReadHeaderTimeout: options.Duration("read-header-timeout"), IdleTimeout: options.Duration("idle-timeout"),
 	}
 	if _, _, err := net.SplitHostPort(config.Address); err != nil && config.Address != "" {
-		options.Errorf("address", "%q: want host:port, say 0.0.0.0:8080", config.Address)
+		options.Errorf("address", "%q: want host:port, such as 0.0.0.0:8080", config.Address)
 	}
 	if (config.CertFile == "") != (config.KeyFile == "") {
 		options.Errorf("cert-file", "cert-file and key-file belong together; want both or none")
