@@ -106,13 +106,13 @@ func (k *link) pullBeyond(ctx context.Context, offering *offering) (int, error) 
 	defer cancel(nil)
 	silence := time.AfterFunc(k.r.config.LagTimeout, func() { cancel(errSilent) })
 	defer silence.Stop()
-	hello := Hello{Node: k.r.config.NodeID, Term: k.reign.term}
+	hello := Hello{Node: k.r.config.NodeID, Term: k.masterState.term}
 	count := 0
 	err := k.r.peers.Pull(ctx, k.peer, hello, &log, func(c *ledger.Chunk) error {
 		silence.Stop() // writing the chunk may take longer than the timeout
 		defer silence.Reset(k.r.config.LagTimeout)
 		for i := range c.Entries {
-			taken, err := k.r.adoptEntry(k.reign.term, offering, &c.Entries[i])
+			taken, err := k.r.adoptEntry(k.masterState.term, offering, &c.Entries[i])
 			if err != nil {
 				return err
 			}
@@ -136,7 +136,7 @@ func (r *Replicator) adoptEntry(term cluster.Term, o *offering, e *cluster.Entry
 	defer r.mu.Unlock()
 	g := r.leadingLocked(term)
 	if g == nil {
-		return false, errReignEnd
+		return false, errTermEnded
 	}
 	ops, taken, err := r.newsLocked(o, e)
 	if len(ops) == 0 {
@@ -148,7 +148,7 @@ func (r *Replicator) adoptEntry(term cluster.Term, o *offering, e *cluster.Entry
 	}
 	r.writeLocked(g, ops[len(ops)-1], false, func(result cluster.CommitResult, _ error) {
 		if result == cluster.Committed {
-			r.tellAdopted(g, id, index)
+			r.notifyAdopted(g, id, index)
 		}
 	})
 	for _, other := range g.links {
@@ -192,7 +192,7 @@ func (r *Replicator) newsLocked(o *offering, e *cluster.Entry) (ops []cluster.Op
 const reasonForgotten = "a master that was away for more than 256 masterships had it in flight, and nobody remembers whether it was finished since"
 
 // exchangeLocked stores the table fetched from another node, atomically with the first entries of the term.
-func (r *Replicator) exchangeLocked(g *reign) {
+func (r *Replicator) exchangeLocked(g *masterState) {
 	if g.exchange == nil {
 		return
 	}
@@ -205,7 +205,7 @@ func (r *Replicator) exchangeLocked(g *reign) {
 
 // keepOwnLocked adopts what this node itself had written on a diverged log, as it would for a returning node. The result of Lead includes
 // these messages.
-func (r *Replicator) keepOwnLocked(g *reign) {
+func (r *Replicator) keepOwnLocked(g *masterState) {
 	messages, o := 0, offering{log: r.table.Log(), inFlight: map[string]bool{}, found: Elsewhere{Peer: r.config.NodeID}}
 	for c := range g.exchange.own.Chunks(viewChunk) {
 		for i := range c.Entries {
@@ -231,12 +231,12 @@ func (r *Replicator) keepOwnLocked(g *reign) {
 	}
 }
 
-// tellAdopted queues a message for Adopted; index is that of its last adopted change. It skips a message that the result of this Lead or of
+// notifyAdopted queues a message for Adopted; index is that of its last adopted change. It skips a message that the result of this Lead or of
 // the next one includes.
-func (r *Replicator) tellAdopted(g *reign, id string, index uint64) {
+func (r *Replicator) notifyAdopted(g *masterState, id string, index uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if e, found := r.table.Entry(id); found && r.reign == g && !g.givenLocked(index) {
+	if e, found := r.table.Entry(id); found && r.masterState == g && !g.givenLocked(index) {
 		r.adopted.add(e)
 	}
 }

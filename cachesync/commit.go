@@ -73,7 +73,7 @@ func (r *Replicator) refuse(refusal settlement) {
 // flushJournalLocked starts writing the queued changes to this node's store, unless they will soon be sent to a standby that commits wait
 // for, because a batch to it is unacknowledged or more changes follow. In that case pumpLocked starts the write when it sends them, so that
 // master and standby write the same changes with one fsync each.
-func (r *Replicator) flushJournalLocked(g *reign, more bool) {
+func (r *Replicator) flushJournalLocked(g *masterState, more bool) {
 	for _, k := range g.links {
 		if r.config.Mode == Sync && k.set.counts() && k.stream != nil && k.stream.ready && !k.stream.closing && (more || !k.underway.idle()) {
 			return
@@ -83,8 +83,8 @@ func (r *Replicator) flushJournalLocked(g *reign, more bool) {
 }
 
 // leadingLocked waits until the backlog has room and returns the state of the term. It returns nil if this node does not lead that term.
-func (r *Replicator) leadingLocked(term cluster.Term) *reign {
-	g := r.reign
+func (r *Replicator) leadingLocked(term cluster.Term) *masterState {
+	g := r.masterState
 	for g != nil && g.stage == leading && g.term == term && (g.owed > r.config.Backlog || r.journal.bytes > r.config.Backlog) {
 		// The caller that has filled the backlog may be the only writer, so it starts the writes itself.
 		r.journal.goLocked()
@@ -92,7 +92,7 @@ func (r *Replicator) leadingLocked(term cluster.Term) *reign {
 			k.wakeUp()
 		}
 		r.room.Wait()
-		g = r.reign
+		g = r.masterState
 	}
 	if g == nil || g.stage < leading || g.term != term {
 		return nil
@@ -101,7 +101,7 @@ func (r *Replicator) leadingLocked(term cluster.Term) *reign {
 }
 
 // writeLocked validates a change against the table, appends it to table, log and journal if it is accepted, and queues its callback.
-func (r *Replicator) writeLocked(g *reign, op cluster.Op, quiet bool, settle Settle) {
+func (r *Replicator) writeLocked(g *masterState, op cluster.Op, quiet bool, settle Settle) {
 	if op.Time.IsZero() {
 		op.Time = time.Now()
 	}
@@ -139,7 +139,7 @@ type waiting struct {
 
 // advanceLocked advances the commit index to what this node's store and every standby that commits wait for have, and settles those
 // changes. It drops the log entries that no link needs, and wakes the callers that wait for room in the backlog.
-func (g *reign) advanceLocked(r *Replicator) {
+func (g *masterState) advanceLocked(r *Replicator) {
 	committed, owed, needed := g.durableLocked(r), g.log.last(), g.log.last()
 	for _, k := range g.links {
 		counts := k.set.counts()
@@ -189,7 +189,7 @@ func (g *reign) advanceLocked(r *Replicator) {
 }
 
 // abandonLocked fails the uncommitted changes with NotLeading when the term ends.
-func (g *reign) abandonLocked(s *settler) {
+func (g *masterState) abandonLocked(s *settler) {
 	for _, w := range g.waiting.all() {
 		s.add(settlement{w.settle, cluster.NotLeading, fmt.Errorf("%w: %v", ErrNotLeading, g.term)})
 	}

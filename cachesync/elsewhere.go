@@ -149,7 +149,7 @@ func idsOf(finished []ledger.Finished) (ids []string) {
 
 // conclude writes the offering's finished ids to the table and queues the reports for the host.
 func (k *link) conclude(o *offering, position cluster.Position) error {
-	marked, err := k.r.remember(k.reign, o.ops(k.r.config.Limits))
+	marked, err := k.r.remember(k.masterState, o.ops(k.r.config.Limits))
 	if err != nil {
 		return err
 	}
@@ -160,13 +160,13 @@ func (k *link) conclude(o *offering, position cluster.Position) error {
 	}
 	k.r.mu.Lock()
 	defer k.r.mu.Unlock()
-	if k.r.reign != k.reign {
-		return errReignEnd
+	if k.r.masterState != k.masterState {
+		return errTermEnded
 	}
 	k.progress.offered = position
 	news := o.found.InFlight[:0]
 	for i, f := range o.found.InFlight {
-		if !k.reign.givenLocked(marked[i]) {
+		if !k.masterState.givenLocked(marked[i]) {
 			news = append(news, f)
 		}
 	}
@@ -196,12 +196,12 @@ func fitting(finished []ledger.Finished) int {
 
 // remember writes the changes for messages finished elsewhere, and returns the log index of each. They need not be committed before the
 // standby's table is replaced, because the replacing snapshot contains them.
-func (r *Replicator) remember(g *reign, ops []cluster.Op) (written []uint64, err error) {
+func (r *Replicator) remember(g *masterState, ops []cluster.Op) (written []uint64, err error) {
 	for _, op := range ops {
 		r.mu.Lock()
 		if r.leadingLocked(g.term) != g {
 			r.mu.Unlock()
-			return nil, errReignEnd
+			return nil, errTermEnded
 		}
 		r.writeLocked(g, op, true, nil)
 		written = append(written, r.table.Position().Index)

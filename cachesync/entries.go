@@ -48,7 +48,7 @@ func (r *Replicator) viewLocked() View {
 
 // masterLocked returns the id of the current master, which may be this node.
 func (r *Replicator) masterLocked() string {
-	if g := r.reign; g != nil && g.stage == leading {
+	if g := r.masterState; g != nil && g.stage == leading {
 		return r.config.NodeID
 	}
 	return r.following.master

@@ -46,8 +46,8 @@ type journal struct {
 type writer int
 
 const (
-	// nobody: no write is in progress.
-	nobody writer = iota
+	// noWriter: no write is in progress.
+	noWriter writer = iota
 	// caller: a caller of awaitLocked writes what it waits for.
 	caller
 	// background: run writes, and calls after when it is done.
@@ -136,7 +136,7 @@ func (j *journal) promisedLocked(promise Promise) {
 // two goroutine switches. It fails if another goroutine is stuck in the store, so that one stuck write does not block every caller.
 func (j *journal) awaitLocked(ticket uint64) error {
 	for j.written < ticket && j.failed == nil {
-		if j.writer == nobody {
+		if j.writer == noWriter {
 			j.writeLocked(ticket, caller)
 			continue
 		}
@@ -172,7 +172,7 @@ func (j *journal) writeLocked(ticket uint64, by writer) {
 		clear(batch)
 		j.spare = batch[:0]
 	}
-	j.writer = nobody
+	j.writer = noWriter
 	j.moved.Broadcast()
 }
 
@@ -195,7 +195,7 @@ func (j *journal) run(after func()) {
 	defer close(j.ended)
 	for {
 		j.mu.Lock()
-		for j.writer != nobody && j.failed == nil {
+		for j.writer != noWriter && j.failed == nil {
 			j.moved.Wait() // the writing caller may leave items in the queue
 		}
 		before := j.written

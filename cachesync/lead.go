@@ -10,9 +10,9 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// reign is the state of one term that this node leads, from the first hello to the last commit. Its mutable fields are guarded by
+// masterState is the state of one term that this node leads, from the first hello to the last commit. Its mutable fields are guarded by
 // Replicator.mu.
-type reign struct {
+type masterState struct {
 	term   cluster.Term
 	ctx    context.Context // cancelled when the term ends
 	cancel context.CancelFunc
@@ -83,10 +83,12 @@ type returned struct {
 
 // givenLocked reports whether the result of Lead covers the change at index. Such a change must not be reported again, because the host may
 // have finished the message by then.
-func (g *reign) givenLocked(index uint64) bool { return !g.returned.done || index <= g.returned.index }
+func (g *masterState) givenLocked(index uint64) bool {
+	return !g.returned.done || index <= g.returned.index
+}
 
 // members returns the number of standbys for which countedOnLocked holds.
-func (g *reign) members() int {
+func (g *masterState) members() int {
 	n, now := 0, time.Now()
 	for _, k := range g.links {
 		if k.countedOnLocked(now) {
@@ -104,7 +106,7 @@ func (k *link) countedOnLocked(now time.Time) bool {
 }
 
 // positionAt converts a log index of this term to a position.
-func (g *reign) positionAt(index uint64) cluster.Position {
+func (g *masterState) positionAt(index uint64) cluster.Position {
 	if index <= g.base.Index {
 		return g.base
 	}
@@ -115,15 +117,15 @@ func (g *reign) positionAt(index uint64) cluster.Position {
 // that peer's table if the peer is ahead, and waits until each peer that answered has the new term or has failed. A term can be led only
 // once. Lead returns a *RefusedError if a peer has seen a higher term, or the context's error; in both cases the node remains a standby.
 func (r *Replicator) Lead(ctx context.Context, term cluster.Term) (cluster.Lead, error) {
-	g, asked, err := r.beginReign(term)
+	g, asked, err := r.beginTerm(term)
 	if err != nil {
 		return cluster.Lead{}, err
 	}
 	lead, err := r.seal(ctx, g, asked)
 	if err != nil {
 		r.mu.Lock()
-		if r.reign == g {
-			r.endReignLocked()
+		if r.masterState == g {
+			r.endTermLocked()
 		} else if g.refused != nil {
 			err = g.refused
 		}
@@ -133,8 +135,8 @@ func (r *Replicator) Lead(ctx context.Context, term cluster.Term) (cluster.Lead,
 	return lead, nil
 }
 
-// beginReign persists this node's promise of the term, drops the old master's stream, and starts a link to every known peer.
-func (r *Replicator) beginReign(term cluster.Term) (*reign, []*link, error) {
+// beginTerm persists this node's promise of the term, drops the old master's stream, and starts a link to every known peer.
+func (r *Replicator) beginTerm(term cluster.Term) (*masterState, []*link, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch have := r.table.Position().Term; {
@@ -152,24 +154,24 @@ func (r *Replicator) beginReign(term cluster.Term) (*reign, []*link, error) {
 		return nil, nil, fmt.Errorf("lead the mirror in term %v: %w", term, r.journal.fault())
 	case have == term:
 		return nil, nil, fmt.Errorf("lead the mirror in term %v: this term has been led before; a new writer needs a new term", term)
-	case r.reign != nil && r.reign.term == term:
+	case r.masterState != nil && r.masterState.term == term:
 		return nil, nil, fmt.Errorf("lead the mirror in term %v: this is under way already", term)
 	}
-	r.endReignLocked()
+	r.endTermLocked()
 	r.promise.Term, r.refusedBy = term, cluster.Term{}
 	r.journal.promisedLocked(r.promise)
 	r.following = following{}
 	r.adopted.take() // undelivered messages are in the table too, so Lead returns them
 	r.elsewhere.take()
-	g := &reign{term: term, stage: promising, opened: make(chan struct{}), links: make(map[string]*link), sets: inSyncSets{offered: r.promise.Record}}
+	g := &masterState{term: term, stage: promising, opened: make(chan struct{}), links: make(map[string]*link), sets: inSyncSets{offered: r.promise.Record}}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
-	r.reign = g
+	r.masterState = g
 	g.sets.recorder = newQuorumRecorder(r, g)
 	r.publishLocked()
 	if err := r.journal.awaitLocked(r.journal.queued); err != nil {
 		return nil, nil, err
 	}
-	if r.reign != g {
+	if r.masterState != g {
 		return nil, nil, fmt.Errorf("lead the mirror in term %v: %w", term, ErrNotLeading)
 	}
 	g.stage = sealing
@@ -178,7 +180,7 @@ func (r *Replicator) beginReign(term cluster.Term) (*reign, []*link, error) {
 
 // linkUpLocked gives every known peer a link, and returns the new ones.
 func (r *Replicator) linkUpLocked() []*link {
-	g := r.reign
+	g := r.masterState
 	if g == nil || g.stage < sealing {
 		return nil
 	}
@@ -192,7 +194,7 @@ func (r *Replicator) linkUpLocked() []*link {
 }
 
 // linkToLocked starts a link to a peer. It returns nil if the peer already has one or is this node.
-func (r *Replicator) linkToLocked(g *reign, peer string) *link {
+func (r *Replicator) linkToLocked(g *masterState, peer string) *link {
 	if peer == r.config.NodeID || g.links[peer] != nil {
 		return nil
 	}
@@ -202,7 +204,7 @@ func (r *Replicator) linkToLocked(g *reign, peer string) *link {
 	return k
 }
 
-func (r *Replicator) seal(ctx context.Context, g *reign, asked []*link) (cluster.Lead, error) {
+func (r *Replicator) seal(ctx context.Context, g *masterState, asked []*link) (cluster.Lead, error) {
 	offers, err := askAll(ctx, g, asked)
 	if err != nil {
 		return cluster.Lead{}, err
@@ -222,7 +224,7 @@ func (r *Replicator) seal(ctx context.Context, g *reign, asked []*link) (cluster
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.reign != g {
+	if r.masterState != g {
 		return cluster.Lead{}, ErrNotLeading
 	}
 	g.returned.done, g.returned.index = true, r.table.Position().Index
@@ -233,7 +235,7 @@ func (r *Replicator) seal(ctx context.Context, g *reign, asked []*link) (cluster
 	r.log.Info("mirror: leading", "term", g.term.String(), "sealed", g.base.String(), "inflight", len(lead.Entries),
 		"takenfrom", lead.TakenFrom, "standbys", g.members())
 	r.warnIfAloneLocked(g)
-	r.sayWaitingLocked(g)
+	r.logWaitingLocked(g)
 	return lead, nil
 }
 
@@ -244,7 +246,7 @@ type offer struct {
 }
 
 // askAll waits until every link has its answer or has failed. A link gives up after the seal timeout.
-func askAll(ctx context.Context, g *reign, asked []*link) ([]offer, error) {
+func askAll(ctx context.Context, g *masterState, asked []*link) ([]offer, error) {
 	var offers []offer
 	for _, k := range asked {
 		select {
@@ -262,7 +264,7 @@ func askAll(ctx context.Context, g *reign, asked []*link) ([]offer, error) {
 }
 
 // takeMostComplete fetches the table of the peer with the highest position, if that peer is ahead of this node, and returns the peer's id.
-func (r *Replicator) takeMostComplete(ctx context.Context, g *reign, offers []offer) (string, error) {
+func (r *Replicator) takeMostComplete(ctx context.Context, g *masterState, offers []offer) (string, error) {
 	failed := make(map[*link]bool)
 	for {
 		r.mu.Lock()
@@ -292,10 +294,10 @@ func (r *Replicator) takeMostComplete(ctx context.Context, g *reign, offers []of
 }
 
 // pull fetches a peer's table, which open later installs. It fails if no chunk arrives for the lag timeout.
-func (r *Replicator) pull(ctx context.Context, g *reign, from offer) error {
+func (r *Replicator) pull(ctx context.Context, g *masterState, from offer) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(g.ctx, func() { cancel(ErrNotLeading) })() //nolint:contextcheck // the reign has an end of its own
+	defer context.AfterFunc(g.ctx, func() { cancel(ErrNotLeading) })() //nolint:contextcheck // the term has its own context
 	silence := time.AfterFunc(r.config.LagTimeout, func() { cancel(errSilent) })
 	defer silence.Stop()
 
@@ -317,7 +319,7 @@ func (r *Replicator) pull(ctx context.Context, g *reign, from offer) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.reign != g {
+	if r.masterState != g {
 		return ErrNotLeading
 	}
 	g.exchange = &exchange{table: table, own: r.table.Snapshot().Beyond(table.Log())}
@@ -325,10 +327,10 @@ func (r *Replicator) pull(ctx context.Context, g *reign, from offer) error {
 }
 
 // open writes the first entry of the term and lets the links replicate.
-func (r *Replicator) open(g *reign, offers []offer) error {
+func (r *Replicator) open(g *masterState, offers []offer) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.reign != g {
+	if r.masterState != g {
 		return ErrNotLeading
 	}
 	table := r.table
@@ -383,7 +385,7 @@ func (r *Replicator) open(g *reign, offers []offer) error {
 }
 
 // awaitStandbys waits until each peer that answered is in sync or has failed, for the lag timeout at most.
-func (r *Replicator) awaitStandbys(ctx context.Context, g *reign, offers []offer) error {
+func (r *Replicator) awaitStandbys(ctx context.Context, g *masterState, offers []offer) error {
 	timeout := time.NewTimer(r.config.LagTimeout)
 	defer timeout.Stop()
 	for _, o := range offers {
@@ -401,7 +403,7 @@ func (r *Replicator) awaitStandbys(ctx context.Context, g *reign, offers []offer
 }
 
 // warnIfAloneLocked logs a warning when fewer than Config.MinInSync standbys are in sync, and again whenever their number changes.
-func (r *Replicator) warnIfAloneLocked(g *reign) {
+func (r *Replicator) warnIfAloneLocked(g *masterState) {
 	insync := g.members()
 	if !g.returned.done || r.config.Alone == Wait || insync >= r.config.MinInSync || g.warned.alone && insync == g.warned.few {
 		return
@@ -415,8 +417,8 @@ func (r *Replicator) warnIfAloneLocked(g *reign) {
 	r.log.Warn("mirror: no standby is in sync, going on alone: messages in flight are held by this node only", "term", g.term.String())
 }
 
-// sayWaitingLocked logs when commits start and stop waiting for missing standbys.
-func (r *Replicator) sayWaitingLocked(g *reign) {
+// logWaitingLocked logs when commits start and stop waiting for missing standbys.
+func (r *Replicator) logWaitingLocked(g *masterState) {
 	short := g.shortLocked(r)
 	if !g.returned.done || r.config.Alone != Wait || short == g.warned.waits {
 		return

@@ -19,13 +19,13 @@ const (
 )
 
 var (
-	errSilent   = errors.New("silent for longer than cachesync.lag.timeout")
-	errNoAnswer = errors.New("does not answer")
-	errReignEnd = errors.New("this node does not lead any more")
-	errBadAck   = errors.New("acknowledges what was never sent")
-	errBehind   = errors.New("it came back with less than it had")
-	errOutrun   = errors.New("more is written than it takes")
-	errSlow     = errors.New("behind for longer than cachesync.lag.timeout")
+	errSilent    = errors.New("silent for longer than cachesync.lag.timeout")
+	errNoAnswer  = errors.New("does not answer")
+	errTermEnded = errors.New("this node does not lead any more")
+	errBadAck    = errors.New("acknowledges what was never sent")
+	errBehind    = errors.New("it came back with less than it had")
+	errOutrun    = errors.New("more is written than it takes")
+	errSlow      = errors.New("behind for longer than cachesync.lag.timeout")
 )
 
 // link replicates the master's log to one standby. It connects, sends what the standby lacks, and reconnects when the stream breaks. It
@@ -33,9 +33,9 @@ var (
 //
 // The link does the I/O. Its state is split into parts, each in a file link_*.go, which do not refer back to the link.
 type link struct {
-	r     *Replicator
-	reign *reign
-	peer  string
+	r           *Replicator
+	masterState *masterState
+	peer        string
 	// wake is signalled when there may be something to send.
 	wake  chan struct{}
 	first firstAttempt
@@ -67,9 +67,9 @@ type lane struct {
 	closing bool
 }
 
-func newLink(r *Replicator, g *reign, peer string) *link {
+func newLink(r *Replicator, g *masterState, peer string) *link {
 	return &link{
-		r: r, reign: g, peer: peer,
+		r: r, masterState: g, peer: peer,
 		wake:  make(chan struct{}, 1),
 		first: firstAttempt{answer: make(chan Answer, 1), settled: make(chan struct{})},
 		pulse: pulse{partedAt: time.Now()},
@@ -86,8 +86,8 @@ func (k *link) wakeUp() {
 	}
 }
 
-// longestRest limits the pause before retrying a standby that could not keep up.
-const longestRest = time.Minute
+// maxRetryPause limits the pause before retrying a standby that could not keep up.
+const maxRetryPause = time.Minute
 
 // run is the link's goroutine: it runs one stream after the other, with a pause between failed attempts.
 func (k *link) run() {
@@ -100,7 +100,7 @@ func (k *link) run() {
 			k.r.log.Warn("mirror: a peer does not answer, the term is sealed without it", "peer", k.peer, "waited", k.r.config.SealTimeout)
 		}
 		k.first.settle()
-		if k.reign.ctx.Err() != nil || !k.retryAfter(err) {
+		if k.masterState.ctx.Err() != nil || !k.retryAfter(err) {
 			return
 		}
 		if connected {
@@ -109,7 +109,7 @@ func (k *link) run() {
 		if k.progress.keepExhausted && errors.Is(err, errOutrun) {
 			// Another attempt would fail too at this write rate. Pausing for as long as this attempt took leaves half of the bandwidth to
 			// others, and still lets the standby join soon after the load drops.
-			if !wait.Sleep(k.reign.ctx, min(time.Since(begun), longestRest)) {
+			if !wait.Sleep(k.masterState.ctx, min(time.Since(begun), maxRetryPause)) {
 				return
 			}
 			continue
@@ -119,7 +119,7 @@ func (k *link) run() {
 			redialledAtOnce = true
 			continue
 		}
-		if redialledAtOnce = false; !wait.Sleep(k.reign.ctx, pause) {
+		if redialledAtOnce = false; !wait.Sleep(k.masterState.ctx, pause) {
 			return
 		}
 		pause = min(2*pause, redialLast)
@@ -139,7 +139,7 @@ func (k *link) retryAfter(err error) bool {
 	defer k.r.mu.Unlock()
 	if errors.Is(err, ErrGone) {
 		k.pulse.processEnded, k.set.joining = true, false
-		k.r.reviewLocked(k.reign)
+		k.r.reviewLocked(k.masterState)
 	}
 	if k.set.counts() {
 		return true
@@ -149,20 +149,20 @@ func (k *link) retryAfter(err error) bool {
 			return true
 		}
 	}
-	delete(k.reign.links, k.peer)
+	delete(k.masterState.links, k.peer)
 	return false
 }
 
 // runStream connects to the standby and replicates until the stream breaks. connected reports whether there was a stream.
 func (k *link) runStream() (connected bool, err error) {
-	ctx, cancel := context.WithCancelCause(k.reign.ctx)
+	ctx, cancel := context.WithCancelCause(k.masterState.ctx)
 	defer cancel(nil)
 	timeout := k.r.config.LagTimeout
 	if !k.first.over {
 		timeout = k.r.config.SealTimeout
 	}
 	timer := time.AfterFunc(timeout, func() { cancel(errNoAnswer) })
-	hello := Hello{Node: k.r.config.NodeID, Term: k.reign.term}
+	hello := Hello{Node: k.r.config.NodeID, Term: k.masterState.term}
 	stream, answer, err := k.r.peers.Replicate(ctx, k.peer, hello)
 	if !timer.Stop() {
 		return false, errNoAnswer
@@ -173,7 +173,7 @@ func (k *link) runStream() (connected bool, err error) {
 	}
 	k.first.answered(answer)
 	select {
-	case <-k.reign.opened:
+	case <-k.masterState.opened:
 	case <-ctx.Done():
 		return true, context.Cause(ctx)
 	}
@@ -185,7 +185,7 @@ func (k *link) refused(err error) {
 	var refused *RefusedError
 	if errors.As(err, &refused) {
 		k.r.mu.Lock()
-		k.r.refusedLocked(k.reign, refused.Term, k.peer)
+		k.r.refusedLocked(k.masterState, refused.Term, k.peer)
 		k.r.mu.Unlock()
 	}
 }
@@ -193,7 +193,7 @@ func (k *link) refused(err error) {
 // beginStreamLocked decides what the standby needs: a part of the log, or a snapshot and the log after that. From now on the log is kept
 // for it.
 func (k *link) beginStreamLocked(position cluster.Position) {
-	g := k.reign
+	g := k.masterState
 	k.stream, k.snapshot, k.underway = &lane{}, nil, underway{}
 	k.set.beginStream()
 	k.pulse.beginStream()
@@ -215,7 +215,7 @@ func (k *link) snapshotLocked() {
 // outrunLocked ends the stream of a standby that commits do not wait for, because it needs more of the log than may be kept. The link
 // connects again and sends a newer snapshot.
 func (k *link) outrunLocked() {
-	behind := k.reign.log.last() - k.progress.floor
+	behind := k.masterState.log.last() - k.progress.floor
 	if k.progress.keepMore(k.r.config.Backlog) {
 		k.r.log.Warn("mirror: more is written than a node that joins can take; it gets a newer snapshot", "peer", k.peer, "behind", behind)
 	} else {
@@ -231,13 +231,13 @@ func (k *link) outrunLocked() {
 // replicate serves one stream until it breaks, and returns why.
 func (k *link) replicate(ctx context.Context, cancel context.CancelCauseFunc, stream Stream, position cluster.Position) error {
 	k.r.mu.Lock()
-	if k.r.reign != k.reign {
+	if k.r.masterState != k.masterState {
 		k.r.mu.Unlock()
-		return errReignEnd
+		return errTermEnded
 	}
 	if k.stream == nil || k.stream.closing {
 		k.beginStreamLocked(position)
-		k.r.reviewLocked(k.reign)
+		k.r.reviewLocked(k.masterState)
 	}
 	k.stream.cancel, k.stream.out = cancel, stream
 	k.r.mu.Unlock()
@@ -266,9 +266,9 @@ func (k *link) detach() {
 	}
 	k.set.cancelJoin()
 	k.stream, k.snapshot = nil, nil
-	if k.r.reign == k.reign {
+	if k.r.masterState == k.masterState {
 		k.r.journal.goLocked()
-		k.reign.advanceLocked(k.r)
+		k.masterState.advanceLocked(k.r)
 		k.r.publishLocked()
 	}
 }

@@ -42,7 +42,7 @@ func (k *link) feed(ctx context.Context) error {
 		r.mu.Lock()
 		if lane.closing && !lane.sending {
 			lane.sending = true
-			leftOut := k.setDueLocked() && !k.reign.sets.proposed.Has(k.peer)
+			leftOut := k.setDueLocked() && !k.masterState.sets.proposed.Has(k.peer)
 			k.fillLocked(&lane.batch)
 			r.mu.Unlock()
 			if leftOut {
@@ -76,7 +76,7 @@ func (k *link) pumpLocked(heartbeat bool, limit int) {
 	lane.sending = true
 	// While the lock was released, the stream may have broken and the next one begun.
 	for k.stream == lane && k.readyLocked(heartbeat) {
-		if k.progress.unsent(&k.reign.log) > limit {
+		if k.progress.unsent(&k.masterState.log) > limit {
 			k.wakeUp()
 			break
 		}
@@ -103,8 +103,8 @@ func (k *link) pumpLocked(heartbeat bool, limit int) {
 
 // readyLocked reports whether there is something to send, and room for it.
 func (k *link) readyLocked(heartbeat bool) bool {
-	g := k.reign
-	if k.r.reign != g || k.stream == nil || k.stream.closing || !k.underway.hasRoom() {
+	g := k.masterState
+	if k.r.masterState != g || k.stream == nil || k.stream.closing || !k.underway.hasRoom() {
 		return false
 	}
 	return k.progress.next <= g.log.last() || k.set.unaware || k.setDueLocked() || heartbeat
@@ -196,7 +196,7 @@ func (k *link) noteSentLocked(size int, batch *Batch) {
 
 // fillLocked sets everything in a batch but its entries.
 func (k *link) fillLocked(b *Batch) {
-	g := k.reign
+	g := k.masterState
 	b.Entries, b.Member, b.Committed, b.Record = b.Entries[:0], k.set.member && !k.progress.behind, cluster.Position{}, nil
 	k.set.unaware = false
 	if b.Member {
@@ -212,11 +212,11 @@ func (k *link) fillLocked(b *Batch) {
 // because it will soon be excluded. A joining standby gets the set last: the set entitles it to take over, so by then no other member may
 // still be using the previous set.
 func (k *link) setDueLocked() bool {
-	proposed := &k.reign.sets.proposed
+	proposed := &k.masterState.sets.proposed
 	if k.set.sent >= proposed.Version || k.progress.behind && proposed.Has(k.peer) {
 		return false
 	}
-	return k.set.member || !proposed.Has(k.peer) || k.reign.membersKnowLocked(time.Now())
+	return k.set.member || !proposed.Has(k.peer) || k.masterState.membersKnowLocked(time.Now())
 }
 
 // takeLocked puts the next entries into the batch and returns their size.
@@ -226,7 +226,7 @@ func (k *link) takeLocked(b *Batch) int {
 	if !k.set.counts() && k.pulse.roundTrip < farAway {
 		limit = min(limit, joinerBatch)
 	}
-	b.Entries, size = k.progress.take(&k.reign.log, b.Entries, limit)
+	b.Entries, size = k.progress.take(&k.masterState.log, b.Entries, limit)
 	return size
 }
 
@@ -259,9 +259,9 @@ func (k *link) acknowledge(position cluster.Position) error {
 }
 
 func (k *link) acknowledgeLocked(position cluster.Position) error {
-	g := k.reign
-	if k.r.reign != g {
-		return errReignEnd
+	g := k.masterState
+	if k.r.masterState != g {
+		return errTermEnded
 	}
 	ours := position.Term == g.term
 	if k.underway.idle() || ours && position.Index >= k.progress.next {
@@ -278,7 +278,7 @@ func (k *link) acknowledgeLocked(position cluster.Position) error {
 	if !k.stream.ready {
 		k.wakeUp() // sendSnapshot or attend may wait for room in the window
 	}
-	review := k.set.acknowledge(answered, g.term, k.pulse.staleWordExpires(now, wordLife(*config)))
+	review := k.set.acknowledge(answered, g.term, k.pulse.staleReportExpires(now, reportLifetime(*config)))
 	if ours && !k.stream.closing && k.progress.acknowledge(position.Index) {
 		nearlyCaughtUp := k.progress.kept(&g.log) <= config.MessageBytes // one batch would bring it up to date
 		if !k.set.joining && nearlyCaughtUp && k.progress.keepsUp(g.marks.all(), now, config.LagTimeout) {

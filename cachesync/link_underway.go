@@ -7,14 +7,14 @@ const (
 	// gives the largest batches. On loopback with many writers its median latency was slightly lower than with two; a connection with a
 	// long round trip might benefit from more.
 	window = 1
-	// patiencePerMiB is added to the lag timeout for each MiB that a standby has to receive, so that a large message on a slow connection
+	// timeoutPerMiB is added to the lag timeout for each MiB that a standby has to receive, so that a large message on a slow connection
 	// is not mistaken for silence.
-	patiencePerMiB = 250 * time.Millisecond
+	timeoutPerMiB = 250 * time.Millisecond
 )
 
 // patience returns the lag timeout, extended by the time allowed for receiving bytes.
 func patience(lagTimeout time.Duration, bytes int) time.Duration {
-	return lagTimeout + time.Duration(bytes>>20)*patiencePerMiB
+	return lagTimeout + time.Duration(bytes>>20)*timeoutPerMiB
 }
 
 // underway is the part of a link that tracks the messages which were sent on the current stream and are not acknowledged yet.

@@ -32,7 +32,7 @@ func (k *link) whyLostLocked(now time.Time) error {
 
 // markLocked adds a mark for the current end of the log if any standby is behind it, at most once per every. It drops the marks that all
 // standbys have reached.
-func (g *reign) markLocked(now time.Time, every time.Duration) {
+func (g *masterState) markLocked(now time.Time, every time.Duration) {
 	reached := g.log.last()
 	for _, k := range g.links {
 		if k.stream != nil || k.set.counts() {
@@ -54,7 +54,7 @@ func (g *reign) markLocked(now time.Time, every time.Duration) {
 // paceLocked decides whether a responsive standby is slow: its lag has reached the lag timeout, extended by the size of what it lacks. It
 // returns the time until the next check.
 func (k *link) paceLocked(now time.Time) (left time.Duration) {
-	g, config := k.reign, &k.r.config
+	g, config := k.masterState, &k.r.config
 	lag, limit := k.progress.lag(g.marks.all(), now), patience(config.LagTimeout, g.log.after(k.progress.has))
 	recovered := k.progress.keepsUp(g.marks.all(), now, config.LagTimeout) && g.sets.proposed.Has(k.peer)
 	left, becameSlow := k.pulse.judgePace(now, lag, limit, config.aloneAfter(), recovered)
@@ -75,7 +75,7 @@ func (k *link) knowsToBeOutLocked(record Record, now time.Time) bool {
 		return true
 	}
 	informed := func(id string) bool {
-		other := k.reign.links[id] // nil for this node, whose Word always has Attached set while it is master
+		other := k.masterState.links[id] // nil for this node, whose SetReport always has Attached set while it is master
 		return record.Has(id) && (other == nil || other.set.vouchesFor(record, now))
 	}
 	return k.overdueLocked(now) && (k.pulse.silence(now) >= k.r.config.aloneAfter() || k.set.hasWitnesses(k.peer, informed))
@@ -83,7 +83,7 @@ func (k *link) knowsToBeOutLocked(record Record, now time.Time) bool {
 
 // wantedLocked returns the nodes that should form the in-sync set. It returns nil if the set cannot change yet, because an excluded standby
 // might still consider itself a member, or because too few members would remain.
-func (g *reign) wantedLocked(r *Replicator, now time.Time) []string {
+func (g *masterState) wantedLocked(r *Replicator, now time.Time) []string {
 	members := []string{r.config.NodeID}
 	var silent, slow []*link
 	for id, k := range g.links {
@@ -122,12 +122,12 @@ func (g *reign) wantedLocked(r *Replicator, now time.Time) []string {
 
 // caughtUpLocked reports whether the standby is joining and has every committed entry. In async mode, joining is enough.
 func (k *link) caughtUpLocked() bool {
-	return k.set.joining && (k.progress.has >= k.reign.committed || k.r.config.Mode == Async)
+	return k.set.joining && (k.progress.has >= k.masterState.committed || k.r.config.Mode == Async)
 }
 
 // reviewLocked proposes a new in-sync set if the wanted members have changed, and makes the proposed set effective if that is safe.
-func (r *Replicator) reviewLocked(g *reign) {
-	if r.reign != g || g == nil || g.stage < leading {
+func (r *Replicator) reviewLocked(g *masterState) {
+	if r.masterState != g || g == nil || g.stage < leading {
 		return
 	}
 	now := time.Now()
@@ -135,11 +135,11 @@ func (r *Replicator) reviewLocked(g *reign) {
 		r.proposeLocked(g, wanted)
 	}
 	r.takeEffectLocked(g, now)
-	r.sayWaitingLocked(g)
+	r.logWaitingLocked(g)
 }
 
 // proposeLocked creates the next in-sync set, queues it for the store, and wakes the links to send it.
-func (r *Replicator) proposeLocked(g *reign, members []string) {
+func (r *Replicator) proposeLocked(g *masterState, members []string) {
 	g.sets.proposed = Record{
 		InSyncSet:  cluster.InSyncSet{Term: g.term, Version: g.sets.proposed.Version + 1, Members: members},
 		AloneAfter: r.config.aloneAfter(),
@@ -154,7 +154,7 @@ func (r *Replicator) proposeLocked(g *reign, members []string) {
 }
 
 // takeEffectLocked makes the proposed set effective if recordedLocked allows it.
-func (r *Replicator) takeEffectLocked(g *reign, now time.Time) {
+func (r *Replicator) takeEffectLocked(g *masterState, now time.Time) {
 	if g.sets.effective.Version == g.sets.proposed.Version || !r.recordedLocked(g, now) {
 		return
 	}
@@ -185,13 +185,13 @@ func (r *Replicator) takeEffectLocked(g *reign, now time.Time) {
 
 // letLeadGoOnLocked unblocks Lead once the standby is in the effective set and has the first entry of the term.
 func (k *link) letLeadGoOnLocked() {
-	if k.set.member && k.reign.sets.effective.Version > 0 && k.progress.has > k.reign.base.Index {
+	if k.set.member && k.masterState.sets.effective.Version > 0 && k.progress.has > k.masterState.base.Index {
 		k.first.settle()
 	}
 }
 
-// membersKnowLocked reports whether the remaining members have acknowledged the proposed set, and their earlier Words have expired.
-func (g *reign) membersKnowLocked(now time.Time) bool {
+// membersKnowLocked reports whether the remaining members have acknowledged the proposed set, and their earlier SetReports have expired.
+func (g *masterState) membersKnowLocked(now time.Time) bool {
 	for id, k := range g.links {
 		if k.set.member && g.sets.proposed.Has(id) && !k.set.vouchesFor(g.sets.proposed, now) {
 			return false
@@ -202,7 +202,7 @@ func (g *reign) membersKnowLocked(now time.Time) bool {
 
 // recordedLocked reports whether the proposed set may take effect: all its members have acknowledged it, the quorum (if any) has recorded
 // it, and no excluded standby can still consider itself a member.
-func (r *Replicator) recordedLocked(g *reign, now time.Time) bool {
+func (r *Replicator) recordedLocked(g *masterState, now time.Time) bool {
 	if !r.knownLocked(g) || !r.offeredLocked(g) {
 		return false
 	}
@@ -215,7 +215,7 @@ func (r *Replicator) recordedLocked(g *reign, now time.Time) bool {
 }
 
 // knownLocked reports whether every member of the proposed set has it, on disk if the member has a store.
-func (r *Replicator) knownLocked(g *reign) bool {
+func (r *Replicator) knownLocked(g *masterState) bool {
 	if r.journal.store != nil && r.journal.written < g.sets.ticket {
 		return false
 	}
@@ -229,7 +229,7 @@ func (r *Replicator) knownLocked(g *reign) bool {
 
 // offeredLocked asks the quorum to record the proposed set, and reports whether it has. It is called only after all members have
 // acknowledged the set. This order guarantees that a member which lacks a set recorded by the quorum has lost its data.
-func (r *Replicator) offeredLocked(g *reign) bool {
+func (r *Replicator) offeredLocked(g *masterState) bool {
 	if g.sets.recorder == nil {
 		return true
 	}
@@ -263,7 +263,7 @@ func (r *Replicator) firstSetLocked(offers []offer) (members []string, last Reco
 }
 
 // beforeLocked returns the members that have every commit until the offered set takes effect, or nil once it has.
-func (g *reign) beforeLocked() []string {
+func (g *masterState) beforeLocked() []string {
 	switch g.sets.effective.Version {
 	case g.sets.offered.Version:
 		return nil
@@ -274,13 +274,13 @@ func (g *reign) beforeLocked() []string {
 }
 
 // shortLocked reports whether there are too few members to commit. With cachesync.alone=wait the missing members then stay in the set.
-func (g *reign) shortLocked(r *Replicator) bool {
+func (g *masterState) shortLocked(r *Replicator) bool {
 	least := r.config.minSize()
 	return len(g.sets.effective.Members) < least || r.config.Alone == Wait && 1+g.members() < least
 }
 
 // durableLocked returns the index up to which this term's log is in this node's store.
-func (g *reign) durableLocked(r *Replicator) uint64 {
+func (g *masterState) durableLocked(r *Replicator) uint64 {
 	if r.journal.store == nil {
 		return g.log.last()
 	}

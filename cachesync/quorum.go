@@ -8,8 +8,8 @@ import (
 
 // quorumRecorder passes the in-sync sets of one term to the Recorder, one at a time. A newer set supersedes an unrecorded one.
 type quorumRecorder struct {
-	r     *Replicator
-	reign *reign
+	r           *Replicator
+	masterState *masterState
 	// proposed holds the next set to record.
 	proposed chan Record
 	// cancel cancels the recording in progress. It is guarded by Replicator.mu.
@@ -17,11 +17,11 @@ type quorumRecorder struct {
 }
 
 // newQuorumRecorder returns nil if there is no Recorder.
-func newQuorumRecorder(r *Replicator, g *reign) *quorumRecorder {
+func newQuorumRecorder(r *Replicator, g *masterState) *quorumRecorder {
 	if r.recorder == nil {
 		return nil
 	}
-	q := &quorumRecorder{r: r, reign: g, proposed: make(chan Record, 1), cancel: func() {}}
+	q := &quorumRecorder{r: r, masterState: g, proposed: make(chan Record, 1), cancel: func() {}}
 	r.links.Go(q.run)
 	return q
 }
@@ -42,7 +42,7 @@ func (q *quorumRecorder) run() {
 		select {
 		case record := <-q.proposed:
 			q.record(record)
-		case <-q.reign.ctx.Done():
+		case <-q.masterState.ctx.Done():
 			return
 		}
 	}
@@ -50,11 +50,11 @@ func (q *quorumRecorder) run() {
 
 // record retries until a quorum has recorded the set, a newer set supersedes it, or the term ends.
 func (q *quorumRecorder) record(record Record) {
-	ctx, cancel := context.WithCancel(q.reign.ctx)
+	ctx, cancel := context.WithCancel(q.masterState.ctx)
 	defer cancel()
 	q.r.mu.Lock()
 	q.cancel = cancel
-	superseded := q.reign.sets.offered.Version != record.Version
+	superseded := q.masterState.sets.offered.Version != record.Version
 	q.r.mu.Unlock()
 	if superseded {
 		return
@@ -71,6 +71,6 @@ func (q *quorumRecorder) record(record Record) {
 	}
 	q.r.mu.Lock()
 	defer q.r.mu.Unlock()
-	q.reign.sets.recorded = max(q.reign.sets.recorded, record.Version)
-	q.r.reviewLocked(q.reign)
+	q.masterState.sets.recorded = max(q.masterState.sets.recorded, record.Version)
+	q.r.reviewLocked(q.masterState)
 }

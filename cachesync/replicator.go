@@ -37,19 +37,19 @@ type Replicator struct {
 	// elsewhere queues the reports for FinishedElsewhere.
 	elsewhere *undelivered[Elsewhere]
 
-	mu     sync.Mutex // guards the fields below, and the fields of reign, link and Session that are documented so
+	mu     sync.Mutex // guards the fields below, and the fields of masterState, link and Session that are documented so
 	room   *sync.Cond // on mu: the backlog has shrunk, or the term has ended
 	closed bool
 	table  *ledger.Table
 	// promise holds the highest term that this node has led or followed, and the latest in-sync set that it has created or received. Lower
 	// terms are refused.
-	promise   Promise
-	refusedBy cluster.Term
-	reign     *reign    // nil unless this node leads, or is about to
-	following following // zero while reign is not nil
-	journal   *journal
-	changed   chan struct{} // closed and replaced at every change that watchers must see immediately
-	resting   bool          // a watcher has stopped polling, and must be woken when the position advances
+	promise     Promise
+	refusedBy   cluster.Term
+	masterState *masterState // nil unless this node leads, or is about to
+	following   following    // zero while masterState is not nil
+	journal     *journal
+	changed     chan struct{} // closed and replaced at every change that watchers must see immediately
+	resting     bool          // a watcher has stopped polling, and must be woken when the position advances
 }
 
 // Parts are the dependencies of a Replicator.
@@ -136,7 +136,7 @@ func (r *Replicator) Run(ctx context.Context) error {
 	r.mu.Lock()
 	r.closed = true
 	r.following.session = nil
-	r.endReignLocked()
+	r.endTermLocked()
 	r.journal.stopLocked()
 	r.mu.Unlock()
 	err := r.awaitJournal()
@@ -174,7 +174,7 @@ func (r *Replicator) awaitJournal() error {
 // writtenLocked is called by the journal after each write to the store.
 func (r *Replicator) writtenLocked() {
 	r.room.Broadcast()
-	g := r.reign
+	g := r.masterState
 	if g == nil || g.stage < leading {
 		return
 	}
@@ -225,11 +225,11 @@ func (r *Replicator) expire(now time.Time) time.Duration {
 	if !r.following.heard.IsZero() {
 		soon(r.following.heard.Add(r.config.LagTimeout).Sub(r.now())) // this node may be out of sync from then on
 	}
-	if r.reign == nil {
+	if r.masterState == nil {
 		return next
 	}
-	r.reign.markLocked(now, r.config.LagTimeout/8)
-	for _, k := range r.reign.links {
+	r.masterState.markLocked(now, r.config.LagTimeout/8)
+	for _, k := range r.masterState.links {
 		if k.set.counts() && k.stream != nil {
 			soon(k.paceLocked(now))
 		}
@@ -239,15 +239,15 @@ func (r *Replicator) expire(now time.Time) time.Duration {
 		}
 		soon(k.underway.silenceLimit(r.config.LagTimeout) - silence)
 		soon(r.config.aloneAfter() - silence)
-		for _, other := range r.reign.links {
+		for _, other := range r.masterState.links {
 			soon(other.set.trustedFrom.Sub(now)) // the standby may be excluded from then on
 		}
 		if k.overdueLocked(now) {
 			k.expelLocked()
 		}
 	}
-	r.reviewLocked(r.reign)
-	r.reign.advanceLocked(r)
+	r.reviewLocked(r.masterState)
+	r.masterState.advanceLocked(r)
 	return next
 }
 
@@ -265,7 +265,7 @@ func (r *Replicator) movedLocked() {
 	}
 }
 
-// Changed returns a channel that is closed after the next change to the result of Word. It may also be closed spuriously.
+// Changed returns a channel that is closed after the next change to the result of SetReport. It may also be closed spuriously.
 func (r *Replicator) Changed() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -281,8 +281,8 @@ func (r *Replicator) State() cluster.MirrorState {
 
 func (r *Replicator) stateLocked() cluster.MirrorState {
 	record := r.promise.Record
-	if r.reign != nil && r.reign.sets.recorder != nil {
-		record = r.reign.sets.offered
+	if r.masterState != nil && r.masterState.sets.recorder != nil {
+		record = r.masterState.sets.offered
 	}
 	s := cluster.MirrorState{
 		Position: r.table.Position(), RefusedBy: r.refusedBy,
@@ -290,7 +290,7 @@ func (r *Replicator) stateLocked() cluster.MirrorState {
 		SetMembers: record.Members, Async: r.config.Mode == Async, MinInSyncStandbys: r.config.MinInSync,
 		Stalled: errors.Is(r.journal.fault(), ErrHung),
 	}
-	if g := r.reign; g != nil && g.stage == leading {
+	if g := r.masterState; g != nil && g.stage == leading {
 		s.Leading, s.SetBefore = true, g.beforeLocked()
 		s.InSync = g.committed == s.Position.Index
 		s.InSyncStandbys = g.members()
@@ -311,7 +311,7 @@ func (r *Replicator) Watch(ctx context.Context, changed func(cluster.MirrorState
 		r.mu.Lock()
 		state, again := r.stateLocked(), r.changed
 		same := !first && reflect.DeepEqual(state, last)
-		// A standby that no master waits for derives its state from its peers' Words. Their changes are not signalled, so keep polling.
+		// A standby that no master waits for derives its state from its peers' SetReports. Their changes are not signalled, so keep polling.
 		rest := looked && same && (state.Leading || r.countedOnLocked(r.now()))
 		r.resting = r.resting || rest
 		r.mu.Unlock()
@@ -347,18 +347,18 @@ func (r *Replicator) Follow() (refusedBy cluster.Term) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	refusedBy, r.refusedBy = r.refusedBy, cluster.Term{}
-	r.endReignLocked()
+	r.endTermLocked()
 	r.publishLocked()
 	return refusedBy
 }
 
-// endReignLocked stops sealing or leading, if this node is doing either. The links exit asynchronously.
-func (r *Replicator) endReignLocked() {
-	g := r.reign
+// endTermLocked stops sealing or leading, if this node is doing either. The links exit asynchronously.
+func (r *Replicator) endTermLocked() {
+	g := r.masterState
 	if g == nil {
 		return
 	}
-	r.reign = nil
+	r.masterState = nil
 	g.cancel()
 	g.abandonLocked(r.settler)
 	r.room.Broadcast()
@@ -366,8 +366,8 @@ func (r *Replicator) endReignLocked() {
 }
 
 // refusedLocked ends the term of g if by is a higher term.
-func (r *Replicator) refusedLocked(g *reign, by cluster.Term, peer string) {
-	if r.reign != g || g == nil || !g.term.Less(by) {
+func (r *Replicator) refusedLocked(g *masterState, by cluster.Term, peer string) {
+	if r.masterState != g || g == nil || !g.term.Less(by) {
 		return
 	}
 	if r.promise.Term.Less(by) {
@@ -377,6 +377,6 @@ func (r *Replicator) refusedLocked(g *reign, by cluster.Term, peer string) {
 	}
 	r.refusedBy = by
 	g.refused = &RefusedError{Peer: peer, Term: by}
-	r.endReignLocked()
+	r.endTermLocked()
 	r.log.Warn("mirror: a higher term has begun, this node stops writing", "term", g.term.String(), "higher", by.String(), "peer", peer)
 }

@@ -30,7 +30,7 @@ func (r *Replicator) Accept(hello Hello) (*Session, error) {
 	if err := r.acceptableLocked(hello); err != nil {
 		return nil, err
 	}
-	r.refusedLocked(r.reign, hello.Term, hello.Node)
+	r.refusedLocked(r.masterState, hello.Term, hello.Node)
 	if r.promise.Term != hello.Term {
 		r.promise.Term = hello.Term
 		r.journal.promisedLocked(r.promise)
@@ -82,9 +82,9 @@ func (r *Replicator) acceptableLocked(hello Hello) error {
 // session has changed the table since.
 func (s *Session) Answer() Answer { return s.answer }
 
-// heardLocked notes a message from the master. The message may have waited in a buffer, so it proves only that the master was alive after
+// noteContactLocked notes a message from the master. The message may have waited in a buffer, so it proves only that the master was alive after
 // this node's previous acknowledgement.
-func (s *Session) heardLocked() {
+func (s *Session) noteContactLocked() {
 	s.r.following.heard = s.answered
 	s.answered = s.r.now()
 }
@@ -123,7 +123,7 @@ func (s *Session) storedLocked() (cluster.Position, error) {
 	if err := s.r.journal.awaitLocked(s.r.journal.queued); err != nil {
 		return cluster.Position{}, err
 	}
-	s.heardLocked()
+	s.noteContactLocked()
 	return position, nil
 }
 
@@ -206,7 +206,7 @@ func (r *Replicator) Offer(hello Hello, beyond *ledger.Log) (*ledger.Snapshot, e
 	switch {
 	case hello.Term.Less(r.promise.Term):
 		return nil, &RefusedError{Peer: r.config.NodeID, Term: r.promise.Term}
-	case hello.Term != r.promise.Term || r.reign != nil:
+	case hello.Term != r.promise.Term || r.masterState != nil:
 		return nil, &RefusedError{Peer: r.config.NodeID, Reason: "the table is only given to a node that has said hello with the same term"}
 	}
 	snapshot := r.table.Snapshot()

@@ -24,45 +24,45 @@ type following struct {
 	legacy bool
 }
 
-// wordLife is how long the last Word of a peer counts as current.
-func wordLife(c Config) time.Duration { return c.LagTimeout / 4 }
+// reportLifetime is how long the last SetReport of a peer counts as current.
+func reportLifetime(c Config) time.Duration { return c.LagTimeout / 4 }
 
-// hearsLocked reports whether the last contact with the master is within the lag timeout.
-func (r *Replicator) hearsLocked(now time.Time) bool {
+// inContactLocked reports whether the last contact with the master is within the lag timeout.
+func (r *Replicator) inContactLocked(now time.Time) bool {
 	return !r.following.heard.IsZero() && now.Sub(r.following.heard) < r.config.LagTimeout
 }
 
 // countedOnLocked reports whether this node is in contact with a master whose commits wait for it.
 func (r *Replicator) countedOnLocked(now time.Time) bool {
 	record := r.promise.Record
-	return r.hearsLocked(now) && (r.following.legacy || record.Has(r.config.NodeID) && record.Term == r.following.term)
+	return r.inContactLocked(now) && (r.following.legacy || record.Has(r.config.NodeID) && record.Term == r.following.term)
 }
 
 // inSyncLocked reports whether this standby has every committed change: it is in its latest in-sync set, and no newer set that excludes it
 // can have taken effect.
 func (r *Replicator) inSyncLocked(now time.Time) bool {
 	record := r.promise.Record
-	return r.countedOnLocked(now) || !r.following.legacy && record.Has(r.config.NodeID) && r.nobodyWentOnLocked(record, now)
+	return r.countedOnLocked(now) || !r.following.legacy && record.Has(r.config.NodeID) && r.noLaterSetLocked(record, now)
 }
 
-// nobodyWentOnLocked reports whether the other members of record cannot have formed a set without this node, although this node has lost
-// contact with the master. It returns false if a member has no current Word, or may still be in contact with the master.
-func (r *Replicator) nobodyWentOnLocked(record Record, now time.Time) bool {
-	words := make(map[string]Word)
+// noLaterSetLocked reports whether the other members of record cannot have formed a set without this node, although this node has lost
+// contact with the master. It returns false if a member has no current SetReport, or may still be in contact with the master.
+func (r *Replicator) noLaterSetLocked(record Record, now time.Time) bool {
+	setReports := make(map[string]SetReport)
 	for _, peer := range r.peers.Known() {
-		if record.Stamp().Compare(cluster.SetStamp{Term: peer.Word.Term, Version: peer.Word.Version}) < 0 {
-			return false // a newer set exists, however old the Word is
+		if record.Stamp().Compare(cluster.SetStamp{Term: peer.SetReport.Term, Version: peer.SetReport.Version}) < 0 {
+			return false // a newer set exists, however old the SetReport is
 		}
-		if now.Sub(peer.Asked) < wordLife(r.config) {
-			words[peer.ID] = peer.Word
+		if now.Sub(peer.Asked) < reportLifetime(r.config) {
+			setReports[peer.ID] = peer.SetReport
 		}
 	}
 	suspects, master := 0, false
 	for _, id := range record.Members {
-		word := words[id]
+		setReport := setReports[id]
 		switch {
 		case id == r.config.NodeID:
-		case !word.Term.IsZero() && !word.Attached:
+		case !setReport.Term.IsZero() && !setReport.Attached:
 		default:
 			suspects++
 			master = master || id == record.Term.Node
@@ -73,13 +73,13 @@ func (r *Replicator) nobodyWentOnLocked(record Record, now time.Time) bool {
 		!r.following.heard.IsZero() && now.Sub(r.following.heard) < record.AloneAfter
 }
 
-// Word returns this node's status report, which its peers use to decide whether they are in sync. ask is true if this node needs their
+// SetReport returns this node's status report, which its peers use to decide whether they are in sync. ask is true if this node needs their
 // reports.
-func (r *Replicator) Word() (word Word, ask bool) {
+func (r *Replicator) SetReport() (setReport SetReport, ask bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	hears := r.hearsLocked(r.now())
+	inContact := r.inContactLocked(r.now())
 	record := r.promise.Record
-	word = Word{Term: record.Term, Version: record.Version, Attached: r.reign != nil || hears}
-	return word, !word.Attached && record.Has(r.config.NodeID)
+	setReport = SetReport{Term: record.Term, Version: record.Version, Attached: r.masterState != nil || inContact}
+	return setReport, !setReport.Attached && record.Has(r.config.NodeID)
 }

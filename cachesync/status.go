@@ -62,7 +62,7 @@ func (r *Replicator) Status() Status {
 			s.Fault = fault.Error()
 		}
 	}
-	g := r.reign
+	g := r.masterState
 	if g == nil || g.stage < leading {
 		if !r.following.heard.IsZero() {
 			s.Heard = max(0, r.now().Sub(r.following.heard))

@@ -19,7 +19,7 @@ type Taker interface {
 //
 // adopt runs in the background until ctx ends. Wait for m.adopting only after the workload has stopped, because only that is certain to end
 // a TakeUp.
-func (n *Node) adopt(ctx context.Context, m *mastership) {
+func (n *Node) adopt(ctx context.Context, m *masterState) {
 	adopter, serves := m.plugin.(contract.Adopter)
 	taker, takes := m.workload.(Taker)
 	if serves && takes {

@@ -147,14 +147,14 @@ func (a *AgentLink) passBy(ctx context.Context, when string, at profiler.Joinpoi
 // After implements profiler.Hook.
 func (a *AgentLink) After(ctx context.Context, at profiler.Joinpoint, failure error) {
 	if !slices.Contains(a.observed, at.Kind) {
-		a.tellAfter(ctx, at, failure)
+		a.notifyAfter(ctx, at, failure)
 		return
 	}
 	ctx = promoted(context.WithoutCancel(ctx))
-	a.events.add(func() { a.tellAfter(ctx, at, failure) })
+	a.events.add(func() { a.notifyAfter(ctx, at, failure) })
 }
 
-func (a *AgentLink) tellAfter(ctx context.Context, at profiler.Joinpoint, failure error) {
+func (a *AgentLink) notifyAfter(ctx context.Context, at profiler.Joinpoint, failure error) {
 	agent, up := a.willing()
 	if !up {
 		return

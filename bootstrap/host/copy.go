@@ -13,7 +13,7 @@ const copyLook = 50 * time.Millisecond
 
 // awaitCopy waits while only this node has the mirror's messages and a standby, perhaps just started, is catching up. Otherwise the
 // messages would leave with this node, especially held ones, which a drain does not wait for.
-func (n *Node) awaitCopy(ctx context.Context, m *mastership) {
+func (n *Node) awaitCopy(ctx context.Context, m *masterState) {
 	if m.plugin == nil {
 		return
 	}

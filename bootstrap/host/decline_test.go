@@ -23,7 +23,7 @@ func TestMasterThatDeclinesDoesNotOpen(t *testing.T) {
 		e.noteLocked(contract.RoleReport{Role: contract.RoleMaster, Term: term, EchoClock: clock(), Valid: time.Second})
 		return term
 	}
-	e.set(func(h *health) { h.canLead, h.atRest = true, true })
+	e.set(func(h *health) { h.canLead, h.idle = true, true })
 
 	term := lead(7)
 	if r := e.report(); r.AtRest || *r.Heard != term {
@@ -51,7 +51,7 @@ func TestOpenedIsNotAtRest(t *testing.T) {
 	clock := func() time.Duration { return time.Second }
 	e := newElection(slog.New(slog.DiscardHandler), clock, time.Second)
 	e.gate = gate.New(gate.Config{Clock: clock})
-	e.set(func(h *health) { h.canLead, h.atRest = true, true })
+	e.set(func(h *health) { h.canLead, h.idle = true, true })
 	_, _, session := e.link.get()
 	e.take(contract.RoleReport{Role: contract.RoleMaster, Term: contract.Term{Number: 7, Node: "a"}, EchoClock: clock(), Valid: time.Second}, session)
 	if pass, _, _ := e.tryOpen(); pass == nil {
@@ -76,7 +76,7 @@ func TestResignedTermDoesNotComeBack(t *testing.T) {
 	e := newElection(slog.New(slog.DiscardHandler), clock, time.Second)
 	e.gate = gate.New(gate.Config{Clock: clock})
 	e.link.set(deafFailover{})
-	e.set(func(h *health) { h.canLead, h.atRest = true, true })
+	e.set(func(h *health) { h.canLead, h.idle = true, true })
 	_, _, session := e.link.get()
 	lead := func(number uint64) contract.Term {
 		term := contract.Term{Number: number, Node: "a"}

@@ -9,10 +9,10 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// strangeMaster is a master that the mirror can reach but the election cannot. Nodes whose elections are cut off from each other (a
+// unseenMaster is a master that the mirror can reach but the election cannot. Nodes whose elections are cut off from each other (a
 // different failover.port, a firewall) may still share a mirror. Each would elect itself and depose the other through the mirror,
 // endlessly. So a node does not stand for election while its mirror is in contact with such a master.
-type strangeMaster struct {
+type unseenMaster struct {
 	term contract.Term
 	// until is when this record expires, unless the mirror has contact with that master again.
 	until time.Duration
@@ -24,7 +24,7 @@ type strangeMaster struct {
 // disagreementLocked returns why this node must not stand for election if its mirror is in contact with a master whose term the election
 // has not seen. Otherwise it returns "".
 func (e *election) disagreementLocked(now time.Duration) string {
-	s := e.health.stranger
+	s := e.health.unseen
 	if now >= s.until || !e.terms.heard.Less(s.term) {
 		return ""
 	}
@@ -36,13 +36,13 @@ func (e *election) disagreementLocked(now time.Duration) string {
 		"cachesync.port of their own", s.term.Node, s.term, remedy)
 }
 
-// lookForStranger checks whether the election also sees the master that this node's mirror follows.
-func (l *MirrorLink) lookForStranger(ctx context.Context, replaced <-chan struct{}, s contract.MirrorStatus) {
+// checkUnseenMaster checks whether the election also sees the master that this node's mirror follows.
+func (l *MirrorLink) checkUnseenMaster(ctx context.Context, replaced <-chan struct{}, s contract.MirrorStatus) {
 	e := l.election
 	e.mu.Lock()
-	suspect, suspected := e.health.stranger.term, e.disagreementLocked(e.clock()) != ""
+	suspect, suspected := e.health.unseen.term, e.disagreementLocked(e.clock()) != ""
 	follows := !s.State.Leading && s.MasterID != l.opt.NodeID && s.MasterID != "" && s.State.SetTerm.Node == s.MasterID &&
-		s.Heard != nil && *s.Heard < l.strangerLasts() && e.terms.heard.Less(s.State.SetTerm)
+		s.Heard != nil && *s.Heard < l.unseenMasterLasts() && e.terms.heard.Less(s.State.SetTerm)
 	e.mu.Unlock()
 	if follows {
 		suspect = s.State.SetTerm
@@ -60,7 +60,7 @@ func (l *MirrorLink) lookForStranger(ctx context.Context, replaced <-chan struct
 		return
 	}
 	if follows {
-		l.updateHealth(replaced, func(h *health) { l.noteStranger(h, suspect, l.strangerLasts()-*s.Heard) })
+		l.updateHealth(replaced, func(h *health) { l.noteUnseenMaster(h, suspect, l.unseenMasterLasts()-*s.Heard) })
 	}
 	l.logDisagreement()
 }
@@ -77,22 +77,22 @@ func (l *MirrorLink) electionSees(ctx context.Context, node string) bool {
 	return err == nil && slices.ContainsFunc(status.Peers, func(p contract.ElectionPeer) bool { return p.NodeID == node && p.Age < l.opt.Election.Patience })
 }
 
-// strangerLasts is how long a strangeMaster is remembered after its last message. A mirror receives from its master once a second and needs
+// unseenMasterLasts is how long a unseenMaster is remembered after its last message. A mirror receives from its master once a second and needs
 // as long to find it, so with a short failover.delay this exceeds the election's detection time.
-func (l *MirrorLink) strangerLasts() time.Duration {
+func (l *MirrorLink) unseenMasterLasts() time.Duration {
 	return max(l.opt.Election.Patience, 3*time.Second)
 }
 
-// noteStranger records the term of a master that the mirror has seen, for the duration lasts.
-func (l *MirrorLink) noteStranger(h *health, term contract.Term, lasts time.Duration) {
+// noteUnseenMaster records the term of a master that the mirror has seen, for the duration lasts.
+func (l *MirrorLink) noteUnseenMaster(h *health, term contract.Term, lasts time.Duration) {
 	if l.opt.Election.Unnamed || l.opt.Part == Alone {
 		return // Members of an Interlok cluster name no terms.
 	}
 	now := l.opt.Clock()
-	if h.stranger.term != term || now >= h.stranger.until {
-		h.stranger = strangeMaster{term: term, since: now}
+	if h.unseen.term != term || now >= h.unseen.until {
+		h.unseen = unseenMaster{term: term, since: now}
 	}
-	h.stranger.until = max(h.stranger.until, now+lasts)
+	h.unseen.until = max(h.unseen.until, now+lasts)
 }
 
 // logDisagreement logs once that the election and the mirror disagree, if that lasts longer than the detection time.
@@ -101,12 +101,12 @@ func (l *MirrorLink) logDisagreement() {
 	e.mu.Lock()
 	now := e.clock()
 	why := e.disagreementLocked(now)
-	tell := why != "" && !e.health.stranger.logged && now-e.health.stranger.since >= l.opt.Election.Patience
-	if tell {
-		e.health.stranger.logged = true
+	notify := why != "" && !e.health.unseen.logged && now-e.health.unseen.since >= l.opt.Election.Patience
+	if notify {
+		e.health.unseen.logged = true
 	}
 	e.mu.Unlock()
-	if tell {
+	if notify {
 		l.log.Error("election and mirror disagree, and this node stands by", "reason", why)
 	}
 }

@@ -77,8 +77,8 @@ type health struct {
 	// canLead is set when the workload is built and ready for a promotion. Otherwise reason explains why not.
 	canLead bool
 	reason  string
-	// atRest is set while no work is in progress.
-	atRest bool
+	// idle is set while no work is in progress.
+	idle   bool
 	mirror mirrorHealth
 	// fencedBy is the latest term that a receiver has fenced this node off with; zero if none has.
 	fencedBy contract.Term
@@ -89,8 +89,8 @@ type health struct {
 	// unready is why the warm program cannot be promoted; empty if it can, or if there is none.
 	unready  string
 	setbacks setbacks
-	// stranger is a master that the mirror sees but the election does not.
-	stranger strangeMaster
+	// unseen is a master that the mirror sees but the election does not.
+	unseen unseenMaster
 }
 
 // mirrorHealth is what is known of this node's mirror.
@@ -408,12 +408,12 @@ func (e *election) report() contract.HostReport {
 		e.terms.reported = later
 	}
 	canLead, reason := e.standLocked(now)
-	atRest, led := e.health.atRest && e.declineLocked(canLead), e.terms.led
+	idle, led := e.health.idle && e.declineLocked(canLead), e.terms.led
 	if e.latest.Role == contract.RoleMaster && e.latest.Term == e.terms.declined && canLead {
 		canLead, reason = false, "it has given up term "+e.terms.declined.String() // until the election demotes this node
 	}
 	return contract.HostReport{
-		Clock: now, GateOpen: g.Open, Term: g.Term, AtRest: atRest, Heard: &led, CanLead: canLead, Reason: reason,
+		Clock: now, GateOpen: g.Open, Term: g.Term, AtRest: idle, Heard: &led, CanLead: canLead, Reason: reason,
 		Mirror: mirror.Position, MirrorInSync: mirror.InSync, MirrorAddress: mirror.Address,
 		MirrorKnown: e.health.mirror.absent || e.health.mirror.last != nil, NoMirror: e.health.mirror.absent,
 		Set:      contract.InSyncSet{Term: mirror.SetTerm, Version: mirror.SetVersion, Members: mirror.SetMembers, Before: mirror.SetBefore},
@@ -447,7 +447,7 @@ func (e *election) tryOpen() (*gate.Pass, contract.RoleReport, <-chan struct{}) 
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if r := e.latest; r.Role == contract.RoleMaster && r.Term != e.terms.declined && r.EchoClock+r.Valid > e.clock() {
-		e.health.atRest = false
+		e.health.idle = false
 		e.ask()
 		return e.gate.Open(r.Term, r.EchoClock, r.EchoClock+r.Valid), r, nil
 	}

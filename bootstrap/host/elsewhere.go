@@ -20,7 +20,7 @@ const concludeTimeout = 30 * time.Second
 
 // conclude subscribes to the messages that returning nodes finished while cut off, and makes the workload drop its copies of them. It runs
 // in the background in the same way as adopt.
-func (n *Node) conclude(ctx context.Context, m *mastership) {
+func (n *Node) conclude(ctx context.Context, m *masterState) {
 	reconciler, serves := m.plugin.(contract.Reconciler)
 	if concluder, concludes := m.workload.(Concluder); serves && concludes {
 		m.adopting.Go(func() {

@@ -12,10 +12,10 @@ type eventQueue struct {
 	empty   chan struct{} // guarded by mu; closed when the goroutine has ended, nil while there is none
 }
 
-func (q *eventQueue) add(tell func()) {
+func (q *eventQueue) add(notify func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.waiting = append(q.waiting, tell)
+	q.waiting = append(q.waiting, notify)
 	if q.empty == nil {
 		q.empty = make(chan struct{})
 		go q.run()
@@ -31,10 +31,10 @@ func (q *eventQueue) run() {
 			q.mu.Unlock()
 			return
 		}
-		tell := q.waiting[0]
+		notify := q.waiting[0]
 		q.waiting = q.waiting[1:]
 		q.mu.Unlock()
-		tell()
+		notify()
 	}
 }
 

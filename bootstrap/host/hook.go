@@ -257,7 +257,7 @@ func (n *Node) startHooks(ctx context.Context) (end func()) {
 
 // showMaster queues the role hooks of one term: master while the gate is open, standby as soon as it closes. A lapsed lease may be renewed
 // in the same term, but after the detection time another node may be master.
-func (n *Node) showMaster(m *mastership) {
+func (n *Node) showMaster(m *masterState) {
 	if n.hooks == nil {
 		return
 	}

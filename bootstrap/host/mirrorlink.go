@@ -95,7 +95,7 @@ func (l *MirrorLink) watch(ctx context.Context) {
 			current := l.updateHealth(replaced, func(h *health) {
 				h.mirror.record(s)
 				if refused { // The mirror needs a moment to start following that master.
-					l.noteStranger(h, s.RefusedBy, 2*l.strangerLasts())
+					l.noteUnseenMaster(h, s.RefusedBy, 2*l.unseenMasterLasts())
 				}
 			})
 			if !current {
@@ -143,7 +143,7 @@ func (l *MirrorLink) ping(ctx context.Context, plugin contract.CacheSync, replac
 		late := asking.Err() != nil && ctx.Err() == nil
 		cancel()
 		if err == nil {
-			l.lookForStranger(ctx, replaced, status)
+			l.checkUnseenMaster(ctx, replaced, status)
 		}
 		switch {
 		case err != nil && late:

@@ -118,8 +118,8 @@ type loggedError struct{ error }
 
 func (e loggedError) Unwrap() error { return e.error }
 
-// errNotAtRest means that the workload could not be stopped.
-var errNotAtRest = errors.New("the work could not be stopped; this process ends, so that it does")
+// errNotStopped means that the workload could not be stopped.
+var errNotStopped = errors.New("the work could not be stopped; this process ends, so that it does")
 
 // shutdownTimeout limits calls to the plugins and the closing of the workload at the end of a term.
 const shutdownTimeout = 5 * time.Second
@@ -147,7 +147,7 @@ type Node struct {
 	// changes are reports on their way to Options.Changed.
 	changes chan Change
 	// serving is the term whose workload is running; nil while none is, or while it drains.
-	serving atomic.Pointer[mastership]
+	serving atomic.Pointer[masterState]
 	// running tracks the node's goroutines, which exit when life is cancelled.
 	running sync.WaitGroup
 	life    context.Context
@@ -211,7 +211,7 @@ func New(opt Options) *Node {
 	if opt.Check != nil && !opt.Check.OnlyMaster {
 		n.election.health.checkFault = "its check has not been answered yet"
 	}
-	n.election.health.atRest = !opt.Workload.Outlives
+	n.election.health.idle = !opt.Workload.Outlives
 	return n
 }
 
@@ -257,7 +257,7 @@ func (n *Node) Run(ctx context.Context) (ended error) {
 		n.holdLiveness(watched)
 		defer func() {
 			// If the workload could not be stopped, the liveness socket must stay open until the process exits.
-			if watched != nil && !errors.Is(ended, errNotAtRest) {
+			if watched != nil && !errors.Is(ended, errNotStopped) {
 				ended = errors.Join(ended, watched.close())
 			}
 		}()
@@ -308,7 +308,7 @@ func (n *Node) live(ctx context.Context) error {
 	for {
 		began := n.opt.Clock()
 		err := n.master(ctx, retry.Reset)
-		if ctx.Err() != nil || errors.Is(err, errNotAtRest) {
+		if ctx.Err() != nil || errors.Is(err, errNotStopped) {
 			return err
 		}
 		if err == nil {
@@ -357,7 +357,7 @@ func (n *Node) master(ctx context.Context, healthy func()) (err error) {
 		})
 		n.discard(ctx, w)
 	}()
-	n.election.set(func(h *health) { h.atRest = true })
+	n.election.set(func(h *health) { h.idle = true })
 	if err := n.awaitStart(ctx); err != nil {
 		if ctx.Err() != nil {
 			n.withdraw(ctx)
@@ -375,8 +375,8 @@ func (n *Node) master(ctx context.Context, healthy func()) (err error) {
 		n.log.Debug("not promoted after all", "reason", err)
 		return nil
 	}
-	m := &mastership{workload: w, gate: gate, term: term, tally: newTally(ports.NoMirror{}, nil), released: make(chan struct{})}
-	n.showMaster(m) //nolint:contextcheck // the hooks follow the gate, which is shut before the mastership ends
+	m := &masterState{workload: w, gate: gate, term: term, tally: newTally(ports.NoMirror{}, nil), released: make(chan struct{})}
+	n.showMaster(m) //nolint:contextcheck // the hooks follow the gate, which is closed before the term ends
 	leaving, failure := n.work(gate.Context(), ctx, m, healthy)
 	return errors.Join(failure, n.standDown(ctx, m, leaving))
 }

@@ -27,7 +27,7 @@ type program struct {
 const (
 	maxOutputLine  = 1024
 	maxOutputLines = 200
-	outputPatience = time.Second
+	outputTimeout  = time.Second
 )
 
 // maxSaid limits the program output that is quoted in an error, in bytes.
@@ -37,7 +37,7 @@ const maxSaid = 256
 func (p program) run(ctx context.Context) error {
 	cmd := exec.CommandContext(ctx, p.words[0], p.words[1:]...)
 	cmd.Env = append(os.Environ(), p.env...)
-	cmd.WaitDelay = outputPatience
+	cmd.WaitDelay = outputTimeout
 	ownGroup(cmd)
 	output := &lineWriter{line: p.line}
 	cmd.Stdout, cmd.Stderr = output, output // one writer for both, so they are written one after the other

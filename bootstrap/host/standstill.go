@@ -14,7 +14,7 @@ const (
 
 // endStandstill aborts a drain that cannot make progress: the mirror blocks commits until there are more standbys (cachesync.alone=wait),
 // and every message in progress is waiting for a commit. It also returns when ctx ends.
-func (n *Node) endStandstill(ctx context.Context, m *mastership, end context.CancelFunc) {
+func (n *Node) endStandstill(ctx context.Context, m *masterState, end context.CancelFunc) {
 	look := time.NewTicker(standstillLook)
 	defer look.Stop()
 	for moved := n.opt.Clock(); ; {
@@ -35,7 +35,7 @@ func (n *Node) endStandstill(ctx context.Context, m *mastership, end context.Can
 	}
 }
 
-func (n *Node) standsStill(m *mastership) bool {
+func (n *Node) standsStill(m *masterState) bool {
 	if !n.election.mirrorWaits() {
 		return false
 	}

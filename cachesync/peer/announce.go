@@ -26,15 +26,15 @@ const (
 type dropCause string
 
 const (
-	dropBroken    dropCause = "broken"
-	dropForeign   dropCause = "foreign"
-	dropVersion   dropCause = "version"
-	dropCluster   dropCause = "other-cluster"
-	dropDuplicate dropCause = "duplicate-id"
-	dropCrowd     dropCause = "too-many-peers"
-	dropStranger  dropCause = "refused-stream"
-	dropForged    dropCause = "not-authentic"
-	dropSilent    dropCause = "too-many-connections" // too many unidentified connections
+	dropBroken          dropCause = "broken"
+	dropForeign         dropCause = "foreign"
+	dropVersion         dropCause = "version"
+	dropCluster         dropCause = "other-cluster"
+	dropDuplicate       dropCause = "duplicate-id"
+	dropCrowd           dropCause = "too-many-peers"
+	dropUnauthenticated dropCause = "refused-stream"
+	dropForged          dropCause = "not-authentic"
+	dropSilent          dropCause = "too-many-connections" // too many unidentified connections
 )
 
 // dropError says why a datagram was dropped.

@@ -157,19 +157,19 @@ func TestCrowdsAndTwins(t *testing.T) {
 	d := newDirectory(plainDial)
 	defer d.close()
 	now := time.Now()
-	hear := func(id, boot string) error {
+	receiveDatagram := func(id, boot string) error {
 		return d.heard(t.Context(), &mirrorv1.Announcement{NodeId: id, BootId: boot, Address: "127.0.0.1:1"}, time.Time{}, now, time.Minute)
 	}
 	for i := range maxPeers {
-		if err := hear(string(rune('A'+i)), "b"); err != nil {
+		if err := receiveDatagram(string(rune('A'+i)), "b"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := hear("one too many", "b"); err == nil {
+	if err := receiveDatagram("one too many", "b"); err == nil {
 		t.Error("strangers can fill the memory")
 	}
 	// A new process replaces one whose connection does not stand.
-	if err := hear("A", "c"); err != nil || d.remotes["A"].boot != "c" {
+	if err := receiveDatagram("A", "c"); err != nil || d.remotes["A"].boot != "c" {
 		t.Errorf("a restarted peer: %v", err)
 	}
 	// A late goodbye of the old process means nothing.

@@ -13,17 +13,17 @@ import (
 // admission is how long a new connection has to complete the TLS handshake and identify its protocol.
 const admission = 5 * time.Second
 
-// maxStrangers limits the number of strangers: connections that have not identified themselves yet. At the limit the oldest stranger is
+// maxUnauthenticated limits the connections that have not identified themselves yet. At the limit the oldest one is
 // closed. A real peer identifies itself within milliseconds, so any number of idle connections can neither lock it out nor exhaust memory.
-const maxStrangers = 256
+const maxUnauthenticated = 256
 
 // door multiplexes the node's port. It accepts connections, performs the TLS handshake and reads the first bytes. It serves lines (see
 // line.go) itself, and passes all other connections to gRPC, for which it is the net.Listener.
 type door struct {
 	net.Listener
-	identity   *identity
-	turnedAway func(error)
-	crowded    func() // a stranger was closed because there are too many
+	identity  *identity
+	onRefused func(error)
+	crowded   func() // an unauthenticated connection was closed because there are too many
 	// serveLine serves a line. It calls admitted when the hello has arrived.
 	serveLine func(raw, conn net.Conn, admitted func())
 
@@ -33,14 +33,14 @@ type door struct {
 	closing sync.Once
 	busy    sync.WaitGroup
 
-	mu        sync.Mutex                 // guards what follows
-	conns     map[net.Conn]*list.Element // each with its element in strangers, or nil once identified
-	strangers list.List                  // of net.Conn, the oldest first
+	mu              sync.Mutex                 // guards what follows
+	conns           map[net.Conn]*list.Element // each with its element in strangers, or nil once identified
+	unauthenticated list.List                  // of net.Conn, the oldest first
 }
 
 func newDoor(listener net.Listener, h *Hub, serveLine func(raw, conn net.Conn, admitted func())) *door {
 	d := &door{
-		Listener: listener, identity: h.identity, turnedAway: h.turnAway, crowded: func() { h.peers.drop(dropSilent) }, serveLine: serveLine,
+		Listener: listener, identity: h.identity, onRefused: h.turnAway, crowded: func() { h.peers.drop(dropSilent) }, serveLine: serveLine,
 		handed: make(chan net.Conn), failed: make(chan error), closed: make(chan struct{}), conns: make(map[net.Conn]*list.Element),
 	}
 	d.busy.Go(d.acceptAll)
@@ -107,7 +107,7 @@ func (d *door) acceptAll() {
 	}
 }
 
-// track registers a new connection as a stranger, and for Close to close. It returns false if the door is already closed.
+// track registers a new connection as unauthenticated, and for Close to close. It returns false if the door is already closed.
 func (d *door) track(conn net.Conn) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -116,9 +116,9 @@ func (d *door) track(conn net.Conn) bool {
 		return false
 	default:
 	}
-	d.conns[conn] = d.strangers.PushBack(conn)
-	if d.strangers.Len() > maxStrangers {
-		oldest := d.strangers.Remove(d.strangers.Front()).(net.Conn)
+	d.conns[conn] = d.unauthenticated.PushBack(conn)
+	if d.unauthenticated.Len() > maxUnauthenticated {
+		oldest := d.unauthenticated.Remove(d.unauthenticated.Front()).(net.Conn)
 		d.conns[oldest] = nil
 		_ = oldest.Close() // its admit goroutine then fails and cleans up
 		d.crowded()
@@ -134,8 +134,8 @@ func (d *door) admitted(conn net.Conn) {
 }
 
 func (d *door) knowLocked(conn net.Conn) {
-	if stranger := d.conns[conn]; stranger != nil {
-		d.strangers.Remove(stranger)
+	if pending := d.conns[conn]; pending != nil {
+		d.unauthenticated.Remove(pending)
 		d.conns[conn] = nil
 	}
 }
@@ -185,7 +185,7 @@ func (d *door) secure(raw net.Conn) (net.Conn, []byte, error) {
 		secured := tls.Server(conn, d.identity.config())
 		if err := secured.Handshake(); err != nil {
 			if !cutOff(err) {
-				d.turnedAway(d.identity.strangerError(raw, err))
+				d.onRefused(d.identity.authError(raw, err))
 			}
 			return nil, nil, err
 		}

@@ -50,14 +50,14 @@ func TurnedAway(key Key, accepted, dialled net.Conn) (said []error, err error) {
 		return nil, err
 	}
 	say := func(err error) { said = append(said, err) }
-	d := &door{identity: id, turnedAway: say}
+	d := &door{identity: id, onRefused: say}
 	_, _, _ = d.secure(accepted)
 	_, _, _ = id.transport(say).ClientHandshake(context.Background(), "", dialled)
 	return said, nil
 }
 
 // MaxStrangers bounds the connections that have not said yet what they are.
-const MaxStrangers = maxStrangers
+const MaxStrangers = maxUnauthenticated
 
 // Door is what accepts the connections of a port: a listener for gRPC, which serves lines itself.
 type Door struct{ *door }
@@ -72,10 +72,10 @@ func NewDoor(listener net.Listener) (d Door, crowded func() uint64) {
 func (d Door) Await() { d.await() }
 
 // Open returns how many connections it knows that are not gRPC's, and how many of them are strangers.
-func (d Door) Open() (all, strangers int) {
+func (d Door) Open() (all, unauthenticated int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return len(d.conns), d.strangers.Len()
+	return len(d.conns), d.unauthenticated.Len()
 }
 
 // OpenLine opens a line as a master does, with these keys.

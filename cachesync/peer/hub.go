@@ -34,9 +34,9 @@ type Datagrams interface {
 type Replica interface {
 	Accept(hello cachesync.Hello) (*cachesync.Session, error)
 	Offer(hello cachesync.Hello, beyond *ledger.Log) (*ledger.Snapshot, error)
-	// Word returns this node's status report, and whether to request the reports of its peers.
-	Word() (word cachesync.Word, ask bool)
-	// Changed returns a channel that is closed after the next change to the result of Word. It may also be closed spuriously.
+	// SetReport returns this node's status report, and whether to request the reports of its peers.
+	SetReport() (setReport cachesync.SetReport, ask bool)
+	// Changed returns a channel that is closed after the next change to the result of SetReport. It may also be closed spuriously.
 	Changed() <-chan struct{}
 }
 
@@ -73,18 +73,18 @@ type Hub struct {
 	listener  *movableListener
 	peers     *directory
 	identity  *identity // nil without keys
-	// turnedAway ensures that only the first unauthenticated peer is logged. All are counted.
-	turnedAway sync.Once
+	// onRefused ensures that only the first unauthenticated peer is logged. All are counted.
+	onRefused sync.Once
 	// answer is the host's handler for questions from other nodes, or nil if none is registered.
 	answer atomic.Pointer[Answer]
 	asking atomic.Int32 // number of Ask calls in progress
 	// The fields below are used only by the goroutine that runs discover.
 
 	replica Replica
-	// said is the Word in the last announcement sent, and sequence that announcement's sequence number.
-	said     cachesync.Word
+	// said is the SetReport in the last announcement sent, and sequence that announcement's sequence number.
+	said     cachesync.SetReport
 	sequence uint64
-	// asked maps the sequence number of each recent request for Words to the time it was sent.
+	// asked maps the sequence number of each recent request for SetReports to the time it was sent.
 	asked map[uint64]time.Time
 	// questions maps a peer's id to the sequence number of its latest unanswered request.
 	questions map[string]uint64
@@ -222,7 +222,7 @@ func (h *Hub) discover(ctx context.Context) {
 		case <-changed:
 		case <-soon:
 			soon = nil
-			_, ask := h.replica.Word()
+			_, ask := h.replica.SetReport()
 			h.announce(ask, false)
 		case data, open := <-packets:
 			if !open {
@@ -231,7 +231,7 @@ func (h *Hub) discover(ctx context.Context) {
 				continue
 			}
 			// Answer requests, with a rate limit.
-			if h.hear(ctx, data) && time.Since(lastAnswer) >= h.config.Interval/20 {
+			if h.receiveDatagram(ctx, data) && time.Since(lastAnswer) >= h.config.Interval/20 {
 				lastAnswer = time.Now()
 				h.announce(false, false)
 			}
@@ -239,15 +239,15 @@ func (h *Hub) discover(ctx context.Context) {
 	}
 }
 
-// due reports whether to announce before the next tick. Peers use this node's Word to decide whether they are in sync.
+// due reports whether to announce before the next tick. Peers use this node's SetReport to decide whether they are in sync.
 func (h *Hub) due() bool {
-	word, ask := h.replica.Word()
-	return ask || word != h.said || len(h.questions) > 0
+	setReport, ask := h.replica.SetReport()
+	return ask || setReport != h.said || len(h.questions) > 0
 }
 
 // announce sends an announcement to all nodes. ask requests their announcements in return; leaving announces this node's shutdown.
 func (h *Hub) announce(ask, leaving bool) {
-	h.said, _ = h.replica.Word()
+	h.said, _ = h.replica.SetReport()
 	h.sequence++
 	message := &mirrorv1.Announcement{
 		Magic: magic, Version: version, MinVersion: minVersion,
@@ -299,8 +299,8 @@ func (h *Hub) answered(a *mirrorv1.Announcement) time.Time {
 	return time.Time{}
 }
 
-// hear handles an untrusted datagram, and reports whether it requests an announcement.
-func (h *Hub) hear(ctx context.Context, data []byte) (asked bool) {
+// receiveDatagram handles an untrusted datagram, and reports whether it requests an announcement.
+func (h *Hub) receiveDatagram(ctx context.Context, data []byte) (asked bool) {
 	var a *mirrorv1.Announcement
 	data, err := h.identity.open(data)
 	if err == nil {
@@ -331,7 +331,7 @@ func (h *Hub) hear(ctx context.Context, data []byte) (asked bool) {
 // turnAway counts a connection that failed authentication. Only the first one is logged.
 func (h *Hub) turnAway(err error) {
 	h.peers.drop(dropForged)
-	h.turnedAway.Do(func() { h.log.Warn("mirror: a connection is not authentic", "error", err) })
+	h.onRefused.Do(func() { h.log.Warn("mirror: a connection is not authentic", "error", err) })
 }
 
 // complain logs each cause once.

@@ -43,7 +43,7 @@ func (h *Hub) openLine(ctx context.Context, r *remote, hello cachesync.Hello) (c
 			if ctx.Err() != nil {
 				r.stalledHandshakes.Add(1)
 			} else if !cutOff(err) {
-				h.turnAway(h.identity.strangerError(raw, err))
+				h.turnAway(h.identity.authError(raw, err))
 			}
 			return nil, cachesync.Answer{}, fmt.Errorf("replicate to %s: %w", r.id, err)
 		}

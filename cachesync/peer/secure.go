@@ -237,7 +237,7 @@ type watchedCredentials struct {
 func (w *watchedCredentials) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	secured, info, err := w.TransportCredentials.ClientHandshake(ctx, authority, conn)
 	if err != nil && ctx.Err() == nil && !cutOff(err) {
-		w.failed(w.identity.strangerError(conn, err))
+		w.failed(w.identity.authError(conn, err))
 	}
 	return secured, info, err
 }
@@ -253,8 +253,8 @@ func cutOff(err error) bool {
 	return false
 }
 
-// strangerError returns the error for a peer that failed authentication.
-func (id *identity) strangerError(conn net.Conn, err error) error {
+// authError returns the error for a peer that failed authentication.
+func (id *identity) authError(conn net.Conn, err error) error {
 	return fmt.Errorf("%v is no node of this cluster, or %s: %w", conn.RemoteAddr(), id.lacks, err)
 }
 

@@ -54,7 +54,7 @@ func (s *service) replicate(call *lineServe) error {
 	}
 	hello := request.GetHello()
 	if hello == nil {
-		s.hub.peers.drop(dropStranger)
+		s.hub.peers.drop(dropUnauthenticated)
 		return errors.New("the first message must be a hello")
 	}
 	session, err := s.accept(hello)

@@ -9,9 +9,9 @@ import (
 // presence schedules the Presence messages of a node that is not the master.
 type presence struct {
 	next time.Duration
-	// saidAt is when the last presence was sent. saidReady is whether this node could lead then, saidIdle whether its host was idle.
-	saidAt              time.Duration
-	saidReady, saidIdle bool
+	// sentAt is when the last presence was sent. sentReady is whether this node could lead then, sentIdle whether its host was idle.
+	sentAt              time.Duration
+	sentReady, sentIdle bool
 }
 
 // turn holds the state that determines when this node claims a term.
@@ -22,9 +22,9 @@ type turn struct {
 	// next master and sent a presence. It may then claim again, but ranks behind its peers until yieldUntil.
 	yieldUntil time.Duration
 	stays      bool
-	// heardOut is true if a peer has listened for a whole delay after its start without detecting a master.
-	heardOut bool
-	passed   passedClaim
+	// peerFoundNoMaster is true if a peer has listened for a whole delay after its start without detecting a master.
+	peerFoundNoMaster bool
+	passed            passedClaim
 	// successor is the node that the last master wants to lead next.
 	successor succession
 	// failed counts claims in a row that found no majority.
@@ -199,8 +199,8 @@ func (m *Machine) bePresent() {
 	if m.role.is(Starting) && m.now < m.cfg.Start+m.cfg.Delay {
 		m.presence.next = m.now + (m.cfg.Delay+2)/3
 	}
-	m.presence.saidAt, m.presence.saidReady, m.presence.saidIdle = m.now, m.canLead(), m.host.AtRest && !m.host.GateOpen
-	m.turn.stays = m.turn.stays || stays(m.cfg.ID, m.presence.saidReady, m.heard().Term)
+	m.presence.sentAt, m.presence.sentReady, m.presence.sentIdle = m.now, m.canLead(), m.host.AtRest && !m.host.GateOpen
+	m.turn.stays = m.turn.stays || stays(m.cfg.ID, m.presence.sentReady, m.heard().Term)
 	m.send(Presence{Asks: m.role.is(Starting)})
 }
 

@@ -54,7 +54,7 @@ func (c *change) begin(request ChangeMembers, current quorum.Voters, nodes elect
 	} else {
 		target = current.With(request.Add, nodes.disk(request.Add))
 	}
-	if !nodes.hearsMajority(target) {
+	if !nodes.reachesMajority(target) {
 		return quorum.Voters{}, fmt.Sprintf(
 			"the reachable, voting members of %v would be no majority, and no node could work: start the others first", target.IDs)
 	}
@@ -167,7 +167,7 @@ func (m *Machine) changeMembers(request ChangeMembers) string {
 }
 
 // propose makes a list the newest one: it is written here, and then sent to the voters.
-func (m *Machine) propose(master *mastership, next quorum.Voters) {
+func (m *Machine) propose(master *masterState, next quorum.Voters) {
 	current := m.vote.Voters
 	m.keepVoters(master.change.propose(current, next, m.now))
 	m.saveVote()
@@ -187,7 +187,7 @@ func (m *Machine) withdrawProposal(reason string) {
 }
 
 // advanceChange does the next step of a change, if one is due.
-func (m *Machine) advanceChange(master *mastership) {
+func (m *Machine) advanceChange(master *masterState) {
 	c := &master.change
 	switch c.advance(m.vote.Voters, master.support, &master.lease, m.now) {
 	case changeWaits:

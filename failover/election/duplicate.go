@@ -64,8 +64,8 @@ func (i *identity) noteLaterLife(boot uint64, at time.Duration) (isNew bool) {
 	return isNew
 }
 
-// isUnheard reports whether peers drop this node's messages because they have seen a later incarnation of its id.
-func (i *identity) isUnheard() bool { return i.later > i.boot }
+// isIgnored reports whether peers drop this node's messages because they have seen a later incarnation of its id.
+func (i *identity) isIgnored() bool { return i.later > i.boot }
 
 // laterIsForged reports whether the later incarnation's boot number is too large to be a start time. Such a number cannot be outbid.
 func (i *identity) laterIsForged() bool { return i.later >= math.MaxInt64 }
@@ -82,7 +82,7 @@ func (i *identity) obstacle() string {
 // renewalAt returns when this node takes a greater boot number if the later incarnation stays silent; never if it need not or cannot.
 // notBefore postpones that after a failed write, and after a stall, when messages of the other incarnation may be unread in the socket.
 func (i *identity) renewalAt(notBefore time.Duration) time.Duration {
-	if !i.isUnheard() || i.laterIsForged() {
+	if !i.isIgnored() || i.laterIsForged() {
 		return never
 	}
 	return max(i.laterAt+i.suspicion, notBefore)
@@ -115,11 +115,11 @@ func (i *identity) rollBack(done []Action) bool {
 	return true
 }
 
-// unheardPeers are the peers whose messages this node drops because it has seen a later incarnation of their id. This node lists them in
+// ignoredPeers are the peers whose messages this node drops because it has seen a later incarnation of their id. This node lists them in
 // its own messages, since they may have no other way to detect the conflict.
-type unheardPeers []unheardPeer
+type ignoredPeers []ignoredPeer
 
-type unheardPeer struct {
+type ignoredPeer struct {
 	id string
 	// boot is the boot number of the later incarnation, at is when that was last seen, and uptime is its uptime then.
 	boot       uint64
@@ -128,19 +128,19 @@ type unheardPeer struct {
 	until time.Duration
 }
 
-// maxUnheard bounds how many unheard peers a message names. Further ones are named when these are heard again.
-const maxUnheard = 4
+// maxIgnored bounds how many unheard peers a message names. Further ones are named when these are heard again.
+const maxIgnored = 4
 
 // add adds a peer or renews its entry, and forgets the entries that have expired.
-func (u *unheardPeers) add(p unheardPeer, now time.Duration) {
-	*u = slices.DeleteFunc(*u, func(other unheardPeer) bool { return other.id == p.id || now >= other.until })
-	if len(*u) < maxUnheard {
+func (u *ignoredPeers) add(p ignoredPeer, now time.Duration) {
+	*u = slices.DeleteFunc(*u, func(other ignoredPeer) bool { return other.id == p.id || now >= other.until })
+	if len(*u) < maxIgnored {
 		*u = append(*u, p)
 	}
 }
 
 // list returns the entries that have not expired, as a message carries them.
-func (u *unheardPeers) list(now time.Duration) (all []Unheard) {
+func (u *ignoredPeers) list(now time.Duration) (all []Unheard) {
 	for _, p := range *u {
 		if now < p.until {
 			all = append(all, Unheard{ID: p.id, Boot: p.boot, Age: now - p.at, Uptime: p.uptime})
@@ -175,10 +175,10 @@ const duplicateAdvice = "give each node its own node.id, or delete data/node-id 
 // those of the other incarnation, as seen at the time at.
 func (m *Machine) keepID(boot uint64, at, uptime time.Duration) bool {
 	older := uptime > 0 && uptime < at-m.cfg.Start-m.cfg.Delay
-	if !older || m.self.isUnheard() || boot >= math.MaxInt64 || !m.host.speaks(m.now) {
+	if !older || m.self.isIgnored() || boot >= math.MaxInt64 || !m.host.responsive(m.now) {
 		return false
 	}
-	if m.role.is(Master) && m.quorum() && m.hearsOldVersion() {
+	if m.role.is(Master) && m.quorum() && m.hasOldVersionPeer() {
 		return false // An old voter treats the idle clone as the end of this term, and may vote for another master.
 	}
 	if m.role.is(Candidate) {
@@ -188,20 +188,20 @@ func (m *Machine) keepID(boot uint64, at, uptime time.Duration) bool {
 	m.self.outbid(m.now)
 	m.saveBoot()
 	m.promise.inherit(m.now + max(m.cfg.Suspicion(), m.vote.Promise)) // The clone may have acknowledged a master in this node's name.
-	m.speakUp()
+	m.sendSoon()
 	m.report(DuplicateID, m.cfg.ID, "another running node uses the same id; it was started later, so this node keeps the id; "+duplicateAdvice)
 	return true
 }
 
-// hearsOldVersion reports whether a live peer is older than version 0.3.0.
-func (m *Machine) hearsOldVersion() bool {
+// hasOldVersionPeer reports whether a live peer is older than version 0.3.0.
+func (m *Machine) hasOldVersionPeer() bool {
 	return slices.ContainsFunc(m.peers, func(p *peer) bool { return p.live(m.now) && p.about.Uptime == 0 })
 }
 
 // receiveFromOldLife handles a message whose sender has already been seen with the greater boot number boot. Only the message's list of
 // unheard nodes is read, because two nodes may each be dropping the other's messages.
 func (m *Machine) receiveFromOldLife(at time.Duration, msg *Message, boot uint64) {
-	sender := unheardPeer{id: msg.From, boot: boot, at: m.cfg.Start, until: m.now + 2*m.cfg.Delay}
+	sender := ignoredPeer{id: msg.From, boot: boot, at: m.cfg.Start, until: m.now + 2*m.cfg.Delay}
 	if p := m.peers.find(msg.From); p != nil {
 		sender.at = max(sender.at, p.at)
 		if p.boot == boot {
@@ -216,14 +216,14 @@ func (m *Machine) receiveFromOldLife(at time.Duration, msg *Message, boot uint64
 // another process on a network without multicast, or this node itself before it lost its disk.
 func (m *Machine) receiveUnheard(at time.Duration, unheard []Unheard) {
 	for _, u := range unheard {
-		heardAt := at - max(u.Age, 0)
-		if u.ID != m.cfg.ID || m.self.originOf(u.Boot, m.now) != laterProcess || m.keepID(u.Boot, heardAt, u.Uptime) {
+		receivedAt := at - max(u.Age, 0)
+		if u.ID != m.cfg.ID || m.self.originOf(u.Boot, m.now) != laterProcess || m.keepID(u.Boot, receivedAt, u.Uptime) {
 			continue
 		}
 		if m.role.is(Master) {
 			m.becomeStandby("the others ignore this node: they have seen a later start of " + m.cfg.ID)
 		}
-		if m.self.noteLaterLife(u.Boot, heardAt) {
+		if m.self.noteLaterLife(u.Boot, receivedAt) {
 			m.report(DuplicateID, m.cfg.ID, "the others ignore this node: they have seen a later start of its id. Either another node uses "+
 				"that too, or data.dir was lost and the clock is behind; then it is accepted again soon")
 		}

@@ -93,8 +93,8 @@ func (e electorate) lostVoteRemedy(v quorum.Voters, id string) string {
 	return "it has lost its vote file: readmit it with 'bootstrap members replace " + id + " " + id + "' on the master"
 }
 
-// hearsMajority reports whether a majority of v is live and able to vote. This node counts as live.
-func (e electorate) hearsMajority(v quorum.Voters) bool {
+// reachesMajority reports whether a majority of v is live and able to vote. This node counts as live.
+func (e electorate) reachesMajority(v quorum.Voters) bool {
 	return v.Agree(func(id string) bool { return (id == e.self || e.peers.hears(id, e.now)) && e.abstention(v, id) == "" })
 }
 

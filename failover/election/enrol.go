@@ -22,7 +22,7 @@ func (m *Machine) enrol() {
 		return
 	}
 	if len(m.vote.Voters.IDs) > 0 {
-		m.settleBirth()
+		m.settleFirstVoters()
 		return
 	}
 	if m.now < m.cfg.Start+m.cfg.Delay {
@@ -40,7 +40,7 @@ func (m *Machine) agree(proposal quorum.Voters) {
 	m.saveVote()
 	m.report(Progress, "", "agrees to the voters %v", proposal.IDs)
 	m.presence.next = m.now
-	m.settleBirth()
+	m.settleFirstVoters()
 }
 
 // enrolWithoutQuorum lets a running cluster gain a quorum. When all other N-1 nodes have been restarted with failover.members=N, the master,
@@ -52,12 +52,12 @@ func (m *Machine) enrolWithoutQuorum() {
 	case len(m.vote.Voters.IDs) == 0:
 		if proposal := m.proposalWithoutQuorum(); len(proposal.IDs) > 0 {
 			m.agree(proposal)
-			m.speakUp()
+			m.sendSoon()
 		}
 	case m.voteFile.lacksVoters(&m.vote):
 		m.saveVote()
 	case !m.vote.Voters.Settled:
-		m.settleBirth()
+		m.settleFirstVoters()
 	}
 }
 
@@ -82,7 +82,7 @@ func (m *Machine) proposalWithoutQuorum() quorum.Voters {
 	}
 	ids = append(ids, m.cfg.ID)
 	slices.Sort(ids)
-	if !m.allHear(ids) {
+	if !m.allReachable(ids) {
 		return quorum.Voters{}
 	}
 	return m.firstVoters(ids)
@@ -118,7 +118,7 @@ func (m *Machine) proposal() quorum.Voters {
 	}
 	slices.Sort(blank)
 	blank = blank[:m.cfg.Members]
-	if blank[0] != m.cfg.ID || !m.allHear(blank) || m.now < m.cfg.Start+m.cfg.Suspicion() && m.isPreceded() {
+	if blank[0] != m.cfg.ID || !m.allReachable(blank) || m.now < m.cfg.Start+m.cfg.Suspicion() && m.isPreceded() {
 		return quorum.Voters{}
 	}
 	return m.firstVoters(blank)
@@ -146,8 +146,8 @@ func (m *Machine) isPreceded() bool {
 	return false
 }
 
-// allHear reports whether every peer in ids lists all the other ids as live.
-func (m *Machine) allHear(ids []string) bool {
+// allReachable reports whether every peer in ids lists all the other ids as live.
+func (m *Machine) allReachable(ids []string) bool {
 	for _, id := range ids {
 		if id == m.cfg.ID {
 			continue
@@ -165,8 +165,8 @@ func (m *Machine) allHear(ids []string) bool {
 	return true
 }
 
-// settleBirth settles the first voter list once all of its members have accepted it.
-func (m *Machine) settleBirth() {
+// settleFirstVoters settles the first voter list once all of its members have accepted it.
+func (m *Machine) settleFirstVoters() {
 	if len(m.undecided()) > 0 {
 		return
 	}

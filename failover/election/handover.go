@@ -40,7 +40,7 @@ func (m *Machine) electable(p *peer) (wait time.Duration, obstacle string) {
 
 // considerPreemption implements failover.preempt: it requests a handover to a node of higher priority that has been able to lead for
 // PreemptDelay.
-func (m *Machine) considerPreemption(master *mastership) {
+func (m *Machine) considerPreemption(master *masterState) {
 	if !m.cfg.Preempt {
 		return
 	}

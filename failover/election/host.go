@@ -19,8 +19,8 @@ type ownHost struct {
 	exited bool
 }
 
-// speaks reports whether the host's last report is still valid.
-func (h *ownHost) speaks(now time.Duration) bool { return now-h.at <= h.patience }
+// responsive reports whether the host's last report is still valid.
+func (h *ownHost) responsive(now time.Duration) bool { return now-h.at <= h.patience }
 
 // silence describes why there is no valid report of the host.
 func (h *ownHost) silence(now time.Duration) string {
@@ -35,7 +35,7 @@ func (h *ownHost) obstacle(now time.Duration) string {
 	switch {
 	case h.at == never:
 		return "the host does not report"
-	case !h.speaks(now):
+	case !h.responsive(now):
 		return "the host is silent"
 	case !h.CanLead:
 		return cmp.Or(h.Reason, "the host cannot lead")

@@ -114,7 +114,7 @@ func mirrorOf(c Claim) insync.Mirror { return insync.Mirror{Node: c.Term.Node, H
 // that is not known yet. The mirror receives a set before the election does, but the host's report may lag. So only a report that arrived
 // at least host.patience after setAt counts.
 func (k *mirrorCheck) missingSet(last cluster.SetStamp, host *ownHost, now time.Duration) cluster.SetStamp {
-	if !host.speaks(now) || !host.MirrorKnown || host.at < k.setAt+host.patience || host.heldSet(k.id).Compare(last) >= 0 {
+	if !host.responsive(now) || !host.MirrorKnown || host.at < k.setAt+host.patience || host.heldSet(k.id).Compare(last) >= 0 {
 		return cluster.SetStamp{}
 	}
 	return last
@@ -141,7 +141,7 @@ func (k *mirrorCheck) noteRefusal(claimant string, set cluster.SetStamp) (isNew 
 }
 
 // recordSet begins to record the set that the master's mirror asks for. A new set is sent at once.
-func (m *Machine) recordSet(master *mastership) {
+func (m *Machine) recordSet(master *masterState) {
 	set, ok := master.recording.wanted(&m.host, m.vote.Set)
 	if !ok || !m.quorum() || m.now < m.voteFile.retryAt {
 		return

@@ -120,11 +120,11 @@ func (m *Machine) newer(next, current *leader) bool {
 // noteSecondHand reports, once, that the master is heard only through others.
 func (m *Machine) noteSecondHand() {
 	l := &m.leader
-	deaf := l.term.Node != m.cfg.ID && m.now-max(l.direct, m.cfg.Start) >= m.patience(l.term.Node)
-	if deaf && !l.secondHand {
+	followsByHostOnly := l.term.Node != m.cfg.ID && m.now-max(l.direct, m.cfg.Start) >= m.patience(l.term.Node)
+	if followsByHostOnly && !l.secondHand {
 		m.report(SecondHand, l.term.Node, "the master is heard only through other nodes: its datagrams do not arrive here")
 	}
-	l.secondHand = deaf
+	l.secondHand = followsByHostOnly
 }
 
 // noteEndOfTerm records a master's announcement that its term has ended.
@@ -210,7 +210,7 @@ func (m *Machine) suspectAt() time.Duration {
 	case !m.leader.term.IsZero():
 		return m.missedAt(&m.leader)
 	case m.everybodyStarts():
-		if m.turn.heardOut {
+		if m.turn.peerFoundNoMaster {
 			return m.now
 		}
 		return m.cfg.Start + m.cfg.Delay

@@ -194,7 +194,7 @@ func (m *Machine) receiveAck(p *peer, disk uint64, a Ack) {
 }
 
 // countAcks updates all that depends on the acknowledgements of a majority: the lease, a change of the voters, and the in-sync set.
-func (m *Machine) countAcks(master *mastership) {
+func (m *Machine) countAcks(master *masterState) {
 	master.lease.confirmed = master.supported(m.vote.Voters)
 	m.advanceChange(master)
 	master.recording.count(&m.vote, &m.voteFile, master.support, master.change.before)
@@ -202,7 +202,7 @@ func (m *Machine) countAcks(master *mastership) {
 }
 
 // applyLeaseChange emits the actions for a transition of the lease. After leaseLost this node is a standby.
-func (m *Machine) applyLeaseChange(master *mastership, change leaseChange) {
+func (m *Machine) applyLeaseChange(master *masterState, change leaseChange) {
 	switch change {
 	case leaseUnchanged:
 	case leaseBegins:

@@ -12,26 +12,26 @@ import (
 
 // masterHost holds what is known about the master's host apart from heartbeats.
 type masterHost struct {
-	gone    evidence // that its process has ended
-	word    hostWord // its answer to an Ask
-	askedAt time.Duration
+	gone       evidence   // that its process has ended
+	hostAnswer hostAnswer // its answer to an Ask
+	askedAt    time.Duration
 }
 
-// hostWord is the answer of a master's host to an Ask: its gate is open in term until the time until.
-type hostWord struct {
+// hostAnswer is the answer of a master's host to an Ask: its gate is open in term until the time until.
+type hostAnswer struct {
 	term  cluster.Term
 	until time.Duration
 }
 
-// deafText is the advice to the operator when the master's host answers but no heartbeats arrive.
-const deafText = "its process says that it works, but nothing that it sends is heard here: look at failover.port (UDP; over tcp failover.tcp.port) " +
+// hostOnlyText is the advice to the operator when the master's host answers but no heartbeats arrive.
+const hostOnlyText = "its process says that it works, but nothing that it sends is heard here: look at failover.port (UDP; over tcp failover.tcp.port) " +
 	"in the firewalls, at multicast in the network, and at failover.interface"
 
 // missedAt returns when a master counts as silent unless another heartbeat, or an answer of its host, arrives.
 func (m *Machine) missedAt(l *leader) time.Duration {
 	at := m.silentAt(l)
-	if l.term == m.masterHost.word.term {
-		at = max(at, m.masterHost.word.until)
+	if l.term == m.masterHost.hostAnswer.term {
+		at = max(at, m.masterHost.hostAnswer.until)
 	}
 	return at
 }
@@ -47,8 +47,10 @@ func (m *Machine) livedAt(l *leader) time.Duration {
 	return m.missedAt(l) - m.patience(l.term.Node)
 }
 
-// deaf reports whether this node follows its master only because of the answers of the master's host.
-func (m *Machine) deaf() bool { return m.fresh(&m.leader) && m.now >= m.silentAt(&m.leader) }
+// followsByHostOnly reports whether this node follows its master only because of the answers of the master's host.
+func (m *Machine) followsByHostOnly() bool {
+	return m.fresh(&m.leader) && m.now >= m.silentAt(&m.leader)
+}
 
 // doubtedHost returns the host to ask whether the master works: that of the master that this node follows, or would follow had this process
 // not just stalled. After a start, until a master is detected, it is the host saved on disk.
@@ -107,10 +109,10 @@ func (m *Machine) peerLives(e PeerLives) {
 		return
 	}
 	l.liveness = e.Watch.Liveness
-	if m.masterHost.word.term == l.term {
-		until = max(until, m.masterHost.word.until) // A slow answer never shortens the deadline.
+	if m.masterHost.hostAnswer.term == l.term {
+		until = max(until, m.masterHost.hostAnswer.until) // A slow answer never shortens the deadline.
 	}
-	m.masterHost.word.term, m.masterHost.word.until = l.term, until
+	m.masterHost.hostAnswer.term, m.masterHost.hostAnswer.until = l.term, until
 	if !m.fresh(l) {
 		return // The master has resigned or exited.
 	}
@@ -118,8 +120,8 @@ func (m *Machine) peerLives(e PeerLives) {
 	if !m.role.is(Standby) {
 		m.becomeStandby(leads(l.term))
 	}
-	if m.deaf() && !l.secondHand {
+	if m.followsByHostOnly() && !l.secondHand {
 		l.secondHand = true // The Deaf report replaces the SecondHand report.
-		m.report(Deaf, l.term.Node, "%s", deafText)
+		m.report(Deaf, l.term.Node, "%s", hostOnlyText)
 	}
 }

@@ -103,7 +103,7 @@ type Machine struct {
 	// The other nodes.
 	peers   peerList
 	known   []string // the ids on disk
-	unheard unheardPeers
+	unheard ignoredPeers
 
 	// The master: leader is the one that this node follows, ended the last one that has announced the end of its term.
 	leader     leader
@@ -230,7 +230,7 @@ func (m *Machine) Step(event Event) []Action {
 		m.wait()
 	case *claim:
 		m.pursue(data)
-	case *mastership:
+	case *masterState:
 		m.enrolWithoutQuorum()
 		m.lead(data)
 	}
@@ -310,7 +310,7 @@ func (m *Machine) advance(at time.Duration) {
 
 // hostChanged applies a report of the host. Once the host is idle after a lost term, the node announces the end of that term.
 func (m *Machine) hostChanged(host cluster.HostReport) {
-	if !m.host.speaks(m.now) {
+	if !m.host.responsive(m.now) {
 		// A host that was suspended may have created this report before the suspension. Only the next report is certain to be current.
 		m.mirrors.setAt = m.now
 		if m.host.at != never {
@@ -329,11 +329,11 @@ func (m *Machine) hostChanged(host cluster.HostReport) {
 // hasten sends a presence or heartbeat early if it is nearly due when the host reports. This saves a wake-up, and wake-ups are the main
 // cost of an idle node. A standby whose ability to lead has changed sends its presence at once.
 func (m *Machine) hasten() {
-	if m.role.is(Standby) && m.canLead() != m.presence.saidReady {
-		m.speakUp()
+	if m.role.is(Standby) && m.canLead() != m.presence.sentReady {
+		m.sendSoon()
 	}
 	soon := m.now + m.cfg.Delay/16
-	if m.role.is(Standby) && m.presence.saidAt+m.cfg.Delay <= soon {
+	if m.role.is(Standby) && m.presence.sentAt+m.cfg.Delay <= soon {
 		m.presence.next = min(m.presence.next, m.now)
 	}
 	if master := m.role.master(); master != nil && master.support.At+m.cfg.Delay <= soon {
@@ -341,13 +341,13 @@ func (m *Machine) hasten() {
 	}
 }
 
-// speakUp schedules an immediate heartbeat or presence, at most once per Stagger so that a flapping state does not flood the peers.
-func (m *Machine) speakUp() {
+// sendSoon schedules an immediate heartbeat or presence, at most once per Stagger so that a flapping state does not flood the peers.
+func (m *Machine) sendSoon() {
 	if master := m.role.master(); master != nil {
 		master.nextBeat = min(master.nextBeat, max(m.now, master.support.At+m.cfg.Stagger()))
 		return
 	}
-	m.presence.next = min(m.presence.next, max(m.now, m.presence.saidAt+m.cfg.Stagger()))
+	m.presence.next = min(m.presence.next, max(m.now, m.presence.sentAt+m.cfg.Stagger()))
 }
 
 // save writes a term number to disk if it is higher than the saved one, so that no term is used twice, even after a restart.
@@ -373,7 +373,7 @@ func (m *Machine) saveFailed(done []Action, reason string) {
 		m.withdrawProposal(reason)
 	}
 	switch data := m.role.data.(type) {
-	case *mastership:
+	case *masterState:
 		data.recording.restart()
 	case *claim:
 		m.turn.notBefore = m.now + m.cfg.Suspicion()
@@ -400,7 +400,7 @@ func (m *Machine) unfit() string {
 // unready returns what keeps this node from leading, apart from its mirror; empty if nothing does.
 func (m *Machine) unready() string {
 	switch {
-	case m.self.isUnheard():
+	case m.self.isIgnored():
 		return m.self.obstacle()
 	case m.cfg.Witness:
 		return "a witness votes and never leads"
@@ -442,7 +442,7 @@ func (m *Machine) sendTo(to string, body Body) {
 		GateOpen: m.host.GateOpen, AtRest: m.host.AtRest && m.host.at != never,
 		Heard: m.heard(), Settings: m.settings, AdapterDigest: m.adapterDigest(),
 		Pause: m.pause, Observer: m.cfg.Observer, Witness: m.cfg.Witness, Address: m.cfg.Address,
-		Set: m.host.heldSet(m.cfg.ID), MirrorKnown: m.host.speaks(m.now) && m.host.MirrorKnown, Lacks: m.mirrors.missingSet(m.vote.Set.Stamp(), &m.host, m.now),
+		Set: m.host.heldSet(m.cfg.ID), MirrorKnown: m.host.responsive(m.now) && m.host.MirrorKnown, Lacks: m.mirrors.missingSet(m.vote.Set.Stamp(), &m.host, m.now),
 		MirrorAddress: m.host.MirrorAddress, Forms: m.host.Forms, Disk: m.vote.Disk, Claims: m.claims,
 		Uptime: max(m.now-m.cfg.Start, 1), Site: m.cfg.Site, Bound: m.promise.bound(m.now),
 	}

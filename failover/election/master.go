@@ -8,8 +8,8 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// mastership holds the state of one term as master.
-type mastership struct {
+// masterState holds the state of one term as master.
+type masterState struct {
 	term cluster.Term
 	// support counts the heartbeats and their acknowledgements. The next heartbeat is due at nextBeat.
 	support  *quorum.Support
@@ -37,13 +37,13 @@ type mastership struct {
 
 // supported returns the send time of the last heartbeat that a majority of the voters has acknowledged. During a voter change, a majority
 // of the previous list also counts: majorities of the two lists intersect, so either one prevents the election of another node.
-func (s *mastership) supported(voters quorum.Voters) time.Duration {
+func (s *masterState) supported(voters quorum.Voters) time.Duration {
 	return max(s.support.Since(voters), s.support.Since(s.change.before))
 }
 
 // lead runs after each event on a master: it checks the lease, and sends heartbeats as long as the host keeps reporting.
-func (m *Machine) lead(master *mastership) {
-	if m.host.speaks(m.now) && !m.host.CanLead && m.host.AtRest && !m.host.GateOpen {
+func (m *Machine) lead(master *masterState) {
+	if m.host.responsive(m.now) && !m.host.CanLead && m.host.AtRest && !m.host.GateOpen {
 		m.stepDown(master, "the host cannot lead: "+cmp.Or(m.host.Reason, "no reason given"), "")
 		return
 	}
@@ -55,7 +55,7 @@ func (m *Machine) lead(master *mastership) {
 		}
 	}
 	m.considerPreemption(master)
-	if !m.host.speaks(m.now) || m.now < master.quietUntil {
+	if !m.host.responsive(m.now) || m.now < master.quietUntil {
 		if !master.muted {
 			master.muted = true
 			m.report(Muted, "", "%s: no heartbeats until it reports again", m.host.silence(m.now))
@@ -80,14 +80,14 @@ func (m *Machine) lead(master *mastership) {
 
 // askBeforeGoingOn mutes a master for one delay and asks whether another node leads; such a node answers with a heartbeat. It is called
 // after the master has been silent for long enough to have been replaced.
-func (m *Machine) askBeforeGoingOn(master *mastership, at time.Duration) {
+func (m *Machine) askBeforeGoingOn(master *masterState, at time.Duration) {
 	master.quietUntil = at + m.cfg.Delay
 	master.muted = true
 	m.send(Presence{Asks: true})
 }
 
 // sendHeartbeat multicasts a heartbeat and plans the next.
-func (m *Machine) sendHeartbeat(master *mastership) {
+func (m *Machine) sendHeartbeat(master *masterState) {
 	master.support.Beat(m.now)
 	master.nextBeat = m.now + m.cfg.Delay
 	if !m.quorum() {
@@ -104,7 +104,7 @@ func (m *Machine) sendHeartbeat(master *mastership) {
 }
 
 // heartbeat builds the message of the last heartbeat.
-func (m *Machine) heartbeat(master *mastership) Heartbeat {
+func (m *Machine) heartbeat(master *masterState) Heartbeat {
 	beat := Heartbeat{Term: master.term, Sequence: master.support.Beats, Members: m.order(), Liveness: m.host.Liveness}
 	if m.quorum() {
 		beat.Set = master.recording.carried(&m.voteFile)
@@ -113,7 +113,7 @@ func (m *Machine) heartbeat(master *mastership) Heartbeat {
 }
 
 // announce sends a heartbeat to a node that seems not to know the master, but not more often than once per Stagger.
-func (m *Machine) announce(master *mastership) {
+func (m *Machine) announce(master *masterState) {
 	if m.now >= master.support.At+m.cfg.Stagger() {
 		m.sendHeartbeat(master)
 		return

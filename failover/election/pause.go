@@ -31,7 +31,7 @@ func (m *Machine) takePause(p Pause) {
 	was := m.pause.On
 	m.pause = p
 	m.do(SavePause{Pause: p})
-	m.speakUp()
+	m.sendSoon()
 	switch {
 	case p.On && !was:
 		m.report(Paused, p.Node, "promotions are paused: if the master fails no node takes over until 'bootstrap resume'")

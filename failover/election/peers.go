@@ -27,7 +27,7 @@ type peer struct {
 	left   bool
 	about  About
 	voters quorum.Voters // the last list that it has sent
-	forms  peerForms
+	forms  peerFormatVersion
 
 	// The remaining fields hold what has been reported about the peer, so that nothing is reported twice.
 	compared                 Settings
@@ -130,7 +130,7 @@ func (m *Machine) noteSender(at time.Duration, msg *Message) (p *peer, latest bo
 	}
 	m.compareSettings(p)
 	m.compareAdapters(p)
-	m.noteForms(p)
+	m.noteFormatVersion(p)
 	m.noteAbstention(p)
 	return p, true
 }

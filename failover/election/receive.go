@@ -24,7 +24,7 @@ func (m *Machine) receive(at time.Duration, msg *Message) {
 		m.noteQuorum(p)
 	}
 	m.receiveUnheard(at, msg.About.Unheard)
-	m.noteRivalStoodDown(msg)
+	m.noteRivalSteppedDown(msg)
 	if beat, ok := msg.Body.(Heartbeat); ok {
 		m.takePause(msg.About.Pause)
 		m.receiveHeartbeat(at, beat, msg.About.Site)
@@ -73,9 +73,9 @@ func consistent(msg *Message) bool {
 	return false
 }
 
-// noteRivalStoodDown ends a conflict that this master has won. ConflictsWon signals that to the host, so that it can reclaim what the rival
+// noteRivalSteppedDown ends a conflict that this master has won. ConflictsWon signals that to the host, so that it can reclaim what the rival
 // took in the meantime, such as a shared address.
-func (m *Machine) noteRivalStoodDown(msg *Message) {
+func (m *Machine) noteRivalSteppedDown(msg *Message) {
 	master := m.role.master()
 	if master == nil || msg.From != master.rival {
 		return
@@ -153,7 +153,7 @@ func (m *Machine) receiveClaim(p *peer, c Claim) {
 		m.answer(c, Defer)
 		return
 	}
-	m.hearOut(c)
+	m.deferToPeers(c)
 	verdict := m.judge(c)
 	better := m.precedes(c.Standing) || m.role.is(Starting) && outranks(m.standing(), m.cfg.ID, c.Standing, p.id)
 	if verdict == Grant && !m.isSuccessor(p.id) && m.mayClaim(m.cfg.Stagger()) && better {
@@ -167,11 +167,11 @@ func (m *Machine) receiveClaim(p *peer, c Claim) {
 	m.answer(c, verdict)
 }
 
-// hearOut ends the listening period after a start early. The claimant has detected no master for a whole delay, and neither has this node
+// deferToPeers ends the listening period after a start early. The claimant has detected no master for a whole delay, and neither has this node
 // after asking twice. Among nodes that start together, the highest-ranked one therefore leads, not the one that started a few milliseconds
 // earlier. A node that has only just started asks once more, and decides when the claim is repeated.
-func (m *Machine) hearOut(c Claim) {
-	if !m.role.is(Starting) || m.turn.heardOut || !c.HeardTerm.IsZero() || !m.leader.term.IsZero() || !m.everybodyStarts() {
+func (m *Machine) deferToPeers(c Claim) {
+	if !m.role.is(Starting) || m.turn.peerFoundNoMaster || !c.HeardTerm.IsZero() || !m.leader.term.IsZero() || !m.everybodyStarts() {
 		return
 	}
 	listened, repeated := m.now-m.cfg.Start, m.turn.passed.claim.Term == c.Term
@@ -180,7 +180,7 @@ func (m *Machine) hearOut(c Claim) {
 		return
 	}
 	// A claim was let pass only because this node was listening.
-	m.turn.heardOut, m.turn.passed.until = true, never
+	m.turn.peerFoundNoMaster, m.turn.passed.until = true, never
 	if m.turn.notBefore == m.cfg.Start+m.cfg.Delay { // There is no other reason to wait.
 		m.turn.notBefore = m.now
 	}
@@ -195,7 +195,7 @@ func (m *Machine) hasGrantedBetter(c Claim) bool {
 }
 
 // repeatHeartbeatTo resends the last heartbeat to a peer that seems to have missed it: unicast may get through where multicast does not.
-func (m *Machine) repeatHeartbeatTo(master *mastership, p *peer) {
+func (m *Machine) repeatHeartbeatTo(master *masterState, p *peer) {
 	heard := p.about.Heard
 	if (heard.Term != master.term || heard.Sequence+2 <= master.support.Beats) && p.about.Address != "" && master.support.Beats > 0 {
 		m.sendTo(p.id, m.heartbeat(master))

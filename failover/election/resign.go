@@ -46,7 +46,7 @@ func (m *Machine) hostExited() {
 }
 
 // stepDown ends the term of a master whose host is idle. The resignation is sent three times, and the other nodes may claim first.
-func (m *Machine) stepDown(master *mastership, reason, successor string) {
+func (m *Machine) stepDown(master *masterState, reason, successor string) {
 	term, last := master.term, master.support.Beats+1
 	m.becomeStandby(reason)
 	m.lost, m.host.AtRest = lostTerm{}, true
@@ -75,7 +75,7 @@ func (m *Machine) resignLostTerm() {
 // resignForPredecessor sends a presence as soon as the host of a new process is idle, because the voters may still be bound to the
 // previous process of this node. The host must be idle.
 func (m *Machine) resignForPredecessor() {
-	if m.quorum() && m.vote.Granted.Node == m.cfg.ID && m.claims.Won == 0 && !m.presence.saidIdle {
+	if m.quorum() && m.vote.Granted.Node == m.cfg.ID && m.claims.Won == 0 && !m.presence.sentIdle {
 		m.presence.next = min(m.presence.next, m.now)
 	}
 }

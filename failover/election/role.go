@@ -23,7 +23,7 @@ var transitions = map[Role][]Role{
 }
 
 // roleState is a node's role together with the data of that role. The role follows from the type of the data, so a claim exists only in a
-// candidate and a mastership only in a master.
+// candidate and a masterState only in a master.
 type roleState struct {
 	data roleData
 	// since is when the role began, and reason is why.
@@ -31,7 +31,7 @@ type roleState struct {
 	reason string
 }
 
-// roleData is one of starting, standby, *claim and *mastership.
+// roleData is one of starting, standby, *claim and *masterState.
 type roleData interface{ role() Role }
 
 // These two roles have no data of their own.
@@ -40,10 +40,10 @@ type (
 	standby  struct{}
 )
 
-func (starting) role() Role    { return Starting }
-func (standby) role() Role     { return Standby }
-func (*claim) role() Role      { return Candidate }
-func (*mastership) role() Role { return Master }
+func (starting) role() Role     { return Starting }
+func (standby) role() Role      { return Standby }
+func (*claim) role() Role       { return Candidate }
+func (*masterState) role() Role { return Master }
 
 func newRoleState(start time.Duration) roleState {
 	return roleState{data: starting{}, since: start, reason: "started"}
@@ -68,8 +68,8 @@ func (r *roleState) claim() *claim {
 }
 
 // master returns the data of a master; nil in any other role.
-func (r *roleState) master() *mastership {
-	master, _ := r.data.(*mastership)
+func (r *roleState) master() *masterState {
+	master, _ := r.data.(*masterState)
 	return master
 }
 
@@ -87,8 +87,8 @@ func (m *Machine) becomeStandby(reason string) {
 	switch data := m.role.data.(type) {
 	case *claim:
 		m.claims.Withdrawn = data.body.Term.Number
-	case *mastership:
-		m.endMastership(data, reason)
+	case *masterState:
+		m.endTerm(data, reason)
 	}
 	m.role.become(standby{}, m.now, reason)
 	m.turn.from = never
@@ -96,9 +96,9 @@ func (m *Machine) becomeStandby(reason string) {
 	m.report(Progress, "", "standby: %s", reason)
 }
 
-// endMastership demotes the host. The node then treats its own term like that of another master, so that it does not claim again before its
+// endTerm demotes the host. The node then treats its own term like that of another master, so that it does not claim again before its
 // peers suspect that term.
-func (m *Machine) endMastership(master *mastership, reason string) {
+func (m *Machine) endTerm(master *masterState, reason string) {
 	last := master.support
 	if master.lease.promoted() {
 		m.do(Demote{Term: master.term, Reason: reason, Planned: reason == reasonResigned})
@@ -127,7 +127,7 @@ func (m *Machine) becomeCandidate(reason string) {
 
 // becomeMaster starts leading in the claimed term. The first heartbeat is sent before the host is promoted.
 func (m *Machine) becomeMaster(won *claim, reason string) {
-	master := &mastership{
+	master := &masterState{
 		term: won.body.Term, quietUntil: never, support: quorum.NewSupport(m.cfg.ID, m.vote.Disk), lease: newLease(m.cfg, m.now),
 		change: change{term: won.body.Term.Number, timeout: m.cfg.Suspicion()}, recording: recording{term: won.body.Term},
 		claimedAt: won.began, takeover: m.newTakeover(won),
@@ -148,7 +148,7 @@ func (m *Machine) becomeMaster(won *claim, reason string) {
 }
 
 // promoteHost emits Promote, with the timings of the takeover.
-func (m *Machine) promoteHost(master *mastership) {
+func (m *Machine) promoteHost(master *masterState) {
 	master.takeover.Claim = m.now - master.claimedAt
 	master.takeover.Heard = m.hears()
 	m.do(Promote{Term: master.term, After: master.takeover.After, Cause: master.takeover.Cause, Takeover: *master.takeover})

@@ -76,7 +76,7 @@ func (m *Machine) Quorum() (q Quorum, ok bool) {
 }
 
 // unacknowledged reports whether a voter that this master hears has not acknowledged it for the detection time.
-func (m *Machine) unacknowledged(master *mastership, id string) bool {
+func (m *Machine) unacknowledged(master *masterState, id string) bool {
 	return m.peers.hears(id, m.now) && m.now-max(master.support.Of(id).At, m.role.since) > m.cfg.Suspicion()
 }
 
@@ -193,8 +193,8 @@ func (m *Machine) explain() (text, obstacle string) {
 		return m.role.reason, ""
 	case m.followsAnother():
 		text = m.leader.term.Node + " leads"
-		if m.deaf() {
-			text += ": " + deafText
+		if m.followsByHostOnly() {
+			text += ": " + hostOnlyText
 		}
 	case m.role.is(Starting):
 		text = "listens for a master"

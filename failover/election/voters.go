@@ -66,7 +66,7 @@ func (m *Machine) unreachable() string {
 	switch {
 	case len(v.IDs) == 0 || !v.Settled:
 		return "no quorum yet: " + m.withheld()
-	case !m.electorate().hearsMajority(v):
+	case !m.electorate().reachesMajority(v):
 		text := "no quorum: too few of the voters are reachable"
 		if silent := m.electorate().abstaining(v); len(silent) > 0 {
 			text += "; without a vote: " + strings.Join(slices.Sorted(maps.Keys(silent)), ", ")

@@ -47,7 +47,7 @@ func (m *Machine) claim(now time.Duration) Step {
 	if latest := max(m.host.LatestTerm, m.key.latestTerm); latest > m.key.revision+r.Offset {
 		r.Offset = latest - m.key.revision
 	}
-	m.tenure.claimed = m.describeTakeover(now)
+	m.masterState.claimed = m.describeTakeover(now)
 	return m.writeOwn(now, r)
 }
 

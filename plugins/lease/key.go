@@ -69,7 +69,7 @@ func (m *Machine) Watched(now time.Duration, revision uint64, r Record) {
 // Found applies the result of a read; revision is 0 if the key does not exist.
 func (m *Machine) Found(now time.Duration, revision uint64, r Record) {
 	m.requests.answered(now)
-	ownTerm := m.leads() && r.Session == m.session && r.term(revision) == m.tenure.term
+	ownTerm := m.leads() && r.Session == m.session && r.term(revision) == m.masterState.term
 	if m.key.known && revision < m.key.revision && !ownTerm {
 		// The revision went backwards. A lagging replica catches up soon; servers restored from old data do not.
 		if m.key.staleSince == 0 {
@@ -96,12 +96,12 @@ func (m *Machine) observe(now time.Duration, revision uint64, r Record) {
 	}
 	if m.heldBySelf() {
 		// A term that this node has ended without resigning is never resumed. This node waits for it to expire, like any other node.
-		if m.key.term() > m.tenure.ended {
+		if m.key.term() > m.masterState.ended {
 			m.hold(now)
 		}
 		return
 	}
-	m.tenure.resigning = false
+	m.masterState.resigning = false
 	switch {
 	case r.Session == "":
 		m.endTerm(fmt.Sprintf("nobody holds the role; a node takes it when that has been so for %s", m.timing.TTL))

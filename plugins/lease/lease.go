@@ -27,9 +27,9 @@ type Machine struct {
 	node, session string
 	host          Host
 
-	key      keyView
-	requests requests
-	tenure   tenure
+	key         keyView
+	requests    requests
+	masterState masterState
 	// death is the last evidence that a holder's process has died.
 	death evidence
 	// pendingPause is a change of the pause that the key does not have yet; nil if there is none.
@@ -66,7 +66,7 @@ func (m *Machine) SetHost(host Host) { m.host = host }
 func (m *Machine) Next(now time.Duration) Step {
 	// A holder that has been cut off for the grace period steps down, because until then its host keeps the workload ready to resume.
 	// During a pause it keeps the role, since no other node would take over.
-	if cutOff := now - m.tenure.confirmedAt; m.leads() && cutOff >= m.timing.grace() && !m.key.record.Pause.On {
+	if cutOff := now - m.masterState.confirmedAt; m.leads() && cutOff >= m.timing.grace() && !m.key.record.Pause.On {
 		m.endTerm(fmt.Sprintf("the lease could not be renewed for %s", cutOff.Round(time.Millisecond)))
 	}
 	switch {
@@ -74,7 +74,7 @@ func (m *Machine) Next(now time.Duration) Step {
 		return Step{For: m.requests.retryAt - now}
 	case m.requests.mustRead || !m.key.known:
 		return m.requests.read(now)
-	case m.tenure.resigning:
+	case m.masterState.resigning:
 		return m.release(now)
 	case m.pendingPause != nil:
 		return m.amend(now, func(r *Record) { r.Pause = *m.pendingPause })
@@ -115,7 +115,7 @@ type State struct {
 // State returns the role as this node sees it.
 func (m *Machine) State(now time.Duration) State {
 	s := State{
-		Term: m.tenure.term, Until: m.tenure.until, KeyRead: m.key.known, Unreachable: m.requests.unreachable, Reason: m.reason, Takeover: m.tenure.takeover,
+		Term: m.masterState.term, Until: m.masterState.until, KeyRead: m.key.known, Unreachable: m.requests.unreachable, Reason: m.reason, Takeover: m.masterState.takeover,
 	}
 	switch r := m.key.record; {
 	case m.leads():

@@ -58,7 +58,7 @@ func (s *Sets) Lacks(claimant Mirror) Lack {
 	switch {
 	case s.Last.IsZero() || claimant.Holds.Compare(s.Last.Stamp()) >= 0:
 		return Nothing
-	case s.nobodyHolds():
+	case s.noNodeHolds():
 		if s.best(claimant).Node != claimant.Node {
 			return Behind
 		}
@@ -86,10 +86,10 @@ func (s *Sets) Explain(l Lack, claimant Mirror) string {
 	return ""
 }
 
-// nobodyHolds reports whether all members of the last set are live and have lost their data, as after a restart with in-memory mirrors.
+// noNodeHolds reports whether all members of the last set are live and have lost their data, as after a restart with in-memory mirrors.
 // Waiting cannot help then. While the last set may never have taken effect, the members of the previous set must also have reported their
 // mirror status. So must this node, which may hold every commit under the previous set.
-func (s *Sets) nobodyHolds() bool {
+func (s *Sets) noNodeHolds() bool {
 	for _, id := range s.Last.Members {
 		if s.of(id).Lacks.Compare(s.Last.Stamp()) < 0 {
 			return false

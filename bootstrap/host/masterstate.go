@@ -13,8 +13,8 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// mastership holds the state of one term as master: its gate, mirror and workload.
-type mastership struct {
+// masterState holds the state of one term as master: its gate, mirror and workload.
+type masterState struct {
 	workload Workload
 	gate     ports.Gate
 	term     contract.Term
@@ -44,7 +44,7 @@ type Pausable interface{ PausesAtGate() bool }
 
 // work seals the mirror, starts the workload and waits for the end of the term. leading is cancelled when the gate closes permanently, and
 // stop when the node is asked to shut down. The error is why the workload could not start or, on a node without an election, why it failed.
-func (n *Node) work(leading, stop context.Context, m *mastership, healthy func()) (departure, error) {
+func (n *Node) work(leading, stop context.Context, m *masterState, healthy func()) (departure, error) {
 	n.setPhase(PhasePromoted, "")
 	// A shutdown cancels a start in progress. A running workload is not cancelled, so that it can drain.
 	starting, cancel := context.WithCancel(leading)
@@ -93,7 +93,7 @@ func (n *Node) work(leading, stop context.Context, m *mastership, healthy func()
 }
 
 // start seals the mirror and starts the workload.
-func (n *Node) start(leading, starting context.Context, m *mastership, report *Change) error {
+func (n *Node) start(leading, starting context.Context, m *masterState, report *Change) error {
 	run := ports.Run{Gate: m.gate, Mirror: ports.NoMirror{}, Unmirrored: true}
 	if n.opt.Part != Alone {
 		run.Forms = n.election.forms
@@ -168,7 +168,7 @@ func (n *Node) ending(leading, stop context.Context) departure {
 }
 
 // seal makes this node the mirror's writer.
-func (n *Node) seal(ctx context.Context, m *mastership) (ports.Mirror, []ports.Entry, string, error) {
+func (n *Node) seal(ctx context.Context, m *masterState) (ports.Mirror, []ports.Entry, string, error) {
 	plugin, _, err := n.mirror.wait(ctx)
 	if err != nil {
 		return nil, nil, "", err
@@ -194,9 +194,9 @@ func (n *Node) seal(ctx context.Context, m *mastership) (ports.Mirror, []ports.E
 // standDown ends a term, in this order: it drains the workload (or aborts it, if the gate is closed), releases the mirror while the
 // workload closes its resources, closes the gate, and only then resigns.
 //
-// If the workload cannot be stopped, standDown returns errNotAtRest without resigning: no other node may start until this process has
+// If the workload cannot be stopped, standDown returns errNotStopped without resigning: no other node may start until this process has
 // exited.
-func (n *Node) standDown(ctx context.Context, m *mastership, d departure) error {
+func (n *Node) standDown(ctx context.Context, m *masterState, d departure) error {
 	n.setPhase(PhaseStopping, "")
 	background := context.WithoutCancel(ctx)
 	n.gate.Finish(m.term)
@@ -216,7 +216,7 @@ func (n *Node) standDown(ctx context.Context, m *mastership, d departure) error 
 			c.Ended = &EndReport{Fate: "the work could not be stopped, so the process ends without giving the role up: " + err.Error()}
 			n.report(c)
 		}
-		return fmt.Errorf("%w: %w", errNotAtRest, err)
+		return fmt.Errorf("%w: %w", errNotStopped, err)
 	}
 	if n.opt.Part == Alone {
 		m.adopting.Wait()
@@ -226,7 +226,7 @@ func (n *Node) standDown(ctx context.Context, m *mastership, d departure) error 
 	n.gate.ShutTerm(m.term, d.reason)
 	m.showing.Wait() // queue the role hooks of this term before resigning
 	<-m.released
-	n.election.set(func(h *health) { h.atRest = true })
+	n.election.set(func(h *health) { h.idle = true })
 	ctx, cancel := context.WithTimeout(background, shutdownTimeout)
 	defer cancel()
 	n.election.reportLaterTerm(ctx, m.term)
@@ -242,7 +242,7 @@ func (n *Node) standDown(ctx context.Context, m *mastership, d departure) error 
 
 // releaseMirror ends this node's writes to the mirror, and obtains any higher term that the mirror has seen, because the mirror's own
 // report may arrive after the drain. Only the first call has an effect, and it does not block. No message may be in progress.
-func (n *Node) releaseMirror(ctx context.Context, m *mastership) {
+func (n *Node) releaseMirror(ctx context.Context, m *masterState) {
 	m.releaseOnce.Do(func() {
 		leads := m.gate.Check() == nil
 		n.running.Go(func() {
@@ -259,7 +259,7 @@ func (n *Node) releaseMirror(ctx context.Context, m *mastership) {
 
 // noteSurvival records in the mirror that this term ended cleanly, so that the remaining messages are not suspected of having crashed the
 // node.
-func (n *Node) noteSurvival(ctx context.Context, m *mastership) {
+func (n *Node) noteSurvival(ctx context.Context, m *masterState) {
 	if m.sealed == nil || len(m.tally.unfinished()) == 0 || n.election.mirrorWaits() {
 		return
 	}
@@ -286,12 +286,12 @@ func (n *Node) followAgain(ctx context.Context) {
 	}
 	if !refusedBy.IsZero() {
 		n.fenced(refusedBy)
-		n.election.set(func(h *health) { n.mirror.noteStranger(h, refusedBy, 2*n.mirror.strangerLasts()) })
+		n.election.set(func(h *health) { n.mirror.noteUnseenMaster(h, refusedBy, 2*n.mirror.unseenMasterLasts()) })
 	}
 }
 
 // drain stops the workload and reports the unfinished messages.
-func (n *Node) drain(ctx context.Context, m *mastership, d departure) (*EndReport, error) {
+func (n *Node) drain(ctx context.Context, m *masterState, d departure) (*EndReport, error) {
 	patience, cancel := context.WithTimeout(ctx, d.patience)
 	defer cancel()
 	if m.sealed != nil {

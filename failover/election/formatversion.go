@@ -2,11 +2,11 @@ package election
 
 import "time"
 
-// formsMemory is how long a silent peer still limits the format version: it may return with its old software.
-const formsMemory = time.Hour
+// formatVersionMemory is how long a silent peer still limits the format version: it may return with its old software.
+const formatVersionMemory = time.Hour
 
-// peerForms is the newest format version that a peer supports.
-type peerForms struct {
+// peerFormatVersion is the newest format version that a peer supports.
+type peerFormatVersion struct {
 	newest uint32
 	// known is true once the peer's host has reported. Until then the peer advertises no format version and cannot lead.
 	known bool
@@ -14,8 +14,8 @@ type peerForms struct {
 	behind bool
 }
 
-// noteForms records a peer's format version, and reports once if it is older than this node's.
-func (m *Machine) noteForms(p *peer) {
+// noteFormatVersion records a peer's format version, and reports once if it is older than this node's.
+func (m *Machine) noteFormatVersion(p *peer) {
 	if a := &p.about; !a.CanLead && !a.GateOpen && !a.AtRest {
 		return // its host has not reported yet
 	}
@@ -34,7 +34,7 @@ func (m *Machine) noteForms(p *peer) {
 func (m *Machine) forms() uint32 {
 	newest := m.host.Forms
 	for _, p := range m.peers {
-		if p.forms.known && m.now-p.at < formsMemory {
+		if p.forms.known && m.now-p.at < formatVersionMemory {
 			newest = min(newest, p.forms.newest)
 		}
 	}
