@@ -9,7 +9,8 @@
 //   - go: it is written into the node's folder under its name, for the commands that follow.
 //   - ini, sql, xml and json: see formats_test.go.
 //
-// Any other example must be listed in notrun_test.go. Folders, interfaces and ports of the pages are replaced by those of the test.
+// For the tutorial, see tutorial_test.go. Any other example must be listed in notrun_test.go.
+// Folders, interfaces and ports of the pages are replaced by those of the test.
 package docs_test
 
 import (
@@ -37,6 +38,7 @@ func TestExamples(t *testing.T) {
 	}
 	pages := manual(t)
 	s := newStage(t, pages[0])
+	t.Run("tutorial", s.followTutorial)
 	for _, page := range pages {
 		t.Run(strings.TrimSuffix(filepath.Base(page.name), ".md"), func(t *testing.T) {
 			for _, block := range page.blocks() {

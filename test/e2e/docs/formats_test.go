@@ -13,9 +13,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/understudy-ha/understudy/internal/testserver"
-	"github.com/understudy-ha/understudy/test/e2e/cluster"
 )
 
 // checkScript checks the syntax of a script, and leaves it in the configuration for the properties that name it.
@@ -58,17 +55,7 @@ func (s *stage) checkDropIn(t *testing.T, block block) {
 func (*stage) runTransaction(t *testing.T, block block) {
 	t.Helper()
 	ctx := within(t)
-	postgres, err := cluster.NewPostgres(ctx, t.TempDir())
-	if errors.Is(err, cluster.ErrNotInstalled) {
-		t.Skip(err)
-	} else if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(testserver.Start(t, postgres.Command()[0], postgres.Command()[1:]...).Stop)
-	eventually(t, "PostgreSQL answers", func() error {
-		_, err := postgres.SQL(ctx, "select 1")
-		return err
-	})
+	postgres := startPostgres(t)
 	must := func(statements string) string {
 		t.Helper()
 		out, err := postgres.SQL(ctx, statements)

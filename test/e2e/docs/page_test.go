@@ -28,7 +28,7 @@ type block struct {
 // fence begins an example; in a list it is indented.
 var fence = regexp.MustCompile("^( *)```(\\w*) *(\\S*)")
 
-// manual returns the pages whose examples are run, the one that sets up the cluster first.
+// manual returns the pages except the tutorial, the one that sets up the cluster first.
 func manual(t *testing.T) []page {
 	t.Helper()
 	pages := []page{read(t, "docs/getting-started.md"), read(t, "README.md")}
@@ -39,7 +39,7 @@ func manual(t *testing.T) []page {
 		}
 		for _, file := range files {
 			name, _ := filepath.Rel(root, file)
-			if name = filepath.ToSlash(name); name != pages[0].name {
+			if name = filepath.ToSlash(name); name != pages[0].name && name != tutorialPage {
 				pages = append(pages, read(t, name))
 			}
 		}
