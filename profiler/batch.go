@@ -32,7 +32,7 @@ type places struct {
 
 func newBatch(p *places) *batch { return &batch{size: batchSize, places: p} }
 
-// shutIt lets nobody write into the batch any more who has no place yet. It reports whether that was the last thing to do.
+// shutIt closes the batch to writers that have not reserved a slot yet. It reports whether the batch is complete now.
 func (b *batch) shutIt() (complete bool) {
 	n := b.taken.Swap(shut)
 	if n >= batchSize { // it was full, or shut before

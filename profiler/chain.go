@@ -9,7 +9,7 @@ import (
 // hookChain runs the hooks of several agents around one change.
 //
 // Before an init or a start the first veto ends it: the agents ahead of it, which have agreed and now wait for
-// an After, get one that says so; those behind it hear nothing; and nobody calls the chain's After, because
+// an After, get one that reports the veto; those behind it are not called; and the chain's After is not called, because
 // there was no change. A stop or a close cannot be prevented, so that everybody is asked, the vetoes are
 // joined for the log, and After comes for all.
 type hookChain []Hook
@@ -47,8 +47,8 @@ func (c hookChain) hook() Hook {
 	return c
 }
 
-// Apart takes a hook of Weaver.Lifecycle apart: gate is that of the agent that is one (WovenAgent.Gate), others is what is left, in its
-// order. Either may be nil. So whoever starts the adapter can ask the others before it waits, and again after it.
+// Apart splits a hook of Weaver.Lifecycle: gate is the hook of the gate agent (WovenAgent.Gate), and others are the remaining hooks in
+// their order. Either may be nil. The caller that starts the adapter can thus call the others both before and after it waits at the gate.
 func Apart(hook Hook) (gate, others Hook) {
 	chain, several := hook.(hookChain)
 	if !several && hook != nil {

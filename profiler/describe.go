@@ -1,11 +1,11 @@
 package profiler
 
-// At tells who hooks the joinpoints of one component.
+// At describes which agents hook the joinpoints of one component.
 type At struct {
-	// Bare is why it has none: empty if somebody hooks it.
+	// Bare is why it has none: empty if an agent hooks it.
 	Bare string
-	// Lifecycle, Steps and Messages are the names of the agents that hook its changes of state, that are told of its finished
-	// steps or what they come to, and that are asked ahead of them; each in their order.
+	// Lifecycle, Steps and Messages are the names of the agents that hook its changes of state, that receive its finished steps or their
+	// totals, and that are asked ahead of them; each in their order.
 	Lifecycle, Steps, Messages []string
 }
 
@@ -16,7 +16,7 @@ const (
 	BareUnwanted = "no agent asks for it"
 )
 
-// At tells for one component what Lifecycle, Steps and Messages do for it.
+// At describes for one component what Lifecycle, Steps and Messages do for it.
 func (w *Weaver) At(kind Kind, path, typ string) At {
 	switch {
 	case !w.weave.HasKind(kind):

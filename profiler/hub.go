@@ -19,9 +19,9 @@ const (
 	maxOutlets = 32
 )
 
-// Hub carries step events to agents without ever holding a message up. A message pays for one event once, however many agents
-// want it: it writes it into a batch, and who writes the last one gives the batch to the agents. Each has a queue of its own, so
-// that one which is slow or hangs loses its own events and nobody else's. All losses are counted, by agent.
+// Hub carries step events to agents without ever holding a message up. A message pays for one event once, however many agents want it: it
+// writes it into a batch, and who writes the last one gives the batch to the agents. Each has its own queue, so that one which is slow or
+// hangs loses only its own events. All losses are counted, by agent.
 type Hub struct {
 	outlets []*Outlet
 	spare   chan *places
@@ -56,7 +56,7 @@ func NewHub() *Hub {
 	return h
 }
 
-// tap is the Sink of some agents of a hub. Record allocates nothing but a batch once in a while, and waits for nobody.
+// tap is the Sink of some agents of a hub. Record allocates nothing but a batch once in a while, and never blocks.
 type tap struct {
 	hub    *Hub
 	agents uint32
@@ -94,7 +94,7 @@ func (h *Hub) refuse(agents uint32) {
 	}
 }
 
-// follow opens a new batch behind one that is full, unless somebody else has.
+// follow opens a new batch behind one that is full, unless another goroutine has done so.
 func (h *Hub) follow(full *batch) {
 	if full.next.Load() != nil {
 		h.open.CompareAndSwap(full, full.next.Load())
@@ -126,8 +126,8 @@ func (h *Hub) keep(p *places) {
 	}
 }
 
-// hand gives the agents all batches that are complete, in their order: events of one goroutine stay in theirs. If somebody
-// is at it already, he does it.
+// hand gives the agents all batches that are complete, in their order: events of one goroutine stay in theirs. If another goroutine is
+// already doing so, it is left to that one.
 func (h *Hub) hand() {
 	calls := h.handing.Add(1)
 	if calls > 1 {
@@ -190,7 +190,7 @@ func (h *Hub) release(b *batch) {
 	h.keep(b.places)
 }
 
-// wake tells Run that there is an event.
+// wake signals to Run that there is an event.
 func (h *Hub) wake() {
 	if h.idle.CompareAndSwap(true, false) {
 		h.first <- struct{}{}

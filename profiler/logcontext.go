@@ -14,8 +14,8 @@ const (
 	LogParentID  = "parent-message-id"
 )
 
-// LogContext says which message a goroutine works on, so that each log line which is written there can carry its id,
-// whoever writes it: a component knows nothing of messages' ids. It is what the LoggingContextAspect weaves; in Interlok that
+// LogContext records which message a goroutine works on, so that each log line which is written there can carry its id,
+// whichever code writes it: a component knows nothing of messages' ids. It is what the LoggingContextAspect weaves; in Interlok that
 // is the thread's diagnostic context. Lines that a component writes in a goroutine of its own carry nothing.
 //
 // A nil LogContext is one that is not woven: it gives scopes that do nothing. Its methods may be called from any goroutine.

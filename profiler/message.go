@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// DefaultMessageTimeout is how long a message waits for an agent that has not said how long it may.
+// DefaultMessageTimeout is how long a message waits for an agent that has not declared a timeout.
 const DefaultMessageTimeout = time.Second
 
 // LatePolicy says what becomes of a message when the answer of an agent is late, or the agent fails or is down.
@@ -42,7 +42,7 @@ type MessageInterest struct {
 
 // MessagePoint is the step that comes next for a message.
 type MessagePoint struct {
-	// Kind and ID are the component's. KindWorkflow: the message has just been taken up.
+	// Kind and ID are the component's. KindWorkflow: the message has just been received.
 	Kind                      Kind
 	ID, WorkflowID, MessageID string
 }
@@ -97,8 +97,8 @@ type MessageHook interface {
 	Ahead(ctx context.Context, at MessagePoint, view MessageView) error
 }
 
-// Messages returns the hook ahead of the steps of a component, nil if nobody wants to be asked. Several agents are
-// asked in their order, each sees what those before it have changed.
+// Messages returns the hook ahead of the steps of a component, nil if no agent has asked for it. Several agents are asked in their order,
+// each sees what those before it have changed.
 func (w *Weaver) Messages(kind Kind, path, typ string) MessageHook {
 	if !w.weave.Has(kind, path, typ) {
 		return nil

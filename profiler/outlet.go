@@ -20,9 +20,9 @@ const (
 	rest = 10 * time.Millisecond
 )
 
-// Export sends events to an agent. It must not change them, which other agents get as well, nor keep them, and it must return
-// when its ctx ends. dropped counts the events that the agent has missed so far. An error says that the events were not sent;
-// else settle is told what has become of them, each once, then or later, from any goroutine.
+// Export sends events to an agent. It must not change them, which other agents get as well, nor keep them, and it must return when its ctx
+// ends. dropped counts the events that the agent has missed so far. An error means that the events were not sent; otherwise settle receives
+// their outcome, each once, then or later, from any goroutine.
 type Export func(ctx context.Context, events []StepEvent, dropped uint64, settle Settle) error
 
 // Settle says that an agent has taken so many events, or that so many were lost on the way to it, and why.
@@ -37,7 +37,7 @@ type Outlet struct {
 	missed func(err error)
 	// missedAt is when missed was called last, in nanoseconds since the epoch.
 	missedAt atomic.Int64
-	// owes is since when the agent has not said what has become of events, in nanoseconds since the epoch; 0: it owes nothing.
+	// owes is the time since which events have been waiting for the agent's acknowledgement, in nanoseconds since the epoch; 0 if none are.
 	owes atomic.Int64
 	// picked is where the events go that are for this agent, if a batch has others as well.
 	picked []StepEvent
@@ -53,9 +53,8 @@ type portion struct {
 	wanted int
 }
 
-// Outlet adds an agent, at most 32, and before Run and the first event. export is called from one goroutine. missed is told that
-// the agent has missed events, the first time and then at most once a minute; it may be called from several goroutines, that of a
-// message too.
+// Outlet adds an agent, at most 32, and before Run and the first event. export is called from one goroutine. missed is called when the
+// agent has missed events, the first time and then at most once a minute; it may be called from several goroutines, that of a message too.
 func (h *Hub) Outlet(export Export, missed func(err error)) *Outlet {
 	if len(h.outlets) == maxOutlets {
 		panic("profiler: more than 32 agents want step events")
@@ -98,7 +97,7 @@ func (o *Outlet) put(b *batch, wanted int) {
 
 var errQueueFull = errors.New("it does not take them as fast as they come")
 
-// lostEvery is how often it is said that events are lost.
+// lostEvery is how often lost events are reported.
 const lostEvery = time.Minute
 
 func (o *Outlet) lose(events uint64, why error) {
@@ -109,7 +108,7 @@ func (o *Outlet) lose(events uint64, why error) {
 	}
 }
 
-// Silent is since when the agent has been sent events and has not said that it has any of them; zero if it owes no answer.
+// Silent is since when the agent has been sent events and has acknowledged none of them; zero if it owes no answer.
 func (o *Outlet) Silent() time.Time {
 	if since := o.owes.Load(); since != 0 {
 		return time.Unix(0, since)
@@ -126,7 +125,7 @@ func (o *Outlet) settle(taken, lost uint64, why error) {
 	}
 }
 
-// run exports until the queue is closed; what is left when ctx ends is dropped. Nobody rests when the hub ends.
+// run exports until the queue is closed; what is left when ctx ends is dropped. There are no pauses while the hub is stopping.
 func (o *Outlet) run(ctx, hub context.Context) {
 	settle := o.settle // made once, and not for each batch
 	var pace pace

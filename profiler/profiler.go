@@ -77,7 +77,7 @@ type Joinpoint struct {
 type Hook interface {
 	// Before may block, until ctx ends; its error is a veto: the change must not happen.
 	Before(ctx context.Context, at Joinpoint) error
-	// After is told how the change ended.
+	// After receives the outcome of the change.
 	After(ctx context.Context, at Joinpoint, failure error)
 }
 
@@ -95,7 +95,7 @@ type StepEvent struct {
 	StartUnixNano int64
 	// DurationNanos is how long the step took, by the monotonic clock.
 	DurationNanos int64
-	// Term is the mastership in which the step ran, number:node; empty on a node without an election.
+	// Term is the term in which the step ran, number:node; empty on a node without an election.
 	Term string
 }
 

@@ -12,7 +12,7 @@ import (
 // are the last; while one that was set back catches up, older steps may be among them.
 const recent = 100
 
-// bounds are the upper ends of the buckets of durations: from a mapping that costs microseconds to a produce that waits for somebody.
+// bounds are the upper ends of the buckets of durations: from a mapping that costs microseconds to a produce that waits for a receiver.
 var bounds = [...]time.Duration{
 	10 * time.Microsecond, 25 * time.Microsecond, 50 * time.Microsecond, 100 * time.Microsecond, 250 * time.Microsecond, 500 * time.Microsecond,
 	time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond, 10 * time.Millisecond, 25 * time.Millisecond, 50 * time.Millisecond,

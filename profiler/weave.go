@@ -137,8 +137,8 @@ func checkPattern(pattern string) error {
 	return nil
 }
 
-// isJavaPattern recognises patterns for Java packages. There are no such packages here, so they count for nothing: an
-// Interlok file narrows nothing until somebody adds a pattern of ours.
+// isJavaPattern recognises patterns for Java packages. There are no such packages here, so they count for nothing: an Interlok file narrows
+// nothing until one of our patterns is added.
 func isJavaPattern(pattern string) bool {
 	if strings.Contains(pattern, "..") {
 		return true

@@ -27,14 +27,13 @@ type WovenAgent struct {
 	Sink Sink
 	// Messages may be nil as well.
 	Messages MessageAgent
-	// OnLate is told when an agent with LateSkip does not answer about messages, and when it does again. It may be
-	// called from several goroutines; nil tells nobody.
+	// OnLate is called when an agent with LateSkip does not answer about messages, and when it does again. It may be called from several
+	// goroutines; it may be nil.
 	OnLate func(err error)
 	// Gate makes a panic in Hook.Before a veto. Without it a panic is as good as a yes: an agent that only
 	// watches must not stop the work.
 	Gate bool
-	// OnPanic is told of every panic in Hook and Sink, with its stack. It may be called from several
-	// goroutines; nil tells nobody.
+	// OnPanic is called for every panic in Hook and Sink, with its stack. It may be called from several goroutines; it may be nil.
 	OnPanic func(err error)
 }
 
@@ -55,8 +54,8 @@ func (a *WovenAgent) wants(kind Kind) (want Interest) {
 	return want
 }
 
-// Weaver decides at construction which hooks a component gets, so that one that nobody asked for stays bare and
-// costs nothing. Its methods may be called from any goroutine.
+// Weaver decides at construction which hooks a component gets, so that one that no agent asked for stays bare and costs nothing. Its
+// methods may be called from any goroutine.
 type Weaver struct {
 	weave  Weave
 	agents []WovenAgent
@@ -84,9 +83,8 @@ func NewWeaver(weave Weave, agents []WovenAgent) *Weaver {
 	return w
 }
 
-// Lifecycle returns the hook around the lifecycle of a component, nil if there is none; path is where it stands, as in
-// Joinpoint. With several agents
-// Before runs in their order and After in reverse, and what each of them hears is told at hookChain.
+// Lifecycle returns the hook around the lifecycle of a component, nil if there is none; path is where it stands, as in Joinpoint. With
+// several agents Before runs in their order and After in reverse, and hookChain describes which calls each receives.
 func (w *Weaver) Lifecycle(kind Kind, path, typ string) Hook {
 	if !w.weave.Has(kind, path, typ) {
 		return nil
@@ -100,7 +98,7 @@ func (w *Weaver) Lifecycle(kind Kind, path, typ string) Hook {
 	return chain.hook()
 }
 
-// Steps returns where the finished steps of a component go, nil if nobody wants them.
+// Steps returns where the finished steps of a component go, nil if no agent wants them.
 func (w *Weaver) Steps(kind Kind, path, typ string) Sink {
 	if !w.weave.Has(kind, path, typ) {
 		return nil

@@ -13,10 +13,9 @@ import (
 // ErrNoSuchWorkflow is returned if there is neither a workflow nor a channel with an id.
 var ErrNoSuchWorkflow = errors.New("no such workflow or channel")
 
-// StopWorkflows stops a workflow, or all of a channel, while the others continue: nothing new is received, what is under way is
-// finished until ctx ends, the rest is given back to its source. The workflow stays stopped until StartWorkflows, also under another
-// master; without a mirror, until the end of this term. A workflow that is stopped already is no error. It returns the status of the
-// workflows that id names.
+// StopWorkflows stops a workflow, or all of a channel, while the others continue: nothing new is received, what is under way is finished
+// until ctx ends, the rest is returned to its source. The workflow stays stopped until StartWorkflows, also under another master; without a
+// mirror, until the end of this term. A workflow that is stopped already is no error. It returns the status of the workflows that id names.
 func (a *Adapter) StopWorkflows(ctx context.Context, id string) ([]WorkflowStatus, error) {
 	return a.control(ctx, id, func(r *run, c *channel, units []*unit) error {
 		var errs []error

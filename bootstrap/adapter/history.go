@@ -70,7 +70,7 @@ func (a *Adapter) Resend(ctx context.Context, workflow, original string, payload
 		return "", fmt.Errorf("the payload of message %s cannot be read: %w", original, err)
 	}
 	claim, _ := r.Table.TryClaim(entry.MessageID) // nobody else knows the id
-	// Only a stop interrupts the commit. If the caller could, the mirror might keep an entry that nobody works on.
+	// Only a stop interrupts the commit. If the caller could, the mirror might keep an entry that no worker processes.
 	if _, err := r.writer().Insert(r.Receiving, entry, false); err != nil { //nolint:contextcheck // see above
 		claim.Release()
 		if errors.Is(err, ports.ErrRefused) {

@@ -31,7 +31,7 @@ func (b *restartBudget) next(r *spec.Restart, now time.Time) (time.Duration, boo
 	return worker.Pauses{First: r.Delay, Longest: r.MaxDelay, Factor: 2}.After(b.inARow - 1), true
 }
 
-// restart builds a broken workflow anew, unless the run ends or an operator stops the workflow.
+// restart rebuilds a broken workflow, unless the run ends or an operator stops the workflow.
 func (a *Adapter) restart(r *run, u *unit, broken *worker.Loop, cause error) {
 	if a.lockUntil(r.Receiving) != nil {
 		return

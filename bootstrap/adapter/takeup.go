@@ -12,10 +12,10 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// TakeUp gives a running adapter messages in flight that turned up after its start: messages that only a returning node had, and that
-// are now committed in the mirror. They are treated like those of Run.InFlight. For a message that this adapter has already, only the
-// mark of a possible duplicate is taken over. TakeUp returns when each message has been decided about, not when it is done. An error
-// names the messages that could not be taken up; the others are taken up all the same.
+// TakeUp gives a running adapter messages in flight that turned up after its start: messages that only a returning node had, and that are
+// now committed in the mirror. They are treated like those of Run.InFlight. For a message that this adapter has already, only the mark of a
+// possible duplicate is taken over. TakeUp returns when each message has been decided about, not when it is done. An error names the
+// messages that could not be resumed; the others are still resumed.
 func (a *Adapter) TakeUp(ctx context.Context, entries []ports.Entry) error {
 	if err := a.lockUntil(ctx); err != nil {
 		return err

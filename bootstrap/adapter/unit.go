@@ -103,9 +103,8 @@ func (a *Adapter) unit(id string) *unit {
 	return a.byID[id]
 }
 
-// stopUnit ends a workflow at work: no new messages, then what is under way is finished until ctx ends, then it is
-// cancelled and given back. Everything of it is closed. The error of components that do not give up leaves the unit as
-// it is; it cannot be started again.
+// stopUnit stops a running workflow and closes all its components. Messages in flight may finish until ctx ends; the rest are cancelled and
+// returned to their source. If a component does not stop, stopUnit returns an error, and the unit cannot be started again.
 func (r *run) stopUnit(ctx context.Context, u *unit) error {
 	l := u.loop
 	if l == nil {
@@ -133,7 +132,7 @@ func (r *run) stopUnit(ctx context.Context, u *unit) error {
 	return errors.Join(u.workflow.node.stop(ctx), u.workflow.node.close(ctx))
 }
 
-// startUnit builds a stopped workflow anew, opens it and lets it work.
+// startUnit rebuilds a stopped workflow, opens it and starts it.
 func (a *Adapter) startUnit(ctx context.Context, r *run, u *unit) error {
 	w, err := a.rebuild(ctx, u.channel, u.cfg, u.stats)
 	if err != nil {

@@ -137,7 +137,7 @@ func ask[T any](ctx context.Context, dataDir func() (string, error), timeout tim
 	return none, errors.New(status.Convert(err).Message())
 }
 
-// isOver reports whether the time of ctx is, of which that may not have heard yet.
+// isOver reports whether the deadline of ctx has passed, even if ctx has not been cancelled yet.
 func isOver(ctx context.Context) bool {
 	deadline, _ := ctx.Deadline()
 	return ctx.Err() != nil || !time.Now().Before(deadline)

@@ -15,14 +15,15 @@ import (
 // interlokTransport is how the failover plugin begins the words for its transport with failover.wire=interlok.
 const interlokTransport = "interlok, "
 
-// hearing says which nodes hear each other: for each node, how long ago it last heard each of the others, in nanoseconds. The row of a
-// node that is not heard here, or never says what it hears, is nil.
+// hearing is the connectivity matrix: for each node, the age of its last message from each other node, in nanoseconds. A row is nil if its
+// node is unreachable from here, or never reports its peers.
 type hearing map[string]map[string]int64
 
-// hearingOf is what this node knows: its own row from what it hears itself, the others' as they have told it.
+// hearingOf builds the matrix: this node's row from its own observations, and the other rows from the reports of those nodes.
 func hearingOf(s *controlv1.StatusResponse) hearing {
 	h := hearing{s.NodeId: {}}
-	// The pings of an Interlok cluster do not say which nodes their sender hears. Elsewhere an empty row is that of a deaf node.
+	// The pings of an Interlok cluster do not list the sender's peers. In any other cluster, an empty row means that the node receives
+	// nothing.
 	silent := strings.HasPrefix(s.GetElection().GetTransport(), interlokTransport)
 	for _, p := range s.GetElection().GetPeers() {
 		if !control.Hears(p, s.PatienceNanos) {
@@ -36,7 +37,7 @@ func hearingOf(s *controlv1.StatusResponse) hearing {
 		}
 		row := map[string]int64{}
 		for _, heard := range p.Hears {
-			// Whether it heard the other counts at the time when it said so: a node that has just died is not deaf.
+			// Judge the link at the time of the node's report, so that a node that has just died does not look like a one-way link.
 			if control.HeardLately(heard.AgeNanos, s.PatienceNanos) {
 				row[heard.NodeId] = heard.AgeNanos + p.AgeNanos
 			}
@@ -58,14 +59,15 @@ func (h hearing) nodes() []string {
 	return slices.Compact(ids)
 }
 
-// oneWay: a hears b, but b does not hear a.
+// oneWay: a receives from b, but b does not receive from a.
 func (h hearing) oneWay(a, b string) bool {
 	_, heard := h[a][b]
 	_, back := h[b][a]
 	return heard && !back && h[b] != nil
 }
 
-// printMatrix shows which nodes hear each other: the row hears the column. If not verbose it only names the links that work in one direction.
+// printMatrix prints the connectivity matrix: a row's node receives from a column's node. Unless verbose is set, it prints only the one-way
+// links.
 func printMatrix(w io.Writer, s *controlv1.StatusResponse, verbose bool) {
 	if len(s.GetElection().GetPeers()) == 0 || s.GetElection().GetServers() != "" { // Through servers all nodes hear each other, or none does.
 		return

@@ -110,7 +110,7 @@ func printParts(w io.Writer, parts []*controlv1.MessagePart, truncated bool, noT
 	return nil
 }
 
-// askMaster says where to run a command that needs to know all messages.
+// askMaster reports where to run a command that needs to know all messages.
 func askMaster(node, master, command string) error {
 	if master == "" || master == node {
 		return errors.New("only a master at work can do this, and this node is not one")
@@ -118,7 +118,7 @@ func askMaster(node, master, command string) error {
 	return fmt.Errorf("only the master has the complete list, and that is %s; run there: bootstrap %s", master, command)
 }
 
-// whereToAsk says which node has the whole list, if this one may lack messages.
+// whereToAsk reports which node has the whole list, if this one may lack messages.
 func whereToAsk(node, master, command string) string {
 	switch master {
 	case "":

@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// pluginDebug says how a node and a plugin that runs under a debugger come together. It starts nothing.
+// pluginDebug reports how a node and a plugin that runs under a debugger come together. It starts nothing.
 func (p Process) pluginDebug(args Args) error {
 	cfg, _, err := config.Load(loadOptions(args))
 	if cfg.LibDir == "" {

@@ -72,7 +72,7 @@ func newPluginsRestartCommand(dataDir func() (string, error)) *cobra.Command {
 	return cmd
 }
 
-// stillRestarting says how a plugin is whose restart has not come to an end in time.
+// stillRestarting reports how a plugin is whose restart has not come to an end in time.
 func stillRestarting(ctx context.Context, dataDir func() (string, error), name string, late lateError) error {
 	s, err := askStatus(ctx, dataDir)
 	if err != nil {

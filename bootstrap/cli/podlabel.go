@@ -47,7 +47,7 @@ type pod struct {
 	client     *kubeapi.Client
 }
 
-// thisPod reads what Kubernetes tells each container, in its environment and in the folder of the service account.
+// thisPod reads the pod's identity, in its environment and in the folder of the service account.
 func (p Process) thisPod(account string) (pod, error) {
 	env := func(key string) string {
 		value, _ := p.Env(key)

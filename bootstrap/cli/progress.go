@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// quietFor is how long work takes of which nothing is said, saidEvery how often something is said after that.
+	// quietFor is the delay before the first progress line, and saidEvery the interval between further lines.
 	quietFor  = 2 * time.Second
 	saidEvery = 5 * time.Second
 )
 
-// while tells a person at a terminal what long work waits for, until what it returns is called. left says what is left to do.
+// while prints progress lines to a terminal until the returned function is called. left describes the remaining work.
 func while(ctx context.Context, w io.Writer, s screen, until time.Time, left func(context.Context) string) (done func()) {
 	if s == (screen{}) { // a script reads the result only
 		return func() {}
@@ -41,7 +41,7 @@ func while(ctx context.Context, w io.Writer, s screen, until time.Time, left fun
 	}
 }
 
-// underWay says how many messages the master still works on.
+// underWay reports how many messages the master still works on.
 func underWay(dataDir func() (string, error)) func(context.Context) string {
 	return func(ctx context.Context) string {
 		s, err := askStatusOf(ctx, dataDir, true)

@@ -194,7 +194,7 @@ func printElection(t *rows, s *controlv1.StatusResponse) {
 	}
 }
 
-// linkLine says how the connection to another node is.
+// linkLine reports how the connection to another node is.
 func linkLine(l *failoverv1.Link) string {
 	var line string
 	switch {

@@ -95,7 +95,7 @@ func glanceRole(role failoverv1.Role, witness bool) string {
 	return roleName(role)
 }
 
-// ownHealth says whether this node does what its role asks for, or could.
+// ownHealth reports whether this node does what its role asks for, or could.
 func ownHealth(s *controlv1.StatusResponse) string {
 	switch {
 	case s.Worker && len(s.Workflows) == 0:
@@ -118,10 +118,10 @@ func ownHealth(s *controlv1.StatusResponse) string {
 	return "CANNOT LEAD"
 }
 
-// silent stands before the time for which a master was not heard, while it may still lead.
+// silent is the prefix of the time since the last message from a master that may still be leading.
 const silent = "silent for "
 
-// peerHealth is what another node has last said of itself.
+// peerHealth returns the health that another node last reported.
 func peerHealth(p *failoverv1.PeerStatus, s *controlv1.StatusResponse) string {
 	switch {
 	case p.Left:

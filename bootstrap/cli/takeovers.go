@@ -57,7 +57,7 @@ func printTakeovers(w io.Writer, changes []host.Change, s screen) error {
 	return t.print(w, s)
 }
 
-// changeFigures says how long the parts of a change of role took, and what became of the messages.
+// changeFigures reports how long the parts of a change of role took, and what became of the messages.
 func changeFigures(c host.Change) (took, messages string) {
 	took, messages = "-", "-"
 	switch {

@@ -42,7 +42,7 @@ func (c *discreetConsumer) Unconnected() error {
 // Backlog implements ports.Backlogger.
 func (c *discreetConsumer) Backlog() (ports.Backlog, bool) { return ports.BacklogOf(c.Consumer) }
 
-// discreetRescanner is a discreet consumer that can tell when it has offered everything.
+// discreetRescanner is a discreet consumer that can report when it has offered everything.
 type discreetRescanner struct {
 	*discreetConsumer
 	ports.Rescanner

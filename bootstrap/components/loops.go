@@ -8,7 +8,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// loopFinder has the consumers and producers of an adapter file that can tell where they read and write.
+// loopFinder has the consumers and producers of an adapter file that can report where they read and write.
 type loopFinder struct {
 	consumers, producers []endpoint
 }

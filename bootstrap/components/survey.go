@@ -125,7 +125,7 @@ func (f *Factory) starves(consumer, producer ports.Spec) bool {
 const adviceOnDedupe = "dedupe takes a message that comes to it again, after a failure or a takeover, for its own repeat, and drops it: it is lost. " +
 	"A message-id of the workflow detects duplicates without that; fs supplies ids automatically, and jetstream with message-id: header"
 
-// inVain says why a component gets none of the failed messages that it is there for. Benthos marks a message whose processor has failed, and
+// inVain explains why a component gets none of the failed messages that it is there for. Benthos marks a message whose processor has failed, and
 // goes on with it; here its way through the workflow ends.
 func (f *Factory) inVain(spec ports.Spec, node *yaml.Node) string {
 	switch {
@@ -139,7 +139,7 @@ func (f *Factory) inVain(spec ports.Spec, node *yaml.Node) string {
 	return ""
 }
 
-// again says what comes of it that a consumer begins at the top.
+// again reports what comes of it that a consumer begins at the top.
 func again(spec ports.Spec) string {
 	const remembered = "among the last cachesync.dedupe.count messages of all workflows (100000 by default), for cachesync.dedupe.time (24h), " +
 		"and with cachesync.store=memory until all nodes are down"

@@ -167,7 +167,7 @@ func (c *Config) Properties() map[string]string {
 	return values
 }
 
-// Defaults returns the keys of Properties whose values nobody has set, in alphabetical order.
+// Defaults returns the keys of Properties that were not set explicitly, in alphabetical order.
 func (c *Config) Defaults() []string {
 	var keys []string
 	for key, s := range c.settings {
@@ -179,7 +179,7 @@ func (c *Config) Defaults() []string {
 	return keys
 }
 
-// Origin says where a property got its value: "default", "-D", an environment variable, or file:line. It is empty for a key that has
+// Origin reports where a property got its value: "default", "-D", an environment variable, or file:line. It is empty for a key that has
 // none.
 func (c *Config) Origin(key string) string {
 	s, ok := c.settings[key]

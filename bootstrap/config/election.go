@@ -32,7 +32,7 @@ type Check struct {
 	Interval, Timeout time.Duration
 	// Rise good ones in a row make a node healthy again, Fall bad ones unhealthy.
 	Rise, Fall int
-	// Cooldown is how long a node does not stand for election after its check has cost it the mastership.
+	// Cooldown is how long a node does not stand for election after it has stepped down because its check failed.
 	Cooldown time.Duration
 	On       CheckOn
 }
@@ -43,8 +43,8 @@ func (c Check) Enabled() bool { return c.URL != "" || len(c.Command) > 0 }
 // leastSilenceTCP is how long a master should be silent before it is missed where a lost packet holds up all that follow.
 const leastSilenceTCP = time.Second
 
-// leased reports whether servers of others hold the role. Each node finds the rest of its cluster there, and tells its mirror where they are, so
-// that nothing needs multicast or a list of addresses.
+// leased reports whether external servers (NATS, etcd, Kubernetes) hold the role. Each node finds its peers there and passes their
+// addresses to its mirror, so neither multicast nor a list of addresses is needed.
 func (l *loader) leased() bool {
 	return slices.ContainsFunc(l.config.Factories, func(name string) bool { return slices.Contains(property.LeasedElections, name) })
 }
@@ -104,8 +104,7 @@ func (l *loader) nodeID() string {
 // NodeIDFile is where a node keeps the id that it has drawn, in its data folder.
 const NodeIDFile = "node-id"
 
-// keyFile resolves failover.key.file: without its key a node is a stranger. What has to be in it, and who may read it, is the
-// keyring's matter; -configcheck asks it.
+// keyFile resolves failover.key.file. The keyring validates the file's content and permissions; -configcheck calls it.
 func (l *loader) keyFile() {
 	l.config.FailoverKeyFile = l.readable(keyFileKey, "; copy it from a node of the cluster; for a new cluster bootstrap keygen makes one", "; want a key file")
 }

@@ -191,8 +191,7 @@ func parseLine(line string) (key, value string, err error) {
 	if line[0] == '=' || line[0] == ':' {
 		return "", "", errors.New("a value without a key; want key=value")
 	}
-	// No expansion: ${...} in the keys that we know is a fault (see reference), and in those that we do not
-	// know it is somebody else's business.
+	// No expansion: ${...} is an error in a known key (see reference), and is left alone in an unknown one.
 	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
 	parsed, err := loader.LoadBytes([]byte(joinSurrogates(line)))
 	if err != nil {
@@ -223,7 +222,7 @@ func joinSurrogates(line string) string {
 	})
 }
 
-// takeDefines appends the -D options. As on a JVM the last of one spelling counts, and says so to nobody.
+// takeDefines appends the -D options. As on a JVM the last of one spelling wins, without a warning.
 func (l *loader) takeDefines(defines []Define) {
 	for i, d := range defines {
 		at := define(i + 1)
@@ -240,7 +239,7 @@ func find(name string, folders []string) (path string, looked []string) {
 	for _, folder := range folders {
 		candidate := filepath.Join(folder, name)
 		if _, err := os.Stat(candidate); err == nil || errors.Is(err, fs.ErrPermission) {
-			// What must not be read is there all the same, and its owner wants to hear of it.
+			// The file must not be read, but it exists, so its owner needs a warning.
 			return candidate, looked
 		}
 		looked = appendNew(looked, candidate)

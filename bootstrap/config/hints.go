@@ -75,7 +75,7 @@ func hintDuration(p property.Property, value string) (meant, why string) {
 	if err != nil || ms <= 0 || p.Unit == "ms" || strings.Trim(value, "0123456789") != "" {
 		return "", ""
 	}
-	// Somebody who writes 30 where 30s is the default does not mean 30 ms.
+	// A user who writes 30 where the default is 30s does not mean 30 ms.
 	usual, unit := 2*time.Second, "s"
 	if standard, err := property.ParseDuration(p.Default); err == nil {
 		usual, unit = standard, p.Default[len(p.Default)-1:]

@@ -20,7 +20,7 @@ func oldNames() map[string]string {
 	return names
 }
 
-// aliasNote is what is said about an alias beyond what it is read as.
+// aliasNote holds additional remarks about aliases, beyond the key that each stands for.
 func aliasNote(alias string) string {
 	if alias == "interval.instance.timeout.seconds" {
 		return "; Interlok's documentation has this key, but Interlok itself never read it"
@@ -46,7 +46,7 @@ func deadKeys() map[string]string {
 	}
 }
 
-// deadReason says why a key means nothing; empty for keys that may mean something.
+// deadReason explains why a key means nothing; empty for keys that may mean something.
 func deadReason(name string) string {
 	dead := deadKeys()
 	if reason, ok := dead[name]; ok {
@@ -160,7 +160,7 @@ func (l *loader) checkInterlok() {
 		l.checkInterlokNames()
 		l.checkPromises()
 		l.warnUnheard()
-		// Nobody watches processes, so there is nothing to listen on.
+		// No node monitors processes, so no liveness socket is needed.
 		l.config.FailoverEvidence = ToggleOff
 		l.config.settings[evidenceKey] = setting{value: string(ToggleOff)}
 		return

@@ -44,8 +44,8 @@ const (
 // failoverFactoryClass is what every Interlok installation with failover has in its profiler's file.
 const failoverFactoryClass = "com.adaptris.failover.plugin.FailoverInterlokPluginFactory"
 
-// namespaces are ours: an unknown key in one of them is a typing error, or meant for another version. All
-// other keys belong to somebody else (a start script, a plugin, a JVM) and pass without a word, unless they are all but one of ours.
+// namespaces are ours: an unknown key in one of them is a typing error, or meant for another version. All other keys belong to other
+// software (a start script, a plugin, a JVM) and pass without a warning, unless they closely resemble one of ours.
 func namespaces() []string {
 	ours := []string{
 		"node.", "cluster.", "adapter.", "data.", "lib.", "log.", "stop.", "plugin.", "plugins.", "profiler.",
@@ -93,8 +93,8 @@ func (l *loader) merge() {
 		}
 
 		before, given := last[name]
-		// -D is there to override the files, under whatever spelling; but two spellings of equal standing with
-		// two values are somebody's forgotten line.
+		// -D is there to override the files, under whatever spelling; but two spellings of equal standing with two values suggest a
+		// forgotten line.
 		if given && before.key != e.key && before.value != value && before.from.source == e.from.source {
 			l.faultAt(e.from, e.key, "%q here, but %s, which means the same, is %q (%s); keep one of them",
 				value, before.key, before.value, before.from)

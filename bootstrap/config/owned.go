@@ -9,8 +9,8 @@ import (
 	"github.com/understudy-ha/understudy/internal/property"
 )
 
-// Owned checks the properties that a plugin has brought, and that the table does not have. It returns their values, with the
-// defaults for those that nobody has set.
+// Owned checks the properties that a plugin declares, and that the table does not have. It returns their values, with the defaults for
+// those that are not set.
 func (c *Config) Owned(rows []property.Property) (values map[string]string, warnings []string, err error) {
 	known := property.All()
 	rows = slices.DeleteFunc(slices.Clone(rows), func(row property.Property) bool {
@@ -49,7 +49,7 @@ func keysOf(rows []property.Property) []string {
 	return keys
 }
 
-// misspelt returns which of a plugin's properties was probably meant by a key that nobody has.
+// misspelt returns which of a plugin's properties was probably meant by an unknown key.
 func misspelt(key string, rows, known []property.Property) string {
 	for _, p := range slices.Concat(rows, known) {
 		if p.Key == key || slices.Contains(p.Old, key) {

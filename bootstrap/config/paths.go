@@ -192,7 +192,7 @@ func (l *loader) absolute(path string) string {
 	return filepath.Join(l.dir, path)
 }
 
-// show gives a path as short as it can be said: from the working directory, if it is below it.
+// show shortens a path for display: relative to the working directory, if it is below it.
 func (l *loader) show(path string) string {
 	if relative, err := filepath.Rel(l.dir, path); err == nil && filepath.IsLocal(relative) {
 		return relative

@@ -59,8 +59,8 @@ func parseSums(r io.Reader, path string) (sums, error) {
 	return out, nil
 }
 
-// check compares a plugin with the list and returns its checksum in hex, empty if nobody looked. The list is
-// read anew each time, so that an upgrade needs no restart of the host.
+// check compares a plugin with the list and returns its checksum in hex, empty if checksums are off. The list is read again each time, so
+// that an upgrade needs no restart of the host.
 func (f *Folder) check(name, path string, logger *slog.Logger) (string, error) {
 	if f.options.Checksums == Off {
 		return "", nil

@@ -20,7 +20,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// explain says why a plugin could not be launched: which, where, what was seen, what to do. err is what
+// explain explains why a plugin could not be launched: which, where, what was seen, what to do. err is what
 // go-plugin made of it, used where we know no better. The process has ended.
 func (l *Library) explain(ctx context.Context, p *process, err error) error {
 	what := fmt.Sprintf("plugin %s (%s): ", p.name, p.path)
@@ -56,7 +56,7 @@ func (l *Library) explain(ctx context.Context, p *process, err error) error {
 	return fmt.Errorf("%s%w%s", what, err, p.output.lastLines())
 }
 
-// ending says how the process ended.
+// ending reports how the process ended.
 func (p *process) ending() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -90,7 +90,7 @@ func (p *process) startError() error {
 	return p.startErr
 }
 
-// explainStart says why the system would not run a file.
+// explainStart explains why the system would not run a file.
 func explainStart(path string, err error) error {
 	begin := beginning(path)
 	line, _, _ := strings.Cut(begin, "\n")
@@ -129,7 +129,7 @@ func beginning(path string) string {
 	return string(head[:n])
 }
 
-// format says what kind of program a file is.
+// format reports what kind of program a file is.
 func format(path string) string {
 	if f, err := elf.Open(path); err == nil {
 		defer f.Close()
@@ -160,7 +160,7 @@ func isHandshake(line string) bool {
 	return true
 }
 
-// explainHandshake says what is wrong with a handshake; nil if nothing is.
+// explainHandshake reports what is wrong with a handshake; nil if nothing is.
 func explainHandshake(line string) error {
 	parts := strings.Split(strings.TrimSpace(line), "|")
 	if parts[0] != strconv.Itoa(plugin.CoreProtocolVersion) {

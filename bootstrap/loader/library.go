@@ -1,6 +1,5 @@
-// Package loader is the folder of plugins: what is in it, whether it may run, and running it. A plugin is a
-// program of its own; the loader starts it, shakes hands, hands out its services, tells when it dies and
-// starts it again. It is the only user of go-plugin's client.
+// Package loader manages the plugins in the lib folder. A plugin is a separate program: the loader verifies it, starts it, performs the
+// handshake, provides its services, reports its exit and restarts it. It is the only user of go-plugin's client.
 package loader
 
 import (
@@ -46,7 +45,7 @@ type Options struct {
 	SocketDir string
 	// Logger takes what plugins log, with the attribute plugin; slog.Default() if nil.
 	Logger *slog.Logger
-	// Reattach are plugins that somebody else has started, by name: they are not launched but attached to.
+	// Reattach lists, by name, the plugins that were started externally. The loader attaches to them instead of launching them.
 	Reattach map[string]Reattached
 	// Linger names the plugins that outlive a crashed host; none by default. The library closes its lock.
 	Linger Linger
@@ -112,7 +111,7 @@ func Look(options Options) (*Folder, error) {
 	return &Folder{options}, nil
 }
 
-// Check says whether Launch would start a plugin, as far as that can be seen without starting it.
+// Check reports whether Launch would start a plugin, as far as that can be seen without starting it.
 func (f *Folder) Check(name string) error {
 	if _, runs := f.reattachment(name); runs {
 		return nil

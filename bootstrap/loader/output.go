@@ -39,7 +39,7 @@ func newOutput(log *ration) *output {
 	return o
 }
 
-// end tells go-plugin that no handshake will come.
+// end signals to go-plugin that no handshake will come.
 func (o *output) end() { _ = o.helloWriter.Close() }
 
 // readStdout hands the first line to go-plugin. Whatever follows is not for us; it goes to the log, so that

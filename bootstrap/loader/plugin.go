@@ -26,7 +26,7 @@ type Plugin struct {
 	// Checksum is the SHA-256 of the file in hex if it was verified.
 	Checksum string
 
-	// file is the one that was started; attached: somebody else has started it.
+	// file is the file that was started. attached is set if the plugin was started externally.
 	file     os.FileInfo
 	attached bool
 
@@ -85,7 +85,7 @@ func (p *Plugin) notServed(service string) error {
 	return fmt.Errorf("plugin %s (%s) as %s: %w; it serves %v", p.Name, p.Path, service, contract.ErrNotServed, p.services())
 }
 
-// canReplace says whether the plugin serves all that old did: another one may lie in the place of its file.
+// canReplace reports whether the plugin serves all that old did: another one may lie in the place of its file.
 func (p *Plugin) canReplace(old *Plugin) error {
 	for _, service := range old.services() {
 		if !slices.Contains(p.services(), service) {
@@ -146,8 +146,7 @@ func (p *Plugin) Explain(err error) error {
 	return err
 }
 
-// Kill ends a plugin that hangs, without a word; for its supervisor it has died. One that was attached to is left to whoever looks
-// at it.
+// Kill kills a hung plugin without a shutdown call; its supervisor sees a crash. An attached plugin is left to its debugger.
 func (p *Plugin) Kill(why string) {
 	if p.attached {
 		return

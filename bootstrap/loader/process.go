@@ -108,7 +108,7 @@ const drainTime = 100 * time.Millisecond
 // dyingTime is how long a process may take to end after it has let its pipes or its connection go.
 const dyingTime = time.Second
 
-// dies reports whether a process that has let go of us ends by itself. Whoever kills it first does not learn of what it has died.
+// dies reports whether a process that has closed its connection exits on its own. Killing it first would hide the cause of its exit.
 func (p *process) dies() bool {
 	select {
 	case <-p.exited:

@@ -10,8 +10,8 @@ func (p *process) reap() {
 	p.reapLocked()
 }
 
-// killLocked ends the process, and not its group: without a look at a dead process that does not collect it,
-// the group's number could belong to somebody else by now. Go knows whether the process itself was collected.
+// killLocked kills the process, but not its group: once the process has been reaped, the group's id may have been reused. Go tracks whether
+// the process itself has been reaped.
 func (p *process) killLocked() {
 	_ = p.cmd.Process.Kill()
 }

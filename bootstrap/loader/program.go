@@ -24,8 +24,8 @@ func (p program) arguments(name string) []string {
 	return nil
 }
 
-// program finds what runs the plugin name. A file in the lib folder wins over a plugin that the host carries, also one that may not run:
-// whoever put it there wants it, or an error.
+// program finds the executable of the plugin name. A file in the lib folder takes precedence over a built-in plugin, even if the file may
+// not be run: the operator who put it there expects that file, or an error.
 func (f *Folder) program(name string) (program, error) {
 	if f.BuiltIn(name) {
 		host, err := os.Executable()
@@ -44,8 +44,8 @@ func (f *Folder) BuiltIn(name string) bool {
 	return os.IsNotExist(err)
 }
 
-// verify compares a program with the list of checksums and returns its checksum in hex, empty if nobody looked. The host's own program
-// runs already.
+// verify compares a program with the list of checksums and returns its checksum in hex, empty if nothing was checked. The host's own
+// program runs already.
 func (f *Folder) verify(name string, program program, logger *slog.Logger) (string, error) {
 	if program.builtIn {
 		return "", nil

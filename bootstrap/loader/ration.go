@@ -27,7 +27,7 @@ type ration struct {
 	mu               sync.Mutex // guards what follows
 	chatter, trouble *rate.Limiter
 	leftOut          int
-	// telling is when leftOut is to be told; nil if it is 0.
+	// telling schedules the log line about leftOut; nil if leftOut is 0.
 	telling *time.Timer
 }
 
@@ -72,7 +72,7 @@ func (r *ration) admit(level slog.Level, size int) bool {
 	return false
 }
 
-// tell says how many lines the log lacks, if it lacks any.
+// tell logs the number of omitted lines, if there are any.
 func (r *ration) tell() {
 	r.mu.Lock()
 	n := r.leftOut

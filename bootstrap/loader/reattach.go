@@ -15,11 +15,11 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// Reattached says where a plugin is that somebody else has started, usually a debugger. See contract.EnvReattach.
+// Reattached holds the address of a plugin that was started externally, usually by a debugger. See contract.EnvReattach.
 type Reattached = contract.Reattachment
 
-// attach takes a plugin that runs already in the place of a new process. It is not verified, not encrypted, and not ended
-// by us; all that is for whoever debugs it.
+// attach connects to a running plugin instead of starting a process. For the sake of debugging, the plugin is not verified or stopped, and
+// the connection is not encrypted.
 func (l *Library) attach(ctx context.Context, name string, to Reattached) (*Plugin, error) {
 	address, err := to.Addr()
 	if err != nil {
@@ -75,7 +75,7 @@ func closeConnection(protocol plugin.ClientProtocol) {
 	}
 }
 
-// attachedPoll is how often somebody else's process is looked at.
+// attachedPoll is how often the process of an attached plugin is checked.
 const attachedPoll = 500 * time.Millisecond
 
 // watchAttached notices the end of a process that is not our child.

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// ErrReplaced is what Hooks.Down is told of a plugin that Restart replaces.
+// ErrReplaced is passed to Hooks.Down for a plugin that Restart replaces.
 var ErrReplaced = errors.New("restarted by an operator")
 
 // replaceGrace is how long a plugin that is replaced may take to finish what it has under way.
@@ -16,7 +16,7 @@ const replaceGrace = 10 * time.Second
 // request is an order to restart; the zero value is none.
 type request struct{ done chan error }
 
-// answer tells whoever ordered it how it went.
+// answer reports the outcome to the caller that ordered the restart.
 func (r request) answer(err error) {
 	if r.done != nil {
 		r.done <- err
@@ -81,7 +81,7 @@ func (s *Supervisor) replace(ctx context.Context, order request, old *Plugin) er
 	}
 	s.up(next)
 	if stopped != nil {
-		// It works; that the old one did not end well is for the log of whoever asked.
+		// The new process works. The old one's unclean exit is only for the caller's log.
 		next.process.logger.Warn("the replaced process did not end in order", "error", stopped)
 	}
 	order.answer(nil)

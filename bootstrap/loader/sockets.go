@@ -22,12 +22,12 @@ type socketDir struct {
 	path string
 	// temporary: ours to remove.
 	temporary bool
-	// link leads to a temporary folder, for whoever comes after a host that was killed; empty if there is none.
+	// link points to a temporary folder, so that the next host can clean up after one that was killed; empty if there is none.
 	link string
 }
 
-// openSocketDir makes dir, or a temporary folder where dir is not fit for sockets. Nobody else may look into
-// it: who can open the socket can try to talk to the plugin.
+// openSocketDir makes dir, or a temporary folder where dir is not fit for sockets. Other users must have no access, because anyone who can
+// open the socket can connect to the plugin.
 func openSocketDir(dir string) (socketDir, error) {
 	link := ""
 	if dir != "" {
@@ -69,8 +69,7 @@ func makePrivate(path string) error {
 	return os.Chmod(path, 0o700)
 }
 
-// removeStale removes what plugins of a host that was killed have left: folders with a socket on which
-// nobody listens.
+// removeStale removes what plugins of a host that was killed have left: folders with a socket on which no process listens.
 func removeStale(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

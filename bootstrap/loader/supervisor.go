@@ -14,8 +14,8 @@ type Restart struct {
 	// Budget is how many starts are tried within Window; one more, and the plugin is given up. 0 means none.
 	Budget int
 	Window time.Duration
-	// MinDelay is the wait before the first of them; it doubles, with some jitter, up to MaxDelay. It begins
-	// anew for a plugin that has run for a whole Window.
+	// MinDelay is the wait before the first of them; it doubles, with some jitter, up to MaxDelay. It is reset for a plugin that has run
+	// for a whole Window.
 	MinDelay, MaxDelay time.Duration
 	// Rest is how long a plugin that was given up is left alone, if the host goes on without it. Then it has a new budget.
 	Rest time.Duration
@@ -35,8 +35,8 @@ type Hooks struct {
 	// Up gets the plugin that was started in place of the dead one, and makes it useful. An error ends the
 	// new one; it counts as a start that failed.
 	Up func(ctx context.Context, p *Plugin) error
-	// GivenUp, if set, is told that nobody tries any more before Restart.Rest is over, or somebody calls Supervisor.Restart. Without it
-	// Run returns.
+	// GivenUp, if set, is called when restarts are suspended until Restart.Rest has passed or Supervisor.Restart is called. Without it Run
+	// returns.
 	GivenUp func(err error)
 }
 
@@ -50,7 +50,7 @@ type Supervision struct {
 	Since time.Time
 	// LastError is why it last went down, or could not be started; nil if it never did.
 	LastError error
-	// GivenUp: nobody tries to start it for now.
+	// GivenUp: restarts of the plugin are suspended.
 	GivenUp bool
 }
 
@@ -85,9 +85,8 @@ func newSupervisor(first *Plugin, restart Restart, hooks Hooks, launch func(cont
 	}
 }
 
-// Run watches over the plugin until ctx ends or somebody calls its Stop, and returns nil; the plugin of that
-// moment is the caller's to stop (State has it). It returns an error when the plugin is given up, unless Hooks.GivenUp is
-// set. It is called once.
+// Run supervises the plugin until ctx ends or its Stop is called, and returns nil; the caller must stop the current plugin (see State). It
+// returns an error when the plugin is given up, unless Hooks.GivenUp is set. It is called once.
 func (s *Supervisor) Run(ctx context.Context) error {
 	defer close(s.ended)
 	starts := &starts{restart: s.restart, delays: s.delays()}
@@ -118,8 +117,8 @@ func (s *Supervisor) Run(ctx context.Context) error {
 	}
 }
 
-// revive starts the plugin anew until that works, and gives up with an error when the budget is used up; false and no
-// error mean that ctx has ended. An order is answered when the state shows its outcome.
+// revive restarts the plugin until a start succeeds, and gives up with an error when the budget is used up; false and no error mean that
+// ctx has ended. An order is answered when the state shows its outcome.
 func (s *Supervisor) revive(ctx context.Context, starts *starts, failure error) (bool, error) {
 	for {
 		order, err := s.waitToStart(ctx, starts, failure)
@@ -143,7 +142,7 @@ func (s *Supervisor) revive(ctx context.Context, starts *starts, failure error) 
 	}
 }
 
-// waitToStart waits until the next start is due or somebody orders it, and returns the order. Its error: given up.
+// waitToStart waits until the next start is due or is ordered, and returns the order. An error means that the plugin is given up.
 func (s *Supervisor) waitToStart(ctx context.Context, starts *starts, failure error) (request, error) {
 	pause := starts.delays.NextBackOff()
 	if starts.exhausted() {
@@ -161,7 +160,7 @@ func (s *Supervisor) waitToStart(ctx context.Context, starts *starts, failure er
 	case <-ctx.Done():
 		return request{}, nil
 	case order := <-s.requests:
-		// Whoever orders it believes that something has changed.
+		// The operator who orders a restart expects that the cause has been fixed.
 		starts.forget()
 		return order, nil
 	case <-timer.C:
@@ -211,7 +210,7 @@ func (s *starts) forget() {
 	s.delays.Reset()
 }
 
-// State tells how the plugin is.
+// State returns the state of the plugin.
 func (s *Supervisor) State() Supervision {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 	"strconv"
 )
 
-// residentBytes is how much memory a process has in use, in bytes; 0 if that cannot be said.
+// residentBytes is how much memory a process has in use, in bytes; 0 if that is unknown.
 func residentBytes(pid int) int64 {
 	statm, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
 	if err != nil {

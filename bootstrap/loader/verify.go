@@ -10,10 +10,10 @@ import (
 	"strings"
 )
 
-// find checks that name is a program in the folder that nobody but its owner and group can have put there,
+// find checks that name is a program in the folder that only its owner and group can have put there,
 // and returns its path.
 //
-// What is checked here could change before the process is started, by whoever may write to the folder: that
+// What is checked here could change before the process is started, by anyone who may write to the folder: that
 // is why a folder that everybody may write to is refused.
 func (f *Folder) find(name string) (string, error) {
 	if name == "" || name != filepath.Base(name) || strings.HasPrefix(name, ".") {

@@ -14,7 +14,7 @@ import (
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
-// What the lists over HTTP have at most: nobody has to log in for them, so an answer must not cost much.
+// The limits of the lists over HTTP. They need no login, so a response must be cheap.
 const (
 	mostFailed    = 100
 	mostInflight  = 100
@@ -25,7 +25,7 @@ const (
 type answer func(ctx context.Context, ofCluster bool) (proto.Message, error)
 
 // serveAnswers adds what subcommands print with -o json. With ?of=cluster a node asks the others as well, and gives all who ask within a
-// second the same answer. changed is called when something has been changed that such an answer may tell. Only operators get the error
+// second the same answer. changed is called when something has been changed that such an answer may contain. Only operators get the error
 // texts of messages; operators is nil on a node without a token file.
 func serveAnswers(mux *http.ServeMux, source HTTPSource, operators *login) (changed func()) {
 	answers := map[string]answer{

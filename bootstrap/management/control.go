@@ -1,4 +1,4 @@
-// Package management is how a running node is asked, and told what to do: by gRPC on a unix socket in the node's data folder, for the
+// Package management serves the queries and commands of a running node: by gRPC on a unix socket in the node's data folder, for the
 // subcommands of bootstrap, and over HTTP, for load balancers, scripts and the web page. Both call the same methods of a Source.
 package management
 
@@ -90,7 +90,7 @@ func (c *Control) Close() error {
 	return nil
 }
 
-// whyAbsent says why nobody could be reached at path, and what to do.
+// whyAbsent explains why no node could be reached at path, and what to do.
 func whyAbsent(path string, err error) string {
 	dir := filepath.Dir(path)
 	switch {
@@ -108,7 +108,7 @@ func whyAbsent(path string, err error) string {
 	return "there is none; start the node, or give its data.dir: -Ddata.dir=FOLDER"
 }
 
-// ErrNoNode is what Dial returns if nobody answers.
+// ErrNoNode is what Dial returns if no node answers.
 var ErrNoNode = errors.New("no node answers")
 
 // Dial returns a client of the node whose control socket is at path, or an ErrNoNode with the likely reason.

@@ -28,7 +28,7 @@ type Probe struct {
 	Cluster string `json:"cluster"`
 	// Role is starting, standby or master; alone on a node without an election, empty while the failover plugin is down.
 	Role string `json:"role"`
-	// Term is the mastership that is held; empty if none is.
+	// Term is the term in which this node is master; empty if it is not.
 	Term string `json:"term"`
 	// Phase is what the node does now.
 	Phase string `json:"phase"`
@@ -47,7 +47,7 @@ func (p Probe) standby() bool { return p.Ready && !p.Active && p.Role == "standb
 // HTTPSource answers what comes in over HTTP. All methods may be called at any time, from several goroutines.
 type HTTPSource interface {
 	Source
-	// Probe asks nobody else and returns at once.
+	// Probe contacts no other process and returns at once.
 	Probe() Probe
 	// Takeovers returns the reports of changes of role.
 	Takeovers(ctx context.Context, request *controlv1.TakeoversRequest) (*controlv1.TakeoversResponse, error)

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// sessionIdle is how long a session lasts in which nobody does anything, sessionLife how long one lasts at most.
+	// sessionIdle is the idle timeout of a session, and sessionLife its maximum lifetime.
 	sessionIdle = 30 * time.Minute
 	sessionLife = 12 * time.Hour
 	// maxSessions bounds those of a node; the one that has been idle for longest ends for a new one.
@@ -30,7 +30,7 @@ type sessions struct {
 	byID map[string]*session // guarded by mu
 }
 
-// begin returns the id of a new session, which nobody can guess.
+// begin returns the id of a new session, which is unguessable.
 func (s *sessions) begin(who operator, now time.Time) (id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

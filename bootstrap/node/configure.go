@@ -355,8 +355,8 @@ func texts(faults []error) []string {
 	return texts
 }
 
-// cluster is the name under which this node's datagrams go out: by default the adapter's id, so that two
-// installations on one network stay strangers.
+// cluster is the name under which this node's datagrams go out: by default the adapter's id, so that two installations on one network stay
+// separate.
 func (s *setup) cluster() string {
 	if s.cfg.ClusterName != "" || s.adapter == nil {
 		return s.cfg.ClusterName

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// comparisonInterval is how often the store of failed messages is compared with the mirror. A node that is killed within that time after a
-	// message was finished on another one is told when it is back.
+	// comparisonInterval is how often the store of failed messages is compared with the mirror. A node that is killed within that time
+	// after a message was finished on another one is updated when it returns.
 	comparisonInterval = time.Second
 	// comparisonTimeout is how long the mirror may take to answer.
 	comparisonTimeout = 5 * time.Second

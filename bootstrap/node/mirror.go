@@ -52,7 +52,7 @@ func entriesBehind(master, node *clusterv1.Position) (behind uint64, known bool)
 	return 0, proto.Equal(master.GetTerm(), node.GetTerm())
 }
 
-// lostMirrors warns of nodes that the election hears while the mirror of this node has not found theirs.
+// lostMirrors warns of nodes that the election reaches while the mirror of this node has not found theirs.
 func lostMirrors(s *controlv1.StatusResponse) (warnings []string) {
 	m := s.Mirror
 	if m == nil || s.UptimeNanos < s.PatienceNanos || m.Group == "" { // One without a group is kept on servers, where nodes need not find each other.

@@ -107,7 +107,7 @@ func (r *runner) restartTimeout() time.Duration {
 	return 2*r.setup.cfg.PluginStartTimeout + 15*time.Second
 }
 
-// restartRefusal says why a plugin is not restarted without --force: this node would lose its role. It is empty if the restart is harmless.
+// restartRefusal explains why a plugin is not restarted without --force: this node would lose its role. It is empty if the restart is harmless.
 func (r *runner) restartRefusal(p *pluginProcess) string {
 	node := r.node.Load()
 	if node == nil || node.Role().Role != contract.RoleMaster {

@@ -166,8 +166,8 @@ func (s *setup) launch(ctx context.Context, log *slog.Logger, startup *startup) 
 	return set, nil
 }
 
-// introduce makes the first call to each plugin, which tells it about this node and returns its interests: to the agents one after the other,
-// in the order in which their hooks run, and to the mirror at the same time.
+// introduce makes the first call to each plugin, which describes to it this node and returns its interests: to the agents one after the
+// other, in the order in which their hooks run, and to the mirror at the same time.
 func (set *plugins) introduce(ctx context.Context, premain contract.Premain, log *slog.Logger, startup *startup) error {
 	startup.begin("answer", set.names())
 	var (

@@ -102,7 +102,7 @@ type runner struct {
 	resources resources
 	// node is nil until the plugins have been introduced.
 	node atomic.Pointer[host.Node]
-	// engine is the adapter of this mastership, and the store of failed messages.
+	// engine is the adapter of this term, and the store of failed messages.
 	engine *engine
 	// shared runs the workflows with nodes: all. uplink is nil unless the node is a worker.
 	shared *sharedWork
@@ -250,7 +250,7 @@ func (r *runner) warnAboutMissingParts() {
 	}
 }
 
-// ignoreIfStopped returns the error of a start, or nil if the node was told to stop meanwhile: that is a clean stop.
+// ignoreIfStopped returns the error of a start, or nil if the node was asked to stop meanwhile: that is a clean stop.
 func ignoreIfStopped(ctx context.Context, err error) error {
 	if ctx.Err() == nil {
 		return err

@@ -12,8 +12,9 @@ import (
 	"unicode/utf8"
 )
 
-// checkScript reports why the system could not start a script that is there and may be run: it takes the first line at its word, with
-// the line end and the byte order mark that Windows editors leave. A shell is more patient, so that such a script works when it is tried by hand.
+// checkScript reports why the system could not start a script that is there and may be run: it takes the first line literally, with the
+// line end and the byte order mark that Windows editors leave. A shell is more tolerant, so that such a script works when it is tried by
+// hand.
 func checkScript(path string) error {
 	if runtime.GOOS == "windows" {
 		return nil

@@ -29,8 +29,8 @@ const (
 	sharedRetry = 5 * time.Second
 )
 
-// sharedWork runs this node's share of the workflows with nodes: all, whatever its role is. It starts them once a master has said which of
-// them an operator has stopped, and keeps them running while there is no master. sharereport.go has its exchange with the master.
+// sharedWork runs this node's share of the workflows with nodes: all, whatever its role is. It starts them once a master has reported which
+// of them an operator has stopped, and keeps them running while there is no master. sharereport.go has its exchange with the master.
 type sharedWork struct {
 	runner *runner
 	// orders is the master's last response; nil before the first. changed is signalled after each.

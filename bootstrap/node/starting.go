@@ -12,7 +12,7 @@ import (
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
-// startup is how far a node is with its start. Commands to a node that is not up yet are told what it waits for.
+// startup tracks the progress of a node's start. A command to a node that is not up yet is answered with what the node is waiting for.
 type startup struct {
 	mu sync.Mutex // guards what follows
 	// plugins have yet to do what step says.
@@ -42,7 +42,7 @@ func (s *startup) end() {
 	s.over = true
 }
 
-// text says what the node waits for; it is empty when the node is up.
+// text reports what the node waits for; it is empty when the node is up.
 func (s *startup) text() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

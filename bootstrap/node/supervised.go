@@ -9,9 +9,9 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 )
 
-// notifySystemd tells systemd, if that has started the node, that the node is up, also as a standby, and then at intervals that it still
-// works, until ctx ends. If that stops, systemd restarts the node. answers asks the node something; it hangs if the node does, and systemd is
-// told nothing more. wait returns when the last message has been sent.
+// notifySystemd notifies systemd, if that has started the node, that the node is up, also as a standby, and then at intervals that it still
+// works, until ctx ends. If that stops, systemd restarts the node. answers asks the node something; it hangs if the node does, and systemd
+// gets no further notifications. wait returns when the last message has been sent.
 func notifySystemd(ctx context.Context, answers func(), log *slog.Logger) (wait func()) {
 	tell := func(state string) {
 		if _, err := daemon.SdNotify(false, state); err != nil {

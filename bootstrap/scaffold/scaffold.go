@@ -115,7 +115,7 @@ func Write(machine Machine, options Options) (Written, error) {
 	if err != nil {
 		return Written{}, err
 	}
-	// All who have the key are one cluster, and nobody else is.
+	// The key defines the cluster: every node that has it is a member, and no other node is.
 	written.Cluster = "cluster-" + ring.Fingerprints()[0]
 	files := map[string]string{propertiesFile: properties(written, options), profilerFile: profiler}
 	if options.hasAdapter() {

@@ -22,10 +22,10 @@ import (
 	"github.com/understudy-ha/understudy/internal/textfile"
 )
 
-// failoverCache is the cache that Interlok's failover uses. Other caches of the file belong to somebody else.
+// failoverCache is the cache that Interlok's failover uses. Other caches of the file belong to other software.
 const failoverCache = "FAILOVER_CACHE"
 
-// maxEhcache bounds the file, maxNotices what is said about it.
+// maxEhcache bounds the file, maxNotices the number of notices about it.
 const (
 	maxEhcache = 1 << 20
 	maxNotices = 50
@@ -330,7 +330,7 @@ func (e *reader) cache(start xml.StartElement) error {
 	})
 }
 
-// attributes says which attributes of the cache nobody reads.
+// attributes reports the attributes of the cache that are ignored.
 func (e *reader) attributes(start xml.StartElement) {
 	for _, a := range start.Attr {
 		switch name := a.Name.Local; {
@@ -338,7 +338,7 @@ func (e *reader) attributes(start xml.StartElement) {
 			// XML's own.
 		case name == "name", name == "maxEntriesLocalHeap", name == "maxElementsInMemory", name == "eternal", name == "timeToLiveSeconds":
 		case name == "timeToIdleSeconds" && (strings.TrimSpace(a.Value) == "0" || e.eternal(start)):
-			// Nothing is forgotten because nobody asks for it.
+			// Entries never expire for being idle.
 		default:
 			e.notice("%s of <cache> has no meaning for the mirror", name)
 		}

@@ -126,7 +126,7 @@ func (d *door) track(conn net.Conn) bool {
 	return true
 }
 
-// admitted removes a connection from the strangers.
+// admitted removes a connection from the list of unauthenticated ones.
 func (d *door) admitted(conn net.Conn) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

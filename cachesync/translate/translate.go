@@ -1,5 +1,5 @@
-// Package translate turns what peers tell each other, and what the store keeps, into protocol messages and back. What is
-// missing in a message becomes a zero value.
+// Package translate turns the data that peers exchange, and what the store keeps, into protocol messages and back. What is missing in a
+// message becomes a zero value.
 package translate
 
 import (

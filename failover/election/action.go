@@ -77,9 +77,9 @@ type ReportKind uint8
 const (
 	// Progress is normal operation: a suspicion, a claim or a new master.
 	Progress ReportKind = iota + 1
-	// Conflict: two masters have heard of each other.
+	// Conflict: two masters have detected each other.
 	Conflict
-	// Objected: a claim was stopped by a node that hears a living master.
+	// Objected: a claim was stopped by a node that is in contact with a live master.
 	Objected
 	// Muted: heartbeats have stopped because the host is not reporting. Unmuted: they have resumed.
 	Muted
@@ -92,9 +92,9 @@ const (
 	DuplicateID
 	// Disagreement: a peer has other settings.
 	Disagreement
-	// Contradicted: a master was heard after there had been evidence of its death.
+	// Contradicted: a master's heartbeat arrived after there had been evidence of its death.
 	Contradicted
-	// SecondHand: the master is heard only through others.
+	// SecondHand: the master is known only from the reports of peers.
 	SecondHand
 	// OldBoot: a message from an earlier incarnation of a node was dropped.
 	OldBoot

@@ -212,7 +212,7 @@ func stays(id string, canLead bool, heard cluster.Term) bool {
 
 // pursue runs after each event on a candidate: it wins, withdraws or resends the claim.
 func (m *Machine) pursue(own *claim) {
-	// Time in which this node stood still, as while a slow disk saved the term, does not count: it could neither ask nor hear the others.
+	// Time in which this node was stalled, as while a slow disk saved the term, does not count: it could neither send nor receive.
 	if late := m.now - own.repeatAt; late > m.cfg.Stagger() && len(own.waiting) > 0 {
 		own.until += late
 		own.repeatAt = m.now

@@ -128,7 +128,7 @@ type ignoredPeer struct {
 	until time.Duration
 }
 
-// maxIgnored bounds how many unheard peers a message names. Further ones are named when these are heard again.
+// maxIgnored limits the number of ignored peers that a message lists. Further ones are listed when these are accepted again.
 const maxIgnored = 4
 
 // add adds a peer or renews its entry, and forgets the entries that have expired.

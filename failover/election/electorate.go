@@ -49,7 +49,7 @@ func (e electorate) disk(id string) uint64 {
 	return facts.disk
 }
 
-// abstention says why a node on a list of voters does not vote; empty if it does, or was never heard.
+// abstention explains why a node on a list of voters does not vote; empty if it does, or was never seen.
 func (e electorate) abstention(v quorum.Voters, id string) string {
 	switch facts, known := e.facts(id); {
 	case !known:
@@ -127,7 +127,7 @@ func (e electorate) electable(p *peer) (wait time.Duration, obstacle string) {
 	return max(wait, waits[p.voters.Majority()-1]), ""
 }
 
-// inadmissible says why a node cannot become a voter now; empty if it can.
+// inadmissible explains why a node cannot become a voter now; empty if it can.
 func (e electorate) inadmissible(id string) string {
 	switch facts, _ := e.facts(id); {
 	case id == e.self:

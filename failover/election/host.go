@@ -30,7 +30,7 @@ func (h *ownHost) silence(now time.Duration) string {
 	return fmt.Sprintf("the host has been silent for %v", (now - h.at).Round(time.Millisecond))
 }
 
-// obstacle says why the host could not begin to work now; empty if it could.
+// obstacle explains why the host could not begin to work now; empty if it could.
 func (h *ownHost) obstacle(now time.Duration) string {
 	switch {
 	case h.at == never:

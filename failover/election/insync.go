@@ -120,7 +120,7 @@ func (k *mirrorCheck) missingSet(last cluster.SetStamp, host *ownHost, now time.
 	return last
 }
 
-// obstacleWithoutSet says why this node's mirror keeps it from leading where no recorded set decides; empty if it does not.
+// obstacleWithoutSet explains why this node's mirror keeps it from leading where no recorded set decides; empty if it does not.
 func (k *mirrorCheck) obstacleWithoutSet(host *ownHost) string {
 	if k.unclean || !k.masterMirrored || host.MirrorInSync {
 		return ""
@@ -190,7 +190,7 @@ func (m *Machine) sendSetTo(p *peer) {
 	}
 }
 
-// mirrorObstacle says why this node's own mirror keeps it from leading; empty if it does not.
+// mirrorObstacle explains why this node's own mirror keeps it from leading; empty if it does not.
 func (m *Machine) mirrorObstacle() string {
 	if !m.mirrors.goesBySet(m.vote.Set) {
 		return m.mirrors.obstacleWithoutSet(&m.host)

@@ -13,7 +13,7 @@ type leader struct {
 	sequence uint64
 	// at is when any node last received a heartbeat of the term; direct is when this node did.
 	at, direct time.Duration
-	// since is when the first heartbeat of the term was heard.
+	// since is when the first heartbeat of the term arrived.
 	since      time.Duration
 	members    []string
 	liveness   cluster.Liveness
@@ -25,7 +25,7 @@ type leader struct {
 // ending is a master's announcement that its term is over.
 type ending struct {
 	term cluster.Term
-	// Heartbeats of the term up to sequence no longer count. at is when the announcement was heard.
+	// Heartbeats of the term up to sequence no longer count. at is when the announcement arrived.
 	sequence uint64
 	at       time.Duration
 	// crashed is the last term whose resignation reported a crash.
@@ -117,7 +117,7 @@ func (m *Machine) newer(next, current *leader) bool {
 	return next.term.Compare(current.term) > 0
 }
 
-// noteSecondHand reports, once, that the master is heard only through others.
+// noteSecondHand reports, once, that the master is known only from the reports of peers.
 func (m *Machine) noteSecondHand() {
 	l := &m.leader
 	followsByHostOnly := l.term.Node != m.cfg.ID && m.now-max(l.direct, m.cfg.Start) >= m.patience(l.term.Node)
@@ -153,7 +153,7 @@ type Cause uint8
 const (
 	// trusting: there is a master.
 	trusting Cause = iota
-	// Nobody: no master was ever heard.
+	// Nobody: no master was ever seen.
 	Nobody
 	// Silence: the master's heartbeat has stopped.
 	Silence

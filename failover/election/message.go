@@ -60,7 +60,8 @@ type About struct {
 	// reported, and while its workload starts or stops.
 	GateOpen, AtRest bool
 	Heard            Heard
-	// Hears are the nodes that the sender has heard lately, in the order of their ids; in heartbeats and presences only.
+	// Hears are the nodes from which the sender has recently received a message, in the order of their ids; in heartbeats and presences
+	// only.
 	Hears []Hearing
 	Settings
 	// AdapterDigest should be the same on all nodes, too.
@@ -108,9 +109,9 @@ type Unheard struct {
 
 // Claims holds the outcomes of a node's claims since its start. A voter that has granted a failed claim may follow another master.
 type Claims struct {
-	// Won is the number of the last term in which the node was elected, Withdrawn that of its last claim that failed. All its claims between
-	// the two have failed as well. An election counts even if the host has never worked: otherwise an earlier master could go on with the
-	// voters that have not heard of it.
+	// Won is the number of the last term in which the node was elected, Withdrawn that of its last claim that failed. All its claims
+	// between the two have failed as well. An election counts even if the host has never worked: otherwise an earlier master could go on
+	// with the voters that have not learned of it.
 	Won, Withdrawn uint64
 }
 
@@ -184,7 +185,7 @@ const (
 	Grant Verdict = iota + 1
 	// Defer: the sender cannot grant the claim yet, but has no newer heartbeat than the claimant.
 	Defer
-	// Object: the sender has heard a living master that the claimant has not; About.Heard says which.
+	// Object: the sender is in contact with a live master that the claimant has not seen; About.Heard identifies it.
 	Object
 )
 

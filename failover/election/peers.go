@@ -79,7 +79,7 @@ func (l *peerList) add(p *peer, now time.Duration) bool {
 	return true
 }
 
-// patience is how long another node may be silent; the detection time for a node that was never heard.
+// patience is how long another node may be silent; the detection time for a node that was never seen.
 func (m *Machine) patience(id string) time.Duration {
 	if p := m.peers.find(id); p != nil {
 		return p.patience

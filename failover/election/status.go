@@ -75,7 +75,7 @@ func (m *Machine) Quorum() (q Quorum, ok bool) {
 	return q, true
 }
 
-// unacknowledged reports whether a voter that this master hears has not acknowledged it for the detection time.
+// unacknowledged reports whether a reachable voter has not acknowledged it for the detection time.
 func (m *Machine) unacknowledged(master *masterState, id string) bool {
 	return m.peers.hears(id, m.now) && m.now-max(master.support.Of(id).At, m.role.since) > m.cfg.Suspicion()
 }
@@ -118,7 +118,7 @@ type Peer struct {
 	At time.Duration
 	// Left: it has announced a clean shutdown.
 	Left bool
-	// Replaced: it led when it was last heard, and another node has led in a higher term since.
+	// Replaced: it led at its last message, and another node has led in a higher term since.
 	Replaced bool
 	// Differences are the settings in which it differs from this node.
 	Differences []cluster.Difference
@@ -165,7 +165,7 @@ func (m *Machine) Peers() []Peer {
 	return peers
 }
 
-// replaced reports whether a peer led when it was last heard, and this or another node has led in a higher term since.
+// replaced reports whether a peer led at its last message, and this or another node has led in a higher term since.
 func (m *Machine) replaced(p *peer) bool {
 	term, since := m.leader.term, m.leader.since
 	if master := m.role.master(); master != nil {

@@ -55,7 +55,7 @@ func (m *Machine) keepVoters(v quorum.Voters) {
 	m.vote.Voted = m.vote.Voted || v.Settled && v.Counts(m.cfg.ID, m.vote.Disk)
 }
 
-// unreachable says why a claim could find no majority now; empty if it could.
+// unreachable explains why a claim could find no majority now; empty if it could.
 func (m *Machine) unreachable() string {
 	if m.votes() {
 		if reason := m.withheld(); reason != "" {

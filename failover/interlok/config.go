@@ -34,8 +34,8 @@ type Config struct {
 	Interface string
 	TTL       int
 
-	// Host is what the others are told of where this node is; empty is its address. Port is where it listens in TCP mode,
-	// and what the others are told; Peers are the other members, each host:port.
+	// Host is the address that this node advertises; if it is empty, the node's own. Port is the advertised port, on which it listens in
+	// TCP mode. Peers are the other members, each host:port.
 	Host  string
 	Port  int
 	Peers []string

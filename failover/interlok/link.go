@@ -45,7 +45,7 @@ func openMulticast(cfg Config, log *slog.Logger) (Link, error) {
 	}
 	link := Link{Transport: transport, Host: cfg.Host, Port: cfg.Port, Description: "interlok, " + transport.Description()}
 	if link.Host == "" {
-		// Over multicast nobody uses it; people read it in logs.
+		// With multicast it appears only in logs.
 		if own, err := netip.ParseAddrPort(transport.Address()); err == nil {
 			link.Host = own.Addr().String()
 		}
@@ -71,7 +71,7 @@ func openTCP(cfg Config, log *slog.Logger) (Link, error) {
 	}, nil
 }
 
-// place chooses what the others are told, and where to listen; an empty listen is all addresses, as in Java.
+// place chooses the advertised address, and where to listen; an empty listen is all addresses, as in Java.
 func place(cfg Config) (host, listen, why string, err error) {
 	nics, err := failover.ListNICs()
 	if err != nil {

@@ -178,7 +178,7 @@ func (n *Node) execute(action rules.Action) error {
 		n.log.Info("Promoting to PRIMARY", "role", "master", "term", a.Term.String(), "cause", a.Cause.String())
 		n.publishMachine()
 	case election.Demote:
-		// The host hears of it before the other nodes do.
+		// The host is notified before the other nodes.
 		n.publishMachine()
 		say := n.log.Warn
 		if a.Planned {
@@ -223,8 +223,8 @@ func (n *Node) publishMachine() {
 // level: a slow caller may miss steps, but never the last.
 func (n *Node) State() (failover.State, <-chan struct{}) { return n.front.State() }
 
-// Report tells how the host is, at least once per failover.delay, and returns the state after it. That the answer comes
-// shows that this node's loop is alive.
+// Report delivers the host's status, at least once per failover.delay, and returns the resulting state. The response also proves that this
+// node's loop is alive.
 func (n *Node) Report(ctx context.Context, host cluster.HostReport) (failover.State, error) {
 	var state failover.State
 	err := n.front.Do(ctx, func() {
@@ -235,7 +235,7 @@ func (n *Node) Report(ctx context.Context, host cluster.HostReport) (failover.St
 	return state, err
 }
 
-// HostLost tells that the host has gone, or has broken with this process. Nothing is vouched for until it reports again.
+// HostLost reports that the host has exited or disconnected. The node sends no pings on its behalf until it reports again.
 func (n *Node) HostLost(ctx context.Context) error {
 	return n.front.Do(ctx, func() { n.step(rules.HostLost{At: n.clock()}) })
 }
@@ -252,7 +252,7 @@ func (n *Node) Resign(ctx context.Context, term cluster.Term, successor string) 
 	})
 }
 
-// Pause cannot be done: Java members could not be told, and would be promoted all the same. To end a pause is no error.
+// Pause is not supported: Java members have no such message, and would still be promoted. Ending a pause is no error.
 func (n *Node) Pause(_ context.Context, on bool) error {
 	if on {
 		return fmt.Errorf("pause: %w: Java members would be promoted all the same; stop those that shall not be", ErrNotSpoken)
@@ -287,7 +287,7 @@ func (n *Node) Status(ctx context.Context) (failover.Status, error) {
 	return status, err
 }
 
-// about is what can be said of a member: one that pings could lead.
+// about describes a member. Any member that pings is able to lead.
 func about(member rules.Member) election.About {
 	a := election.About{
 		Role: election.Standby, CanLead: member.Position != rules.Goodbye, Address: member.Address,

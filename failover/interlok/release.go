@@ -7,19 +7,20 @@ import (
 	"github.com/understudy-ha/understudy/failover/interlok/rules"
 )
 
-// release is how the Java members speak: those before 3.8 have shorter pings. Each takes a ping of the other kind for
-// something else, so a cluster has one kind; ours understand both, and speak the one that they hear.
+// release is the ping format of the Java members: releases before 3.8 have shorter pings. Each release misreads the other format, so a
+// cluster uses one. Our nodes read both, and send the one that they receive.
 type release struct {
 	old bool
-	// heard is when a Java member of that kind was heard last; before the first one this node speaks as later ones do.
+	// heard is when the last ping of a Java member in that format arrived. Until the first one, this node uses the later format.
 	heard time.Duration
 	known bool
-	// said is what this node said last, and when.
+	// said is the last message that this node sent, and its time.
 	said   packet.Ping
 	saidAt time.Duration
 }
 
-// adapt sees that this node speaks as a Java member does that it hears. The error says that the others speak otherwise.
+// adapt switches this node to the ping format of a Java member from which it has received a ping. The error means that the other members
+// use another format.
 func (n *Node) adapt(id packet.ID, old bool) error {
 	r, now := &n.release, n.clock()
 	switch {

@@ -2,8 +2,8 @@ package interlok
 
 import "github.com/understudy-ha/understudy/failover/interlok/rules"
 
-// report logs what the machine has to say, in the words of Interlok 4 where it has some. What others can cause is not
-// said once per ping.
+// report logs a report of the machine, in the wording of Interlok 4 where there is one. Reports that other senders can cause are
+// rate-limited.
 func (n *Node) report(r rules.Report) {
 	say := n.log.Info
 	switch r.Kind {

@@ -1,6 +1,6 @@
 // Package liveness notices when the process of another node's host has ended. Any election can use it. The host keeps a TCP listener open
-// for as long as it may be working, and tells its election where (Liveness in a host's report); the election tells the other nodes, and
-// they watch it with a Watcher.
+// for as long as it may be working, and reports its address to the election (Liveness in a host's report); the election advertises it to
+// the other nodes, and they watch it with a Watcher.
 package liveness
 
 import (
@@ -21,8 +21,8 @@ import (
 	"github.com/understudy-ha/understudy/internal/wait"
 )
 
-// Dialer opens a TCP connection to an IP address and port. An error that is syscall.ECONNREFUSED means that a
-// living kernel said that nobody listens there.
+// Dialer opens a TCP connection to an IP address and port. An error that is syscall.ECONNREFUSED means that the remote kernel is alive and
+// no process listens there.
 type Dialer func(ctx context.Context, address string) (net.Conn, error)
 
 // NetDialer returns the Dialer of the system. It sends no keep-alives: a dead link is the heartbeat's matter.
@@ -58,10 +58,9 @@ const (
 	lookPause      = 10 * time.Millisecond
 )
 
-// Watcher looks for evidence that the process of the master's host is gone; a master can watch its own. It keeps a
-// connection to it, whose end is no evidence yet: the process may have closed it, or something on the way. But when a
-// new one is refused then nobody listens there any more. Only a process that has been met, and has said who it is, can
-// be gone: a port that never answered proves nothing.
+// Watcher looks for evidence that the process of the master's host is gone; a master can watch its own. It keeps a connection to it, whose
+// end is no evidence yet: the process may have closed it, or something on the way. But when a new one is refused then no process listens
+// there any more. Only a process that has been met, and has identified itself, can be gone: a port that never answered proves nothing.
 type Watcher struct {
 	Settings
 	// patience is for a connection and its hello.
@@ -90,7 +89,7 @@ type meeting struct {
 
 // Settings are what a Watcher needs to know.
 type Settings struct {
-	// Cluster is the name of the nodes' cluster: the process of another one is a stranger.
+	// Cluster is the name of the nodes' cluster: a process of another cluster is ignored.
 	Cluster string
 	// Delay is the longest pause between two attempts to reach a process.
 	Delay time.Duration
@@ -134,7 +133,8 @@ func replace[T any](c chan T, latest T) {
 	c <- latest
 }
 
-// askHosts asks, one host at a time, until ctx ends. Only the process that was met under that address counts, and only its word on that term.
+// askHosts asks, one host at a time, until ctx ends. Only the process that was met under that address counts, and only its answer about
+// that term.
 func (w *Watcher) askHosts(ctx context.Context) {
 	for {
 		var host election.Watch
@@ -232,11 +232,11 @@ func (w *Watcher) Run(ctx context.Context) {
 type answer uint8
 
 const (
-	// noAnswer proves nothing: silence, an unreachable network, a stranger.
+	// noAnswer proves nothing: silence, an unreachable network, an unknown process.
 	noAnswer answer = iota
 	// alive: it was met.
 	alive
-	// refused: nobody listens there.
+	// refused: no process listens there.
 	refused
 	// replaced: another process of the same node listens there.
 	replaced
@@ -278,7 +278,7 @@ func (w *Watcher) watch(ctx context.Context, target election.Watch) {
 			case w.gone <- election.PeerGone{At: w.Clock(), Watch: target}:
 			case <-ctx.Done():
 			}
-			// Whatever becomes of the last, the evidence is spent then: a new one has to meet the process anew.
+			// Whatever becomes of the last, the evidence is spent then: a new one has to meet the process again.
 			w.looks--
 		}
 		pause = min(max(2*pause, firstPause), w.Delay)
@@ -335,7 +335,7 @@ func (w *Watcher) hold(ctx context.Context, conn net.Conn, target election.Watch
 	unhang := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer unhang()
 	defer conn.Close()
-	// Nothing is said after the hello. Whatever the read returns with, the connection is of no more use.
+	// Nothing is sent after the hello. Whatever the read returns with, the connection is of no more use.
 	_, err := conn.Read(make([]byte, 1))
 	return w.Clock()-begun >= w.Delay, errors.Is(err, io.EOF)
 }

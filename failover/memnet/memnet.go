@@ -99,8 +99,7 @@ func (n *Network) Join(name string) (*Transport, error) {
 	return t, nil
 }
 
-// nextAddressLocked returns an address that nobody has had: one of 198.18.0.0/15, which belongs to tests (RFC 2544), and
-// a port.
+// nextAddressLocked returns an unused address: one of 198.18.0.0/15, which belongs to tests (RFC 2544), and a port.
 func (n *Network) nextAddressLocked() netip.AddrPort {
 	n.joined++
 	const hosts = 250
@@ -108,7 +107,7 @@ func (n *Network) nextAddressLocked() netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{198, 18, 0, byte(host)}), uint16(port))
 }
 
-// leave removes a member and closes its channel, so that nobody sends into it later.
+// leave removes a member and closes its channel, so that nothing is sent into it later.
 func (n *Network) leave(t *Transport) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -204,7 +203,7 @@ func (n *Network) deliverLocked(to *Transport, from string, data []byte) {
 
 var errClosed = errors.New("memnet: the transport is closed")
 
-// Transport is one member's access to the network; it hears itself, as a multicast socket does.
+// Transport is one member's access to the network; it receives its own datagrams, as a multicast socket does.
 type Transport struct {
 	network *Network
 	name    string

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// openChanges opens a netlink socket on which the system tells of each change of an interface or of its IPv4 addresses, so
-// that nobody has to look all the time. Reading ends with an error when it is closed.
+// openChanges opens a netlink socket on which the system reports each change of an interface or of its IPv4 addresses, so that no polling
+// is needed. Reading ends with an error when it is closed.
 func openChanges() (io.ReadCloser, error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_ROUTE)
 	if err != nil {

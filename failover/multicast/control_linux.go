@@ -21,8 +21,8 @@ func onlyOwnGroups(conn *net.UDPConn) error {
 	return errors.Join(err, failure)
 }
 
-// setReadBuffer asks for room for what nobody has read yet. Root gets it whatever net.core.rmem_max says, which is room for a flood of
-// a few milliseconds on most machines.
+// setReadBuffer requests a receive buffer size. Root gets it regardless of net.core.rmem_max, which is room for a flood of a few
+// milliseconds on most machines.
 func setReadBuffer(conn *net.UDPConn) {
 	raw, err := conn.SyscallConn()
 	if err != nil {

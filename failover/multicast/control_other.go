@@ -4,11 +4,10 @@ package multicast
 
 import "net"
 
-// onlyOwnGroups leaves the socket as it is: datagrams of other groups are dropped by their destination, where the system
-// tells it.
+// onlyOwnGroups leaves the socket as it is: datagrams of other groups are dropped by their destination, where the system reports it.
 func onlyOwnGroups(*net.UDPConn) error { return nil }
 
-// setReadBuffer asks for room for what nobody has read yet.
+// setReadBuffer requests a receive buffer size.
 func setReadBuffer(conn *net.UDPConn) { _ = conn.SetReadBuffer(readBuffer) }
 
 // overflowed is not known.

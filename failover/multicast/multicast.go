@@ -7,7 +7,7 @@
 // of its own, because a unicast datagram to a shared port reaches only one of the processes that share it. What either receives
 // comes out of Packets.
 //
-// An interface that goes down, is made anew, or changes its address is no failure: sending returns errors until it is
+// An interface that goes down, is recreated, or changes its address is no failure: sending returns errors until it is
 // back, and then the group is joined again. Address may be another one from then on.
 package multicast
 
@@ -37,12 +37,12 @@ type Config struct {
 	Interface string
 	// TTL is how many routers a multicast datagram may pass, plus one; 0 keeps it in this machine.
 	TTL int
-	// Log hears when the interface goes and comes; nil for none.
+	// Log records when the interface disappears and returns; it may be nil.
 	Log *slog.Logger
 }
 
-// Transport is a joined multicast group and a socket for unicast. It hears its own multicast, because other nodes may run
-// on the same machine.
+// Transport is a joined multicast group and a socket for unicast. It receives its own multicast, because other nodes may run on the same
+// machine.
 type Transport struct {
 	cfg     Config
 	group   netip.AddrPort
@@ -172,7 +172,7 @@ func (t *Transport) SendTo(address string, datagram []byte) error {
 	return nil
 }
 
-// hint says what an error of sending means. None of them ends the transport.
+// hint reports what an error of sending means. None of them ends the transport.
 func hint(err error) string {
 	switch {
 	case errors.Is(err, net.ErrClosed):

@@ -9,8 +9,8 @@ import (
 	"github.com/understudy-ha/understudy/failover"
 )
 
-// readBuffer is what is asked for; the system may give less. Both sockets have to stand a flood of strangers while this process waits for
-// a processor.
+// readBuffer is the requested size; the system may give less. Both sockets have to withstand a flood of foreign datagrams while this
+// process waits for a processor.
 const readBuffer = 4 << 20
 
 // listenGroup opens the socket of the group. Given a multicast address Go binds the wildcard address, with the options
@@ -56,14 +56,14 @@ func (t *Transport) configure() error {
 	if err := t.options.SetMulticastLoopback(true); err != nil {
 		return fmt.Errorf("enable multicast loopback: %w", err)
 	}
-	// The socket is bound to the wildcard address, so it gets unicast datagrams, and on some systems those of groups that
-	// other processes have joined. Where the system tells the destination, they are dropped.
+	// The socket is bound to the wildcard address, so it gets unicast datagrams, and on some systems those of groups that other processes
+	// have joined. Where the system reports the destination, they are dropped.
 	t.filter = t.options.SetControlMessage(flags, true) == nil
 	return t.attach(t.nic)
 }
 
-// attach joins the group on an interface, and sends through it from now on. A membership of before is renewed, so that
-// the switches hear of it.
+// attach joins the group on an interface, and sends through it from now on. An earlier membership is renewed, so that the switches learn of
+// it.
 func (t *Transport) attach(nic failover.NIC) error {
 	device, group := &net.Interface{Index: nic.Index, Name: nic.Name}, &net.UDPAddr{IP: t.group.Addr().AsSlice()}
 	_ = t.options.LeaveGroup(device, group)

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// every is how often the interface is looked at while it is gone, or where the system does not tell of changes.
+	// every is how often the interface is polled while it is missing, or where the system does not report changes.
 	every = time.Second
 	// seldom is how often where it does, and the interface is there.
 	seldom = 10 * time.Second
@@ -36,7 +36,7 @@ func (t *Transport) look() {
 	}
 }
 
-// listen makes the watch look at each change that the system tells of, until that ends, and closes ended then.
+// listen wakes the watch at each change that the system reports. It closes ended when the reports end.
 func (t *Transport) listen(changes io.Reader, ended chan<- struct{}) {
 	defer close(ended)
 	buffer := make([]byte, 4096) // What does not fit is dropped; it does not matter what the change was.
@@ -48,9 +48,9 @@ func (t *Transport) listen(changes io.Reader, ended chan<- struct{}) {
 	}
 }
 
-// watch keeps the sockets where the interface is. A system keeps a membership while an interface is down, but not when it
-// is made anew, as those of tunnels, containers and unplugged adapters are; and a socket that is bound to an address that
-// the interface has lost hears nothing.
+// watch keeps the sockets where the interface is. A system keeps a membership while an interface is down, but not when it is recreated, as
+// those of tunnels, containers and unplugged adapters are; and a socket that is bound to an address that the interface has lost receives
+// nothing.
 func (t *Transport) watch() {
 	deaf := make(chan struct{})
 	if changes, err := openChanges(); err == nil {

@@ -104,7 +104,7 @@ func (t *Transport) serve(raw net.Conn) {
 	}
 }
 
-// enlist makes a connection one that can be answered over, and tells the peer's own loop that the peer is there.
+// enlist registers a connection for replies, and notifies the peer's loop that the peer is reachable.
 func (t *Transport) enlist(c *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -29,7 +29,7 @@ type conn struct {
 	cause error // why it ended; read after ended
 }
 
-// greet says hello and hears one, the dialling side first: a listener tells nothing to a stranger that has said nothing.
+// greet exchanges hellos. The dialling side sends first, so a listener reveals nothing to a client that has sent nothing.
 func (t *Transport) greet(raw net.Conn, dialled bool) (*conn, error) {
 	tune(raw)
 	if err := raw.SetDeadline(time.Now().Add(t.timing.hello)); err != nil {

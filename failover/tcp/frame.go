@@ -54,7 +54,7 @@ func appendHello(to []byte, h hello) []byte {
 func readHello(r io.Reader) (hello, error) {
 	var h hello
 	var head [len(magic) + 2 + len(h.instance) + 1]byte
-	// The magic comes first, so that somebody who speaks another protocol and waits for an answer is known at once.
+	// The magic comes first, so that a client that uses another protocol and waits for an answer is recognised at once.
 	if _, err := io.ReadFull(r, head[:len(magic)]); err != nil {
 		return h, fmt.Errorf("wait for its hello: %w", err)
 	}

@@ -117,8 +117,8 @@ func (s site) defaultAddress() (ip netip.Addr, reason string, err error) {
 	return netip.Addr{}, "", fmt.Errorf("%s: this machine has no address that other nodes could use; set it", keyHost)
 }
 
-// chooseNIC takes, of the addresses that failover.interface means, the one at which the others look for this node. A node that
-// listened on IPv4 while its peers dial IPv6 would hear nobody, and lead alone.
+// chooseNIC takes, of the addresses that failover.interface means, the one at which the others look for this node. A node that listened on
+// IPv4 while its peers dial IPv6 would receive nothing, and lead alone.
 func (s site) chooseNIC(nics []failover.NIC) (failover.NIC, error) {
 	found, err := failover.FindNICs(nics, s.options.Interface, false)
 	if err != nil {

@@ -23,14 +23,14 @@ const (
 
 // Options say where this node listens and whom it connects to.
 type Options struct {
-	// Host (failover.tcp.host) is the address to listen on and to tell the others. A name is looked up once; one that means
-	// nothing but loopback here is no choice. An address that this machine does not have is told to the others, and all of the
-	// machine's are listened on: that is for address translation. An unspecified one (0.0.0.0, ::) listens on all and tells the
-	// others the default. The default is the address of Interface that Peers has with Port, else its first of the peers' family,
-	// IPv4 before IPv6. Without Interface it is that of the machine's which Peers has with Port; else the one from which the
-	// others are reached; else the first. Loopback addresses count only if all Peers have them.
+	// Host (failover.tcp.host) is the address to listen on and to advertise. A name is looked up once; one that means nothing but loopback
+	// here is no choice. An address that this machine does not have is advertised, and all of the machine's are listened on: that is for
+	// address translation. An unspecified one (0.0.0.0, ::) listens on all and advertises the default. The default is the address of
+	// Interface that Peers has with Port, else its first of the peers' family, IPv4 before IPv6. Without Interface it is that of the
+	// machine's which Peers has with Port; else the one from which the others are reached; else the first. Loopback addresses count only if
+	// all Peers have them.
 	Host string
-	// Port (failover.tcp.port) is the port to listen on; 0 is any free one, which nobody can have in a list of peers.
+	// Port (failover.tcp.port) is the port to listen on; 0 is any free one, which cannot appear in a list of peers.
 	Port int
 	// Peers (failover.tcp.peers) are the other nodes, each host:port, an IPv6 address in brackets. This node may be
 	// among them, so that the list can be the same everywhere.
@@ -39,7 +39,7 @@ type Options struct {
 	Interface string
 	// Lookup finds the addresses of a name; nil asks the system.
 	Lookup func(ctx context.Context, name string) ([]netip.Addr, error)
-	// Log hears when peers are met and lost; nil is nobody.
+	// Log records when peers are connected and lost; it may be nil.
 	Log *slog.Logger
 }
 
@@ -108,8 +108,8 @@ func splitPeer(peer string) (host string, port uint16, err error) {
 	return host, uint16(number), nil
 }
 
-// isName reports whether a text may be a host's name. What the resolver makes of it is another matter. Digits and dots
-// alone are an address that somebody has mistyped.
+// isName reports whether a text may be a host's name. What the resolver makes of it is another matter. Digits and dots alone are a mistyped
+// address.
 func isName(text string) bool {
 	allowed := func(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune("-._", r) }
 	return text != "" && len(text) <= 253 && strings.ContainsFunc(text, unicode.IsLetter) &&

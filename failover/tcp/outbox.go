@@ -56,8 +56,8 @@ func (o *outbox) pop() (datagram []byte, ok bool) {
 	return nil, false
 }
 
-// removeLocked takes the oldest out. The slice moves through its array and is laid out anew when that ends, so that a
-// datagram costs no allocation of its own in the long run.
+// removeLocked takes the oldest out. The slice moves through its array and is laid out again when that ends, so that a datagram costs no
+// allocation of its own in the long run.
 func (o *outbox) removeLocked() entry {
 	first := o.waiting[0]
 	o.waiting[0] = entry{}

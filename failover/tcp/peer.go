@@ -25,7 +25,7 @@ type peer struct {
 	kick   chan struct{}
 	life   context.Context
 	cancel context.CancelFunc
-	// learned is when it was last heard of, in nanoseconds of the clock's time.
+	// learned is when its address was last reported, in nanoseconds of the clock's time.
 	learned atomic.Int64
 
 	addresses []netip.AddrPort // mu: where it is known to be, and what it says
@@ -103,7 +103,7 @@ func (t *Transport) wait(p *peer, d time.Duration, pause *backoff.ExponentialBac
 	case <-timer.C:
 		return true
 	case <-p.kick:
-		// It has just connected to this node, so it is there. Whoever pretends that gains one attempt per first pause.
+		// It has just connected to this node, so it is reachable. An impostor gains only one attempt per first pause.
 		pause.Reset()
 		timer.Reset(t.timing.firstPause)
 	case <-t.dialling.Done():
@@ -180,8 +180,8 @@ func (t *Transport) locate(p *peer, at []netip.AddrPort) bool {
 	return true
 }
 
-// isOwn reports whether an address is that of this node: the one that it tells, or one that a machine's own name often has, which
-// no other node could reach.
+// isOwn reports whether an address is that of this node: the one that it advertises, or one that a machine's own name often has, which no
+// other node could reach.
 func (t *Transport) isOwn(at netip.AddrPort) bool {
 	return at == t.own() || at.Port() == t.own().Port() && at.Addr().IsLoopback() && !t.own().Addr().IsLoopback()
 }
@@ -212,8 +212,8 @@ func (t *Transport) meet(p *peer, c *conn) error {
 	if p.self = c.remote.instance == t.instance; p.self {
 		return errSelf
 	}
-	// The id that a peer gives counts only at a configured address: else a stranger could take the id of a node, and nothing
-	// would be sent to that node any more.
+	// The id that a peer gives counts only at a configured address: otherwise an impostor could take the id of a node, and nothing would be
+	// sent to that node any more.
 	p.twin = nil
 	for _, other := range t.peers {
 		if other != p && other.configured && other.link != nil && other.link.remote.instance == c.remote.instance {
@@ -298,7 +298,7 @@ func (t *Transport) sayLocked(p *peer, level slog.Level, text string, about ...a
 	t.options.Log.Log(context.Background(), level, text, append([]any{"peer", p.name}, about...)...)
 }
 
-// unknown reports whether a peer has only been heard of, never met, or is not needed: it is tried less often.
+// unknown reports whether a peer has been learned of but never connected, or is not needed: it is tried less often.
 func (t *Transport) unknown(p *peer) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -326,8 +326,7 @@ func (t *Transport) learn(at netip.AddrPort) *peer {
 	return p
 }
 
-// newcomerLocked makes a learned peer. If there are many the one makes room that is not connected and was heard of
-// longest ago.
+// newcomerLocked adds a learned peer. At the limit, it evicts the unconnected peer whose address was reported longest ago.
 func (t *Transport) newcomerLocked(at netip.AddrPort) *peer {
 	if t.closed {
 		return nil

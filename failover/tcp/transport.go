@@ -17,7 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/failover"
 )
 
-// Transport keeps connections to the other nodes. It does not hear what it sends itself.
+// Transport keeps connections to the other nodes. It does not receive its own messages.
 type Transport struct {
 	site
 	instance   instance

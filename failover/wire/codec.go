@@ -32,7 +32,7 @@ const (
 	UnknownKey Cause = "unknown-key"
 	// Forged is one that the key that it names did not seal, or not for this cluster, or that was changed on its way.
 	Forged Cause = "forged"
-	// Replayed is one that was received before, or is too far behind the latest to tell.
+	// Replayed is one that was received before, or is too far behind the latest to check.
 	Replayed Cause = "replayed"
 	// OldBoot is one of an earlier life of its sender.
 	OldBoot Cause = "old-boot"
@@ -135,7 +135,7 @@ func (c *Codec) Decode(data []byte) (*failoverv1.Datagram, error) {
 	return decode(version, least, plain, c.cluster)
 }
 
-// Refusals that a stranger can cause at will cost no allocation.
+// Refusals that an attacker can cause at will cost no allocation.
 var (
 	errSealed     = &Error{Cause: Sealed, Detail: "the sender has a key, this node has none: set failover.key.file on both"}
 	errUnsealed   = &Error{Cause: Unsealed, Detail: "the sender has no key, this node has one: set failover.key.file on both"}

@@ -11,8 +11,8 @@ import (
 // replayWindow is how far datagrams of a node may overtake each other, in sequence numbers.
 const replayWindow = 1024
 
-// Replay remembers what was received, so that a stranger cannot send it again. It is not safe for concurrent use. It is for
-// clusters with keys; without them datagrams can be forged anyway. It holds at most MaxNodes nodes, of some 200 bytes each.
+// Replay remembers what was received, so that an attacker cannot replay it. It is not safe for concurrent use. It is for clusters with
+// keys; without them datagrams can be forged anyway. It holds at most MaxNodes nodes, of some 200 bytes each.
 type Replay struct{ nodes map[string]*window }
 
 // window is what was received of one life of a node: the highest sequence number, 0 if nothing yet, and which of the
@@ -22,7 +22,7 @@ type window struct {
 	seen          [replayWindow / 64]uint64
 }
 
-// NewReplay takes the boots that are known from the disk, by node id: no earlier life of a node is heard. Of more than
+// NewReplay takes the boots that are known from the disk, by node id: datagrams of a node's earlier boots are refused. Of more than
 // MaxNodes the latest count.
 func NewReplay(boots map[string]uint64) *Replay {
 	nodes := slices.SortedFunc(maps.Keys(boots), func(a, b string) int {
@@ -65,11 +65,11 @@ var (
 	errCrowded  = &Error{Cause: Crowded, Detail: "64 nodes were heard since this one was started, and no more can be remembered"}
 )
 
-// Admit notes a datagram that is authentic. A node's later life makes the earlier ones old; within a life each sequence
-// number counts once, and one that is before the first that was heard, or behind the highest by 1024 or more, not at all:
-// so what was recorded before this node was started is of no use once the sender itself has been heard. If MaxNodes are known, a new one
-// takes the place of the one with the oldest life that is known from the disk only, and is refused if there is none.
-// fresh says that a life was heard for the first time, so that Boots has changed. The error is always an *Error.
+// Admit notes a datagram that is authentic. A node's later life makes the earlier ones old; within a life each sequence number counts once,
+// and one that is before the first that was received, or behind the highest by 1024 or more, not at all: so what was recorded before this
+// node was started is of no use once the sender itself has sent a datagram. If MaxNodes are known, a new one takes the place of the one
+// with the oldest life that is known from the disk only, and is refused if there is none. fresh reports that a life was seen for the first
+// time, so that Boots has changed. The error is always an *Error.
 func (r *Replay) Admit(node string, boot, sequence uint64) (fresh bool, err error) {
 	w := r.nodes[node]
 	if w == nil {

@@ -1,6 +1,6 @@
 // Package wire is the form of the election's datagrams: six plain bytes (magic, version, least version) and a
-// protobuf, see proto/understudy/failover/v1/datagram.proto, sealed if there are keys. It takes packets from strangers
-// apart without trusting a byte of them, and says of each that it refuses why, as a Cause that can be counted. README.md
+// protobuf, see proto/understudy/failover/v1/datagram.proto, sealed if there are keys. It parses untrusted packets, and returns the reason
+// for each refusal as a Cause that can be counted. README.md
 // has the format to the byte, and the order of the checks.
 //
 // The protobuf is read and written by the code that vtprotobuf generates, in half the time of package proto, which would also make
@@ -122,7 +122,7 @@ func readHeader(data []byte) (version, least byte, err error) {
 	return data[len(magic)], data[len(magic)+1], nil
 }
 
-// errNotOurs and errTooLong cost no allocation, like all refusals that a stranger can cause at will.
+// errNotOurs and errTooLong cost no allocation, like all refusals that an attacker can cause at will.
 var (
 	errNotOurs = &Error{Cause: NotOurs, Detail: "it does not begin with " + magic}
 	errTooLong = &Error{Cause: TooLong, Detail: "it is longer than " + strconv.Itoa(MaxSize) + " bytes"}
@@ -409,7 +409,7 @@ func plainASCII(id string) bool {
 	return true
 }
 
-// clip keeps the start of a stranger's text.
+// clip keeps the start of an untrusted text.
 func clip(text string) string {
 	if len(text) > MaxID {
 		return text[:MaxID] + "..."

@@ -13,8 +13,8 @@ type Appended interface {
 	Truncate(size int64) error
 }
 
-// TakeBack cuts off the last bytes that were appended to a file, which are not all that was to be written, unless somebody has appended after
-// them.
+// TakeBack cuts off the last bytes that were appended to a file, which are not all that was to be written, unless another writer has
+// appended after them.
 func TakeBack(file Appended, written int64) error {
 	if written == 0 {
 		return nil

@@ -1,4 +1,4 @@
-// Package pipe sees to it that what a dead process has said last is read.
+// Package pipe ensures that the last output of a dead process is read.
 package pipe
 
 import (

@@ -65,7 +65,7 @@ func (s *agentServer) Before(ctx context.Context, r *profilerv1.BeforeRequest) (
 	case err == nil:
 		return &profilerv1.BeforeResponse{}, nil
 	case ctx.Err() != nil:
-		// Nobody waits for a veto any more.
+		// The caller is no longer waiting for a veto.
 		return nil, toStatus(ctx.Err())
 	}
 	reason := err.Error()
@@ -104,8 +104,8 @@ func (s *agentServer) Steps(stream profilerv1.AgentService_StepsServer) error {
 	return stream.Send(&profilerv1.StepsResponse{Received: n})
 }
 
-// tellEvery is how often the host hears how many events were taken. To answer each batch would cost a third of what a small
-// one costs.
+// tellEvery is how often the number of accepted events is reported to the host. Answering each batch would add a third to the cost of a
+// small one.
 const tellEvery = 10 * time.Millisecond
 
 func tellReceived(ctx context.Context, stream profilerv1.AgentService_StepsServer, received *latest[uint64]) {
@@ -152,8 +152,8 @@ func (s *agentServer) Shutdown(ctx context.Context, _ *profilerv1.ShutdownReques
 	return &profilerv1.ShutdownResponse{}, nil
 }
 
-// AgentClient is the Agent that runs in a plugin's process. Before returns a *VetoError if the agent said
-// no, any other error means that it could not be asked.
+// AgentClient is the Agent that runs in a plugin's process. Before returns a *VetoError if the agent refused; any other error means that it
+// could not be asked.
 type AgentClient struct {
 	// life ends with the plugin; the stream of steps hangs on it.
 	life   context.Context

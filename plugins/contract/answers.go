@@ -45,8 +45,8 @@ func serveCommits(
 	}
 }
 
-// answers is the queue of answers on their way to the host. Settling never blocks, so that a host that stands
-// still cannot hold up the mirror; the queue is never longer than what the host has in flight.
+// answers is the queue of answers on their way to the host. Settling never blocks, so that a stalled host cannot hold up the mirror; the
+// queue is never longer than what the host has in flight.
 type answers struct {
 	mu    sync.Mutex // guards queue
 	queue []*cachesyncv1.CommitResponse

@@ -21,13 +21,13 @@ import (
 const (
 	// entryOverhead is what a change or an entry is counted for beside its payload, in bytes.
 	entryOverhead = 512
-	// commitWindow is how much may be unanswered on the stream of commits, in bytes: payloads and overheads.
-	// A quiet change that nobody waits for does not count; gRPC's own flow control bounds those.
+	// commitWindow is how much may be unanswered on the stream of commits, in bytes: payloads and overheads. A quiet change without a
+	// waiter does not count; gRPC's own flow control bounds those.
 	commitWindow = MaxPayload + 8192*entryOverhead
 )
 
-// commits is the client's side of the stream of commits: it is opened by the first change, carries all of
-// them in the order of the calls, and is opened anew after it broke.
+// commits is the client's side of the stream of commits: it is opened by the first change, carries all of them in the order of the calls,
+// and is opened again after it broke.
 type commits struct {
 	life   context.Context
 	end    context.CancelFunc
@@ -71,8 +71,8 @@ type unanswered struct {
 // size is about what it takes on the stream.
 func (u unanswered) size() int64 { return u.cost - entryOverhead + 128 }
 
-// commit implements CacheSync.Commit. For a quiet change settle hears of failures only. The plugin is asked
-// for an answer all the same, so that the callback can be freed.
+// commit implements CacheSync.Commit. For a quiet change settle is called only for failures. The plugin is asked for an answer all the
+// same, so that the callback can be freed.
 func (c *commits) commit(ctx context.Context, term Term, op Op, quiet bool, settle func(CommitResult, error)) {
 	if settle != nil && quiet {
 		loud := settle
@@ -274,7 +274,7 @@ func (s *commitStream) expect(sequence uint64, change unanswered) bool {
 	return true
 }
 
-// answered takes a change out. Answers to quiet changes that nobody waits for find none.
+// answered removes a change from the pending ones. It finds none for a quiet change without a waiter.
 func (s *commitStream) answered(sequence uint64) (unanswered, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 
 // The words that host and plugins share with the parts behind them.
 type (
-	// Term is the number of one mastership; ordered by number, then by node, never reused.
+	// Term identifies one period of a node as master. Terms are ordered by number, then by node, and are never reused.
 	Term = cluster.Term
 	// Position is how far a mirror has come: the last applied index and the term that wrote it.
 	Position = cluster.Position
@@ -21,7 +21,7 @@ type (
 	InSyncSet = cluster.InSyncSet
 	// Liveness is a TCP listener that the host's process owns for as long as it may be working; see proto/understudy/failover/v1.
 	Liveness = cluster.Liveness
-	// HeardAge is how long ago a node was heard.
+	// HeardAge is the age of a node's last message.
 	HeardAge = cluster.HeardAge
 	// HostReport is the state of the host, as it reports it to the election.
 	HostReport = cluster.HostReport
@@ -90,9 +90,9 @@ type Manifest struct {
 // Shutdown concurrently.
 type Agent interface {
 	Premain(ctx context.Context, premain Premain) (Manifest, error)
-	// Before may block until ctx ends. An error is a veto; its text reaches the log. The host's client returns
-	// a veto as *VetoError, so that it can be told from a plugin that did not answer. About a start of the adapter it may be called
-	// more than once before that comes.
+	// Before may block until ctx ends. An error is a veto; its text reaches the log. The host's client returns a veto as *VetoError, so
+	// that it can be distinguished from a plugin that did not answer. About a start of the adapter it may be called more than once before
+	// that comes.
 	Before(ctx context.Context, at profiler.Joinpoint) error
 	After(ctx context.Context, at profiler.Joinpoint, failure error) error
 	// Steps takes a batch of finished steps; dropped counts those that the host has dropped since its start.
@@ -121,7 +121,7 @@ type RoleReport struct {
 	MasterTerm Term
 	// Reason is for people.
 	Reason string
-	// Takeover tells how this mastership came about; nil when not master.
+	// Takeover describes how this term began; nil when not master.
 	Takeover *Takeover
 	// Handover asks the master to hand over to another node; zero if that is not asked.
 	Handover Handover
@@ -131,22 +131,23 @@ type RoleReport struct {
 	// that a majority of them has on disk.
 	Records  bool
 	Recorded uint64
-	// Mirrors are the addresses of the other nodes' mirrors, as far as they tell them.
+	// Mirrors are the addresses of the other nodes' mirrors, as far as they advertise them.
 	Mirrors []string
-	// Forms is the least of all nodes' HostReport.Forms: the host writes no newer ones. An election that cannot tell leaves it at 0.
+	// Forms is the least of all nodes' HostReport.Forms: the host writes no newer ones. An election that cannot determine it leaves it at
+	// 0.
 	Forms uint32
 }
 
-// Takeover tells how a mastership came about. All times are durations by the clock of the new master.
+// Takeover describes how a term began. All times are durations by the clock of the new master.
 type Takeover struct {
 	// Cause is why the last master was missed, for people.
 	Cause string
-	// After is the term of the last master; zero if none was ever heard.
+	// After is the term of the last master; zero if none was ever seen.
 	After Term
-	// Detection is from the last sign of life of the last master, heard by anybody, to the suspicion; Wait from
-	// there to the claim; Claim from there to the promotion.
+	// Detection is from the last sign of life of the last master, received by any node, to the suspicion; Wait from there to the claim;
+	// Claim from there to the promotion.
 	Detection, Wait, Claim time.Duration
-	// Heard is when each other node had last been heard before the promotion, in the order of their ids.
+	// Heard is the age of each other node's last message before the promotion, in the order of their ids.
 	Heard []HeardAge
 }
 
@@ -163,7 +164,7 @@ type Failover interface {
 	// if that is left to the order, which also counts when the named one does not claim at once.
 	Resign(ctx context.Context, term Term, successor string) error
 	Status(ctx context.Context) (ElectionStatus, error)
-	// Pause says to the whole cluster that nobody may be promoted, or ends that. A master that works goes on.
+	// Pause suspends or resumes promotions in the whole cluster. A working master continues.
 	Pause(ctx context.Context, on bool) error
 	// ChangeMembers changes the list of voters, and returns it when it holds. Only the master of a cluster with a
 	// quorum can.
@@ -184,17 +185,17 @@ type ElectionStatus struct {
 	Transport      string
 	// Watched is the master's host whose process this node watches; zero if it watches none.
 	Watched Watched
-	// Paused: nobody is promoted; PausedBy is the node that was told so.
+	// Paused is set while no node may be promoted. PausedBy is the node that received the command.
 	Paused   bool
 	PausedBy string
-	// Unconfirmed are the nodes that have not told that they know the last word on that, with the time since they were heard, or since
-	// this node was started.
+	// Unconfirmed are the nodes that have not confirmed the latest pause or resume, each with the time since its last message, or since
+	// this node started.
 	Unconfirmed []HeardAge
 	// Observer: this node watches, and never acts. Witness: it votes, and never leads.
 	Observer, Witness bool
 	// Quorum is nil if there is none.
 	Quorum *Quorum
-	// Takeover tells how this mastership came about; nil when not master.
+	// Takeover describes how this term began; nil when not master.
 	Takeover *Takeover
 	// Order lists the nodes that would lead next, best first, as this node sees it.
 	Order []string
@@ -224,7 +225,7 @@ type ElectionLink struct {
 	Fault     string
 	// SameAs is the name under which the same node is connected; empty if it is not.
 	SameAs string
-	// Dials: it has connected to this node, and hears it over that.
+	// Dials is set if the peer has connected to this node, and receives this node's messages over that connection.
 	Dials bool
 	// Dropped counts datagrams that it was not sent, because it was away or slow.
 	Dropped uint64
@@ -252,7 +253,7 @@ type Watched struct {
 	Connected bool
 }
 
-// ElectionPeer is another node, as the election hears it.
+// ElectionPeer is another node, as the election sees it.
 type ElectionPeer struct {
 	NodeID   string
 	Role     Role
@@ -265,7 +266,7 @@ type ElectionPeer struct {
 	Obstacle      string
 	MasterID      string
 	AdapterDigest string
-	// Hears is whom it hears: its row of the matrix.
+	// Hears lists the nodes from which the peer receives messages: its row of the connectivity matrix.
 	Hears []HeardAge
 	// InSync: its mirror holds what the master has committed.
 	InSync            bool
@@ -276,7 +277,7 @@ type ElectionPeer struct {
 	Differences []Difference
 	// Left: it has ended in order, and was not started again since.
 	Left bool
-	// Replaced: it led when it was last heard, and another node has led in a higher term since.
+	// Replaced: it led at its last message, and another node has led in a higher term since.
 	Replaced bool
 	// ElectableIn is how long a handover to it has to wait, because voters were restarted just now. Only a master reports it.
 	ElectableIn time.Duration
@@ -347,8 +348,7 @@ type MirrorStatus struct {
 	// Group is by what it finds its peers: a multicast address:port, or "the election". Ehcache is the ehcache.xml that it has
 	// read, empty if none.
 	Group, Ehcache string
-	// Heard is, on a standby, for how long its master has not certainly lived and counted on this node; nil if it never has,
-	// or this node leads.
+	// Heard is, on a standby, the time since the last confirmed contact with its master; nil if there was none, or if this node leads.
 	Heard *time.Duration
 	// Lag is, on a standby, since when it may lack something that is committed; nil if it never had all of it, or this node leads.
 	Lag *time.Duration
@@ -369,7 +369,7 @@ type MirrorPeer struct {
 type MirrorConfig struct {
 	NodeID, Cluster, DataDir string
 	Properties               map[string]string
-	// Defaults are the keys of Properties that nobody has set: their values are the host's defaults.
+	// Defaults are the keys of Properties that were not set explicitly: their values are the host's defaults.
 	Defaults []string
 	// Records: the host has the in-sync sets of a leading mirror recorded, and calls Recorded. None takes effect before.
 	Records bool

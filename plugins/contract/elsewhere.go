@@ -13,8 +13,8 @@ import (
 
 // Reconciler is a CacheSync that learns from returning nodes what they had finished.
 type Reconciler interface {
-	// FinishedElsewhere calls report with what returning nodes had finished on a log that was given up, while this node leads,
-	// each once, until ctx ends. What nobody was told of when the mastership ends is forgotten.
+	// FinishedElsewhere calls report with what returning nodes had finished on a log that was given up, while this node leads, each once,
+	// until ctx ends. Whatever has not been reported when the term ends is discarded.
 	FinishedElsewhere(ctx context.Context, report func(FinishedElsewhere)) error
 }
 

@@ -50,7 +50,7 @@ func fromStatus(ctx context.Context, plugin, operation string, err error) error 
 	return fmt.Errorf("plugin %s: %s: %w", plugin, operation, cause)
 }
 
-// because wraps kind with what was said, unless that is the same.
+// because wraps kind with the error's text, unless the two are the same.
 func because(kind error, said string) error {
 	if said == "" || said == kind.Error() {
 		return kind
@@ -58,9 +58,9 @@ func because(kind error, said string) error {
 	return fmt.Errorf("%w (%s)", kind, said)
 }
 
-// toStatus turns an error of a plugin's own code into what goes over the wire. Only a deadline keeps its kind:
-// it is most likely the caller's. What else the plugin was told by others, say that a peer of its own cannot be
-// reached, must not look to the host as if the plugin itself were unreachable.
+// toStatus turns an error of a plugin's own code into what goes over the wire. Only a deadline keeps its kind: it is most likely the
+// caller's. Any other error that the plugin has received, such as an unreachable peer, must not look to the host as if the plugin itself
+// were unreachable.
 func toStatus(err error) error {
 	switch {
 	case err == nil:
@@ -71,8 +71,8 @@ func toStatus(err error) error {
 	return status.Error(codes.Unknown, brief(err.Error()))
 }
 
-// maxText is how much of an error or a reason of a plugin counts, in bytes. It stands in the log, again and again if the plugin goes on
-// saying so, in the status, and in what other nodes are told.
+// maxText limits a plugin's error or reason, in bytes. The text appears in the log, possibly repeatedly, in the status, and in messages to
+// other nodes.
 const maxText = 4 << 10
 
 // brief is text, cut to that if it is longer.

@@ -129,7 +129,7 @@ func (c *FailoverClient) Session(ctx context.Context, reports <-chan HostReport,
 	}
 }
 
-// report passes reports on until ctx ends or they do. A failed Send is the receiver's to tell of.
+// report passes reports on until ctx ends or they do. The receiving side reports a failed Send.
 func report(ctx context.Context, reports <-chan HostReport, stream failoverv1.FailoverService_SessionClient) {
 	for {
 		select {

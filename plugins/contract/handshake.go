@@ -21,7 +21,7 @@ const (
 	maxMessage = 80 << 20
 )
 
-// What the host tells a plugin's process through its environment, beside what go-plugin says there.
+// The environment variables that the host sets for a plugin's process, in addition to those of go-plugin.
 const (
 	// EnvParentWatch set to "stdin" says that standard input is a pipe that the host holds open as long as
 	// it lives.
@@ -37,7 +37,7 @@ const (
 	ServiceCacheSync = "cachesync"
 )
 
-// Handshake tells a plugin of ours from any other program. The cookie is not a secret.
+// Handshake distinguishes our plugins from any other program. The cookie is not a secret.
 func Handshake() plugin.HandshakeConfig {
 	return plugin.HandshakeConfig{
 		MagicCookieKey:   "UNDERSTUDY_PLUGIN",

@@ -22,12 +22,12 @@ import (
 	"github.com/understudy-ha/understudy/internal/certs"
 )
 
-// EnvHostCertificate tells a plugin which certificate the host will show, in PEM. The name is go-plugin's.
+// EnvHostCertificate passes to a plugin the certificate that the host will show, in PEM. The name is go-plugin's.
 const EnvHostCertificate = "PLUGIN_CLIENT_CERT"
 
-// NewIdentity makes what go-plugin's AutoMTLS makes on either side: a certificate for one run of one plugin, here also in PEM, and
-// a configuration that shows it and trusts nobody yet. The key is one of P-256. For the first of P-521, which is
-// what go-plugin makes, a process computes tables for 7 ms.
+// NewIdentity makes what go-plugin's AutoMTLS makes on either side: a certificate for one run of one plugin, here also in PEM, and a
+// configuration that shows it and trusts no peer yet. The key is one of P-256. For the first of P-521, which is what go-plugin makes, a
+// process computes tables for 7 ms.
 func NewIdentity() (config *tls.Config, certificate string, err error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

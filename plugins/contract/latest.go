@@ -2,8 +2,8 @@ package contract
 
 import "sync"
 
-// latest holds one value: a later one takes the place of an earlier one that nobody has taken. So a slow
-// reader misses steps, but never the last.
+// latest holds one value: a later one takes the place of an earlier one that has not been read. So a slow reader misses steps, but never
+// the last.
 type latest[T any] struct {
 	mu    sync.Mutex // guards value
 	value T

@@ -9,7 +9,7 @@ import (
 	cachesyncv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
 )
 
-// PeerLearner is a CacheSync that may have to be told where its peers are.
+// PeerLearner is a CacheSync that may need to be given the addresses of its peers.
 type PeerLearner interface {
 	// Learn gives the addresses of the mirrors of all other nodes. The host calls it when they change, if there are any: those
 	// of nodes whose MirrorState has an Address.

@@ -15,10 +15,9 @@ import (
 	profilerv1 "github.com/understudy-ha/understudy/proto/gen/understudy/profiler/v1"
 )
 
-// MessageHook is an agent that sees messages ahead of their steps, may change their metadata, and may refuse a step:
-// with a *VetoError, which makes the step fail. Any other error is a fault of the agent's own, and the policy of its
-// interest (profiler.MessageInterest.Late) says what becomes of the message. The same message may come again: after a
-// retry, and after a takeover.
+// MessageHook is an agent that sees messages ahead of their steps, may change their metadata, and may refuse a step: with a *VetoError,
+// which makes the step fail. Any other error is a fault of the agent's own, and the policy of its interest (profiler.MessageInterest.Late)
+// says what becomes of the message. The same message may arrive again: after a retry, and after a takeover.
 type MessageHook interface {
 	Message(ctx context.Context, m profiler.Message) (profiler.MessageChange, error)
 }

@@ -20,7 +20,7 @@ type Courier interface {
 	Questions(ctx context.Context, answer Answer) error
 }
 
-// Answer is what a host says to a question of another node. Its ctx ends when nobody waits for that any more.
+// Answer is a host's handler for questions from other nodes. Its ctx ends when the asking node stops waiting.
 type Answer func(ctx context.Context, nodeID string, question []byte) []byte
 
 var _ Courier = (*CacheSyncClient)(nil)

@@ -13,7 +13,7 @@ import (
 const (
 	// EnvDebug set to 1 makes a plugin serve without a host, under a debugger: it prints what to export for the host.
 	EnvDebug = "UNDERSTUDY_PLUGIN_DEBUG"
-	// EnvReattach tells the host of plugins that run already: a JSON object, name of the plugin to Reattachment.
+	// EnvReattach lists for the host the plugins that are already running: a JSON object, name of the plugin to Reattachment.
 	EnvReattach = "UNDERSTUDY_REATTACH_PLUGINS"
 )
 

@@ -123,7 +123,7 @@ func asPlugin(what Servable) Plugin {
 	return p
 }
 
-// introduced fills in what an agent has not said of itself, and refuses an interest that it cannot keep.
+// introduced fills in what an agent has not declared, and refuses an interest that it cannot keep.
 func introduced(manifest Manifest, p *agentPlugin) (Manifest, error) {
 	if manifest.Name == "" {
 		manifest.Name = p.name

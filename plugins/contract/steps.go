@@ -18,7 +18,7 @@ type stepSender struct {
 	open   *stepStream
 	closed bool
 
-	// hearing are the goroutines that hear what the plugin has taken, one for each stream.
+	// hearing tracks the goroutines that read the plugin's acknowledgements, one for each stream.
 	hearing sync.WaitGroup
 }
 
@@ -37,7 +37,7 @@ type stepStream struct {
 	failure error
 }
 
-// Export implements profiler.Export. Of the events of one stream the settle function of its first call hears, in sums.
+// Export implements profiler.Export. The settle function of a stream's first call receives the totals for all events of that stream.
 func (c *AgentClient) Export(ctx context.Context, events []profiler.StepEvent, dropped uint64, settle profiler.Settle) error {
 	s := &c.steps
 	s.mu.Lock()

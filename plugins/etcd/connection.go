@@ -25,8 +25,8 @@ import (
 
 // store is a bucket on etcd servers.
 //
-// It asks one server, and goes on to the next when that one fails. The client's library can spread the requests over all servers, but then a
-// server that stands still swallows each third of them for ten seconds and more, until it is found out. A lease does not last that long.
+// It asks one server, and goes on to the next when that one fails. The client's library can spread the requests over all servers, but then
+// a frozen server swallows every third request for ten seconds and more, until it is found out. A lease does not last that long.
 type store struct {
 	config config
 	log    *slog.Logger
@@ -231,7 +231,7 @@ func final(err error) bool {
 		errors.As(err, &known) && (known.Code() == codes.PermissionDenied || known.Code() == codes.ResourceExhausted)
 }
 
-// explain says which server has failed, why, and what to do about it.
+// explain reports which server has failed, why, and what to do about it.
 func (s *store) explain(url, user string, err error) error {
 	var advice string
 	switch {

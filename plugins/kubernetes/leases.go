@@ -23,7 +23,7 @@ type leases struct {
 	namespace, path, name string
 
 	mu sync.Mutex
-	// role is what the role's Lease has said last; guarded by mu.
+	// role is the last known content of the role's Lease; guarded by mu.
 	role spec
 }
 
@@ -190,14 +190,14 @@ func (l *leases) Watch(ctx context.Context, prefix string, quiet time.Duration, 
 	if cause := context.Cause(ctx); cause != nil {
 		return cause
 	}
-	// A refusal is no lost connection. It comes again at each attempt, and a standby that lost the servers so often would never claim the role.
+	// A refusal is no lost connection. It recurs at each attempt, and a standby that lost the servers so often would never claim the role.
 	if kubeapi.Refused(err) == 0 {
 		l.node.Lost()
 	}
 	return fmt.Errorf("watch leases: %w", err)
 }
 
-// About says where the Lease is.
+// About reports where the Lease is.
 func (l *leases) About() elector.About {
 	a := elector.About{Where: fmt.Sprintf("Kubernetes at %s, lease %s in namespace %s", l.client.Where(), l.name, l.namespace), Login: true}
 	a.Sent, a.Received = l.client.Traffic()

@@ -53,8 +53,8 @@ const (
 	renewedAnnotation = "understudy/renewed"
 )
 
-// revision is the object's resourceVersion, which is the revision of the whole store of the API server: it grows with every write to anything, so
-// that an object that was deleted and made anew has a greater one.
+// revision is the object's resourceVersion, which is the revision of the whole store of the API server: it grows with every write to
+// anything, so that an object that was deleted and recreated has a greater one.
 func (o object) revision() (uint64, error) {
 	revision, err := strconv.ParseUint(o.Metadata.ResourceVersion, 10, 62)
 	if err != nil {

@@ -108,7 +108,7 @@ func (s *server) probe(ctx context.Context, text string) probeResult {
 	return f
 }
 
-// replicas says which of the servers with the bucket lag behind or are gone.
+// replicas reports which of the servers with the bucket lag behind or are gone.
 func (s *server) replicas(ctx context.Context) (warnings []string) {
 	err := s.request(ctx, func(ctx context.Context, kv jetstream.KeyValue) error {
 		info, err := stream(ctx, kv)

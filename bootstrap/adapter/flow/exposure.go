@@ -22,8 +22,8 @@ func (m *Message) expose(e Exposure) { m.exposure = max(m.exposure, e) }
 // marks reports whether a batch gets the mark possible-duplicate.
 func (e Exposure) marks(toOnError bool) bool { return e == MaybeSent || e == Deduplicated && toOnError }
 
-// reach is the exposure after a produce that may have arrived. A receiver knows parts by their numbers, which can differ when a message
-// begins anew, so it only recognises the repeat of a message with one part.
+// reach is the exposure after a produce that may have arrived. A receiver identifies parts by their numbers, which can differ when a
+// message starts over, so it only recognises the repeat of a message with one part.
 func (m *Message) reach(toOnError bool) Exposure {
 	if m.facts.Idempotent && !m.multipart && !toOnError {
 		return Deduplicated

@@ -8,8 +8,8 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// A part that fails while others do not is split off: it becomes a message of its own, with an id that is made of its parent's id and its
-// place. The mirror still has the parent as it was before the failed step. If the parent begins anew, the part may pass that step, and
+// A part that fails while others do not is split off: it becomes a separate message, with an id that is made of its parent's id and its
+// place. The mirror still has the parent as it was before the failed step. If the parent starts over, the part may pass that step, and
 // would be delivered twice. So the parent leaves it out there.
 
 // Splits has the numbers of the split-off parts of one message, by the step that failed them. Both count from 1.

@@ -40,7 +40,7 @@ type Counts struct {
 	Account Account
 	// InFlight is how many messages workers have now.
 	InFlight uint64
-	// Restarts is how often the workflow was built anew because its consumer or producer failed.
+	// Restarts is how often the workflow was rebuilt because its consumer or producer failed.
 	Restarts uint64
 	// Slices are the figures of the last slices of time, the oldest first, if the workflow keeps them.
 	Slices []Slice

@@ -68,7 +68,7 @@ func NewLoop(t *Term, w *Workflow) *Loop {
 }
 
 // Run replays messages of the mirror, then works on the consumer's until receiving ends. After the end of the input it calls ended, and
-// continues to serve operators. limiter may be nil. An error means that the workflow has failed too often, and has to be built anew.
+// continues to serve operators. limiter may be nil. An error means that the workflow has failed too often, and has to be rebuilt.
 func (l *Loop) Run(replays []Replay, limiter *rate.Limiter, ended func()) error {
 	defer close(l.finished)
 	var workers, helpers sync.WaitGroup
@@ -157,7 +157,7 @@ func (l *Loop) lingering() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(l.term.Work, l.term.Grace/4)
 }
 
-// requestRestart ends the loop, so that its workflow is built anew.
+// requestRestart ends the loop, so that its workflow is rebuilt.
 func (l *Loop) requestRestart(err error) {
 	if l.broken.CompareAndSwap(nil, &err) {
 		l.stopReceiving()

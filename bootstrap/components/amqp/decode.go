@@ -81,7 +81,7 @@ type decoded struct {
 	fault error
 	// digest stands for all that the sender has set, and is the same for each redelivery.
 	digest string
-	// hasID is set if the sender has set a message id, and first if the broker states that nobody has received the message before.
+	// hasID is set if the sender has set a message id, and first if the broker states that no consumer has received the message before.
 	hasID, first bool
 }
 

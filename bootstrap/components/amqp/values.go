@@ -240,7 +240,7 @@ func parseUnsigned[T uint8 | uint16 | uint32 | uint64](text string) (any, error)
 	return T(n), err
 }
 
-// parseFloat refuses a number whose digits the result would not give back, either in its shortest form or rounded to as many digits.
+// parseFloat refuses a number whose digits the result would not reproduce, either in its shortest form or rounded to as many digits.
 func parseFloat(text string, bits int) (float64, error) {
 	f, err := strconv.ParseFloat(text, bits)
 	if err != nil || math.IsNaN(f) || math.IsInf(f, 0) {

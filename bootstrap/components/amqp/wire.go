@@ -16,7 +16,7 @@ import (
 
 const (
 	frameHeaderSize = 8
-	// maxFrameSize is the size that the broker is told. The socket accepts larger frames, up to frameLimit.
+	// maxFrameSize is the size announced to the broker. The socket accepts larger frames, up to frameLimit.
 	maxFrameSize = 64 << 10
 	frameLimit   = 16 << 20
 	// maxDepth bounds the nesting of values, which the library decodes recursively.

@@ -247,10 +247,10 @@ func trimmed(node *yaml.Node) *yaml.Node {
 	return &result
 }
 
-// Unserved says whether there are http_server components without an address of their own in a resolved node.
+// Unserved reports whether there are http_server components without an address of their own in a resolved node.
 func Unserved(node *yaml.Node) bool { return len(unserved(node)) > 0 }
 
-// Unserved says whether a component, or a resource that it names, has http_server components without an address of their own.
+// Unserved reports whether a component, or a resource that it names, has http_server components without an address of their own.
 func (r *Runtime) Unserved(node *yaml.Node) bool {
 	return Unserved(node) || slices.ContainsFunc(r.needed(node), func(res resource) bool { return Unserved(res.node) })
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 )
 
-// An input that is told to stop drops the message that it is reading or has in hand (AsyncReader.loop, v4.60.0). So it is told while it
+// An input that is asked to stop drops the message that it is reading or holding (AsyncReader.loop, v4.60.0). So it is stopped while it
 // waits for its source.
 const (
 	// sourceSilence is far longer than a message takes from the source to us, unless it passes processors.

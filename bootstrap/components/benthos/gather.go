@@ -47,7 +47,7 @@ type gathered struct {
 	result chan error
 }
 
-// isGivenUp reports whether its Produce has returned. Such a message is not sent: it has been dropped or stored, or comes again.
+// isGivenUp reports whether its Produce has returned. Such a message is not sent: it has been dropped or stored, or is redelivered.
 func (w *gathered) isGivenUp() bool { return w.ctx.Err() != nil }
 
 var _ ports.Connector = (*Gatherer)(nil)

@@ -69,8 +69,8 @@ func (c *Consumer) Open(context.Context) error {
 	return nil
 }
 
-// Receive waits for the next batch. Its message id is empty: Benthos inputs name no messages, so a message that comes again after it
-// was given back looks like a new one.
+// Receive waits for the next batch. Its message id is empty: Benthos inputs have no message ids, so a message that is redelivered looks
+// like a new one.
 func (c *Consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 	c.mu.Lock()
 	input, last := c.input, c.drain
@@ -125,7 +125,7 @@ func (c *Consumer) Close(ctx context.Context) error {
 	return nil
 }
 
-// reportLoss logs what a closed input has dropped: the parts that it was given back, or what it held when it was cut off.
+// reportLoss logs what a closed input has dropped: the parts that were returned to it, or what it held when it was cut off.
 func (c *Consumer) reportLoss(givenBack int, cutOff bool) {
 	switch {
 	case !c.traits.pushed && !c.traits.flushes:
@@ -139,7 +139,7 @@ func (c *Consumer) reportLoss(givenBack int, cutOff bool) {
 // stopDelay is far longer than an input takes to notice that it has to stop.
 const stopDelay = 10 * time.Millisecond
 
-// giveBack gives back what an input has read ahead, until end is called, which returns the number of parts.
+// giveBack returns to the source what an input has read ahead, until end is called, which returns the number of parts.
 func (s *stream) giveBack(ctx context.Context) (end func() int) {
 	ctx, cancel := context.WithCancel(ctx)
 	parts := 0
@@ -175,5 +175,5 @@ func (c *Consumer) Unconnected() error {
 	return c.input.unconnected()
 }
 
-// Redelivers is false: without ids a message that comes again cannot be recognized.
+// Redelivers is false: without ids a redelivered message cannot be recognized.
 func (c *Consumer) Redelivers() bool { return false }

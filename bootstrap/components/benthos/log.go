@@ -54,7 +54,7 @@ func (s *recentLines) repeats(path string, r *slog.Record) bool {
 	return false
 }
 
-// Enabled says whether the level is logged.
+// Enabled reports whether the level is logged.
 func (h *logHandler) Enabled(ctx context.Context, level slog.Level) bool {
 	return h.next.Enabled(ctx, level)
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
-// An output of Benthos cannot be told to give up one write. It continues after the produce has ended (retry.timeout, a drop): a socket
-// waits for its connection, and a broker that fans out repeats what one of its outputs refuses. A second write of the message would
-// reach the receivers once more. So the next attempt waits for the write that is under way.
+// An output of Benthos cannot be made to cancel one write. It continues after the produce has ended (retry.timeout, a drop): a socket waits
+// for its connection, and a broker that fans out repeats what one of its outputs refuses. A second write of the message would reach the
+// receivers once more. So the next attempt waits for the write that is under way.
 
 // ongoing has the writes that were not over when their produce ended.
 type ongoing struct {
@@ -25,7 +25,7 @@ type ongoing struct {
 // pendingWrite is a batch that an output has taken.
 type pendingWrite struct {
 	result <-chan error
-	// index tells which parts an error of the output is about; nil for a batch of one part.
+	// index identifies the parts that an error of the output refers to; nil for a batch of one part.
 	index *service.Indexer
 	// receipts is nil unless the output keeps them.
 	receipts message.Receipts

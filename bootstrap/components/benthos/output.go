@@ -166,8 +166,8 @@ func dropInSlices(ctx context.Context, output *stream, batch ports.Batch) error 
 	return err
 }
 
-// withRefusals adds to the result of a write the refusals that Benthos has not heard of. After a failure of the whole batch they stay
-// in the receipts, for the next attempt.
+// withRefusals adds to the result of a write the refusals that Benthos has not seen. After a failure of the whole batch they stay in the
+// receipts, for the next attempt.
 func withRefusals(err error, receipts message.Receipts) error {
 	parts, named := errors.AsType[*ports.PartErrors](err)
 	if len(receipts) == 0 || err != nil && !named {

@@ -116,7 +116,7 @@ func references(node *yaml.Node, in string) []reference {
 	return found
 }
 
-// referenceAt says which resources a key names, if it names any.
+// referenceAt reports which resources a key names, if it names any.
 func referenceAt(key, in string, value *yaml.Node) (kind string, names []*yaml.Node) {
 	if value.Kind == yaml.SequenceNode {
 		switch key {

@@ -39,8 +39,8 @@ type runningResource struct {
 	processor *service.ResourceProcessor
 }
 
-// sharedResources are the resources of an adapter file, through all of its reloads. A resource that a reload has not changed stays,
-// with all that it holds. A changed resource is made anew in ChangeOver, when no component uses the old one any more.
+// sharedResources are the resources of an adapter file, through all of its reloads. A resource that a reload has not changed stays, with
+// all that it holds. A changed resource is recreated in ChangeOver, when no component uses the old one any more.
 type sharedResources struct {
 	mu sync.Mutex
 	// files is how many Runtimes are open, and current is the Runtime whose resources are in use. Guarded by mu, as all below.

@@ -194,7 +194,8 @@ func (i *inputStandIn) ReadBatch(ctx context.Context) (service.MessageBatch, ser
 	}, nil
 }
 
-// Close gives back what Benthos has dropped: it does so with a message that is read while its input stops (async_reader.go, v4.60.0).
+// Close returns to the source what Benthos has dropped: it does so with a message that is read while its input stops (async_reader.go,
+// v4.60.0).
 func (i *inputStandIn) Close(ctx context.Context) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()

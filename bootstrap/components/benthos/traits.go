@@ -9,22 +9,20 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// transientInputs are the inputs whose source gets no acknowledgement. Benthos keeps a message that was given back in memory, as
-// long as the input is open, and the last messages of a file are not even safe there. dynamic is listed because its inputs are not
-// known.
+// transientInputs are the inputs whose source gets no acknowledgement. Benthos keeps a message that was returned in memory, as long as the
+// input is open, and the last messages of a file are not even safe there. dynamic is listed because its inputs are not known.
 var transientInputs = []string{
 	"csv", "dynamic", "file", "generate", "http_client", "socket", "socket_server", "stdin", "subprocess", "websocket",
 }
 
-// Forgets says whether the source of an input, or of an input inside of it, is told of the end of its message, and cannot
-// deliver it again.
+// Forgets reports whether the source of an input, or of a nested input, is acknowledged at the end of a message and cannot redeliver it.
 func (r *Runtime) Forgets(node *yaml.Node) bool {
 	return r.uses(node, "processors", map[string]bool{}, func(key string) bool {
 		return r.declared(component.KindConsumer, key).Capabilities.SenderWaits
 	})
 }
 
-// Transient says whether an input, or an input inside of it, may lose what is given back to it.
+// Transient reports whether an input, or a nested input, may lose a message that is returned to it.
 func (r *Runtime) Transient(node *yaml.Node) bool { return r.reads(node, transientInputs) }
 
 // pushedInputs are the transient inputs that get messages from a sender.
@@ -65,7 +63,7 @@ func (r *Runtime) reads(node *yaml.Node, types []string) bool {
 	return r.uses(node, "processors", map[string]bool{}, func(key string) bool { return slices.Contains(types, key) })
 }
 
-// Answers says whether a processor or an output, or a component inside of it, answers a request.
+// Answers reports whether a processor or an output, or a component inside of it, answers a request.
 func (r *Runtime) Answers(node *yaml.Node) bool {
 	return r.Has(node, "sync_response") || slices.ContainsFunc(r.withResources(node), propagates)
 }
@@ -79,7 +77,7 @@ func propagates(node *yaml.Node) (enabled bool) {
 	return false
 }
 
-// Has says whether a component, or a component inside of it, is of a type, or has a list that is called so.
+// Has reports whether a component, or a component inside of it, is of a type, or has a list that is called so.
 func (r *Runtime) Has(node *yaml.Node, name string) bool {
 	return r.uses(node, "", map[string]bool{}, func(key string) bool { return key == name })
 }

@@ -20,10 +20,10 @@ func processorWrites(node *yaml.Node) message.Writes {
 	return outputWrites(node)
 }
 
-// onlyMaps says whether a processor runs Bloblang and nothing else.
+// onlyMaps reports whether a processor runs Bloblang and nothing else.
 func onlyMaps(node *yaml.Node) bool { return slices.Contains(mappings, onlyKey(node)) }
 
-// isMapping says whether a processor is Benthos's mapping, which makes new messages (processor_mapping.go, v4.60.0).
+// isMapping reports whether a processor is Benthos's mapping, which makes new messages (processor_mapping.go, v4.60.0).
 func isMapping(node *yaml.Node) bool { return onlyKey(node) == "mapping" }
 
 // onlyKey returns the type of a component that has no other key, such as a label; else "".

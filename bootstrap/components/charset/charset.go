@@ -235,7 +235,7 @@ func binary(content []byte) bool {
 	return bytes.ContainsFunc(content[:min(len(content), sample)], func(r rune) bool { return r < '\t' || r > '\r' && r < ' ' && r != 0x1a && r != 0x1b })
 }
 
-// Describe says what is odd about the encoding of a text, "" if it is plain UTF-8, or no text.
+// Describe reports what is odd about the encoding of a text, "" if it is plain UTF-8, or no text.
 func Describe(content []byte) string {
 	if _, name, _ := byMark(content); name == "utf-8" {
 		return "it begins with a byte order mark (BOM)"

@@ -25,7 +25,7 @@ type Config struct {
 	Text     string
 	// Content is the content of each message; "" is a JSON text with the times.
 	Content string
-	// Once: of the ticks that nobody could do, the last is done late, if it is not older than MissedWithin.
+	// Once: of the ticks that no node could run, the last one runs late, if it is not older than MissedWithin.
 	Once         bool
 	MissedWithin time.Duration
 	// StateFile remembers the last tick that was done on this node; "" remembers none.

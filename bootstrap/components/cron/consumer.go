@@ -90,8 +90,8 @@ func (c *Consumer) Open(ctx context.Context) error {
 	return nil
 }
 
-// lookAtTakeover has the last tick done that was due while the master had gone and this one did not work yet. If the old master has begun with
-// it, the mirror knows it by its id. Without a mirror nobody knows, so that it is only named.
+// lookAtTakeover runs the last tick that was due during the takeover. If the old master had started that tick, the mirror recognises its
+// id. Without a mirror there is no such record, so the tick is only logged.
 func (c *Consumer) lookAtTakeover(t *ticks, vacancy component.Takeover, now time.Time) {
 	since := vacancy.Since
 	if since.IsZero() || since.Equal(c.vacancy) || !since.Before(t.after) || now.Sub(since) > c.config.MissedWithin {

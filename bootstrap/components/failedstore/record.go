@@ -34,7 +34,7 @@ const (
 // version is that of record.json.
 const version = 1
 
-// record is what record.json has: all but contents and metadata, which people may want to read and mend.
+// record is the content of record.json: everything except the contents and metadata, which operators may want to read and correct.
 type record struct {
 	Version   int    `json:"version"`
 	MessageID string `json:"message_id"`
@@ -229,7 +229,7 @@ func metadata(meta []*mirrorv1.PayloadMeta) (text []byte, rest []metaRecord, err
 	return out.Bytes(), rest, err
 }
 
-// survives says whether a value comes back from a properties file as it went in: keys that look like comments, and
+// survives reports whether a value comes back from a properties file as it went in: keys that look like comments, and
 // bytes that are no text, do not.
 func survives(m *mirrorv1.PayloadMeta) bool {
 	key, value := string(m.GetKey()), string(m.GetValue())

@@ -8,8 +8,8 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Gauge measures what waits in a folder. It lists the folder by itself, because a consumer does not while its workflow is stuck, and only
-// when somebody asks. It is safe for concurrent use.
+// Gauge measures what waits in a folder. It lists the folder itself, because a consumer does not while its workflow is stuck, and only on
+// request. It is safe for concurrent use.
 type Gauge struct {
 	// list calls visit with each file that waits. modTime is called only for new files.
 	list func(ctx context.Context, visit func(name string, modTime func() time.Time)) error

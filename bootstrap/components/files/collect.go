@@ -47,7 +47,7 @@ type ticket struct {
 	// left is the number of its records in the queue; guarded by collector.lock. written is closed when it becomes 0.
 	left    int
 	written chan struct{}
-	// withdrawn is set when the Produce has returned. Its records are not written: the message is stored, dropped, or comes again.
+	// withdrawn is set when the Produce has returned. Its records are not written: the message is stored, dropped, or is redelivered.
 	withdrawn atomic.Bool
 	// since is the number of the first entry of the ledger that has, or will have, one of its records; guarded by collector.lock.
 	since uint64

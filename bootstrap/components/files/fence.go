@@ -19,8 +19,8 @@ const (
 	StagingRoot = ".understudy-term"
 	// fencedPrefix is on the names of staging folders that a higher term has taken away.
 	fencedPrefix = "fenced-"
-	// unfenced is the staging folder of nodes that run without an election. They have no term, so they keep nobody
-	// out and nobody keeps them out.
+	// unfenced is the staging folder of nodes that run without an election. They have no term, so they neither fence other nodes nor are
+	// fenced.
 	unfenced = "unfenced"
 	// abandonedAfter is the age at which a file in that folder is taken for the leftover of a crash.
 	abandonedAfter = 24 * time.Hour

@@ -79,7 +79,7 @@ func fences(features Features) bool {
 	return features.Fence && features.Rename && !features.AtomicWrite
 }
 
-// Produce writes the parts in turn, and says which are missing: a name that is taken does not always tell whether the same part has it.
+// Produce writes the parts in turn, and reports which are missing: an existing name does not always show whether the same part wrote it.
 func (p *Producer) Produce(ctx context.Context, parts []*component.Message) error {
 	p.mu.RLock()
 	defer p.mu.RUnlock()

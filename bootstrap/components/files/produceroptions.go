@@ -48,7 +48,7 @@ type IfExists string
 
 // The ways. The zero value is fail.
 const (
-	// ExistsFail: a repeat of the same message writes nothing, if the name tells that it is one; any other message is a content fault.
+	// ExistsFail: a repeat of the same message writes nothing, if the name identifies it as a repeat; any other message is a content fault.
 	ExistsFail IfExists = "fail"
 	// ExistsWait is ExistsFail for a name that a collector frees: the failure is temporary, so the workflow retries the message.
 	ExistsWait IfExists = "wait"

@@ -55,7 +55,7 @@ func (p *Producer) appendTo(ctx context.Context, part *component.Message, name, 
 	return nil
 }
 
-// torn says whether a file, which is open for appending, does not end with a separator. What it cannot find out it takes for
+// torn reports whether a file, which is open for appending, does not end with a separator. What it cannot find out it takes for
 // whole.
 func torn(appending *os.File, path, separator string) bool {
 	info, err := appending.Stat()

@@ -22,10 +22,10 @@ type ConsumerConfig struct {
 	Closed bool
 	// TooLarge is where larger files are moved, an absolute path on the same file system; "" leaves them.
 	TooLarge string
-	// Watch: the system tells of new files, so that they need not wait for the next poll.
+	// Watch: the system reports new files, so that they need not wait for the next poll.
 	Watch bool
-	// OrphanAfter is how long a claimed file that nobody in this process has may stay as it is before it is
-	// taken for one of a dead process; 0 is for ever.
+	// OrphanAfter is how long a claimed file that this process does not own may stay unchanged before it counts as abandoned by a dead
+	// process; 0 means never.
 	OrphanAfter time.Duration
 	// Claims are shared by all consumers of the process; nil for a consumer that shares its folder with none.
 	Claims *Claims
@@ -74,7 +74,7 @@ func ReadConsumerConfig(options *component.Config, env component.Env) ConsumerCo
 	return config
 }
 
-// within says whether path is dir or below it.
+// within reports whether path is dir or below it.
 func within(dir, path string) bool {
 	relative, err := filepath.Rel(dir, path)
 	return err == nil && filepath.IsLocal(relative)

@@ -19,7 +19,7 @@
 // such a build takes the file up under the same id. If the mirror does not have the message yet, its fs_name has the number in it.
 // Where the filter has room for no number, there is none as long as such a build is in the cluster.
 //
-// A file stays claimed until its message is done or stored, also when it fails, and over a stop. The next consumer of the folder takes up
+// A file stays claimed until its message is done or stored, also when it fails, and over a stop. The next consumer of the folder recovers
 // the claimed files first. Older builds claim orders.csv as orders.csv.wip, and give it its name back when they stop. So an unclaimed file is
 // claimed in that form if the mirror knows the id that it had then, see scan.keepsID.
 //

@@ -14,8 +14,8 @@ import (
 // A master of version 0.1.0 gives its claimed files their names back when it loses its role, while the next master is at work already.
 // Such a file looks new, but its message is in flight or done. This file keeps it from becoming a second message.
 
-// inheritedPasses is the number of passes that may find a file which was given back. The first can miss a file that is renamed while the
-// folder is listed. A file that is given back later has been taken up as a claimed file by then.
+// inheritedPasses is the number of passes that may find a file which was returned. The first can miss a file that is renamed while the
+// folder is listed. A file that is returned later has been recovered as a claimed file by then.
 const inheritedPasses = 2
 
 // inherit notes an unclaimed file that a master of version 0.1.0 may have claimed before. The mirror is asked about no other files: a file

@@ -7,7 +7,7 @@ import (
 	"io/fs"
 )
 
-// identity tells whether a file is still the one that was looked at, and has not changed. It is the same after a rename.
+// identity is used to detect whether a file is still the one that was examined, and has not changed. It is the same after a rename.
 type identity struct {
 	inode uint64
 	size  int64

@@ -3,7 +3,7 @@ package fs
 import "time"
 
 // leftovers counts the files that stay in the folder because no filter takes them, and has them reported: a filter that was mistyped takes
-// nothing, and nobody would know why.
+// nothing, and the cause would otherwise be invisible.
 type leftovers struct {
 	count   int
 	example string

@@ -58,7 +58,7 @@ func (s *scan) offer(ctx context.Context, entry string) *component.Delivery {
 	case s.config.AwaitsUpgrade(found.size, s.host):
 		s.postpone(entry, found, files.ErrMixedCluster)
 	case claimed && known.failures > 0 && known.seen.identity != found.identity:
-		// An operator mends it, and gets the time that every writer has.
+		// An operator may be correcting the file, and gets the same time as any other writer.
 		back := s.giveBack(entry)
 		s.update(back, func(f *file) {
 			if f.failures = 0; back == entry {
@@ -118,7 +118,7 @@ func (s *scan) waitsForEarlier(entry string, known file) bool {
 	return waits
 }
 
-// moveAway puts a file that is too large into the folder for such files, under a name that nobody has there.
+// moveAway puts a file that is too large into the folder for such files, under an unused name.
 func (s *scan) moveAway(ctx context.Context, entry string, found info) {
 	path := s.path(entry)
 	target := filepath.Join(s.config.TooLarge, filepath.Base(originalName(entry)))
@@ -193,7 +193,7 @@ func (s *scan) claim(ctx context.Context, entry string, found info) (claim strin
 	return "", false
 }
 
-// deliver reads a claimed file. fresh: it has just been claimed, so nobody knows of its message yet.
+// deliver reads a claimed file. fresh means that it has just been claimed, so no node has its message yet.
 func (s *scan) deliver(entry string, found info, fresh bool) *component.Delivery {
 	content, err := s.read(entry, found)
 	switch {
@@ -274,8 +274,8 @@ func (s *scan) delivery(entry string, found info, content []byte) *component.Del
 	}
 }
 
-// settle deletes or archives a file whose message is done. One whose message failed stays claimed. While it works the file is still in
-// flight, so nobody else touches it.
+// settle deletes or archives a file whose message is done. One whose message failed stays claimed. While settle runs, the file is still in
+// flight, so nothing else touches it.
 func (s *scan) settle(ctx context.Context, entry string, done files.Finished, found info, failure error) error {
 	if done.Unreadable = errors.Is(failure, files.ErrUnreadable); failure == nil || done.Unreadable {
 		return s.finish(ctx, entry, done, found)

@@ -13,7 +13,7 @@ import (
 
 var shellVariable = regexp.MustCompile(`^(?:\$([A-Za-z_][A-Za-z0-9_]*)|%([A-Za-z_][A-Za-z0-9_]*)%)`)
 
-// misread says what was probably meant by the path of a folder that a shell, Interlok or YAML would read in another way; nil if there is
+// misread reports what was probably meant by the path of a folder that a shell, Interlok or YAML would read in another way; nil if there is
 // nothing odd about it, or if the folder is there under just that name.
 func misread(typed, path string) error {
 	var remedy string

@@ -11,8 +11,8 @@ import (
 	"github.com/fsnotify/fsnotify"
 )
 
-// Watcher lets the system tell of new files (inotify, kqueue, ReadDirectoryChangesW). Consumers share it, because a user may have only a
-// few of the system's watchers, and each is slow to close. The zero value is ready for use. It is safe for concurrent use.
+// Watcher receives the system's notifications of new files (inotify, kqueue, ReadDirectoryChangesW). Consumers share it, because a user may
+// have only a few of the system's watchers, and each is slow to close. The zero value is ready for use. It is safe for concurrent use.
 type Watcher struct {
 	// changing is locked while system, users or the system's set of folders change.
 	changing sync.Mutex
@@ -25,8 +25,8 @@ type Watcher struct {
 	folders map[string]map[*watch]struct{}
 }
 
-// watch is one consumer's share of a Watcher. It only shortens the wait for the next poll: network file systems tell nothing, and queues
-// overflow, so the poll finds what was not told. A nil watch reports nothing.
+// watch is one consumer's share of a Watcher. It only shortens the wait for the next poll: network file systems send no notifications, and
+// queues overflow, so the poll finds the files that were not reported. A nil watch reports nothing.
 type watch struct {
 	log     *slog.Logger
 	watcher *Watcher
@@ -65,8 +65,8 @@ func (w *Watcher) run(system *fsnotify.Watcher) {
 			if !open {
 				return
 			}
-			// Only what is new: each write to a large file would be told, too, and what waits to be quiet has a time of
-			// its own. What the consumer does itself makes .wip files, and removes.
+			// Only new files matter: write events would be reported for each write to a large file, and a file that is waiting to be quiet
+			// has its own timer. The consumer's own changes only create .wip files and remove files.
 			if event.Has(fsnotify.Create) && !strings.HasSuffix(event.Name, claimSuffix) && !strings.HasPrefix(filepath.Base(event.Name), ".") {
 				w.mu.Lock()
 				notify(w.folders[filepath.Dir(event.Name)])

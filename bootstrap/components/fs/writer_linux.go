@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// findWriter asks for a read lease, which the kernel gives only on a file that nobody has open for writing. It has to be
-// our own file, or we root; and on a file system that others can write to from elsewhere the answer would mean nothing.
+// findWriter asks for a read lease, which the kernel gives only on a file that no process has open for writing. That requires owning the
+// file or being root; and on a file system that others can write to from elsewhere the answer would mean nothing.
 func findWriter(path string) writer {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_NONBLOCK|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -30,7 +30,7 @@ func findWriter(path string) writer {
 	return writerUnknown
 }
 
-// local says whether only this machine writes to file systems of a type.
+// local reports whether only this machine writes to file systems of a type.
 func local(system uint32) bool {
 	switch system {
 	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.F2FS_SUPER_MAGIC, unix.TMPFS_MAGIC, unix.OVERLAYFS_SUPER_MAGIC:

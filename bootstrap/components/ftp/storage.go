@@ -208,7 +208,7 @@ func (s *storage) Write(ctx context.Context, name string, content io.Reader, siz
 	})
 }
 
-// upload tells the data connection when the content is complete.
+// upload notifies the data connection when the content is complete.
 type upload struct {
 	*remote.Upload
 	session *session

@@ -170,7 +170,7 @@ func checkSubject(options *component.Config, key, subject string, wildcards bool
 	}
 }
 
-// subjectFault says what is wrong with a subject, or nothing.
+// subjectFault reports what is wrong with a subject, or nothing.
 func subjectFault(subject string, wildcards bool) string {
 	tokens := strings.Split(subject, ".")
 	for i, token := range tokens {

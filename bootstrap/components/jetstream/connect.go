@@ -34,7 +34,7 @@ type ConnectionConfig struct {
 	CredentialsFile, NKeyFile, Token, User, Password string
 	// CAFile replaces the system's certificate authorities. CertFile and KeyFile are our own certificate.
 	CAFile, CertFile, KeyFile string
-	// TLS: the connection must be encrypted, whatever the URL says. TLSFirst: before the server has said a word.
+	// TLS: the connection must be encrypted, whatever the URL says. TLSFirst: the TLS handshake precedes the server's greeting.
 	TLS, TLSFirst bool
 	// Domain is the JetStream domain, "" for that of the servers.
 	Domain string
@@ -319,7 +319,7 @@ func (c *connection) where() string { return where(c.config.URLs) }
 
 func where(urls []string) string { return redact.URL(strings.Join(urls, ",")) }
 
-// wrap says where an error comes from.
+// wrap reports where an error comes from.
 func (c *connection) wrap(doing string, err error) error {
 	return fmt.Errorf("%s: %s: %s: %w", c.config.Path, c.where(), doing, err)
 }

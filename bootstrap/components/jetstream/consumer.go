@@ -77,7 +77,7 @@ func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 	}
 }
 
-// Close gives back what nobody has asked for yet, and disconnects.
+// Close requeues the prefetched messages, and disconnects.
 func (c *Consumer) Close(ctx context.Context) error {
 	c.mu.Lock()
 	p := c.open
@@ -89,7 +89,7 @@ func (c *Consumer) Close(ctx context.Context) error {
 	return nil
 }
 
-// wrap says where an error comes from.
+// wrap reports where an error comes from.
 func (p *puller) wrap(doing string, err error) error {
 	if errors.Is(err, component.ErrEndOfInput) {
 		return err

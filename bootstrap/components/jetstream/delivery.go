@@ -56,7 +56,7 @@ func (p *puller) messageID(meta *jetstream.MsgMetadata, header string) string {
 	return place + strconv.FormatUint(meta.Sequence.Stream, 10) + "@" + strconv.FormatInt(meta.Timestamp.UnixNano(), 10)
 }
 
-// settle acknowledges a message, and waits for the server's word that it has heard; or gives it back.
+// settle acknowledges a message and waits for the server's confirmation, or requeues the message.
 func (p *puller) settle(ctx context.Context, h *unsettled, failure error) error {
 	p.drop(h)
 	if failure == nil {
@@ -76,7 +76,7 @@ func (p *puller) settle(ctx context.Context, h *unsettled, failure error) error 
 	return nil
 }
 
-// orCause tells why a context has ended rather than that it has.
+// orCause returns the cause of a context's cancellation instead of the plain context error.
 func orCause(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil && errors.Is(err, context.Canceled) {
 		return cause
@@ -91,8 +91,8 @@ func place(msg jetstream.Msg) string {
 	return msg.Subject()
 }
 
-// delay is how long a message that is given back is not to be delivered again. A message that this node may not continue with has not
-// failed: the next master waits for it.
+// delay is the pause before a requeued message is redelivered. A message that this node may not continue with has not failed: the next
+// master waits for it.
 func (p *puller) delay(msg jetstream.Msg, failure error) time.Duration {
 	if errors.Is(failure, component.ErrHandover) {
 		return 0

@@ -14,14 +14,14 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// ErrFenced is returned for a produce of a term that is older than the newest one that the stream has heard of.
+// ErrFenced is returned for a produce of a term that is older than the newest one that the stream has seen.
 var ErrFenced = fmt.Errorf("%w, which has written to this stream", component.ErrFenced)
 
 // codeSequencePending is the error code of a replicated stream that is just deciding about another message with the same
 // condition.
 const codeSequencePending jetstream.ErrorCode = 10164
 
-// fence lets only the newest term that a stream has heard of publish to it.
+// fence lets only the newest term that a stream has seen publish to it.
 //
 // The last message of the fence's subject is the newest term. A master puts its own there, on the condition that the
 // last message is still the one it has read (Nats-Expected-Last-Subject-Sequence), and then publishes each message on the
@@ -30,7 +30,7 @@ const codeSequencePending jetstream.ErrorCode = 10164
 // an old master could have slept. This is what NATS's key-value buckets call a compare with the revision.
 //
 // A stream with limits may have removed the newest term. So a node that has put a term there asks whether it still leads before it relies
-// on that: an older master that wakes up finds the fence empty, and is told no by its own gate.
+// on that: an older master that wakes up finds the fence empty, and is stopped by its own gate.
 //
 // A replicated stream decides about one message with the same condition at a time, so messages go one by one.
 type fence struct {
@@ -64,7 +64,7 @@ func evicts(found *jetstream.StreamConfig) string {
 	return strings.Join(limits, ", ")
 }
 
-// ages says whether half of what the stream allows has passed since the term was put there, so that it is time to do so again.
+// ages reports whether half of what the stream allows has passed since the term was put there, so that it is time to do so again.
 func (f *fence) ages(found *jetstream.StreamConfig) bool {
 	old := found.Discard == jetstream.DiscardOld
 	return found.MaxAge > 0 && time.Since(f.put) >= found.MaxAge/2 ||
@@ -169,7 +169,7 @@ func wrongSequence(err error) bool {
 	return errors.As(err, &answer) && answer.ErrorCode == jetstream.JSErrCodeStreamWrongLastSequence
 }
 
-// covered says whether one of the patterns takes a subject.
+// covered reports whether one of the patterns takes a subject.
 func covered(subject string, patterns []string) bool {
 	for _, pattern := range patterns {
 		if matches(strings.Split(subject, "."), strings.Split(pattern, ".")) {

@@ -85,7 +85,7 @@ func selected(key string, patterns []string) bool {
 	return false
 }
 
-// headerName says whether a text can be the name of a header: printable, without spaces and colons.
+// headerName reports whether a text can be the name of a header: printable, without spaces and colons.
 func headerName(key string) bool {
 	return key != "" && !strings.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r >= 0x7f || r == ':' })
 }

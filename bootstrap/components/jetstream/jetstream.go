@@ -45,7 +45,7 @@ func (c *connection) bindStream(ctx context.Context, config StreamConfig, window
 	return stream, nil
 }
 
-// final says whether an error is an answer that will be the same if the question is asked again: what it is about has to be put right
+// final reports whether an error is an answer that will be the same if the question is asked again: what it is about has to be put right
 // by an operator.
 func final(err error) bool {
 	if err == nil {
@@ -62,7 +62,7 @@ func final(err error) bool {
 // unfitError says that something is there, but not as it is needed.
 type unfitError struct{ what string }
 
-// Error says what.
+// Error reports what.
 func (e *unfitError) Error() string { return e.what }
 
 func unfit(format string, args ...any) error { return &unfitError{what: fmt.Sprintf(format, args...)} }

@@ -166,7 +166,7 @@ func (p *Producer) Restrict(declared component.Capabilities) component.Capabilit
 	return declared
 }
 
-// remembers says whether a stream recognises repeats for as long as its duplicate window says. A server that starts knows the ids of the
+// remembers reports whether a stream recognises repeats for as long as its duplicate window says. A server that starts knows the ids of the
 // messages that it has, and no others: a work queue has given them away, and a stream in memory has lost them.
 func remembers(found *jetstream.StreamConfig, window time.Duration) bool {
 	return window > 0 && found.Retention == jetstream.LimitsPolicy && (found.Storage == jetstream.FileStorage || found.Replicas > 1) &&
@@ -225,7 +225,7 @@ func (p *publisher) say(found *jetstream.StreamConfig) {
 	}
 }
 
-// forget has a stream looked for anew that may be gone.
+// forget discards the cached lookup of a stream that may have been deleted.
 func (p *publisher) forget(stream jetstream.Stream) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -310,7 +310,7 @@ func (p *publisher) pause(ctx context.Context, d time.Duration, harmful bool) er
 
 func gaveUp(why, last error) error { return fmt.Errorf("%w, after: %w", why, last) }
 
-// again says whether a publish that failed may be tried again at once.
+// again reports whether a publish that failed may be tried again at once.
 func (p *publisher) again(err error) bool {
 	var answer *jetstream.APIError
 	switch {
@@ -362,7 +362,7 @@ const (
 	codeHeaderTooLarge  jetstream.ErrorCode = 10097
 )
 
-// wrap says where an error comes from.
+// wrap reports where an error comes from.
 func (p *publisher) wrap(doing, subject string, err error) error {
 	if errors.Is(err, jetstream.ErrNoStreamResponse) {
 		err = fmt.Errorf("no stream takes this subject, or its servers have no leader just now: %w", err)

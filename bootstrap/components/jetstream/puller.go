@@ -18,8 +18,8 @@ import (
 // fetchTime bounds one request for messages. Within it the server says every few seconds that it is still there.
 const fetchTime = 30 * time.Second
 
-// puller is a consumer between Open and Close. One goroutine fetches, another tells the server that what was fetched is
-// still being worked on.
+// puller is a consumer between Open and Close. One goroutine fetches, another reports to the server that what was fetched is still being
+// worked on.
 type puller struct {
 	config ConsumerConfig
 	conn   *connection
@@ -29,8 +29,8 @@ type puller struct {
 	end   context.CancelFunc
 	work  sync.WaitGroup
 
-	// queue has what was fetched and nobody has asked for. slots has room for as many as may be fetched, so that
-	// exactly that many are asked for: nothing lies in the client's buffers, where nobody would vouch for it.
+	// queue holds the fetched messages that Receive has not taken yet. slots has room for as many as may be fetched, so that exactly that
+	// many are requested: none waits in the client's buffers, where keepAlive would not cover it.
 	queue chan *unsettled
 	slots chan struct{}
 	// failures hands errors to Receive.
@@ -53,7 +53,7 @@ type puller struct {
 
 // progress is how far a consumer has come in a stream: everything up to floor was acknowledged. The zero value is that of none.
 type progress struct {
-	// made is when the stream was, which tells it from a later one of its name.
+	// made is the stream's creation time, which distinguishes it from a later stream of the same name.
 	made  time.Time
 	floor uint64
 }
@@ -81,8 +81,8 @@ func (p *puller) start() {
 	p.work.Go(p.keepAlive)
 }
 
-// stop gives back what nobody has asked for, so that the next master need not wait for it. A server that is away gives it to
-// the next one by itself, later.
+// stop requeues the prefetched messages, so that the next master need not wait for them. If the server is unreachable, it redelivers them
+// later.
 func (p *puller) stop(ctx context.Context) {
 	p.end()
 	p.work.Wait()
@@ -158,7 +158,7 @@ func (p *puller) create(ctx context.Context, stream jetstream.Stream) (jetstream
 	return source, nil
 }
 
-// goesOn says whether a consumer that has to be made was there before, in this stream: then it was deleted. A work queue has nothing
+// goesOn reports whether a consumer that has to be made was there before, in this stream: then it was deleted. A work queue has nothing
 // any more that was acknowledged, and lets no consumer begin in its middle.
 func (p *puller) goesOn(stream *jetstream.StreamInfo) bool {
 	return p.reached.made.Equal(stream.Created) && p.reached.floor <= stream.State.LastSeq &&
@@ -182,7 +182,7 @@ func (p *puller) look(fetched int) {
 	p.reached.floor, p.unseen = info.AckFloor.Stream, min(1, info.NumAckPending)
 }
 
-// fits says whether a consumer that was found can be used.
+// fits reports whether a consumer that was found can be used.
 func (p *puller) fits(found jetstream.ConsumerConfig) error {
 	filter := slices.Clone(found.FilterSubjects)
 	if found.FilterSubject != "" {
@@ -238,7 +238,7 @@ func (p *puller) fetchAll() {
 	}
 }
 
-// report pauses, and tells a Receive that is called in the meantime why nothing comes.
+// report pauses, and returns the reason to any Receive that is called during the pause.
 func (p *puller) report(err error, pause time.Duration) {
 	failures := p.failures
 	timer := time.NewTimer(pause)
@@ -334,7 +334,7 @@ func (p *puller) drop(h *unsettled) {
 	p.mu.Unlock()
 }
 
-// keepAlive tells the server, three times within its patience, that what was fetched is being worked on.
+// keepAlive reports the fetched messages as in progress, three times within the server's acknowledgement timeout.
 func (p *puller) keepAlive() {
 	for {
 		pause := time.Duration(p.patience.Load()) / 3

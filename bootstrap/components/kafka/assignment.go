@@ -160,7 +160,8 @@ func (s *session) drop(chosen func(*partition) bool) {
 	s.room.send()
 }
 
-// abandon ends a session that cannot tell what the broker has committed. It must not commit again, and the next session reads the result.
+// abandon ends a session that cannot determine what the broker has committed. It must not commit again, and the next session reads the
+// result.
 func (s *session) abandon(why error) {
 	s.drop(all)
 	s.fail(why)

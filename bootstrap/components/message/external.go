@@ -1,7 +1,7 @@
 package message
 
-// ExternalError marks a failure that lies outside of the message, so that a repeat can help. It is for components that can stand inside
-// of others: the engine cannot tell from a failure of a branch whether its mapping or its server has failed.
+// ExternalError marks a failure that lies outside of the message, so that a repeat can help. It is for components that can be nested in
+// others: the engine cannot see from a failure of a branch whether its mapping or its server has failed.
 type ExternalError struct{ Err error }
 
 // Error is that of Err.

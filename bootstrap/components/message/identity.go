@@ -91,8 +91,8 @@ func hashSuffix(data []byte) string {
 	return "+" + hex.EncodeToString(sum[:16])
 }
 
-// Members returns a suffix that tells these parts from any other set of parts, or "" if all belong to one message. What is made of
-// several messages needs it behind the id of the first: after a takeover that message may be in a batch with others.
+// Members returns a suffix that distinguishes these parts from any other set of parts, or "" if all belong to one message. A batch of
+// several messages needs it after the id of the first: after a takeover that message may be in a batch with others.
 func Members(parts service.MessageBatch) string {
 	several := slices.ContainsFunc(parts, func(part *service.Message) bool {
 		return MetaText(part, ports.MetaMessageID) != MetaText(parts[0], ports.MetaMessageID)

@@ -153,7 +153,7 @@ func (b *Batch) Part(i int) ports.Batch {
 }
 
 // Replace implements ports.Batch. The other parts keep their places for PlaceOf, and a single new part gets that of the old one. If one
-// part has become several, all are counted anew.
+// part has become several, all are counted again.
 func (b *Batch) Replace(with map[int][]ports.Batch) {
 	parts, removes, splits := map[int]service.MessageBatch{}, false, false
 	for i, others := range with {

@@ -33,7 +33,7 @@ func copied(messages service.MessageBatch, w Writes) service.MessageBatch {
 	return out
 }
 
-// reaches says whether the component may write to what a copy of the message shares with it.
+// reaches reports whether the component may write to what a copy of the message shares with it.
 func (w Writes) reaches(m *service.Message) bool {
 	if w == WritesNowhere {
 		return false

@@ -62,7 +62,7 @@ func Find(paths []string) ([]Target, error) {
 	return targets, nil
 }
 
-// filesOfBenthos are those that the workflows of an adapter file name. What is wrong with the file is said when it is tested, or checked.
+// filesOfBenthos are those that the workflows of an adapter file name. Errors in the file are reported when it is tested, or checked.
 func filesOfBenthos(file string) (files []string) {
 	text, err := os.ReadFile(file)
 	var root yaml.Node

@@ -13,8 +13,8 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/child"
 )
 
-// parallel stands in for Benthos's processor of that name, which never returns if it is interrupted while more messages wait than its
-// cap lets through (processor_parallel.go, v4.60.0): nobody takes them from it any more.
+// parallel replaces Benthos's processor of that name, which never returns if it is interrupted while more messages wait than its cap lets
+// through (processor_parallel.go, v4.60.0): no worker is left to take them.
 type parallel struct {
 	limit      int
 	processors []*service.OwnedProcessor

@@ -40,8 +40,8 @@ type Store struct {
 	stream uint64
 	due    chan struct{}
 
-	// The locks are taken in this order. maintaining is held by whoever changes or deletes closed segments, and guards sizeCap and
-	// savedVersion. replacing is shared by views, and held exclusively while the content of a segment changes.
+	// The locks are taken in this order. maintaining is held by the goroutine that changes or deletes closed segments, and guards sizeCap
+	// and savedVersion. replacing is shared by views, and held exclusively while the content of a segment changes.
 	maintaining sync.Mutex
 	replacing   sync.RWMutex
 	mu          sync.Mutex

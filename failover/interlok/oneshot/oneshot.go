@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// connectTimeout is Java's; readTimeout is how long a stranger may hold a connection.
+	// connectTimeout is Java's; readTimeout is how long an unknown client may hold a connection.
 	connectTimeout = 10 * time.Second
 	readTimeout    = 10 * time.Second
 	// drainTimeout is how long Close waits for what was sent before.
@@ -28,7 +28,7 @@ const (
 	// maxGuests bounds the connections that others have open, maxLearned the peers that were not configured.
 	maxGuests  = 64
 	maxLearned = 32
-	// forgetAfter is how long a learned peer is sent to after it was last heard.
+	// forgetAfter is how long pings are sent to a learned peer after its last message.
 	forgetAfter = 10 * time.Minute
 	// acceptPause is the pause after a failure to accept, for instance because too many files are open.
 	acceptPause = 100 * time.Millisecond
@@ -40,13 +40,13 @@ const (
 type Options struct {
 	// Listen is host:port to listen on; an empty host is all addresses.
 	Listen string
-	// Own is the host:port that the others are told; it is not sent to.
+	// Own is this node's advertised host:port; nothing is sent to it.
 	Own string
 	// Peers are the other nodes, each host:port. Names are looked up each time.
 	Peers []string
 	// Size is the most that a datagram has. A shorter one ends with its connection.
 	Size int
-	// Log hears when peers are met and lost; nil is nobody.
+	// Log records when peers are connected and lost; it may be nil.
 	Log *slog.Logger
 	// Dial opens a connection; nil is the network.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
@@ -112,8 +112,7 @@ func Open(options Options) (*Transport, error) {
 // Address is where this node listens.
 func (t *Transport) Address() net.Addr { return t.listener.Addr() }
 
-// Send implements failover.Transport. It waits for nobody; that a peer cannot be reached is logged, and no error, since
-// it may be down for good.
+// Send implements failover.Transport. It never blocks. An unreachable peer is logged, and is no error, since it may be down for good.
 func (t *Transport) Send(datagram []byte) error {
 	if len(datagram) > t.options.Size {
 		return fmt.Errorf("a datagram of %d bytes, at most %d are sent here", len(datagram), t.options.Size)
@@ -134,8 +133,7 @@ func (t *Transport) Send(datagram []byte) error {
 	return nil
 }
 
-// Learn implements failover.Learner. Only addresses are learned, no names, so that nobody can make this node ask a name
-// server.
+// Learn implements failover.Learner. Only addresses are learned, no names, so that a sender cannot make this node query a name server.
 func (t *Transport) Learn(address string) {
 	at, err := failover.ParseAddress(address)
 	if err != nil {
@@ -235,8 +233,8 @@ func (t *Transport) accept() {
 	}
 }
 
-// receive reads one datagram. One byte more than it may have is asked for, so that a longer one is noticed if it comes
-// in one piece; nobody waits for that byte.
+// receive reads one datagram. One byte more than it may have is asked for, so that a longer one is noticed if it comes in one piece;
+// receive does not wait for that byte.
 func (t *Transport) receive(conn net.Conn) {
 	defer conn.Close()
 	defer context.AfterFunc(t.receiving, func() { _ = conn.Close() })()

@@ -3,7 +3,7 @@
 //
 //	bytes  0..39  host, text, padded with NUL: where the sender listens in TCP mode
 //	bytes 40..45  port, decimal digits, padded with NUL; "0" if there is none
-//	bytes 46..61  id of the instance: a UUID, drawn anew at each start
+//	bytes 46..61  id of the instance: a UUID, drawn again at each start
 //	bytes 62..65  type: 1 primary, 2 secondary
 //	bytes 66..69  position of a secondary, 0 if it has none yet; 0 in the ping of a Java primary
 //
@@ -55,7 +55,7 @@ func (t Type) String() string {
 	return "type " + strconv.FormatUint(uint64(t), 10)
 }
 
-// Ping is what one instance tells all others.
+// Ping is the message that each instance sends to all others.
 type Ping struct {
 	// Host and Port are where the sender listens in TCP mode. Over multicast they mean nothing; Java says its address
 	// and port 0 there.
@@ -123,7 +123,7 @@ func Encode(p Ping) ([]byte, error) {
 	return data, nil
 }
 
-// Shorten gives the form that a ping has before 3.8. It has no host and no port: members of these releases learn of nobody.
+// Shorten gives the form that a ping has before 3.8. It has no host and no port: members of these releases learn no addresses from pings.
 func Shorten(data []byte) []byte { return data[Size-OldSize:] }
 
 // MixedError refuses a ping of a Java member that is of a release before 3.8 (old), or not, while the others are of the other kind.
@@ -136,7 +136,7 @@ func MixedError(old bool) error {
 		"bring all to one side of 3.8", this, others)
 }
 
-// Decode reads a packet of either form from a stranger. The error is always an *Error. Nothing of data is kept.
+// Decode reads a packet of either form from an untrusted sender. The error is always an *Error. Nothing of data is kept.
 func Decode(data []byte) (Ping, error) {
 	switch len(data) {
 	case Size:

@@ -6,9 +6,8 @@ import (
 	"github.com/understudy-ha/understudy/failover/interlok/packet"
 )
 
-// Action is what Step returns: Send, Report, election.SaveTerm, election.Promote or election.Demote. They are executed
-// in the order in which they come: a term is on disk before another node hears of it, and a Demote comes before any message
-// that says so.
+// Action is what Step returns: Send, Report, election.SaveTerm, election.Promote or election.Demote. They are executed in the order in
+// which they come: a term is on disk before another node learns of it, and a Demote comes before any message that announces it.
 type Action interface{ fmt.Stringer }
 
 // Send sends a ping to all other members, Copies times where a network may lose it.
@@ -22,7 +21,7 @@ func (s Send) String() string {
 	return fmt.Sprintf("send %dx %v %d", s.Copies, s.Ping.Type, s.Ping.Position)
 }
 
-// Report tells people what goes on. It needs no doing.
+// Report describes an event for the log. It requires no action.
 type Report struct {
 	Kind Kind
 	// Peer is the id of the other member concerned, empty if there is none.
@@ -50,7 +49,7 @@ const (
 	Moved
 	// Promoting: no primary, so this one leads.
 	Promoting
-	// TimedOut: a secondary is no longer heard.
+	// TimedOut: a secondary has been silent for the timeout.
 	TimedOut
 	// Conflict: there is another primary, and this one stays. Yielded: this one steps down.
 	Conflict

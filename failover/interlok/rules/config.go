@@ -51,9 +51,9 @@ type Config struct {
 	Term uint64
 }
 
-// Lease is how long after a ping its sender may work. The others do not become primary before the timeout has passed
-// since the last ping that they heard; that may be an earlier one, because pings are lost, and clocks differ a little. A
-// Java member that has just started and has heard nobody waits for a shorter time than that: until its second look.
+// Lease is how long after a ping its sender may work. The others do not become primary before the timeout has passed since the last ping
+// that they received; that may be an earlier one, because pings are lost, and clocks differ a little. A Java member that has just started
+// and has received no ping waits for a shorter time than that: until its second look.
 func (c Config) Lease() time.Duration {
 	lost := min(max(c.Timeout/c.Interval-2, 0), 2)
 	return min(c.Timeout-lost*c.Interval, c.Listen+c.Poll) - c.Timeout/20

@@ -3,7 +3,7 @@
 //
 // The rules are those of interlok-failover, because the other members follow them and cannot be taught others: all
 // start as secondaries, positions are given or follow from the order of the ids, position 1 becomes primary when no
-// primary has been heard within the timeout, the others move up by one at each poll. Where a Java member cannot tell
+// primary has pinged within the timeout, the others move up by one at each poll. Where a Java member cannot tell
 // the difference this one is more careful:
 //
 //   - it listens for a whole timeout before it becomes primary for the first time;
@@ -13,7 +13,7 @@
 //   - its promotion is valid for less long than the others believe it alive;
 //   - of two primaries exactly one stays, see Machine.conflict.
 //
-// Members of this implementation know each other by their ids, and tell each other two things in fields that Java
+// Members of this implementation know each other by their ids, and exchange two things in fields that Java
 // stores and never looks at: the number of its term, in the position of a primary's ping, and an orderly end, a
 // secondary's ping in position Goodbye.
 package rules

@@ -20,8 +20,7 @@ type Machine struct {
 	since  time.Duration
 	reason string
 
-	// highest is the highest term number ever heard or saved, saved the one on disk; savedAt is when the last one that
-	// others had was saved.
+	// highest is the highest term number ever seen or saved, saved the one on disk; savedAt is when the last one that others had was saved.
 	highest uint64
 	saved   uint64
 	savedAt time.Duration
@@ -53,7 +52,7 @@ type standby struct {
 	brokenTill           time.Duration // its term could not be saved
 }
 
-// mastership is what counts while this member is the primary.
+// mastership holds the state of one term as primary.
 type mastership struct {
 	term       cluster.Term
 	beatAt     time.Duration
@@ -62,11 +61,11 @@ type mastership struct {
 	takeover   *election.Takeover
 }
 
-// leader is the last primary that was heard.
+// leader is the last primary that has pinged.
 type leader struct {
 	term cluster.Term
 	at   time.Duration
-	// resigned: it has said goodbye.
+	// resigned is set when it has announced an orderly stop.
 	resigned bool
 }
 
@@ -192,8 +191,8 @@ func (m *Machine) save(number uint64) {
 	}
 }
 
-// saveHeard keeps what others have told, so that after a restart this node leads in no lower term. It is the last action
-// of a step, because nothing else hangs on it, and comes once per interval at most, because strangers can cause it.
+// saveHeard saves the highest term that peers have reported, so that this node does not lead in a lower term after a restart. It is the
+// last action of a step, because nothing depends on it. It runs at most once per interval, because untrusted senders can trigger it.
 func (m *Machine) saveHeard() {
 	if m.highest > m.saved && m.now-m.savedAt >= m.cfg.Interval {
 		m.savedAt = m.now
@@ -201,7 +200,7 @@ func (m *Machine) saveHeard() {
 	}
 }
 
-// saveFailed takes a promotion back of which no other member has heard yet.
+// saveFailed revokes a promotion that no other member has learned of yet.
 func (m *Machine) saveFailed(reason string) {
 	m.saved = 0 // Unknown: the next one is written again.
 	if m.role != election.Master || !m.unsaved {
@@ -215,7 +214,7 @@ func (m *Machine) saveFailed(reason string) {
 // hostSpeaks reports whether the host has spoken lately.
 func (m *Machine) hostSpeaks() bool { return m.now-m.hostAt <= m.cfg.HostSilence() }
 
-// obstacle says why this member must not become primary; "" means that it may.
+// obstacle explains why this member must not become primary; "" means that it may.
 func (m *Machine) obstacle() string {
 	switch {
 	case m.cfg.Observer:

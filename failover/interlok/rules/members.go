@@ -29,7 +29,7 @@ type member struct {
 	secondaryAt time.Duration
 	position    int
 
-	// conflictFrom is when this primary first heard it as another one, answeredAt when it last pinged because of it.
+	// conflictFrom is when this primary first saw it as a second primary, answeredAt when it last pinged because of it.
 	conflictFrom, answeredAt time.Duration
 }
 
@@ -77,8 +77,8 @@ func (m *Machine) primaryPinged(at time.Duration, p *member, number int) {
 	m.standby.heldUntil = never
 }
 
-// termOf gives a primary's term a number. A Java primary tells none: each of our nodes counts its mastership as one, so
-// that the next of ours has a higher number than the last before it.
+// termOf gives a primary's term a number. A Java primary sends none: each of our nodes counts its time as primary as one term, so that the
+// next of ours has a higher number than the last before it.
 func (m *Machine) termOf(id packet.ID, number int) cluster.Term {
 	if id.Ours() && number > 0 {
 		m.highest = max(m.highest, uint64(number))
@@ -127,7 +127,7 @@ func (m *Machine) ids() []packet.ID {
 	return ids
 }
 
-// primary returns the primary that was heard last, nil if none within the timeout.
+// primary returns the primary that pinged last, nil if none within the timeout.
 func (m *Machine) primary() *member {
 	var latest *member
 	for _, p := range m.members {

@@ -48,7 +48,7 @@ func (m *Machine) mute(why string) {
 	m.report(Muted, "", "%s: no pings until it speaks", why)
 }
 
-// silence says why the machine cannot vouch for its host.
+// silence explains why the machine cannot vouch for its host.
 func (m *Machine) silence() string {
 	if m.hostAt == never {
 		return "the host has gone, or has broken with this process"
@@ -73,13 +73,13 @@ func (m *Machine) termNumber() int {
 // leaseEnd is until when the host may work by the last ping.
 func (m *Machine) leaseEnd() time.Duration { return m.mastership.beatAt + m.cfg.Lease() }
 
-// conflict decides between this primary and another one that it has heard. Exactly one has to go.
+// conflict decides between this primary and another one that it has detected. Exactly one has to go.
 //
-// A Java primary has one rule, which cannot be changed: it ends its process as soon as it hears another primary's ping.
+// A Java primary has one rule, which cannot be changed: it ends its process as soon as it receives another primary's ping.
 // If ours did the same both could go, because their pings may cross. So ours does what completes Java's rule to exactly
 // one loser: it stays, and pings at once, so that the other need not work on until the next ping. Only if the other is
-// still there two intervals after it was first heard does it not hear us, on a network that is cut in one direction;
-// then ours steps down, because it is the only one that can know.
+// still there two intervals after it was first seen can we conclude that it does not receive our pings, on a network that is cut in one direction;
+// then ours steps down, because it is the only one that can detect the conflict.
 //
 // Between two of ours the lower term steps down, of equal numbers the lower id, and the higher stays by the rule above.
 // A primary whose own lease has run out, or that cannot vouch for its host, steps down first.
@@ -102,14 +102,14 @@ func (m *Machine) conflict(p *member) {
 		m.yield(p, "it does not hear this one: the network is cut in one direction")
 		return
 	}
-	// Strangers can cause this, so not without bounds.
+	// Untrusted senders can trigger this, so it is limited.
 	if m.now-p.answeredAt >= m.cfg.Interval/4 {
 		p.answeredAt = m.now
 		m.beat(announceCopies)
 	}
 }
 
-// yield ends a mastership because of another primary.
+// yield ends a term because of another primary.
 func (m *Machine) yield(p *member, why string) {
 	m.report(Yielded, p.id.String(), "Another instance is already primary, shutting down the workload here: %s, %s", p.address(), why)
 	m.becomeSecondary(fmt.Sprintf("%s pings as primary, instance %v: %s", p.address(), p.id, why))
@@ -130,9 +130,8 @@ func (m *Machine) resign(term cluster.Term) {
 	}
 }
 
-// stepDown ends a mastership whose host is at rest. This wire has no word for that. Java members wait for the timeout;
-// ours understand the position of the last ping. This node does not ping, and so does not stand, before they have had
-// their chance.
+// stepDown ends a term whose host is idle. This protocol has no message for that: Java members wait for the timeout, and our nodes
+// recognise the position in the last ping. This node stays silent, and so is no candidate, until the others have had time to take over.
 func (m *Machine) stepDown(reason string, planned bool) {
 	term := m.mastership.term
 	if planned {
@@ -148,7 +147,7 @@ func (m *Machine) stepDown(reason string, planned bool) {
 	m.do(Send{Ping: m.ping(packet.Secondary, Goodbye), Copies: announceCopies})
 }
 
-// becomeSecondary ends a mastership. The host may be working still: until it is at rest this node is silent.
+// becomeSecondary ends a term. The host may still be working: until it is idle, this node is silent.
 func (m *Machine) becomeSecondary(reason string) {
 	m.do(election.Demote{Term: m.mastership.term, Reason: reason, Planned: reason == reasonResigned})
 	m.mastership.term, m.mastership.takeover, m.mastership.muted, m.mastership.quietUntil, m.mastership.beatAt = cluster.Term{}, nil, false, never, never

@@ -50,7 +50,7 @@ func (m *Machine) appear() {
 	}
 	m.standby.silent, m.nextPing, m.standby.nextPoll = false, m.now, m.now
 	m.standby.placedAt = m.now
-	// Another one may appear at the same moment: each has to hear of the other's place first.
+	// Another one may appear at the same moment: each has to learn the other's place first.
 	m.standby.notBefore = max(m.standby.notBefore, m.now+LeastPings*m.cfg.Interval)
 	if m.standby.appeared && m.now-m.standby.silentAt > m.cfg.Timeout || m.standby.appeared && m.standby.position == 0 {
 		m.standby.position = m.lastPlace()
@@ -102,8 +102,8 @@ func (m *Machine) allocate() {
 	m.report(Assigned, "", "Assigning myself secondary position %d", place)
 }
 
-// mayLead reports whether it is this secondary's turn. As in Java it has held place 1 for a poll by then, so that
-// another one that believes the same has been heard.
+// mayLead reports whether it is this secondary's turn. As in Java it has held place 1 for a poll by then, so that another one that believes
+// the same has had time to ping.
 func (m *Machine) mayLead() bool {
 	return m.standby.position == 1 && m.now >= max(m.standby.notBefore, m.standby.placedAt+m.cfg.Poll) && !m.anyAt(1) && m.primary() == nil
 }
@@ -129,7 +129,7 @@ func (m *Machine) promote() {
 	m.do(election.Promote{Term: m.mastership.term, After: m.last.term, Cause: cause, Takeover: *m.mastership.takeover})
 }
 
-// hears are the members heard lately, in the order of their ids.
+// hears are the members that have pinged recently, sorted by id.
 func (m *Machine) hears() []election.Hearing {
 	heard := make([]election.Hearing, 0, len(m.members))
 	for _, id := range m.ids() {

@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// Member is another instance as it was last heard.
+// Member is another instance, as of its last ping.
 type Member struct {
 	ID string
 	// Ours: it runs this implementation, as its id says.
@@ -21,7 +21,7 @@ type Member struct {
 	Primary  bool
 	Term     cluster.Term
 	Position int
-	// At is when it was heard.
+	// At is when that ping arrived.
 	At time.Duration
 }
 

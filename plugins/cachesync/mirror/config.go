@@ -116,7 +116,7 @@ func (c *Config) readEhcache(path string, from contract.MirrorConfig) error {
 	return err
 }
 
-// unicast is nil if the nodes find each other by multicast, as they have to in an Interlok cluster: its pings introduce nobody.
+// unicast is nil if the nodes find each other by multicast, as they have to in an Interlok cluster: its pings carry no mirror addresses.
 func (c Config) unicast(v property.Values, set map[string]string) *tcp.Options {
 	if v.String("failover.socket.mode") != failover.TCP || v.String("failover.wire") == "interlok" {
 		return nil
@@ -167,7 +167,7 @@ func (c Config) orEhcache() string {
 	return ", with a property or in " + c.Ehcache
 }
 
-// peerConfig finds out where this node listens and what it tells the others of that.
+// peerConfig determines this node's listen address and advertised address.
 func (c Config) peerConfig(boot string) (peer.Config, error) {
 	p := peer.DefaultConfig()
 	p.NodeID, p.Cluster, p.BootID, p.Listen = c.Mirror.NodeID, c.Cluster, boot, c.Listen

@@ -28,7 +28,7 @@ var (
 // mirror is the contract's CacheSync over a Replicator and its line to the peers.
 type mirror struct {
 	log *slog.Logger
-	// version is told to the host.
+	// version is reported to the host.
 	version string
 
 	mu      sync.RWMutex // guards running
@@ -113,7 +113,7 @@ func openStore(config Config, log *slog.Logger) (*store.Store, error) {
 	return nil, nil
 }
 
-// wallOfBoot is a clock that goes on while the machine is suspended, so that a standby knows how long it has not heard.
+// wallOfBoot is a clock that goes on while the machine is suspended, so that a standby can measure how long its master has been silent.
 func wallOfBoot() func() time.Time {
 	clock := failover.SystemClock()
 	return func() time.Time { return time.Unix(0, 0).Add(clock()) }

@@ -35,7 +35,7 @@ func openMulticast(c Config) (peer.Datagrams, error) {
 	return d, nil
 }
 
-// pass hands packets over until there are no more or nobody wants them.
+// pass forwards packets until their source ends or the receiver stops.
 func (d *datagrams) pass() {
 	defer close(d.packets)
 	for packet := range d.Transport.Packets() {

@@ -37,8 +37,8 @@ var (
 	_ contract.Ender         = (*Agent)(nil) // Shutdown: the last call
 )
 
-// Premain reads the options and says what the agent wants to see. A component that nobody asks for is not wrapped, so
-// that it costs nothing: ask for what you need. An error here keeps the node from starting.
+// Premain reads the options and declares the agent's interests. A component that no agent asks for is not wrapped, so that it costs
+// nothing: ask for what you need. An error here keeps the node from starting.
 func (a *Agent) Premain(_ context.Context, premain contract.Premain) (contract.Manifest, error) {
 	var err error
 	if a.options, err = a.readOptions(premain); err != nil {
@@ -83,7 +83,7 @@ func (a *Agent) Before(_ context.Context, at profiler.Joinpoint) error {
 	return &contract.VetoError{Reason: cmp.Or(reason, "no reason is given") + " (remove " + a.options.hold + " to go on)"}
 }
 
-// After is told how a change ended. Its error is a line in the host's log and no more.
+// After receives the outcome of a change. Its error is a line in the host's log and no more.
 func (a *Agent) After(_ context.Context, at profiler.Joinpoint, failure error) error {
 	if failure != nil {
 		a.log.Warn("a change failed", "component", at.Path, "change", at.Transition.String(), "error", failure)
@@ -111,9 +111,9 @@ func (a *Agent) Steps(_ context.Context, events []profiler.StepEvent, _ uint64) 
 	return nil
 }
 
-// Message stamps the message. A *contract.VetoError would make its step fail; any other error is a fault of ours, and
-// the policy of the interest (skip or fail) says what becomes of the message. After a retry or a takeover the same
-// message may come again, so a change must be one that can be made twice.
+// Message stamps the message. A *contract.VetoError would make its step fail; any other error is a fault of ours, and the policy of the
+// interest (skip or fail) decides what becomes of the message. After a retry or a takeover the same message may be processed again, so a
+// change must be idempotent.
 func (a *Agent) Message(_ context.Context, m profiler.Message) (profiler.MessageChange, error) {
 	if _, stamped := m.Metadata[a.options.stamp]; stamped {
 		return profiler.MessageChange{}, nil

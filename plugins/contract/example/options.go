@@ -20,7 +20,7 @@ type options struct {
 	late profiler.LatePolicy
 }
 
-// Properties says what the agent can be told. The host checks the values before the start, and bootstrap -configcheck does so, too.
+// Properties declares the agent's properties. The host checks the values before the start, and bootstrap -configcheck does so, too.
 func (a *Agent) Properties() []contract.Property {
 	return []contract.Property{
 		{Key: "example.slow", Type: "duration", Min: "1ms", Help: "How long a step may take before it is named in the log."},

@@ -50,7 +50,7 @@ func usable(info fs.FileInfo, path string) error {
 	return textfile.CheckPrivate(info, path)
 }
 
-// explain says what to do about a key file that cannot be read.
+// explain reports what to do about a key file that cannot be read.
 func explain(err error, path string) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

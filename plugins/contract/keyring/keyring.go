@@ -1,6 +1,6 @@
-// Package keyring is the file with which the nodes of a cluster know each other: one key, or two while a key is being
-// replaced. The first seals, all open. What is said by datagram and what is said by stream never use the file's key
-// itself, but keys derived from it for that purpose, by HKDF-SHA256 (RFC 5869).
+// Package keyring manages the key file with which the nodes of a cluster authenticate each other. It has one key, or two during a key
+// rotation. A node seals with the first key, and accepts all of them. Datagrams and streams never use a key directly, but keys derived from
+// it for each purpose, by HKDF-SHA256 (RFC 5869).
 package keyring
 
 import (
@@ -36,7 +36,7 @@ func Generate() Ring {
 	return Ring{keys: [][KeySize]byte{key}}
 }
 
-// Add returns a ring with a new second key, with which nobody seals yet.
+// Add returns a ring with a new second key, with which no node seals yet.
 func (r Ring) Add() (Ring, error) {
 	if len(r.keys) != 1 {
 		return Ring{}, errors.New("there are two keys already: take the old one away first, with --drop")

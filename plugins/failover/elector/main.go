@@ -1,6 +1,5 @@
-// Package elector is the failover plugin: it takes part in the election over multicast or TCP, holds the adapter's start until
-// this node is promoted, and tells the host whenever the role changes. With failover.wire=interlok the election is that of an
-// Interlok cluster.
+// Package elector is the failover plugin: it takes part in the election over multicast or TCP, holds the adapter's start until this node is
+// promoted, and notifies the host whenever the role changes. With failover.wire=interlok the election is that of an Interlok cluster.
 package elector
 
 import (

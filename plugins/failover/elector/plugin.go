@@ -15,7 +15,7 @@ import (
 
 // plugin makes a node of an election an agent: it starts with Premain and ends with Shutdown.
 type plugin struct {
-	// version is told to the host.
+	// version is reported to the host.
 	version string
 	log     *slog.Logger
 	open    opener
@@ -119,8 +119,8 @@ func (p *plugin) running() (electionNode, error) {
 	return p.node, nil
 }
 
-// Before returns ahead of the adapter's start when this node is the master. The host hears of a promotion in the session; one of the first
-// release takes the return of this call for it.
+// Before blocks the adapter's start until this node is master. A current host learns of the promotion through the session; a host of the
+// first release treats the return of this call as the promotion.
 func (p *plugin) Before(ctx context.Context, at profiler.Joinpoint) error {
 	if at.Kind != profiler.KindAdapter || at.Transition != profiler.TransitionStart {
 		return nil

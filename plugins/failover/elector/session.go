@@ -56,7 +56,7 @@ func (p *plugin) Session(ctx context.Context, reports <-chan contract.HostReport
 	}
 }
 
-// Resign gives up a term; it has been told to the others when it returns.
+// Resign gives up a term. When it returns, the resignation has been sent to the other nodes.
 func (p *plugin) Resign(ctx context.Context, term contract.Term, successor string) error {
 	node, err := p.running()
 	if err != nil {
@@ -65,7 +65,7 @@ func (p *plugin) Resign(ctx context.Context, term contract.Term, successor strin
 	return node.Resign(ctx, term, successor)
 }
 
-// Pause tells the whole cluster.
+// Pause suspends or resumes promotions in the whole cluster.
 func (p *plugin) Pause(ctx context.Context, on bool) error {
 	node, err := p.running()
 	if err != nil {

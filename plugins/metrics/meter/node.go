@@ -170,7 +170,7 @@ func nodeMetrics(s *controlv1.StatusResponse) []prometheus.Metric {
 	return slices.Concat(out, workflowMetrics(s), healthMetrics(s, leads), stepMetrics(s), memoryMetrics(s), figures(s))
 }
 
-// knownTerm is the term that the node holds, or else that of the latest master among those it hears.
+// knownTerm is the term that the node holds, or else that of the latest master among its live peers.
 func knownTerm(s *controlv1.StatusResponse) *clusterv1.Term {
 	latest := s.GetTerm()
 	for _, p := range s.GetElection().GetPeers() {

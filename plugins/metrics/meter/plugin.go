@@ -29,7 +29,7 @@ const (
 // plugin is the agent: it has the host add the steps up, and answers scrapes.
 type plugin struct {
 	log *slog.Logger
-	// version is told to the host.
+	// version is reported to the host.
 	version string
 
 	mu      sync.Mutex // guards what follows
@@ -115,8 +115,7 @@ func handler(registry *prometheus.Registry, log *slog.Logger) http.Handler {
 	return mux
 }
 
-// scrapeLog says what is wrong with the figures. That whoever asked does not wait for them is no fault of theirs, and would be a line for
-// each metric.
+// scrapeLog logs errors in collecting the metrics. It ignores a scraper that has disconnected, which would cause a line for each metric.
 type scrapeLog struct{ log *slog.Logger }
 
 // Println implements promhttp.Logger.

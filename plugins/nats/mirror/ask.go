@@ -63,7 +63,7 @@ func (s *server) ask(ctx context.Context, node string, question []byte) ([]byte,
 	return answer.Data, nil
 }
 
-// questions implements stream. What a node may be told to do is for nodes of its cluster only, and they are known by their login.
+// questions implements stream. Only nodes of the same cluster may send commands, and their login identifies them.
 func (s *server) questions(ctx context.Context, answer contract.Answer) error {
 	defer s.answering.Wait()
 	return s.conn.Subscribe(ctx, s.asking(s.config.node), func(m *nats.Msg) {

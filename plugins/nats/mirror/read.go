@@ -36,7 +36,7 @@ func (r *replica) read() {
 	}
 }
 
-// readOnce reads until the stream is lost, or there is a reason to read it anew.
+// readOnce reads until the stream is lost, or there is a reason to read it again.
 func (r *replica) readOnce() error {
 	ctx, cancel := context.WithCancel(r.life)
 	defer cancel()

@@ -30,7 +30,7 @@ type replica struct {
 	life    context.Context // ends with close
 	stop    context.CancelFunc
 	running sync.WaitGroup
-	// written is filled when there is something to write, reread when there is a reason to read anew. Both have capacity 1.
+	// written is filled when there is something to write, reread when there is a reason to read again. Both have capacity 1.
 	written, reread chan struct{}
 
 	leading sync.Mutex // is held while a term is claimed

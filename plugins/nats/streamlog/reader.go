@@ -182,7 +182,7 @@ func (r *Reader) apply(e *ledger.LogEntry) error {
 		return nil // The table has it, or a later term has made it void.
 	}
 	if e.Op.Kind == cluster.OpTermBegun && e.Position.Index == 1 {
-		// The log begins, or begins anew: there was nothing in the stream, and its next writer had nothing.
+		// The log begins, or restarts: there was nothing in the stream, and its next writer had nothing.
 		r.table, r.whole, r.from = ledger.New(r.limits), true, r.begun
 	}
 	err := r.table.Apply(e)

@@ -32,7 +32,7 @@ type Frame struct {
 	After uint64
 	// Term is that of its writer.
 	Term cluster.Term
-	// Restarts is how often the writer had begun anew before (Writer.Restart).
+	// Restarts is how often the writer had restarted before (Writer.Restart).
 	Restarts uint64
 	// Rest: the record has begun in the frame before; More: it goes on in the next one.
 	Rest, More bool

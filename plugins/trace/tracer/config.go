@@ -22,8 +22,8 @@ const (
 	protocolHTTP = "http"
 )
 
-// config is what the plugin is told: by -agent:trace=key=value,... or, where that says nothing, by the properties
-// trace.endpoint, trace.protocol, trace.service, trace.sample, trace.ca.file and trace.headers.file.
+// config holds the plugin's settings, from -agent:trace=key=value,... or, for the rest, from the properties trace.endpoint, trace.protocol,
+// trace.service, trace.sample, trace.ca.file and trace.headers.file.
 type config struct {
 	// endpoint is http://host:port, or https:// for TLS; with the protocol http it may have a path.
 	endpoint *url.URL

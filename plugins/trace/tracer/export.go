@@ -76,12 +76,12 @@ type outbox struct {
 	queue          chan []profiler.StepEvent
 
 	exported, dropped atomic.Uint64
-	// crowded: there was no room since that was said last.
+	// crowded is set if the queue has been full since that was last logged.
 	crowded atomic.Bool
 	// failing: the last request failed; crowdedLogged is when a full queue was last logged. Only run uses them, as warned.
 	failing       bool
 	crowdedLogged time.Time
-	// warned is what the collector has said last beside taking the spans.
+	// warned is the collector's last warning.
 	warned string
 
 	end     chan struct{}
@@ -180,7 +180,7 @@ func (o *outbox) send(ctx context.Context, events []profiler.StepEvent) {
 	o.note(err)
 }
 
-// warn passes on what a collector says that has taken all spans. It is said once, until something else is.
+// warn logs the warning of a collector that has accepted all spans. The same warning is not logged twice in a row.
 func (o *outbox) warn(text string) {
 	if o.warned != text {
 		o.log.Warn("the collector has accepted the spans, with a warning", "warning", text)

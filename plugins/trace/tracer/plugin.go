@@ -19,12 +19,12 @@ import (
 // plugin is the agent: it hands step events to an outbox.
 type plugin struct {
 	log *slog.Logger
-	// version is told to the host.
+	// version is reported to the host.
 	version string
 
 	mu     sync.Mutex // guards outbox
 	outbox *outbox
-	// hostDropped are the events that the host dropped, as it said last.
+	// hostDropped are the events that the host dropped, according to its last report.
 	hostDropped atomic.Uint64
 }
 

@@ -109,7 +109,7 @@ func (s *spans) span(e *profiler.StepEvent, id trace.TraceID) sdktrace.ReadOnlyS
 	return stub.Snapshot()
 }
 
-// end does not wrap around, whatever a clock has said.
+// end does not wrap around, whatever the clock's values are.
 func end(e *profiler.StepEvent) int64 {
 	took := max(e.DurationNanos, 0)
 	if e.StartUnixNano > math.MaxInt64-took {
@@ -118,7 +118,7 @@ func end(e *profiler.StepEvent) int64 {
 	return e.StartUnixNano + took
 }
 
-// message is the id of the message's span, which is drawn at its first step: a message that comes again has another.
+// message is the id of the message's span, which is drawn at its first step: a redelivered message gets a new one.
 func (s *spans) message(key messageKey) trace.SpanID {
 	if id, known := s.open[key]; known {
 		return id

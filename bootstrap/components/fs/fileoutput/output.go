@@ -1,5 +1,5 @@
-// Package fileoutput stands in for Benthos's output "file", which writes on into a file that was rotated or deleted, where nobody finds
-// it (output_file.go, v4.60.0).
+// Package fileoutput replaces Benthos's output "file", which keeps writing to a file that was rotated or deleted, so that the data is lost
+// (output_file.go, v4.60.0).
 package fileoutput
 
 import (
@@ -78,7 +78,7 @@ type output struct {
 	separator []byte
 
 	mu sync.Mutex
-	// open is the file at name; nil if there is none. which tells it from other files. All are guarded by mu.
+	// open is the file at name; nil if there is none. which distinguishes it from other files. All are guarded by mu.
 	open  fs.File
 	name  string
 	which fs.FileInfo
@@ -131,7 +131,7 @@ func (o *output) Write(ctx context.Context, m *service.Message) error {
 		return err
 	}
 	if limited, able := writer.(interface{ SetWriteDeadline(at time.Time) error }); able && !o.which.Mode().IsRegular() {
-		// A named pipe that nobody reads takes nothing any more when it is full.
+		// A named pipe without a reader blocks when it is full.
 		defer context.AfterFunc(ctx, func() { _ = limited.SetWriteDeadline(time.Now()) })()
 	}
 	written, err := writer.Write(content)
@@ -176,7 +176,7 @@ func (o *output) fileLocked(name string) (io.Writer, error) {
 	return writer, nil
 }
 
-// movedLocked says whether another file stands in the place of the open one, or none.
+// movedLocked reports whether another file stands in the place of the open one, or none.
 func (o *output) movedLocked() bool {
 	now := time.Now()
 	if now.Sub(o.looked) < lookPause {

@@ -171,7 +171,7 @@ func (t Types) Register(environment *service.Environment, env component.Env, mem
 			}))
 }
 
-// external marks a temporary failure, which the engine could not tell from that of a mapping around the component.
+// external marks a temporary failure, which the engine could not otherwise distinguish from that of a mapping around the component.
 func external(err error) error {
 	if err == nil || ports.IsContent(err) {
 		return err

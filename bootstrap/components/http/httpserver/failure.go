@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// What senders are told. Each answer says whether the message may have had an effect.
+// The responses to senders. Each states whether the message may have had an effect.
 const (
 	sayClosing  = "this workflow is closing here: nothing was done with the message; send it again"
 	sayBusy     = "no worker was free in time: nothing was done with the message; send it again"

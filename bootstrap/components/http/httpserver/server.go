@@ -174,7 +174,7 @@ type silent struct {
 	ended       bool              // guarded by mu
 }
 
-// note hears of each change of a connection.
+// note is called at each state change of a connection.
 func (s *silent) note(connection net.Conn, state http.ConnState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
