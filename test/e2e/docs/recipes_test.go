@@ -180,8 +180,8 @@ func ownPorts(t *testing.T) []string {
 	}
 }
 
-// startNode runs a line of bash that becomes a node, with further options, and waits until that takes part in the election. The node is
-// stopped at the end of the example.
+// startNode runs a line of bash that becomes a node, with further options, and waits until that takes part in the election, or works
+// without one. The node is stopped at the end of the example.
 func startNode(t *testing.T, dir, line string, options ...string) *testserver.Process {
 	t.Helper()
 	node := testserver.Start(t, "bash", "-c", `cd "$1" && export BOOTSTRAP_TOOL_OPTIONS=$2 && { `+line+"\n}", "-", dir, strings.Join(options, " "))
@@ -192,7 +192,7 @@ func startNode(t *testing.T, dir, line string, options ...string) *testserver.Pr
 			t.Fatalf("%s: the node has ended", line)
 		default:
 		}
-		if !strings.Contains(node.Output(), " role=") {
+		if log := node.Output(); !strings.Contains(log, " role=") && !strings.Contains(log, "Started [Adapter(") {
 			return errors.New("its log names no role")
 		}
 		return nil
