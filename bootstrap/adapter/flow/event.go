@@ -2,6 +2,7 @@ package flow
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/redact"
@@ -123,8 +124,16 @@ func (f *Failure) Error() string { return f.Step + ": " + f.Reason() }
 // Unwrap returns Err.
 func (f *Failure) Unwrap() error { return f.Err }
 
-// Reason is the text of Err. It is bounded, because an error can quote the whole message.
-func (f *Failure) Reason() string { return redact.ErrorText(f.Err) }
+// Reason is the text of Err. It is bounded, because an error can quote the whole message. Components begin their errors with their path,
+// ADAPTER/CHANNEL/WORKFLOW/STEP; Reason omits the path of the failed step, because it is always shown together with Step.
+func (f *Failure) Reason() string {
+	text := redact.ErrorText(f.Err)
+	path, rest, found := strings.Cut(text, ": ")
+	if found && strings.HasSuffix(path, "/"+f.Step) && strings.Count(path, "/") == 3 && path[0] != '/' && !strings.Contains(path, " ") {
+		return rest
+	}
+	return text
+}
 
 // failureOf returns err if it is a Failure, and else makes it a failure of the step that leaves the payload undefined.
 func failureOf(step string, err error) *Failure {
