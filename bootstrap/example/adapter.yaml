@@ -1,5 +1,5 @@
 # One workflow: each file that is dropped into in/ comes out in out/, wrapped into JSON with its name and digest.
-# Components are those of Benthos (https://docs.redpanda.com/redpanda-connect/components/about/), fs, jetstream and cron.
+# bootstrap components lists the consumers, services and producers that you can use.
 adapter:
   id: example
   channels:
@@ -29,14 +29,14 @@ adapter:
             fs:
               directory: bad
               create: true
-        # The same from one stream of NATS JetStream to another. Nothing comes twice: the second stream recognises repeats.
+        # The same from one stream of NATS JetStream to another. Nothing is duplicated: the second stream recognises repeats.
         #- id: stream-to-stream
         #  pool: 4
         #  consumer:
         #    jetstream:
         #      url: nats://127.0.0.1:4222
         #      stream: ORDERS
-        #      # The consumer's name on the server, which makes it if it is missing. Each workflow wants its own.
+        #      # The consumer's name on the server, which creates it if it is missing. Each workflow needs its own.
         #      durable: work
         #  services:
         #    - id: upper
