@@ -143,7 +143,7 @@ func (c *Consumer) Reads(place, name string) bool {
 	if !inside || !c.config.Recursive && (below != "" || strings.Contains(written, "/")) {
 		return false
 	}
-	return name == "" || !hidden(written) && c.config.Filter.Matches(written)
+	return name == "" || !c.config.Filter.Hides(written) && c.config.Filter.Matches(written)
 }
 
 // Metadata describes a file. name is its path, dir that of its folder, and relative its path below the consumer's folder, with slashes.

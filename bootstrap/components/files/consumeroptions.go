@@ -27,6 +27,8 @@ type ConsumerConfig struct {
 	Poll time.Duration
 	// Quiet is how long a file must not have changed before it is taken.
 	Quiet time.Duration
+	// MinAge is how old the modification time of a file must be; 0 for any.
+	MinAge time.Duration
 	// MaxSize in bytes is the largest file that is read into memory.
 	MaxSize int64
 	// StreamLarger streams the files that are larger than MaxSize, instead of refusing them.
@@ -107,6 +109,7 @@ func ConsumerOptions(poll string) []component.Option {
 		{Name: "filter", Type: component.TypeStrings, Doc: "The files to take, by default all: `*.json`, `['*.xml', '*.csv']`, `regexp:^a[0-9]+$`. " +
 			"A pattern with a `/` matches the path below the folder (`sub/**/*.xml`)."},
 		{Name: "exclude", Type: component.TypeStrings, Doc: "The files to leave, written like `filter`."},
+		{Name: "hidden", Type: component.TypeBool, Default: "false", Doc: "Also take files whose names begin with a dot. Hidden folders are always ignored."},
 		{Name: "recursive", Type: component.TypeBool, Default: "false", Doc: "Also take files in subfolders. Links to folders are not followed, and folders are not deleted."},
 		{Name: "order", Type: component.TypeString, Default: string(OrderName), Choices: []string{string(OrderName), string(OrderTime), string(OrderSize)},
 			Doc: "Which file is taken first. With `time` it is the oldest, with `size` the smallest."},
@@ -114,6 +117,7 @@ func ConsumerOptions(poll string) []component.Option {
 		{Name: "poll", Type: component.TypeDuration, Default: poll, Min: "1ms", Doc: "How often the folder is listed while there is no work."},
 		{Name: "quiet", Type: component.TypeDuration, Default: "3s", Doc: "How long a file must be unchanged; see [complete files](files.md#complete-files-only). " +
 			"`0` takes it at once, which is safe only if all files are renamed into the folder."},
+		{Name: "min-age", Type: component.TypeDuration, Doc: "Take a file only when its modification time is at least this old."},
 		{Name: "marker", Type: component.TypeString, Doc: "A suffix such as `.done`: `order.csv` is taken when `order.csv.done` exists."},
 		{Name: "temporary", Type: component.TypeStrings, Doc: "Suffixes such as `.part`, which files have while they are written. Other files are taken at once, unless `quiet` is set."},
 		{Name: "after", Type: component.TypeString, Choices: []string{afterDelete, afterArchive, afterKeep},
@@ -144,7 +148,8 @@ func ConsumerTraits(options *component.Config) component.Traits {
 func ReadConsumerConfig(options *component.Config, env component.Env) ConsumerConfig {
 	config := ConsumerConfig{
 		Path: env.Path, Logger: env.Logger,
-		Filter:     Filter{Include: readPatterns(options, "filter"), Exclude: readPatterns(options, "exclude")},
+		Filter:     Filter{Include: readPatterns(options, "filter"), Exclude: readPatterns(options, "exclude"), Hidden: options.Bool("hidden")},
+		MinAge:     options.Duration("min-age"),
 		Recursive:  options.Bool("recursive"),
 		Order:      Order(options.String("order")),
 		Descending: options.String("direction") == "down",
@@ -232,6 +237,11 @@ func checkSuffix(options *component.Config, option, suffix string) {
 	if suffix == "" || len(suffix) > maxSuffix || strings.ContainsAny(suffix, `/\*?{}`) || strings.HasSuffix(suffix, ClaimSuffix) {
 		options.Errorf(option, "%q must be the end of a file name, such as .done or .part, without wildcards; %s is reserved", suffix, ClaimSuffix)
 	}
+}
+
+// TooYoung reports whether a file with this modification time has not reached min-age.
+func (c *ConsumerConfig) TooYoung(modified time.Time) bool {
+	return c.MinAge > 0 && time.Since(modified) < c.MinAge
 }
 
 // hidden reports whether a path has an element that begins with a dot.

@@ -18,6 +18,17 @@ type Filter struct {
 	Include, Exclude []Pattern
 	// Ignored are the suffixes of markers and of temporary files.
 	Ignored []string
+	// Hidden also allows files whose names begin with a dot.
+	Hidden bool
+}
+
+// ownFile matches the hidden files that producers and consumers keep in a folder.
+var ownFile = regexp.MustCompile(`^\.understudy|^\.[0-9a-f]{16}\.part$`)
+
+// Hides reports whether a path is ignored because an element of it begins with a dot.
+func (f Filter) Hides(name string) bool {
+	dir, base := path.Split(filepath.ToSlash(name))
+	return hidden(dir) || hidden(base) && (!f.Hidden || ownFile.MatchString(base))
 }
 
 // Pattern is a pattern for file names, or, if there is a / in it, for paths below the folder.

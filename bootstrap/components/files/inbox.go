@@ -188,7 +188,7 @@ func (in *inbox) walk(ctx context.Context, visit func(Entry)) (partial, err erro
 	for dirs := []string{"."}; len(dirs) > 0; dirs = dirs[1:] {
 		dir := dirs[0]
 		err := in.storage.List(ctx, in.path(dir), func(entry Entry) error {
-			if entry.Name == "" || entry.Name[0] == '.' || strings.Contains(entry.Name, "/") {
+			if entry.Name == "" || entry.Dir && hidden(entry.Name) || in.config.Filter.Hides(entry.Name) || strings.Contains(entry.Name, "/") {
 				return nil
 			}
 			if entry.Name = path.Join(dir, entry.Name); !entry.Dir {
@@ -207,6 +207,11 @@ func (in *inbox) walk(ctx context.Context, visit func(Entry)) (partial, err erro
 		}
 	}
 	return partial, nil
+}
+
+func isClaimed(name string) bool {
+	_, claimed := originalName(name)
+	return claimed
 }
 
 // wants reports whether a listed file is for this consumer.
@@ -317,6 +322,7 @@ func (in *inbox) enqueue(found []Entry, markers map[string]Entry, names map[uint
 		quiet, ready := in.quietFor(c, markers)
 		switch c.until = (time.Time{}); {
 		case !ready:
+		case in.config.TooYoung(c.listed.ModTime) && !isClaimed(c.name):
 		case quiet > 0 && began.Sub(c.since) < quiet:
 			c.until = c.since.Add(quiet)
 		default:

@@ -133,7 +133,8 @@ var (
 // takeover, and other metadata may come from anywhere.
 func inspectName(template string) (stable, hasID bool) {
 	for _, match := range interpolation.FindAllStringSubmatch(template, -1) {
-		found := reference.FindStringSubmatch(strings.TrimSpace(match[1]))
+		// A UUID of the id is as stable and as unique as the id.
+		found := reference.FindStringSubmatch(strings.TrimSuffix(strings.TrimSpace(match[1]), `.uuid_v5("url")`))
 		if found == nil {
 			return false, false
 		}

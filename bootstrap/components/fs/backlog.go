@@ -23,7 +23,7 @@ func (s *scan) listWaiting(ctx context.Context, visit func(string, func() time.T
 		for _, entry := range entries {
 			name := originalName(entry)
 			// Of the claimed files, those count whose message has failed here.
-			if hidden(name) || !config.Filter.Matches(name) || isClaimed(entry) && s.known(entry).state != paused {
+			if config.hides(name) || !config.Filter.Matches(name) || isClaimed(entry) && s.known(entry).state != paused {
 				continue
 			}
 			visit(name, func() time.Time {

@@ -28,7 +28,7 @@ var consumerSpec = component.Spec{
 	Capabilities: component.Capabilities{Redelivers: true, Requeues: true},
 	QualifiedIDs: true,
 	Options: slices.Concat([]component.Option{
-		{Name: "directory", Type: component.TypeString, Required: true, Example: "in", Doc: "The folder. Hidden files and folders are ignored."},
+		{Name: "directory", Type: component.TypeString, Required: true, Example: "in", Doc: "The folder."},
 	}, files.ConsumerOptions("200ms"), []component.Option{
 		{Name: "too-large", Type: component.TypeString, Doc: "A folder on the same file system to which files above `max-size` are moved."},
 		{Name: "watch", Type: component.TypeBool, Default: "true", Doc: "Use the system's notifications, so that new files do not wait for the poll. Network file systems send none."},

@@ -228,7 +228,7 @@ func (s *scan) sort(entries []string) (claimed, free []string) {
 	defer s.mu.Unlock()
 	for _, entry := range entries {
 		name := originalName(entry)
-		if hidden(name) {
+		if s.config.hides(name) {
 			continue
 		}
 		if !s.config.Filter.Matches(name) {
@@ -313,9 +313,9 @@ func (s *scan) abandonedLocked(entry string) bool {
 	return true
 }
 
-// hidden reports whether a path has no name, or one that begins with a dot.
-func hidden(name string) bool {
-	return name == "" || strings.HasSuffix(name, string(filepath.Separator)) || filepath.Base(name)[0] == '.'
+// hides reports whether a path has no name, or a hidden one.
+func (c *ConsumerConfig) hides(name string) bool {
+	return name == "" || strings.HasSuffix(name, string(filepath.Separator)) || c.Filter.Hides(filepath.Base(name))
 }
 
 // takes reports whether a path is that of a file which this consumer takes.
@@ -324,7 +324,7 @@ func (s *scan) takes(path string) bool {
 	if err != nil || !filepath.IsLocal(name) || !s.config.Recursive && name != filepath.Base(name) {
 		return false
 	}
-	return !hidden(name) && s.config.Filter.Matches(name)
+	return !s.config.hides(name) && s.config.Filter.Matches(name)
 }
 
 // inOrder sorts entries, which come sorted by name.

@@ -2,7 +2,6 @@ package fs
 
 import (
 	"path/filepath"
-	"strings"
 
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -34,6 +33,5 @@ func (c *Consumer) Reads(dir, name string) bool {
 	if err != nil || !config.Recursive && written != filepath.Base(written) {
 		return false
 	}
-	hidden := strings.Contains("/"+filepath.ToSlash(written), "/.")
-	return !hidden && config.Filter.Matches(written)
+	return !config.Filter.Hides(written) && config.Filter.Matches(written)
 }

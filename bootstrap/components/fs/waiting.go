@@ -42,7 +42,7 @@ func (b *Inbox) Stranded() []string {
 	// The consumer leaves a file alone while it is being written. One file that has been finished for long enough proves the point.
 	if !slices.ContainsFunc(stranded, func(entry string) bool {
 		found, err := look(b.scan.path(entry))
-		return err == nil && time.Since(time.Unix(0, found.modified)).Abs() >= config.Quiet+config.Poll
+		return err == nil && time.Since(time.Unix(0, found.modified)).Abs() >= max(config.Quiet, config.MinAge)+config.Poll
 	}) {
 		return nil
 	}
@@ -59,6 +59,6 @@ func (b *Inbox) list() []string {
 	files, _, _ := walk.next()
 	return slices.DeleteFunc(files, func(entry string) bool {
 		name := originalName(entry)
-		return hidden(name) || !b.scan.config.Filter.Matches(name)
+		return b.scan.config.hides(name) || !b.scan.config.Filter.Matches(name)
 	})
 }

@@ -26,6 +26,10 @@ const (
 // complete reports whether an unclaimed file may be taken. With markers it needs one. A marker that is older than the file may be that of the
 // previous file, and is not enough.
 func (s *scan) complete(ctx context.Context, entry string, known file, found info) bool {
+	if s.config.TooYoung(time.Unix(0, found.modified)) {
+		s.forget(entry)
+		return false
+	}
 	if s.config.Marker == "" {
 		return s.whole(entry, known, found)
 	}
