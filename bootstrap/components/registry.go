@@ -19,6 +19,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/ftp"
 	"github.com/understudy-ha/understudy/bootstrap/components/jetstream"
 	"github.com/understudy-ha/understudy/bootstrap/components/kafka"
+	"github.com/understudy-ha/understudy/bootstrap/components/produce"
 	"github.com/understudy-ha/understudy/bootstrap/components/s3"
 	"github.com/understudy-ha/understudy/bootstrap/components/sftp"
 	"github.com/understudy-ha/understudy/bootstrap/components/sql"
@@ -34,10 +35,11 @@ func Builtin() []component.Definition {
 
 // bridged returns the built-in components that run through package bridge, like those of users.
 func bridged() []component.Definition {
-	return slices.Concat(
+	connectors := slices.Concat(
 		amqp.Components(), cron.Components(), fs.Components(), ftp.Components(), jetstream.Components(),
 		kafka.Components(), s3.Components(), sftp.Components(), sql.Components(),
 	)
+	return append(connectors, produce.Definition(connectors))
 }
 
 // nativeServices returns the built-in services that run as processors; see package native.

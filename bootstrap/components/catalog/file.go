@@ -22,6 +22,7 @@ func fileDefinitions(server []component.Option) object {
 		"adapter": mapping(object{
 			"id": ref("id"), "on-error": ref("on-error"), "channels": listOf(ref("channel")),
 			"resources": object{"description": "Caches, rate limits, inputs, outputs and processors that several components use, as in Benthos."},
+			"variables": described(orVariable(listOf(scalar), scalar), "Properties files that define variables, relative to this file."),
 			"http":      described(optionsSchema(server, true), "The server that HTTP consumers without an address share."),
 			"failed": described(optionsSchema([]component.Option{
 				{Name: "max-messages", Type: component.TypeInt, Min: "1"}, {Name: "max-size", Type: component.TypeSize},
