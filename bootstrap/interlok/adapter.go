@@ -113,8 +113,11 @@ func (a *adapter) result() *Result {
 	r, used, runs := &Result{}, map[*element]bool{}, false
 	for _, c := range a.channels {
 		for _, w := range c.workflows {
+			seen := map[*element]bool{}
 			for _, e := range append(w.scope.used, w.at) {
-				w.findings, used[e] = append(w.findings, collect(e, a.parts)...), true
+				if !seen[e] {
+					w.findings, used[e], seen[e] = append(w.findings, collect(e, a.parts)...), true, true
+				}
 			}
 			w.findings, runs = sorted(w.findings), runs || c.starts
 			r.Workflows = append(r.Workflows, Workflow{ID: c.id + "/" + w.id, Findings: w.findings})

@@ -16,6 +16,8 @@ type consumer struct {
 	content, original []step
 	// metadata are steps that replace our metadata by Interlok's.
 	metadata []step
+	// throttle is the workflow's setting of that name, or nil.
+	throttle *object
 	// waits means that a sender waits for the outcome.
 	waits bool
 }
@@ -23,7 +25,7 @@ type consumer struct {
 // consumerTable has an entry for each consumer. connection is nil if the channel has none.
 func consumerTable() map[string]func(s *scope, e, connection *element) consumer {
 	return map[string]func(*scope, *element, *element) consumer{
-		"fs-consumer": fsConsumer, "large-fs-consumer": fsConsumer, keepingConsumer: fsConsumer,
+		"fs-consumer": fsConsumer, "large-fs-consumer": fsConsumer, "traversing-fs-consumer": fsConsumer, keepingConsumer: fsConsumer,
 		"ftp-consumer": sftpConsumer, "relaxed-ftp-consumer": sftpConsumer,
 		jettyConsumer:  httpConsumer,
 		"jms-consumer": jmsConsumer, "jms-queue-consumer": jmsConsumer, "jms-topic-consumer": jmsConsumer,
@@ -36,11 +38,15 @@ func consumerTable() map[string]func(s *scope, e, connection *element) consumer 
 func translateConsumer(s *scope, e, connection *element) consumer {
 	translate, found := choose(e, "consumer", consumerTable())
 	if !found {
-		connection.close()
+		s.release(connection)
 		return noConsumer()
 	}
 	s.charset = messageFactory(e)
 	in := translate(s, e, connection)
+	if options, _ := in.config.values[0].(*object); options.get("poll") != nil && e.has("max-messages-per-poll") {
+		count := e.integer("max-messages-per-poll", 1)
+		in.throttle = fields("count", count, "per", options.get("poll"), "burst", count)
+	}
 	for i := range in.metadata {
 		in.metadata[i].id = "interlok-metadata"
 	}
@@ -69,10 +75,10 @@ func messageFactory(component *element) string {
 }
 
 // needsNo makes a connection a gap for a component that would ignore it.
-func needsNo(connection, component *element) {
+func needsNo(s *scope, connection, component *element) {
 	if connection != nil {
 		component.gap("this component cannot use a %s", connection.kind())
-		connection.close()
+		s.release(connection)
 	}
 }
 
@@ -124,6 +130,8 @@ func poller(consumer *element) schedule {
 	case "random-interval-poller":
 		e.differs("the interval is constant, and as long as the average of the random ones")
 		return schedule{interval: max(e.duration("poll-interval", usual)/2, time.Millisecond)}
+	case "fs-immediate-event-poller":
+		return schedule{interval: time.Second}
 	case "quartz-cron-poller":
 		e.ignore("quartz-id", "scheduler-group", "use-custom-thread-pool")
 		return schedule{cron: quartz(e.required("cron-expression"))}
@@ -157,7 +165,7 @@ func quartz(e *element) string {
 }
 
 func pollingTrigger(s *scope, e, connection *element) consumer {
-	needsNo(connection, e)
+	needsNo(s, connection, e)
 	e.ignore("destination", "max-messages-per-poll") // the destination only names a thread, and a poll has one message
 	template, provider := e.ref("template", ""), e.child("message-provider")
 	var in consumer
@@ -187,9 +195,6 @@ func pollingTrigger(s *scope, e, connection *element) consumer {
 
 // pollInterval returns how often a folder is listed.
 func pollInterval(e *element) time.Duration {
-	if e.has("max-messages-per-poll") {
-		e.child("max-messages-per-poll").unsupported("a consumer takes all files that are ready; limit the rate with a throttling-interceptor")
-	}
 	when := poller(e)
 	if when.cron == "" {
 		return when.interval

@@ -10,11 +10,15 @@ import (
 const keepingConsumer = "non-deleting-fs-consumer"
 
 func fsConsumer(s *scope, e, connection *element) consumer {
-	needsNo(connection, e)
+	needsNo(s, connection, e)
 	directory, filter := consumeSource(e, "base-directory-url", "filter-expression")
 	config := fields("directory", s.path(directory)).setIf(e.boolean("create-dirs", false), "create", true)
 	selectFiles(e, filter, config)
 	e.ignore("log-all-exceptions")
+	config.setIf(e.kind() == "traversing-fs-consumer", "recursive", true)
+	if e.kind() == "traversing-fs-consumer" && filter != nil {
+		filter.differs("the filter applies to files only, so all subfolders are read")
+	}
 	if e.kind() == keepingConsumer {
 		config.set("after", "keep")
 		if cache := e.child("processed-item-cache"); cache != nil && cache.kind() != "fs-inline-processed-item-cache" {
@@ -27,9 +31,9 @@ func fsConsumer(s *scope, e, connection *element) consumer {
 	}
 	if sorter := e.child("file-sorter"); sorter != nil {
 		order, _ := choose(sorter, "file sorter", map[string][2]string{
-			"fs-sort-none": {}, "fs-sort-alphabetic": {}, "fs-sort-alphabetic-ascending": {}, "fs-sort-alphabetic-descending": {"", "down"},
-			"fs-sort-last-modified-ascending": {"time"}, "fs-sort-last-modified-descending": {"time", "down"},
-			"fs-sort-size-ascending": {"size"}, "fs-sort-size-descending": {"size", "down"},
+			"fs-sort-none": {}, "fs-sort-alphabetic": {}, "fs-sort-alphabetic-descending": {"", "down"},
+			"fs-sort-last-modified": {"time"}, "fs-sort-last-modified-descending": {"time", "down"},
+			"fs-sort-size": {"size"}, "fs-sort-size-descending": {"size", "down"},
 		})
 		config.setIf(order[0] != "", "order", order[0]).setIf(order[1] != "", "direction", order[1])
 	}
@@ -102,7 +106,7 @@ func filePattern(consumer, filter *element) string {
 var plainGlob = regexp.MustCompile(`^[\w*?-][\w*?.-]*$`)
 
 func fsProducer(s *scope, e, connection *element, final bool) producer {
-	needsNo(connection, e)
+	needsNo(s, connection, e)
 	create := e.boolean("create-dirs", false)
 	directory, below := fsDirectory(s, produceTarget(e, "base-directory-url"))
 	if below != "" && !create {

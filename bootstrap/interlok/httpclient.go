@@ -10,7 +10,7 @@ import (
 const requestTimeout = 5 * time.Minute
 
 func httpProducer(s *scope, e, connection *element, final bool) producer {
-	needsNo(connection, e)
+	needsNo(s, connection, e)
 	e.ignore("response-header-handler", "ignore-reply-metadata") // a producer discards the response
 	config := producerRequest(s, e)
 	if !final && e.boolean("ignore-server-response-code", false) {
@@ -96,11 +96,11 @@ func requestor(s *scope, e *element) []step {
 	producer, connection := e.required("producer"), s.connection(e.child("connection"))
 	if !strings.HasSuffix(producer.kind(), "-http-producer") || producerTable()[producer.kind()] == nil {
 		producer.unsupported("this producer is not supported in a standalone-requestor")
-		connection.close()
+		s.release(connection)
 		e.ignore("reply-timeout")
 		return nil
 	}
-	needsNo(connection, producer)
+	needsNo(s, connection, producer)
 	messageFactory(producer)
 	producer.ignore("unique-id", "ignore-reply-metadata") // the response is written into the message itself
 	config := producerRequest(s, producer)

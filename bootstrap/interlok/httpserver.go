@@ -157,7 +157,7 @@ func responseService(s *scope, e *element) []step {
 }
 
 func responseProducer(s *scope, e, connection *element, _ bool) producer {
-	connection.close() // the response goes to the sender, whatever the connection is
+	s.release(connection) // the response goes to the sender, whatever the connection is
 	e.ignore("flush-buffer", "destination")
 	e.only("forward-connection-exception", "false")
 	config := reply(s, e, responseStatus(e.child("status-provider")), contentType(s, e.child("content-type-provider"), ""))
@@ -274,7 +274,7 @@ func addHeaders(e *element, headers, config *object, option string) {
 // headerPatterns returns the selection of metadata for a filter, or nil if nothing passes it.
 func headerPatterns(filter *element) *object {
 	switch filter.kind() {
-	case "regex-metadata-filter", "noop-metadata-filter":
+	case "regex-metadata-filter", "no-op-metadata-filter":
 	case "remove-all-metadata-filter":
 		return nil
 	default:

@@ -9,7 +9,7 @@ func kafkaConnection(component, e *element) (config *object, builder *element) {
 	}
 	builder = e.required("config-builder")
 	choose(builder, "configuration", map[string]bool{
-		"kafka-simple-config-builder": true, "kafka-basic-consumer-config": true, "kafka-basic-producer-config": true,
+		"kafka-simple-config-builder": true, "kafka-basic-consumer-config": true,
 	})
 	builder.ignore("acks", "retries", "buffer-memory") // records are written in transactions, which need all replicas
 	return fields("brokers", builder.required("bootstrap-servers").ownRef()), builder

@@ -25,9 +25,9 @@ func producerTable() map[string]func(s *scope, e, connection *element, final boo
 		"jms-producer":                     jmsProducer, "jms-queue-producer": jmsProducer, "jms-topic-producer": jmsProducer,
 		"jms-async-producer":             jmsProducer,
 		"standard-apache-kafka-producer": kafkaProducer,
-		"null-message-producer": func(_ *scope, e, connection *element, _ bool) producer {
+		"null-message-producer": func(s *scope, e, connection *element, _ bool) producer {
 			e.ignore("destination")
-			connection.close()
+			s.release(connection)
 			return producer{}
 		},
 	}
@@ -61,7 +61,7 @@ func withID(e *element, steps []step) []step {
 func translateProducer(s *scope, e, connection *element, final bool) producer {
 	translate, found := choose(e, "producer", producerTable())
 	if !found {
-		connection.close()
+		s.release(connection)
 		return producer{}
 	}
 	messageFactory(e)

@@ -15,7 +15,7 @@ func sftpServer(s *scope, component, e, at *element, endpoint, below string) *ob
 	e.ignore("additional-debug", "cache-connection", "max-client-cache-size", "cache-expiration")
 	e.only("windows-work-around", "false")
 	if configuration := e.child("configuration"); configuration != nil {
-		if inactive(configuration, "sftp-inline-config-builder"); len(configuration.pairs("config")) > 0 {
+		if inactive(configuration, "sftp-inline-config"); len(configuration.pairs("config")) > 0 {
 			configuration.gap("settings of SSH are not supported")
 		}
 	}
@@ -100,7 +100,7 @@ func s3Service(s *scope, e *element) []step {
 	generation, _, _ := strings.Cut(e.kind(), "amazon-")
 	if operation.kind() != generation+"amazon-s3-upload" {
 		operation.unsupported("this operation is not supported; supported: upload")
-		connection.close()
+		s.release(connection)
 		return nil
 	}
 	if !needs(connection, e, generation+"amazon-s3-connection") {

@@ -38,9 +38,19 @@ type scope struct {
 
 // use makes the findings of an element outside the workflow count for the workflow.
 func (s *scope) use(e *element) {
-	if e != nil && !slices.Contains(s.used, e) {
+	if e != nil {
 		e.read = true
 		s.used = append(s.used, e)
+	}
+}
+
+// release takes back one use of a connection that has no effect on this component. Other workflows may still need all its options.
+func (s *scope) release(connection *element) {
+	if i := slices.Index(s.used, connection); i >= 0 {
+		s.used = slices.Delete(s.used, i, i+1)
+	}
+	if connection != nil && connection.name == "connection" { // it belongs to one service
+		connection.close()
 	}
 }
 

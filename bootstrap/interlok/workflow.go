@@ -52,6 +52,9 @@ func translateWorkflow(s *scope, e *element, id, channelID string) *workflow {
 	s.workflow, s.workflowID, s.consumer = e, id+"@"+channelID, e.child("consumer")
 	s.handler = nearestHandler(s, e)
 	in := translateConsumer(s, s.consumer, s.connection(channel.child("consume-connection")))
+	if in.throttle != nil {
+		setThrottle(s.consumer, w.settings, in.throttle)
+	}
 	steps := workflowServices(s, e.child("service-collection"))
 	last, out := finalProducer(s, e.child("producer"), s.connection(channel.child("produce-connection")))
 	if steps = append(steps, last...); len(steps) > 0 || readsMetadata(out) {
@@ -101,6 +104,13 @@ func topLevel(parent *element, steps []step) []*object {
 	return services
 }
 
+func setThrottle(e *element, settings, throttle *object) {
+	if settings.get("throttle") != nil {
+		e.gap("a workflow can have only one limit of its rate")
+	}
+	settings.set("throttle", throttle)
+}
+
 func produceExceptionHandler(e *element) {
 	switch e.kind() {
 	case "", "null-produce-exception-handler":
@@ -131,11 +141,8 @@ func interceptorTable() map[string]func(e *element, settings *object) {
 			if provider := e.child("cache-provider"); provider != nil {
 				inactive(provider, "time-slice-default-cache-provider")
 			}
-			if slices.Contains(settings.keys, "throttle") {
-				e.gap("a workflow can have only one throttle")
-			}
 			if count := e.integer("maximum-messages", 0); e.has("maximum-messages") {
-				settings.set("throttle", fields("count", count, "per", e.duration("time-slice-interval", 5*time.Second), "burst", count))
+				setThrottle(e, settings, fields("count", count, "per", e.duration("time-slice-interval", 5*time.Second), "burst", count))
 				e.differs("the limit is an average rate for this workflow alone, even if others have the same cache-name")
 			}
 		},
