@@ -174,6 +174,7 @@ func TestAMQP(t *testing.T) {
 		c.Duplicates, c.Faults = markedDuplicates, []fault{killMaster, freezeMaster, cutNetwork}
 		c.run(t)
 	})
+	t.Run("on all nodes", func(t *testing.T) { shareQueue(t, broker.Address, client.put("shared", true)) })
 	if dead, err := client.count(within(t), "DLQ"); err != nil || dead > 0 {
 		t.Errorf("the dead letter queue has %d messages (%v)", dead, err)
 	}
