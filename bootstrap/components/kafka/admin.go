@@ -211,10 +211,15 @@ type commit struct {
 
 // committed returns the commits that exist. It fails while a transaction that includes one of them is open.
 func (a admin) committed(ctx context.Context, group string, topic topicInfo, partitions []int32) (map[int32]commit, error) {
+	return a.fetchCommits(ctx, group, topic, partitions, true)
+}
+
+// fetchCommits ignores open transactions unless stable is set.
+func (a admin) fetchCommits(ctx context.Context, group string, topic topicInfo, partitions []int32, stable bool) (map[int32]commit, error) {
 	wanted := kmsg.NewOffsetFetchRequestGroup()
 	wanted.Group, wanted.Topics = group, []kmsg.OffsetFetchRequestGroupTopic{{Topic: topic.name, TopicID: topic.id, Partitions: partitions}}
 	request := kmsg.NewPtrOffsetFetchRequest()
-	request.Groups, request.RequireStable = append(request.Groups, wanted), true
+	request.Groups, request.RequireStable = append(request.Groups, wanted), stable
 	response, err := ask[*kmsg.OffsetFetchResponse](ctx, a.timeout, a, request)
 	if err != nil {
 		return nil, fmt.Errorf("read the offsets of the group %s: %w", group, err)

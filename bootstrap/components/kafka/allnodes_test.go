@@ -37,6 +37,18 @@ func testMarksOnAllNodes(t *testing.T, b *broker) {
 	in.awaitCommits(400)
 }
 
+// testBacklogOnAllNodes: each node reports the backlog of the whole group, which an autoscaler acts on.
+func testBacklogOnAllNodes(t *testing.T, b *broker) {
+	in := b.newTopic(t, 2)
+	first, second := newNode(t, true).consumer(in, in.direct()), newNode(t, true).consumer(in, in.direct())
+	awaitBacklog(first, 0)
+	awaitBacklog(second, 0)
+	in.put(0, numbered("a", 3)...)
+	in.put(1, numbered("b", 4)...)
+	awaitBacklog(first, 7)
+	awaitBacklog(second, 7)
+}
+
 // partsOf splits a delivery as a service would, into the batch with this suffix.
 func partsOf(s sender, d *component.Delivery, suffix string, contents ...string) []*component.Message {
 	parts := s.parts(contents...)

@@ -218,12 +218,18 @@ func (c *consumer) deliver(s *session, p *partition, r *kgo.Record, again bool) 
 	return &component.Delivery{ID: id, Parts: []*component.Message{messageOf(r)}, Redelivered: again && c.allNodes, Settle: settle}
 }
 
-// Backlog implements component.Backlogger. It covers the partitions of this node, and counts offsets as Kafka's lag does.
+// Backlog implements component.Backlogger. It counts offsets as Kafka's lag does. It includes the partitions of other nodes, because the
+// cluster's backlog is the highest that a node reports.
 func (c *consumer) Backlog() (backlog component.Backlog, measured bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.current == nil || !c.current.assigned {
 		return backlog, false
+	}
+	for id, lag := range c.current.lags {
+		if c.current.find(id) == nil {
+			backlog.Messages += lag
+		}
 	}
 	now := time.Now()
 	for _, p := range c.current.owned {

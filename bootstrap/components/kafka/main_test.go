@@ -62,6 +62,7 @@ func TestBroker(t *testing.T) {
 		"busy group": testBusyGroup, "large backlog": testLargeBacklog,
 
 		"marks on all nodes": testMarksOnAllNodes, "transactional crash": testTransactionalCrash, "transactional lost answer": testTransactionalLostAnswer,
+		"backlog on all nodes": testBacklogOnAllNodes,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

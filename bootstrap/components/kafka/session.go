@@ -45,6 +45,8 @@ type session struct {
 	owned    []*partition
 	turn     int
 	assigned bool
+	// lags has the group's lag on each partition at the last measurement, on all nodes only.
+	lags map[int32]int64
 	// committed is set once a commit has succeeded, and commitProblem is the failure of the last one.
 	committed     bool
 	commitProblem error
@@ -263,8 +265,16 @@ func (s *session) watch(ctx context.Context) error {
 // commit of an old master may have replaced them. It returns what keeps the session from working.
 func (s *session) measure(ctx context.Context, topic topicInfo) error {
 	ends, err := s.admin.offsets(ctx, topic, stableEnd)
+	var commits map[int32]commit
+	if s.allNodes && err == nil {
+		commits, err = s.admin.fetchCommits(ctx, s.group, topic, topic.partitions(), false)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.lags = map[int32]int64{}
+	for id, c := range commits {
+		s.lags[id] = max(0, ends[id]-c.offset)
+	}
 	for _, p := range s.owned {
 		p.end, p.changed = max(p.end, ends[p.id]), true
 	}
