@@ -28,3 +28,4 @@ $(RABBITMQ):
 .PHONY: brokers
 brokers: $(ACTIVEMQ) $(RABBITMQ) ## the amqp component on ActiveMQ Classic and RabbitMQ; needs Java, Maven and micromamba
 	UNDERSTUDY_CONNECTORS=1 go test -count=1 -vet=off ./bootstrap/components/amqp -run 'TestClassic|TestRabbitMQ' -other-brokers
+	UNDERSTUDY_CONNECTORS=1 go test -count=1 -vet=off ./test/e2e/connectors -run TestRabbitMQ -rabbitmq
