@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpclient"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
 	"github.com/understudy-ha/understudy/bootstrap/components/processors"
+	"github.com/understudy-ha/understudy/bootstrap/components/subflow"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -75,6 +76,7 @@ func renameOutputs(key string, node *yaml.Node) {
 func (f *Factory) extend(environment *service.Environment, env component.Env) error {
 	return errors.Join(
 		processors.Register(environment, f.options.Launcher),
+		subflow.Register(environment),
 		fileoutput.Register(environment),
 		f.http.Register(environment, env, f.options.Memory))
 }

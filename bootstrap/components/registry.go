@@ -17,8 +17,12 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/formats"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 	"github.com/understudy-ha/understudy/bootstrap/components/ftp"
+	"github.com/understudy-ha/understudy/bootstrap/components/javascript"
 	"github.com/understudy-ha/understudy/bootstrap/components/jetstream"
+	"github.com/understudy-ha/understudy/bootstrap/components/jolt"
 	"github.com/understudy-ha/understudy/bootstrap/components/kafka"
+	"github.com/understudy-ha/understudy/bootstrap/components/messageid"
+	_ "github.com/understudy-ha/understudy/bootstrap/components/methods" // registers Bloblang methods
 	"github.com/understudy-ha/understudy/bootstrap/components/produce"
 	"github.com/understudy-ha/understudy/bootstrap/components/s3"
 	"github.com/understudy-ha/understudy/bootstrap/components/sftp"
@@ -39,7 +43,8 @@ func bridged() []component.Definition {
 		amqp.Components(), cron.Components(), fs.Components(), ftp.Components(), jetstream.Components(),
 		kafka.Components(), s3.Components(), sftp.Components(), sql.Components(),
 	)
-	return append(connectors, produce.Definition(connectors))
+	services := slices.Concat(javascript.Components(), jolt.Components(), messageid.Components())
+	return append(slices.Concat(connectors, services), produce.Definition(connectors))
 }
 
 // nativeServices returns the built-in services that run as processors; see package native.

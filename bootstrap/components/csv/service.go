@@ -40,6 +40,7 @@ type options struct {
 	// decimal is "" if it is not set.
 	decimal                            string
 	trim, keepEmptyRows, failShortRows bool
+	nullCells, fileOrder               bool
 }
 
 var serviceSpec = component.Spec{
@@ -66,6 +67,9 @@ var serviceSpec = component.Spec{
 			Doc: "`keep` turns rows such as `,,` into objects. In a file with one column, it also keeps empty lines."},
 		{Name: "short-rows", Type: component.TypeString, Default: "fill", Choices: []string{"fill", "fail"},
 			Doc: "`fill` makes missing cells empty strings. `fail` refuses the file, which also detects most truncated files."},
+		{Name: "empty-cells", Type: component.TypeString, Default: "keep", Choices: []string{"keep", "as-null"}, Doc: "`as-null` turns empty cells into `null`."},
+		{Name: "key-order", Type: component.TypeString, Default: "sorted", Choices: []string{"sorted", "file"},
+			Doc: "`file` writes the keys in the order of the columns. A mapping that parses the result sorts them again."},
 	},
 }
 
@@ -81,6 +85,8 @@ func readOptions(config *component.Config) (*options, error) {
 		trim:          config.Bool("trim"),
 		keepEmptyRows: config.String("empty-rows") == "keep",
 		failShortRows: config.String("short-rows") == "fail",
+		nullCells:     config.String("empty-cells") == "as-null",
+		fileOrder:     config.String("key-order") == "file",
 	}
 	count := func(name string, least int, words map[string]int, allowed string) int {
 		value := config.String(name)

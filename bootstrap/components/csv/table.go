@@ -196,6 +196,9 @@ type objectWriter struct {
 
 func (t *table) newObjectWriter() *objectWriter {
 	w := &objectWriter{table: t, format: newObjectFormat(t.names), number: numberFormat{decimal: '.', assumed: t.dialect.separator != ","}}
+	if t.fileOrder {
+		slices.Sort(w.format.order)
+	}
 	if t.decimal != "" {
 		w.number = numberFormat{decimal: t.decimal[0]}
 	}
@@ -220,6 +223,8 @@ func (w *objectWriter) append(out []byte, r row) ([]byte, error) {
 				return nil, fmt.Errorf("line %d, column %s: %w", r.line, excerpt(w.table.names[column]), err)
 			}
 			return out, nil
+		case w.table.nullCells && (len(c.text) == 0 || w.table.trim && !c.quoted && c.blank()):
+			return append(out, "null"...), nil
 		case w.table.trim && !c.quoted:
 			return appendString(out, c.trimmed()), nil
 		default:

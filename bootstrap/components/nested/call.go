@@ -59,7 +59,11 @@ type call struct {
 }
 
 // visit is the arrival of an input part at a site.
-type visit struct{ site, index int }
+type visit struct {
+	site, index int
+	// message distinguishes the pieces of a part; see ForPiece.
+	message string
+}
 
 func (c *call) run(ctx context.Context, site int, given service.MessageBatch) (made service.MessageBatch, err error) {
 	defer func() { // parallel and workflow call from goroutines in which the engine cannot recover
@@ -77,7 +81,7 @@ func (c *call) run(ctx context.Context, site int, given service.MessageBatch) (m
 		indexes[i] = message.Origin(m, c.parts)
 	}
 	if !target.Pure() {
-		if !c.firstVisit(site, indexes) {
+		if !c.firstVisit(site, indexes, ports.AttemptOf(ctx).MessageID) {
 			return nil, &ports.ContentError{Err: fmt.Errorf("%s: the part was split or added inside this step, so it has no key of its own; "+
 				"make the processor that does so a separate service before this one", target.Path())}
 		}
@@ -89,7 +93,7 @@ func (c *call) run(ctx context.Context, site int, given service.MessageBatch) (m
 }
 
 // firstVisit records the arrival of parts at a site, and reports whether each is a different input part that has not been there yet.
-func (c *call) firstVisit(site int, indexes []int) bool {
+func (c *call) firstVisit(site int, indexes []int, messageID string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.visited == nil {
@@ -97,8 +101,8 @@ func (c *call) firstVisit(site int, indexes []int) bool {
 	}
 	first := true
 	for _, index := range indexes {
-		first = first && index >= 0 && !c.visited[visit{site, index}]
-		c.visited[visit{site, index}] = true
+		first = first && index >= 0 && !c.visited[visit{site, index, messageID}]
+		c.visited[visit{site, index, messageID}] = true
 	}
 	return first
 }

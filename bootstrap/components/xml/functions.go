@@ -34,6 +34,8 @@ func init() {
 		"format_xml": {spec().Param(text("indent").Default("")), newFormatXML},
 		"xpath":      {spec().Param(text("path")).Param(namespaces), newXPath(false)},
 		"xpath_all":  {spec().Param(text("path")).Param(namespaces), newXPath(true)},
+		"xpath_xml":  {spec().Param(text("path")).Param(namespaces), newXPathXML},
+		"xml_append": {spec().Param(text("path")).Param(bloblang.NewAnyParam("documents")).Param(namespaces), newXMLAppend},
 	} {
 		if err := bloblang.RegisterMethodV2(name, method.spec, method.make); err != nil {
 			panic(fmt.Sprintf("%s: %v", name, err)) // only the definitions above could be wrong

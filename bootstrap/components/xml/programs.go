@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 
+	"github.com/redpanda-data/benthos/v4/public/bloblang"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -37,6 +38,8 @@ var xsltSpec = component.Spec{
 	Options: programOptions("xsltproc", []component.Option{
 		{Name: "stylesheet", Type: component.TypeString, Required: true, Example: "order.xsl", Doc: "The stylesheet file. What it imports or includes must be local files."},
 		{Name: "parameters", Type: component.TypeMap, Doc: "String values for `xsl:param`, with `${! }`; at most 16 KiB together."},
+		{Name: "parameters-from", Type: component.TypeString,
+			Doc: "A Bloblang expression that returns an object with more parameters, such as `metadata()`. Keys that are not XML names are left out."},
 		noResultOption("if-empty",
 			"If the output is empty, `fail` fails the message, and `filter` drops it."),
 		{Name: "trust-paths", Type: component.TypeBool, Default: "false",
@@ -82,6 +85,8 @@ func (p programs) newXSD(options *component.Config, env component.Env) (native.E
 type transformer struct {
 	stylesheet *program.Stylesheet
 	parameters map[string]*service.InterpolatedString
+	// more returns further parameters. It may be nil.
+	more *bloblang.Executor
 	// filter drops a message whose result is empty, instead of failing it.
 	filter bool
 }
@@ -104,7 +109,12 @@ func (p programs) newXSLT(options *component.Config, env component.Env) (native.
 	if err != nil {
 		return nil, err
 	}
-	t := transformer{stylesheet, parameters, options.String("if-empty") == choiceFilter}
+	t := transformer{stylesheet: stylesheet, parameters: parameters, filter: options.String("if-empty") == choiceFilter}
+	if source := options.String("parameters-from"); source != "" {
+		if t.more, err = bloblang.Parse(source); err != nil {
+			return nil, fmt.Errorf("parameters-from: %w", err)
+		}
+	}
 	return func(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
 		results, err := t.transform(ctx, m)
 		if err != nil {
@@ -119,7 +129,10 @@ func (t transformer) transform(ctx context.Context, m *service.Message) (service
 	if err != nil {
 		return nil, err
 	}
-	values := make(map[string]string, len(t.parameters))
+	values, err := t.moreParameters(m)
+	if err != nil {
+		return nil, &program.DocumentError{Err: fmt.Errorf("parameters-from: %w", err)}
+	}
 	for name, parameter := range t.parameters {
 		if values[name], err = parameter.TryString(m); err != nil {
 			return nil, &program.DocumentError{Err: fmt.Errorf("parameter %s: %w", name, err)}
@@ -140,6 +153,27 @@ func (t transformer) transform(ctx context.Context, m *service.Message) (service
 	}
 	m.SetBytes(output)
 	return service.MessageBatch{m}, nil
+}
+
+func (t transformer) moreParameters(m *service.Message) (map[string]string, error) {
+	values := map[string]string{}
+	if t.more == nil {
+		return values, nil
+	}
+	result, err := m.BloblangQueryValue(t.more)
+	if err != nil {
+		return nil, err
+	}
+	object, is := result.(map[string]any)
+	if !is {
+		return nil, errors.New("the result must be an object")
+	}
+	for name, value := range object {
+		if value != nil && name != "" && dom.NCNameLength(name) == len(name) {
+			values[name] = bloblang.ValueToString(value)
+		}
+	}
+	return values, nil
 }
 
 // emptyResult matches output that has only white space, with or without an XML declaration.

@@ -73,3 +73,17 @@ func (d *Document) appendSource(out []byte, subtree Node, source span) []byte {
 	}
 	return append(out, d.text[at:source.stop]...)
 }
+
+// Element returns an element like Extract, without the XML declaration.
+func (d *Document) Element(element Node) []byte { return d.Extract(element)[len(Declaration):] }
+
+// Insert returns the document in UTF-8, with markup added as the last content of an element.
+func (d *Document) Insert(element Node, markup []byte) []byte {
+	r := d.nodes[element]
+	source := d.text[r.start:r.stop]
+	before, after := source[:strings.LastIndex(source, "<")], source[strings.LastIndex(source, "<"):]
+	if open, empty := strings.CutSuffix(source, "/>"); empty {
+		before, after = open+">", "</"+d.Name(element).Qualified+">"
+	}
+	return slices.Concat([]byte(Declaration+strings.TrimLeft(d.text[d.prolog:r.start], "\r\n")+before), markup, []byte(after+d.text[r.stop:]))
+}

@@ -1,0 +1,190 @@
+// Package formula evaluates arithmetic and comparisons on numbers that are given as text, with exact decimal arithmetic.
+package formula
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"math/big"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// quotientDigits is the number of decimal places of a result that has no finite decimal form.
+const quotientDigits = 16
+
+// Formula is a compiled formula. It is safe for concurrent use.
+type Formula struct {
+	evaluate node
+}
+
+// value is a number, or a truth value if number is nil.
+type value struct {
+	number *big.Rat
+	// decimal is set for a number that is written or calculated with a decimal point. Other numbers divide without a remainder.
+	decimal bool
+	truth   bool
+}
+
+type node func(operands []string) (value, error)
+
+var (
+	// The syntax of formulas is a subset of that of Go expressions, once $1 is written as _1.
+	alphabet      = regexp.MustCompile(`^(?:[-+*/%()<>=!&|.\d\s]|\$[1-9]|true|false|round)*$`)
+	numberPattern = regexp.MustCompile(`^[-+]?(?:\d{1,100}(?:\.\d{0,100})?|\.\d{1,100})(?:[eE][-+]?\d{1,3})?$`)
+	octalPattern  = regexp.MustCompile(`^0\d+$`)
+)
+
+// Compile parses a formula in which $1 to $count stand for operands.
+func Compile(source string, count int) (*Formula, error) {
+	tree, err := parser.ParseExpr(strings.NewReplacer("$", "_", "\n", " ", "<-", "< -").Replace(source))
+	if err != nil || !alphabet.MatchString(source) {
+		return nil, fmt.Errorf("the formula %q is not valid: it may have numbers, $1, parentheses, round(), + - * / %%, comparisons, &&, || and !", source)
+	}
+	evaluate, err := compile(tree, count)
+	if err != nil {
+		return nil, fmt.Errorf("the formula %q %w", source, err)
+	}
+	return &Formula{evaluate}, nil
+}
+
+// Evaluate returns a bool, or a number as a string. An operand must be one number, true or false.
+func (f *Formula) Evaluate(operands []string) (any, error) {
+	result, err := f.evaluate(operands)
+	switch {
+	case err != nil:
+		return nil, err
+	case result.number == nil:
+		return result.truth, nil
+	case !result.decimal:
+		return result.number.RatString(), nil
+	}
+	places, exact := result.number.FloatPrec()
+	if !exact {
+		places = quotientDigits
+	}
+	return result.number.FloatString(max(places, 1)), nil
+}
+
+func parseValue(text string) (value, error) {
+	text = strings.TrimSpace(text)
+	if text == "true" || text == "false" {
+		return value{truth: text == "true"}, nil
+	}
+	if numberPattern.MatchString(text) {
+		if number, valid := new(big.Rat).SetString(text); valid {
+			return value{number: number, decimal: strings.ContainsAny(text, ".eE")}, nil
+		}
+	}
+	return value{}, fmt.Errorf("%.40q is not a number", text)
+}
+
+func compile(tree ast.Expr, count int) (node, error) {
+	switch tree := tree.(type) {
+	case *ast.ParenExpr:
+		return compile(tree.X, count)
+	case *ast.BasicLit:
+		if octalPattern.MatchString(tree.Value) {
+			return nil, fmt.Errorf("has the number %s, whose leading zero could mean octal", tree.Value)
+		}
+		return constant(tree.Value)
+	case *ast.Ident:
+		if !strings.HasPrefix(tree.Name, "_") {
+			return constant(tree.Name)
+		}
+		n, err := strconv.Atoi(tree.Name[1:])
+		if err != nil || n > count {
+			return nil, fmt.Errorf("has no value for $%s", tree.Name[1:])
+		}
+		return func(operands []string) (value, error) { return parseValue(operands[n-1]) }, nil
+	case *ast.UnaryExpr:
+		if tree.Op == token.NOT {
+			return compile(&ast.BinaryExpr{X: ast.NewIdent("false"), Op: token.EQL, Y: tree.X}, count)
+		}
+		return compile(&ast.BinaryExpr{X: &ast.BasicLit{Value: "0"}, Op: tree.Op, Y: tree.X}, count)
+	case *ast.CallExpr:
+		if name, is := tree.Fun.(*ast.Ident); is && name.Name == "round" && len(tree.Args) == 1 {
+			return compileRound(tree.Args[0], count)
+		}
+	case *ast.BinaryExpr:
+		return compileBinary(tree, count)
+	}
+	return nil, errors.New("is not valid")
+}
+
+// compileRound rounds to an integer, halves away from zero.
+func compileRound(argument ast.Expr, count int) (node, error) {
+	inner, err := compile(argument, count)
+	return func(operands []string) (value, error) {
+		v, err := inner(operands)
+		if err != nil || v.number == nil {
+			return value{}, cmp.Or(err, errors.New("round requires a number"))
+		}
+		rounded, _ := new(big.Rat).SetString(v.number.FloatString(0))
+		return value{number: rounded}, nil
+	}, err
+}
+
+func constant(text string) (node, error) {
+	v, err := parseValue(text)
+	return func([]string) (value, error) { return v, nil }, err
+}
+
+func compileBinary(tree *ast.BinaryExpr, count int) (node, error) {
+	operator := tree.Op.String()
+	if !strings.Contains(" + - * / % < <= > >= == != && || ", " "+operator+" ") {
+		return nil, fmt.Errorf("has the unsupported operator %s", operator)
+	}
+	left, leftErr := compile(tree.X, count)
+	right, rightErr := compile(tree.Y, count)
+	return func(operands []string) (value, error) {
+		a, err := left(operands)
+		if err != nil || a.number == nil && (operator == "&&" && !a.truth || operator == "||" && a.truth) {
+			return a, err
+		}
+		b, err := right(operands)
+		if err != nil {
+			return b, err
+		}
+		return apply(a, operator, b)
+	}, errors.Join(leftErr, rightErr)
+}
+
+func apply(a value, operator string, b value) (value, error) {
+	logical, truths := operator == "&&" || operator == "||", a.number == nil && b.number == nil
+	switch {
+	case truths && logical:
+		return b, nil
+	case truths && (operator == "==" || operator == "!="):
+		return value{truth: (a.truth == b.truth) == (operator == "==")}, nil
+	case logical || a.number == nil || b.number == nil:
+		return value{}, fmt.Errorf("%s cannot be applied to these numbers or truth values", operator)
+	}
+	result, order := value{number: new(big.Rat), decimal: a.decimal || b.decimal}, a.number.Cmp(b.number)
+	switch operator {
+	case "+":
+		result.number.Add(a.number, b.number)
+	case "-":
+		result.number.Sub(a.number, b.number)
+	case "*":
+		result.number.Mul(a.number, b.number)
+	case "/", "%":
+		if b.number.Sign() == 0 {
+			return value{}, errors.New("division by zero")
+		}
+		quotient := result.number.Quo(a.number, b.number)
+		whole := new(big.Rat).SetInt(new(big.Int).Quo(quotient.Num(), quotient.Denom()))
+		if operator == "%" {
+			result.number.Sub(a.number, whole.Mul(whole, b.number))
+		} else if !result.decimal {
+			result.number = whole
+		}
+	default:
+		return value{truth: map[string]bool{"<": order < 0, "<=": order <= 0, ">": order > 0, ">=": order >= 0, "==": order == 0, "!=": order != 0}[operator]}, nil
+	}
+	return result, nil
+}

@@ -1,0 +1,47 @@
+// Package methods adds Bloblang methods and functions for JSON text, date patterns, arithmetic and text. Importing it registers them.
+package methods
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/redpanda-data/benthos/v4/public/bloblang"
+)
+
+// method is the definition of a Bloblang method.
+type method struct {
+	params []bloblang.ParamDefinition
+	build  bloblang.MethodConstructorV2
+}
+
+// init uses the global Bloblang environment, the only one that interpolations use.
+func init() {
+	for _, group := range []map[string]method{jsonMethods(), dateMethods(), textMethods()} {
+		for name, m := range group {
+			spec := bloblang.NewPluginSpec()
+			for _, param := range m.params {
+				spec = spec.Param(param)
+			}
+			if err := bloblang.RegisterMethodV2(name, spec, m.build); err != nil {
+				panic(fmt.Sprintf("%s: %v", name, err)) // only a definition could be wrong
+			}
+		}
+	}
+	if err := bloblang.RegisterFunctionV2("calculate", bloblang.NewPluginSpec().Variadic(), newCalculate); err != nil {
+		panic(fmt.Sprintf("calculate: %v", err))
+	}
+}
+
+func params(definitions ...bloblang.ParamDefinition) []bloblang.ParamDefinition { return definitions }
+
+// onBytes defines a method without parameters on a string or bytes.
+func onBytes(apply func([]byte) (any, error)) method {
+	return method{build: func(*bloblang.ParsedParams) (bloblang.Method, error) { return bloblang.BytesMethod(apply), nil }}
+}
+
+// stringArguments returns the values of two parameters.
+func stringArguments(args *bloblang.ParsedParams, first, second string) (a, b string, err error) {
+	a, errA := args.GetString(first)
+	b, errB := args.GetString(second)
+	return a, b, errors.Join(errA, errB)
+}

@@ -1,0 +1,169 @@
+// Package subflow has the processor subflow, which runs processors on a copy of a message, or on each of its pieces, and then continues
+// with the original.
+package subflow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/redpanda-data/benthos/v4/public/bloblang"
+	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/nested"
+)
+
+// metaResults is the metadata through which join_mapping gets the results.
+const metaResults = "subflow_results"
+
+type subflow struct {
+	// split and join may be nil.
+	split, join         *bloblang.Executor
+	numberKey, countKey string
+	processors          []*service.OwnedProcessor
+}
+
+// Register adds the processor to an environment.
+func Register(environment *service.Environment) error {
+	return environment.RegisterProcessor("subflow", service.NewConfigSpec().
+		Summary("Runs processors on a copy of the message, or on each of its pieces, and continues with the original.").
+		Fields(
+			service.NewBloblangField("split_mapping").Description("Returns a list with the content of each piece.").Optional(),
+			service.NewStringField("number_key").Description("The metadata for the number of a piece, from 1.").Default(""),
+			service.NewStringField("count_key").Description("The metadata of the original for the number of pieces.").Default(""),
+			service.NewProcessorListField("processors"),
+			service.NewBloblangField("join_mapping").Description("A mapping of the original that can read `@"+metaResults+"`.").Optional(),
+		), newSubflow)
+}
+
+func newSubflow(parsed *service.ParsedConfig, _ *service.Resources) (service.Processor, error) {
+	s, errs := &subflow{}, make([]error, 5)
+	if parsed.Contains("split_mapping") {
+		s.split, errs[0] = parsed.FieldBloblang("split_mapping")
+	}
+	if parsed.Contains("join_mapping") {
+		s.join, errs[1] = parsed.FieldBloblang("join_mapping")
+	}
+	s.numberKey, errs[2] = parsed.FieldString("number_key")
+	s.countKey, errs[3] = parsed.FieldString("count_key")
+	s.processors, errs[4] = parsed.FieldProcessorList("processors")
+	return s, errors.Join(errs...)
+}
+
+// Process implements service.Processor. The first piece that fails ends the subflow, and fails the original.
+func (s *subflow) Process(ctx context.Context, original *service.Message) (service.MessageBatch, error) {
+	contents, err := s.contents(original)
+	if err != nil {
+		return nil, &ports.ContentError{Err: fmt.Errorf("split_mapping: %w", err)}
+	}
+	results := []any{}
+	for i, content := range contents {
+		piece, within := original.Copy(), ctx
+		piece.SetError(nil)
+		if s.split != nil {
+			piece.SetBytes(content)
+			within = nested.ForPiece(ctx, piece, i+1)
+		}
+		if s.numberKey != "" {
+			piece.MetaSetMut(s.numberKey, strconv.Itoa(i+1))
+		}
+		made, err := s.run(within, piece)
+		if err == nil && s.join != nil {
+			results, err = appendResults(ctx, results, made)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	result := original.Copy()
+	if s.join != nil {
+		result.MetaSetMut(metaResults, results)
+		if result, err = result.BloblangQuery(s.join); err != nil {
+			return nil, &ports.ContentError{Err: fmt.Errorf("join_mapping: %w", err)}
+		} else if result == nil {
+			return nil, nil
+		}
+		result.MetaDelete(metaResults)
+	}
+	if s.countKey != "" {
+		result.MetaSetMut(s.countKey, strconv.Itoa(len(contents)))
+	}
+	return service.MessageBatch{result}, nil
+}
+
+// contents returns the content of each piece. Without a split there is one piece, which keeps its content.
+func (s *subflow) contents(original *service.Message) ([][]byte, error) {
+	if s.split == nil {
+		return [][]byte{nil}, nil
+	}
+	value, err := original.BloblangQueryValue(s.split)
+	if err != nil {
+		return nil, err
+	}
+	list, is := value.([]any)
+	if !is {
+		return nil, errors.New("the result must be a list")
+	}
+	if err := budget.CheckParts(len(list)); err != nil {
+		return nil, err
+	}
+	contents := make([][]byte, len(list))
+	for i, item := range list {
+		if contents[i], err = bloblang.ValueAsBytes(item); err != nil {
+			return nil, fmt.Errorf("item %d must be a string or bytes; convert it with format_json(): %w", i+1, err)
+		}
+	}
+	return contents, nil
+}
+
+// run returns what the processors have made of a piece, or the first failure.
+func (s *subflow) run(ctx context.Context, piece *service.Message) (service.MessageBatch, error) {
+	current := service.MessageBatch{piece}
+	for i := 0; i < len(s.processors) && len(current) > 0; i++ {
+		batches, err := s.processors[i].ProcessBatch(ctx, current)
+		if err != nil {
+			return nil, err
+		}
+		current = nil
+		for _, batch := range batches {
+			current = append(current, batch...)
+		}
+		for _, m := range current {
+			if err := m.GetError(); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return current, ctx.Err()
+}
+
+func appendResults(ctx context.Context, results []any, made service.MessageBatch) ([]any, error) {
+	for _, m := range made {
+		content, err := m.AsBytes()
+		if err == nil {
+			err = budget.Grow(ctx, int64(len(content)))
+		}
+		if err != nil {
+			return nil, err
+		}
+		metadata := map[string]any{}
+		_ = m.MetaWalkMut(func(key string, value any) error { // the walk ends with the first error, and there is none
+			metadata[key] = value
+			return nil
+		})
+		results = append(results, map[string]any{"content": content, "metadata": metadata})
+	}
+	return results, nil
+}
+
+// Close implements service.Processor.
+func (s *subflow) Close(ctx context.Context) error {
+	var errs []error
+	for _, processor := range s.processors {
+		errs = append(errs, processor.Close(ctx))
+	}
+	return errors.Join(errs...)
+}
