@@ -34,6 +34,8 @@ type scope struct {
 	// expanding are the shared services that are being translated, outermost first.
 	expanding []*element
 	uses      int
+	// flow is what the services have left for those after them.
+	flow flowState
 }
 
 // use makes the findings of an element outside the workflow count for the workflow.

@@ -1,3 +1,0 @@
-package interlok
-
-func javaRegexp(text string) (string, error) { return text, nil }

@@ -1,0 +1,151 @@
+package interlok
+
+import (
+	"slices"
+	"time"
+)
+
+// controlServices are the services that contain other services, or decide whether those run.
+func controlServices() map[string]service {
+	return map[string]service{
+		"service-list":                 serviceList,
+		"branching-service-collection": branchingCollection,
+		"clone-message-service-list":   cloneList,
+		"if-then-otherwise":            ifThenOtherwise,
+		"switch":                       switchService,
+		"while":                        loopService,
+		"do-while":                     loopService,
+		"null-service":                 func(*scope, *element) []step { return nil },
+		"shared-service": func(s *scope, e *element) []step {
+			e.ignore("clone-service") // translated services have no state
+			return s.withShared(e, func(target *element) []step { return services(s, target) })
+		},
+		"stop-processing-service": func(s *scope, _ *element) []step {
+			s.flow.stops++
+			return mappingOf("root = deleted()")
+		},
+		"wait-service": func(_ *scope, e *element) []step {
+			e.only("randomize", "false")
+			e.ignore("exception-on-interrupt")
+			return []step{{kind: "sleep", config: fields("duration", e.duration("wait-interval", 20*time.Second))}}
+		},
+	}
+}
+
+func serviceList(s *scope, e *element) []step {
+	return listFrom(s, e.child("services").all(), e.boolean("allow-forward-search", true))
+}
+
+// listFrom translates the items of a list. With jumps, a service that names a later one skips the services before that.
+func listFrom(s *scope, items []*element, jumps bool) (steps []step) {
+	for i, item := range items {
+		rest := items[i+1:]
+		if !jumps || len(rest) == 0 || !mayJump(s, item) {
+			steps = append(steps, services(s, item)...)
+			continue
+		}
+		// The ways meet again at the last service that is named, unless a service before that can jump as well.
+		meet := 0
+		for j, later := range rest {
+			if mayJump(s, later) {
+				meet = len(rest)
+				break
+			} else if namesService(item, later.id()) {
+				meet = j
+			}
+		}
+		steps = append(steps, routeWithin(s, item, &destinations{ids: idsOf(rest[:min(meet+1, len(rest))]), steps: func(id string) []step {
+			return listFrom(s, rest[max(slices.Index(idsOf(rest), id), 0):meet], true)
+		}})...)
+		return append(steps, listFrom(s, rest[meet:], true)...)
+	}
+	return steps
+}
+
+func cloneList(s *scope, e *element) (steps []step) {
+	kept := "{}"
+	if filter := e.child("override-metadata-filter"); filter != nil {
+		kept = "@subflow_results.index(0).metadata.filter(m -> " + filterCondition(filter) + ")"
+	}
+	for _, item := range e.child("services").all() {
+		stops := s.flow.stops
+		inner := services(s, item)
+		if len(inner) == 0 {
+			continue
+		}
+		copies := kept != "{}" && e.child("override-metadata-filter").kind() != "remove-all-metadata-filter"
+		if copies && (s.flow.stops > stops || item.boolean("continue-on-fail", false)) {
+			item.gap("override-metadata-filter is not supported for a service that stops the processing or has continue-on-fail")
+		}
+		s.flow.stops = stops
+		config := fields("processors", inner).setIf(copies, "join_mapping", "meta = metadata().assign("+kept+")")
+		steps = append(steps, step{id: item.id(), kind: "subflow", config: config})
+	}
+	return steps
+}
+
+// choice is one case of a switch.
+type choice struct {
+	check string
+	steps []step
+}
+
+// firstOf returns a switch that runs the steps of the first choice whose check is true.
+func firstOf(choices []choice) []step {
+	if i := slices.IndexFunc(choices, func(c choice) bool { return c.check == "true" }); i >= 0 {
+		choices = choices[:i+1]
+		if i == 0 {
+			return choices[0].steps
+		} else if len(choices[i].steps) == 0 {
+			choices = choices[:i]
+		}
+	}
+	var cases []*object
+	for _, c := range choices {
+		if len(c.steps) == 0 {
+			c.steps = []step{{kind: "noop"}}
+		}
+		cases = append(cases, fields().setIf(c.check != "true", "check", c.check).set("processors", untilFailure(c.steps)))
+	}
+	if len(cases) == 0 {
+		return nil
+	}
+	return []step{{kind: "switch", config: cases}}
+}
+
+// guarded translates the condition of e and the service in body.
+func guarded(s *scope, e, body *element) choice {
+	check, assignments := conditionWithEffects(s, e.required("condition"))
+	return choice{check, append(mappingOf(assignments...), services(s, body.child("service"))...)}
+}
+
+func ifThenOtherwise(s *scope, e *element) []step {
+	return firstOf([]choice{guarded(s, e, e.child("then")), {"true", services(s, e.child("otherwise").child("service"))}})
+}
+
+func switchService(s *scope, e *element) []step {
+	var choices []choice
+	for _, c := range e.each("case") {
+		choices = append(choices, guarded(s, c, c))
+	}
+	return firstOf(choices)
+}
+
+func loopService(s *scope, e *element) []step {
+	const defaultMaxLoops = 10
+	if c := e.child("on-max-loops"); c != nil && c.kind() != "max-loops-no-behaviour" {
+		c.unsupported("only max-loops-no-behaviour is supported")
+	}
+	services(s, e.child("then").child("service")) // finds the deferred values that the next round may read
+	check, body := condition(s, e.required("condition")), services(s, e.child("then").child("service"))
+	if containsStep(body, "produce", "sql", "http", "reply") {
+		e.gap("a loop cannot contain a producer, a request or a statement: a repeat after a takeover could not be told from the next round")
+	}
+	if len(body) == 0 {
+		body = []step{{kind: "noop"}}
+	}
+	loop := fields("check", "!errored() && "+check).setIf(e.kind() == "do-while", "at_least_once", true).
+		set("max_loops", max(e.integer("max-loops", defaultMaxLoops), 0)).set("processors", untilFailure(body))
+	// The processor while takes a check that fails for false.
+	return append([]step{{kind: "while", config: loop}}, mappingOf("# fails the message if the condition cannot be evaluated", "let again = "+check)...)
+}

@@ -1,0 +1,158 @@
+package interlok
+
+import (
+	"os"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/jolt"
+	"github.com/understudy-ha/understudy/bootstrap/components/jsontree"
+)
+
+// jsonServices read and write JSON and CSV.
+func jsonServices() map[string]service {
+	return map[string]service{
+		"json-path-service":        jsonPathExecutions,
+		"json-to-metadata":         jsonToMetadata,
+		"metadata-to-json-service": metadataToJSON,
+		"json-transform-service":   transformJSON,
+		"csv-to-json":              csvToJSON,
+		"json-to-csv":              jsonToCSV,
+		"yaml-to-json": func(s *scope, e *element) []step {
+			return mappingOf(dataOutput(e.child("target"), dataInput(s, e.child("source"))+".yaml_to_json()"))
+		},
+	}
+}
+
+// nullConversion returns the Bloblang that replaces null in the variable value.
+func nullConversion(e *element) string {
+	converter := e.child("null-converter")
+	if converter == nil {
+		e.differs(`null stays null, and fails an expression that uses it; Interlok makes it the text "null"`)
+	}
+	methods, _ := choose(converter, "null converter", map[string]string{
+		"null-to-empty-string-converter": `.or("")`, "nulls-not-supported-converter": ".not_null()", "null-pass-through-converter": "",
+	})
+	return methods
+}
+
+func jsonPathExecutions(s *scope, e *element) []step {
+	var lines []string
+	document, unwrap := dataInput(s, e.child("source")), e.boolean("unwrap-json", false)
+	if document != "content()" {
+		lines, document = []string{"let document = " + document}, "$document"
+	}
+	for _, execution := range e.each("json-path-execution") {
+		source, target := execution.required("source"), execution.required("target")
+		path := constantInput(source)
+		if _, err := jsontree.CompilePath(path); err != nil && path != "" {
+			source.gap("%v", err)
+		}
+		optional, conversion := execution.boolean("suppress-path-not-found", false), nullConversion(execution)
+		value := document + ".json_path(" + quote(path) + map[bool]string{true: ", true"}[optional] + ")"
+		if optional && conversion != "" {
+			execution.gap("a null converter is not supported together with suppress-path-not-found")
+		}
+		if optional || unwrap || conversion != "" {
+			lines, value = append(lines, "let value = "+value), "$value"+conversion
+		}
+		if unwrap {
+			value += `.re_replace_all("(?s)^\\[(.*)\\]$", "$1")`
+		}
+		if optional {
+			value = "if $value != null { " + value + " }"
+		}
+		lines = append(lines, dataOutput(target, value))
+	}
+	return mappingOf(lines...)
+}
+
+// jsonToMetadata, like Interlok, adds nothing if the content is not a JSON object.
+func jsonToMetadata(_ *scope, e *element) []step {
+	values := "content().json_fields().catch({})"
+	if conversion := nullConversion(e); conversion != "" {
+		values += ".map_each(field -> field.value" + conversion + ")"
+	}
+	if prefix := e.ref("metadata-prefix", ""); prefix != "" {
+		values += ".map_each_key(key -> " + quote(prefix) + " + key)"
+	}
+	return mappingOf("meta = metadata().assign(" + values + ")")
+}
+
+func metadataToJSON(s *scope, e *element) []step {
+	e.only("convert-numeric", "false")
+	value := metadataFilter(s, e.child("metadata-filter"))
+	if e.boolean("add-trailing-newline", false) {
+		value += `.format_json(no_indent: true, escape_html: false).string() + "\n"`
+	}
+	return mappingOf("root = " + value)
+}
+
+func transformJSON(s *scope, e *element) []step {
+	config, spec, variables := fields(), e.required("mapping-spec"), "{}"
+	if filter := e.child("metadata-filter"); filter != nil {
+		variables = metadataFilter(s, filter)
+	}
+	var text []byte
+	if spec.kind() == "file-data-input-parameter" {
+		path := fixedPath(s, inputFile(spec))
+		config.set("file", path)
+		text, _ = os.ReadFile(s.resolve(path)) // a missing file is reported when the adapter is loaded
+	} else {
+		text = []byte(constantInput(spec))
+		config.set("spec", string(text))
+	}
+	if _, err := jolt.Compile(text, variables != "{}"); err != nil && len(text) > 0 {
+		spec.gap("%v", err)
+	}
+	steps := []step{{kind: "jolt", config: config.setIf(variables != "{}", "variables", []any{variables})}}
+	source, target := dataInput(s, e.child("source-json")), dataOutput(e.child("target-json"), "@subflow_results.index(0).content.string()")
+	if source != "content()" {
+		steps = append(mappingOf("root = "+source), steps...)
+	}
+	if source != "content()" || !strings.HasPrefix(target, "root") {
+		return []step{{kind: "subflow", config: fields("processors", steps, "join_mapping", target)}}
+	}
+	return steps
+}
+
+// csvDialect returns the separator and the line ending of a component.
+func csvDialect(e *element) (separator, lineEnding string) {
+	builder := e.child("preference-builder")
+	choose(builder, "CSV format", map[string]bool{"csv-basic-preference-builder": true})
+	name := builder.text("style", "STANDARD_PREFERENCE")
+	style, known := map[string][2]string{
+		"STANDARD_PREFERENCE": {",", "crlf"}, "EXCEL_PREFERENCE": {",", "lf"}, "EXCEL_NORTH_EUROPE_PREFERENCE": {";", "lf"}, "TAB_PREFERENCE": {"\t", "lf"},
+	}[name]
+	if !known {
+		builder.gap("the style %s is not known", name)
+	}
+	return style[0], style[1]
+}
+
+func csvToJSON(_ *scope, e *element) []step {
+	separator, _ := csvDialect(e)
+	e.only("style", "JSON_ARRAY", "JSON_LINES")
+	e.differs("the JSON is not indented, and a second column of the same name becomes name_2")
+	steps := []step{{kind: "csv", config: fields("separator", separator, "header-row", "1", "footer", "none", "trim", false,
+		"empty-rows", "keep", "short-rows", "fail", "empty-cells", "as-null", "key-order", "file")}}
+	if e.text("style", "") == "JSON_LINES" {
+		steps = append(steps, mappingOf(`root = content().json_items().map_each(row -> row + "\n").join()`)...)
+	}
+	return steps
+}
+
+func jsonToCSV(_ *scope, e *element) []step {
+	separator, lineEnding := csvDialect(e)
+	e.only("json-style", "JSON_ARRAY", "JSON_OBJECT", "JSON_LINES")
+	e.differs(`values are matched to the columns by their keys, and null is an empty cell; Interlok goes by position, and writes "null"`)
+	rows, header := "content().json_items()", "true"
+	if e.text("json-style", "") == "JSON_LINES" {
+		rows = `content().string().split("\n").filter(line -> line.trim() != "")`
+	}
+	if !e.boolean("include-header", true) {
+		header = "false"
+	}
+	return mappingOf("let rows = "+rows, `root = if $rows.length() == 0 { "" } else {`,
+		"  $rows.map_each(row -> row.json_fields()).format_csv(",
+		"    columns: $rows.index(0).json_keys(), header: "+header+", separator: "+quote(separator)+", line_ending: "+quote(lineEnding)+")", "}")
+}
