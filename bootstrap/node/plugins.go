@@ -249,12 +249,27 @@ func (p *pluginProcess) premain(ctx context.Context, process *loader.Plugin, pre
 
 // answer makes one of the first calls to a plugin, and gives it up after patience, so that a plugin that hangs does not hang the node.
 func answer[T any](ctx context.Context, patience time.Duration, call func(context.Context) (T, error)) (T, error) {
-	bounded, cancel := context.WithTimeout(ctx, patience)
+	return within(ctx, patience, "it did not answer within plugin.start.timeout="+patience.String(), call)
+}
+
+// recoveryFactor is how many times plugin.start.timeout a mirror has for reading its store. After a power cut that may be gigabytes on a
+// disk that is busy with the start of the machine.
+const recoveryFactor = 6
+
+// recovered is answer for the call in which a mirror reads its store.
+func recovered[T any](ctx context.Context, patience time.Duration, call func(context.Context) (T, error)) (T, error) {
+	late := fmt.Sprintf("it did not read its store within %d times plugin.start.timeout=%s; on a slow disk, set a longer one", recoveryFactor, patience)
+	return within(ctx, recoveryFactor*patience, late, call)
+}
+
+// within makes a call with a time limit, and adds explanation to the error if the limit was exceeded.
+func within[T any](ctx context.Context, limit time.Duration, explanation string, call func(context.Context) (T, error)) (T, error) {
+	bounded, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	result, err := call(bounded)
 	// The plugin's own clock may say first that the time is over.
 	if late := bounded.Err() != nil || errors.Is(err, context.DeadlineExceeded); err != nil && late && ctx.Err() == nil {
-		err = fmt.Errorf("%w; it did not answer within plugin.start.timeout=%s", err, patience)
+		err = fmt.Errorf("%w; %s", err, explanation)
 	}
 	return result, err
 }
@@ -396,7 +411,7 @@ func (p *pluginProcess) configure(ctx context.Context, process *loader.Plugin, p
 	if err != nil {
 		return err
 	}
-	info, err := answer(ctx, p.patience, func(ctx context.Context) (contract.MirrorInfo, error) {
+	info, err := recovered(ctx, p.patience, func(ctx context.Context) (contract.MirrorInfo, error) {
 		return mirror.Configure(ctx, contract.MirrorConfig{
 			NodeID: premain.NodeID, Cluster: premain.Cluster, DataDir: premain.DataDir, Properties: premain.Properties,
 			Defaults: p.cfg.Defaults(), Records: p.recordsSets(),

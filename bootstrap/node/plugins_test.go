@@ -5,10 +5,33 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/config"
 )
+
+func TestMirrorHasTimeToReadItsStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reads := func(takes time.Duration) error {
+			_, err := recovered(t.Context(), 10*time.Second, func(ctx context.Context) (int, error) {
+				select {
+				case <-time.After(takes):
+					return 1, nil
+				case <-ctx.Done():
+					return 0, ctx.Err()
+				}
+			})
+			return err
+		}
+		if err := reads(50 * time.Second); err != nil {
+			t.Errorf("a large store: %v", err)
+		}
+		if err := reads(time.Hour); err == nil || !strings.Contains(err.Error(), "6 times plugin.start.timeout=10s") {
+			t.Errorf("a mirror that hangs: %v", err)
+		}
+	})
+}
 
 func TestAnswerIsBounded(t *testing.T) {
 	hangs := func(ctx context.Context) (int, error) {

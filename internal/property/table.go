@@ -209,7 +209,7 @@ func pluginSection() Section {
 			{
 				Key: "plugin.start.timeout", Type: Duration, Min: "100ms", Max: "1h", Default: "10s", Users: []string{Host},
 				Help: "How long a plugin may take from its start to its first answer.",
-				Note: "A plugin with components is also restarted when it is silent, or ignores a cancellation, for this long.",
+				Note: "The mirror has six times as long to read its store. A plugin with components is also restarted when it is silent, or ignores a cancellation, for this long.",
 			},
 			{
 				Key: "org.aspectj.weaver.loadtime.configuration", Type: Path, Default: "META-INF/profiler-aop.xml", Users: []string{Host},
