@@ -34,7 +34,7 @@ func TestLargeFileIsMovedByDefault(t *testing.T) {
 	if err := os.Rename(export, filepath.Join(c.In, "export")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := master.Log.Await(within(t), 0, "given back to its source"); err != nil {
+	if _, err := master.Log.Await(within(t), 0, "returned to its source"); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Remove(target); err != nil {
