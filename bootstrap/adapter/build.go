@@ -167,7 +167,11 @@ func (b *builder) onError(parent *node, cfg *spec.ErrorHandler) []*errorHandler 
 		b.errs = append(b.errs, fmt.Errorf("%s: on-error: store: this node keeps no failed messages", parent.at.Path))
 		return nil
 	case cfg.HasProducer():
-		return []*errorHandler{{cfg: cfg, producer: b.producer(parent, cfg.Spec)}}
+		producer := b.producer(parent, cfg.Spec)
+		for _, s := range cfg.Services {
+			producer.Services = append(producer.Services, b.service(parent, s))
+		}
+		return []*errorHandler{{cfg: cfg, producer: producer}}
 	}
 	return []*errorHandler{{cfg: cfg}}
 }

@@ -94,7 +94,11 @@ func (b *builder) handlerText(h *spec.ErrorHandler) string {
 	case h.Pass:
 		return spec.WordPass
 	}
-	return fmt.Sprintln(h.Spec.ID, spec.Canonical(h.Spec.Node), b.traits(h.Spec))
+	lines := []string{fmt.Sprintln(h.Original)}
+	for _, s := range h.Steps() {
+		lines = append(lines, fmt.Sprintln(s.ID, spec.Canonical(s.Node), b.traits(s)))
+	}
+	return strings.Join(lines, "")
 }
 
 // Reload changes what differs between the adapter and cfg, which has been checked. factory was made for cfg. After Reload the caller

@@ -28,7 +28,8 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 		Retry:          flow.Retry{Max: cfg.Retry.Max, Explicit: cfg.Retry.Explicit, Services: cfg.Retry.Services},
 		HoldOnTakeover: cfg.OnTakeover == spec.TakeoverHold, DropOnTakeover: cfg.OnTakeover == spec.TakeoverDrop,
 	}
-	onErrors := b.addOnErrors(w, append(b.onError(n, cfg.OnError), c.onError...))
+	handlers := append(b.onError(n, cfg.OnError), c.onError...)
+	onErrors := b.addOnErrors(w, handlers)
 	w.Producer, w.Gathers = new(b.producer(n, cfg.Producer)), b.traits(cfg.Producer).Gathers
 	for _, s := range cfg.Services {
 		built := b.service(n, s.Spec)
@@ -42,7 +43,7 @@ func (b *builder) workflow(c *channel, cfg *spec.WorkflowConfig, counts *stats.W
 	consumer := cfg.Consumer
 	consumer.MayStream = len(cfg.Services) == 0 && !w.Policy.Agents && cfg.LeavesInSource() && b.traits(cfg.Producer).Streams
 	if w.Consumer = b.consumer(n, consumer); w.Consumer != nil {
-		w.Policy.Source = b.source(w)
+		b.addSource(w, handlers)
 	}
 	if inspector, able := b.factory.(ports.Inspector); able && w.Policy.Source.Waits() {
 		w.Credentials, w.Policy.Public = worker.Inspect(inspector, cfg, onErrors)
@@ -63,15 +64,20 @@ func labelSteps(w *worker.Workflow) {
 	w.Producer.Counts = w.Stats.Step(w.Producer.ID)
 	label(&w.Producer.Step, 2+len(w.Services))
 	for _, p := range w.OnErrors {
-		if p != nil {
-			label(&p.Step, 3+len(w.Services))
+		if p == nil {
+			continue
 		}
+		p.Services = slices.Clone(p.Services) // other workflows may have the same on-error
+		for i := range p.Services {
+			label(&p.Services[i].Step, 3+len(w.Services)+i)
+		}
+		label(&p.Step, 3+len(w.Services)+len(p.Services))
 	}
 }
 
 // addOnErrors sets what becomes of a workflow's failed messages, and returns the components that get them. all are the on-errors of the
 // file, the nearest first. Those beyond source or pass are not asked.
-func (b *builder) addOnErrors(w *worker.Workflow, all []*errorHandler) (producers []ports.Spec) {
+func (b *builder) addOnErrors(w *worker.Workflow, all []*errorHandler) (steps []ports.Spec) {
 	p := &w.Policy.Errors
 	p.HasStore = b.options.Failed != nil
 	if len(all) == 0 || all[0].cfg.Pass {
@@ -86,13 +92,18 @@ func (b *builder) addOnErrors(w *worker.Workflow, all []*errorHandler) (producer
 		case h.cfg.Store:
 			p.Handlers, w.OnErrors = append(p.Handlers, flow.StoreHandler), append(w.OnErrors, nil)
 		case h.cfg.HasProducer():
-			p.Handlers = append(p.Handlers, flow.Handler{ID: c.ID, Path: c.Path, Answers: b.traits(c).Answers})
-			w.OnErrors, producers = append(w.OnErrors, new(h.producer)), append(producers, c)
+			traits := b.traits(c)
+			p.Handlers = append(p.Handlers, flow.Handler{
+				ID: c.ID, Path: c.Path, Answers: traits.Answers, OnlyResponds: traits.OnlyResponds, Original: h.cfg.Original, HasServices: len(h.cfg.Services) > 0,
+			})
+			w.OnErrors, steps = append(w.OnErrors, new(h.producer)), append(steps, h.cfg.Steps()...)
+			w.KeepsOriginal = w.KeepsOriginal || h.cfg.Original
+			p.Whole = p.Whole || h.cfg.Original || traits.Responds || slices.ContainsFunc(h.cfg.Services, func(s ports.Spec) bool { return b.traits(s).Responds })
 		default:
-			return producers
+			return steps
 		}
 	}
-	return producers
+	return steps
 }
 
 // anyStep reports whether a service or the producer of a workflow has a trait.
@@ -100,23 +111,26 @@ func (b *builder) anyStep(cfg *spec.WorkflowConfig, has func(ports.Traits) bool)
 	return has(b.traits(cfg.Producer)) || slices.ContainsFunc(cfg.Services, func(s spec.ServiceConfig) bool { return has(b.traits(s.Spec)) })
 }
 
-// source describes the source of a workflow whose consumer and on-errors are built.
-func (b *builder) source(w *worker.Workflow) flow.Source {
+// addSource describes the source of a workflow whose consumer and on-errors are built.
+func (b *builder) addSource(w *worker.Workflow, handlers []*errorHandler) {
 	cfg, onError := w.Config, &w.Policy.Errors
-	traits, answers := b.traits(cfg.Consumer), b.anyStep(cfg, func(t ports.Traits) bool { return t.Answers })
-	s := flow.Source{Transient: traits.Transient, Redelivers: w.Consumer.Redelivers(), AlwaysEarly: cfg.Acknowledge == spec.AcknowledgeEarly}
-	s.Shared = b.options.AllNodes
-	if s.EarlyAck = s.AlwaysEarly; cfg.Acknowledge == spec.AcknowledgeByKind {
-		s.EarlyAck = traits.Forgets && !answers && !slices.ContainsFunc(onError.Handlers, func(h flow.Handler) bool { return h.Answers })
+	configs := make([]*spec.ErrorHandler, len(handlers))
+	for i, h := range handlers {
+		configs[i] = h.cfg
+	}
+	traits, ack := b.traits(cfg.Consumer), cfg.Acknowledgement(b.traits, configs...)
+	s := flow.Source{
+		Transient: traits.Transient, Redelivers: w.Consumer.Redelivers(), Shared: b.options.AllNodes,
+		EarlyAck: ack.Early, AlwaysEarly: ack.Always, EarlyResponse: ack.AfterResponse,
 	}
 	lateResult := cfg.Acknowledge == spec.AcknowledgeLate && onError.UntilSuccess // with an on-error the file says how a failure ends
 	switch {
 	case !traits.Forgets:
 		s.Sender = flow.SenderAbsent
-	case !traits.Transient && (answers || lateResult):
+	case !traits.Transient && (ack.Answered || lateResult):
 		s.Sender = flow.SenderWantsResult
 	default:
 		s.Sender = flow.SenderWaits
 	}
-	return s
+	w.Policy.Source, w.Responds = s, ack.Responds
 }

@@ -74,10 +74,11 @@ func (f *Factory) checkAll(spec ports.Spec) []error {
 
 func (f *Factory) traitsOfAll(spec ports.Spec) ports.Traits {
 	members, _ := f.members(spec) // Check has reported the faults
-	traits := ports.Traits{Catches: true, Streams: true}
+	traits := ports.Traits{Catches: true, Streams: true, OnlyResponds: true}
 	for _, member := range members {
 		one := f.Traits(member)
 		traits.Streams = traits.Streams && one.Streams
+		traits.Responds, traits.OnlyResponds = traits.Responds || one.Responds, traits.OnlyResponds && one.OnlyResponds
 		traits.Answers, traits.Catches, traits.Uses = traits.Answers || one.Answers, traits.Catches && one.Catches, traits.Uses+one.Uses
 	}
 	return traits

@@ -89,8 +89,9 @@ type Factory struct {
 	secrets *secrets.Secrets
 
 	mu sync.Mutex
-	// paths are the shapes of those on the shared server that were checked or made, with their owners; guarded by mu.
-	paths map[string]pathOwner
+	// paths are those of the HTTP components that were checked or made, and addresses has one of them for each address; guarded by mu.
+	paths     map[pathKey][]pathOwner
+	addresses map[string]pathOwner
 	// digests are those of the files that components read, by name; guarded by mu.
 	digests map[string]string
 }
@@ -170,7 +171,7 @@ func (f *Factory) Check(spec ports.Spec) []error {
 		wrong := f.runtime.Check(f.source(spec.File), kinds[spec.Kind].benthos, what, name, config.checked, f.Types(spec.Kind))
 		faults = append(faults, document.Without(wrong, faults)...)
 	}
-	if config.served {
+	if config.served || config.node != nil && spec.Kind == profiler.KindConsumer {
 		faults = append(faults, f.checkPaths(spec, config.node)...)
 	}
 	if spec.AllNodes && len(faults) == 0 {
@@ -244,12 +245,13 @@ func (f *Factory) Traits(spec ports.Spec) ports.Traits {
 	node = layout.Running
 	traits := ports.Traits{Uses: f.runtime.Uses(node) + f.contents(node)}
 	for _, one := range inside {
-		traits.Uses += f.registeredTraits(one.definition, one.spec, one.Node).Uses
+		its := f.registeredTraits(one.definition, one.spec, one.Node)
+		traits.Uses, traits.Answers, traits.Responds = traits.Uses+its.Uses, traits.Answers || its.Answers, traits.Responds || its.Responds
 	}
 	if spec.Kind == profiler.KindConsumer {
 		traits.Forgets, traits.Transient = f.runtime.Forgets(node), f.runtime.Transient(node)
 	} else {
-		traits.Answers, traits.Catches = f.runtime.Answers(node), f.runtime.Catches(node)
+		traits.Answers, traits.Catches = traits.Answers || f.runtime.Answers(node), f.runtime.Catches(node)
 	}
 	if spec.Kind == profiler.KindProducer {
 		traits.Gathers = benthos.Gathers(node)
@@ -290,15 +292,10 @@ func (f *Factory) consumer(spec ports.Spec) (ports.Consumer, error) {
 	} else if consumer, err = f.input(spec, config.node); err != nil {
 		return nil, err
 	}
-	if config.served {
-		if err := errors.Join(f.checkPaths(spec, config.node)...); err != nil {
+	if config.node != nil {
+		if consumer, err = f.serve(consumer, spec, config); err != nil {
 			return nil, err
 		}
-		served := &servedConsumer{Consumer: consumer, factory: f}
-		for _, path := range benthos.Paths(benthos.KindInput, config.node) {
-			served.paths = append(served.paths, path.Text)
-		}
-		consumer = served
 	}
 	if config.identity != nil {
 		return benthos.NewIdentified(consumer, config.identity, spec.Path, f.options.Logger), nil

@@ -24,6 +24,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/messageid"
 	_ "github.com/understudy-ha/understudy/bootstrap/components/methods" // registers Bloblang methods
 	"github.com/understudy-ha/understudy/bootstrap/components/produce"
+	"github.com/understudy-ha/understudy/bootstrap/components/reply"
 	"github.com/understudy-ha/understudy/bootstrap/components/s3"
 	"github.com/understudy-ha/understudy/bootstrap/components/sftp"
 	"github.com/understudy-ha/understudy/bootstrap/components/sql"
@@ -43,7 +44,7 @@ func bridged() []component.Definition {
 		amqp.Components(), cron.Components(), fs.Components(), ftp.Components(), jetstream.Components(),
 		kafka.Components(), s3.Components(), sftp.Components(), sql.Components(),
 	)
-	services := slices.Concat(javascript.Components(), jolt.Components(), messageid.Components())
+	services := slices.Concat(javascript.Components(), jolt.Components(), messageid.Components(), reply.Components())
 	return append(slices.Concat(connectors, services), produce.Definition(connectors))
 }
 
@@ -169,6 +170,8 @@ func (f *Factory) registeredTraits(definition component.Definition, spec ports.S
 	config := f.parse(definition, spec, node)
 	declared := bridge.TraitsOf(definition, config)
 	traits.Streams, traits.Gathers = declared.Streams, declared.Gathers
+	traits.Answers, traits.Responds = definition.Spec.Capabilities.Replies, declared.Responds
+	traits.OnlyResponds = declared.Responds && spec.Kind == profiler.KindProducer
 	config.Walk(func(_ string, option component.Option, owner *component.Config) {
 		if option.Type == component.TypeFile {
 			traits.Uses += f.content(owner.String(option.Name), 1)

@@ -88,6 +88,7 @@ var serviceSamples = map[string][]serviceSample{
 			`[{jq: {query: '{a: {b: [1]}}'}}, {mutation: 'root.a.b = this.a.b.append(2)'}]`,
 			"[{jmespath: {query: '`{\"a\": {\"b\": [1]}}`'}}, {mutation: 'root.a.b = this.a.b.append(2)'}]")...),
 	"rate_limit":    onJSON(`{resource: r}`),
+	"reply":         onJSON(`{status: 202, body: '${! this.n }'}`),
 	"resource":      onJSON(`p`),
 	"retry":         onJSON(`{processors: [{mapping: root = this.n}]}`),
 	"select_parts":  onJSON(`{parts: [1]}`),

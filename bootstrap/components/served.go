@@ -1,8 +1,11 @@
 package components
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -16,14 +19,16 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// This file has the HTTP server that the workflows of an adapter share.
+// This file has the HTTP servers that the workflows of an adapter share.
 
-// pathOwner is the place of an http_server, and the path as it stands there.
+// pathOwner is a path with the place of its http_server.
 type pathOwner struct {
+	benthos.Path
 	component string
-	line      int
-	text      string
 }
+
+// pathKey is the same for the paths that compete for the same requests.
+type pathKey struct{ address, shape string }
 
 // readHTTP reads the settings of the shared server. A server that a reload leaves unchanged is taken from the previous factory.
 func (f *Factory) readHTTP(after *Factory) []error {
@@ -45,43 +50,73 @@ func (f *Factory) readHTTP(after *Factory) []error {
 	return append(faults, document.Without(optionFaults(source, "http", options.Err(), node.Line), faults)...)
 }
 
-func (f *Factory) checkPaths(spec ports.Spec, node *yaml.Node) []error {
+// checkPaths records the paths of a component, and reports those that are invalid or conflict with one that was recorded before.
+func (f *Factory) checkPaths(spec ports.Spec, node *yaml.Node) (faults []error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.paths == nil {
-		f.paths = map[string]pathOwner{}
+		f.paths, f.addresses = map[pathKey][]pathOwner{}, map[string]pathOwner{}
 	}
-	var faults []error
-	mine := map[string]bool{}
+	renewed := map[pathKey]bool{}
 	for _, path := range benthos.Paths(kinds[spec.Kind].benthos, node) {
-		if path.Text == "" {
-			continue // not served
+		key, owner := pathKey{path.Address, path.Shape()}, pathOwner{path, spec.Path}
+		if !renewed[key] { // a component is checked again when it is built
+			f.paths[key], renewed[key] = slices.DeleteFunc(f.paths[key], func(o pathOwner) bool { return o.component == spec.Path }), true
 		}
-		if err := path.Fault(); err != nil {
-			faults = append(faults, f.source(spec.File).Fault(path.Line, "%s http_server: path %q: %v", spec.Kind, path.Text, err))
+		if err := f.conflictLocked(key, owner); err != nil {
+			faults = append(faults, f.source(spec.File).Fault(path.Line, "%s http_server: %v", spec.Kind, err))
 			continue
 		}
-		shape := path.Shape()
-		// A component that is built again may have another line, after a reload.
-		if owner, taken := f.paths[shape]; taken && (owner.component != spec.Path || mine[shape]) {
-			faults = append(faults, f.source(spec.File).Fault(path.Line,
-				"%s http_server: path %s belongs to %s (line %d) already; want one of its own, or an address", spec.Kind, path.Text, owner.component, owner.line))
-			continue
-		}
-		f.paths[shape], mine[shape] = pathOwner{spec.Path, path.Line, path.Text}, true
+		f.paths[key], f.addresses[path.Address] = append(f.paths[key], owner), owner
 	}
 	return faults
 }
 
-// expectPaths lets the shared server know the paths of this file.
+func (f *Factory) conflictLocked(key pathKey, wanted pathOwner) error {
+	path := wanted.Route.Path
+	if err := wanted.Validate(); err != nil {
+		return fmt.Errorf("path %q: %w", path, err)
+	}
+	if other, shared := f.addresses[key.address]; shared && key.address != "" && other.TLS != wanted.TLS {
+		return fmt.Errorf("address %s is also that of %s (line %d), with other TLS settings; want the same cert_file, key_file and client_ca_file",
+			key.address, other.component, other.Line)
+	}
+	for _, other := range f.paths[key] {
+		if method, shares := other.SharesMethod(wanted.Route); shares {
+			return fmt.Errorf("path %s belongs to %s (line %d) already, for %s; want one of its own, other allowed_verbs, or another address",
+				path, other.component, other.Line, cmp.Or(method, "every method"))
+		}
+	}
+	return nil
+}
+
+// expectPaths lets the servers know the paths of this file.
 func (f *Factory) expectPaths() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var paths []string
-	for _, owner := range f.paths {
-		paths = append(paths, owner.text)
+	routes := map[string][]httpserver.Route{}
+	for key, owners := range f.paths {
+		for _, owner := range owners {
+			routes[key.address] = append(routes[key.address], owner.Route)
+		}
 	}
-	f.mux.Expect(paths)
+	f.mux.Expect(routes[""])
+	component.Shared(f.process, func() *httpserver.Addresses { return &httpserver.Addresses{} }).Expect(routes)
+}
+
+// serve returns a consumer with HTTP paths as one that the servers expect.
+func (f *Factory) serve(consumer ports.Consumer, spec ports.Spec, config part) (ports.Consumer, error) {
+	paths := benthos.Paths(benthos.KindInput, config.node)
+	if len(paths) == 0 && !config.served {
+		return consumer, nil
+	}
+	served := &servedConsumer{Consumer: consumer, factory: f, usesShared: config.served}
+	for _, path := range paths {
+		if path.Address == "" {
+			served.paths = append(served.paths, path.Route)
+		}
+	}
+	return served, errors.Join(f.checkPaths(spec, config.node)...)
 }
 
 // servedProducer is an output on the shared server, which listens while it is open.
@@ -112,12 +147,14 @@ func (p *servedProducer) Close(ctx context.Context) error {
 	return err
 }
 
-// servedConsumer is an input on the shared server, which listens while at least one such input is open: a standby must
-// not.
+// servedConsumer is an input with HTTP paths. The server of the adapter listens while at least one input that uses it is open: a standby
+// must not.
 type servedConsumer struct {
 	ports.Consumer
 	factory *Factory
-	paths   []string
+	// usesShared says that it uses the server of the adapter, and paths are its routes there.
+	usesShared bool
+	paths      []httpserver.Route
 
 	mu   sync.Mutex
 	open bool // guarded by mu
@@ -136,6 +173,9 @@ func (c *servedConsumer) Open(ctx context.Context) error {
 			c.factory.mux.Forget(c.paths) // An input of several may have its own already.
 		}
 		return err
+	}
+	if !c.usesShared {
+		return nil
 	}
 	if err := c.factory.server.Acquire(ctx); err != nil {
 		err = errors.Join(err, c.Consumer.Close(ctx))

@@ -97,8 +97,8 @@ func connectionsOf(cfg *spec.Config, factory *components.Factory, only string) (
 		}
 	}
 	addHandler := func(workflow string, handler *spec.ErrorHandler) {
-		if handler.HasProducer() {
-			add(workflow, handler.Spec)
+		for _, step := range handler.Steps() {
+			add(workflow, step)
 		}
 	}
 	for _, channel := range cfg.Channels {

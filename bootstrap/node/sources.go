@@ -3,12 +3,10 @@ package node
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/components"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
@@ -56,8 +54,7 @@ func (s *setup) volatileWarning(cfg *spec.Config, factory *components.Factory) s
 		for i := range channel.Workflows {
 			w := &channel.Workflows[i]
 			// By default a source is acknowledged early only while a standby is in sync.
-			if w.Acknowledge == spec.AcknowledgeEarly ||
-				mirrored && w.Acknowledge == spec.AcknowledgeByKind && earlyByDefault(factory, w, w.OnError, channel.OnError, cfg.OnError) {
+			if ack := w.Acknowledgement(factory.Traits, w.OnError, channel.OnError, cfg.OnError); ack.Always || ack.AfterResponse || mirrored && ack.Early {
 				early = append(early, w.ID)
 			}
 		}
@@ -71,20 +68,6 @@ func (s *setup) volatileWarning(cfg *spec.Config, factory *components.Factory) s
 	}
 	return fmt.Sprintf("cachesync.store=memory with early acknowledgement (workflow %s): acknowledged messages are in memory only, and are lost if "+
 		"all nodes stop or lose power; set cachesync.store=disk, or acknowledge: late", someOf(early))
-}
-
-// earlyByDefault is the rule of spec.AcknowledgeByKind: the source cannot redeliver, and no step answers it.
-func earlyByDefault(factory *components.Factory, w *spec.WorkflowConfig, handlers ...*spec.ErrorHandler) bool {
-	steps := []ports.Spec{w.Producer}
-	for _, service := range w.Services {
-		steps = append(steps, service.Spec)
-	}
-	for _, h := range handlers {
-		if h != nil && h.Spec.Node != nil {
-			steps = append(steps, h.Spec)
-		}
-	}
-	return factory.Traits(w.Consumer).Forgets && !slices.ContainsFunc(steps, func(step ports.Spec) bool { return factory.Traits(step).Answers })
 }
 
 // someOf lists the first few names.

@@ -94,6 +94,7 @@ func (p *proxy) Restrict(declared component.Capabilities) component.Capabilities
 		RemovesDuplicates: declared.RemovesDuplicates && now.RemovesDuplicates,
 		Fences:            declared.Fences && now.Fences,
 		Pure:              declared.Pure && now.Pure,
+		Replies:           declared.Replies && now.Replies,
 	}
 }
 

@@ -61,6 +61,8 @@ type Capabilities struct {
 	Fences bool `json:"fences,omitempty"`
 	// Pure: the service has no effect but its result, and uses no server, file or program.
 	Pure bool `json:"pure,omitempty"`
+	// Replies: the service or the producer calls [Host.Reply]. A sender that waits is then not acknowledged before its message is done.
+	Replies bool `json:"replies,omitempty"`
 }
 
 // Type is the type of an option's value.

@@ -46,7 +46,7 @@ func (m *Message) acknowledge(o Outcome) {
 		m.conclude(o)
 		return
 	}
-	m.awaitAny(Acknowledge{SenderError: m.policy.explain(m.senderError)}, func(e Event) {
+	m.awaitAny(m.acknowledgement(o), func(e Event) {
 		if e.Result == Halted {
 			m.note(NoteLeft, e.Err)
 			m.settleFailed(e.Err)

@@ -63,6 +63,8 @@ type Facts struct {
 	Dropping bool
 	// SentElsewhere says that another node has turned out to have produced the message.
 	SentElsewhere bool
+	// Responded says that a step has made a response, which has not been discarded.
+	Responded bool
 	// Blocked is not nil if an ordered workflow that stops has left an earlier message, which this one must not overtake.
 	Blocked error
 }
@@ -78,6 +80,8 @@ type Content struct {
 	// corrected. ByReference says that the content has stayed in the source.
 	Unreadable  error
 	ByReference bool
+	// OriginalLost says that a record does not contain the message as it was received.
+	OriginalLost bool
 }
 
 // Made is what a service has made of a message. It is a draft until Keep.

@@ -19,6 +19,8 @@ type failures struct {
 	// failed says that the message has been counted as failed. attempts counts its ways through the steps that no on-error has ended.
 	failed   bool
 	attempts int
+	// originalLost is Content.OriginalLost.
+	originalLost bool
 	// suspect says that it may be what crashes nodes.
 	suspect bool
 	// splitOff are its parts that have become messages of their own. diverted are the ids of those that an on-error has taken and that the
@@ -30,6 +32,8 @@ type failures struct {
 // attemptsBeforeStore is how often an owned message goes through a failing service before it is stored. With the pauses between them the
 // attempts take about a minute.
 const attemptsBeforeStore = 10
+
+var errOriginalLost = errors.New("it wants the message as it was received, which was not kept")
 
 // noteFailure counts a message once, however often it fails.
 func (m *Message) noteFailure(f *Failure) {
@@ -57,6 +61,7 @@ func (m *Message) divert(f *Failure, taken func(Outcome), untaken func(error)) {
 			return
 		}
 		h := handlers[i]
+		m.discardResponse()
 		if m.senderError = nil; m.policy.Source.Sender == SenderWantsResult && !h.Answers {
 			m.senderError = f
 		}
@@ -70,7 +75,11 @@ func (m *Message) divert(f *Failure, taken func(Outcome), untaken func(error)) {
 			m.store(f, next)
 			return
 		}
-		m.produce(&target{step: h.ID, handler: i, cause: f, refused: func(f *Failure) { next(f) }, taken: func() {
+		if h.Original && m.originalLost {
+			next(errOriginalLost)
+			return
+		}
+		m.produce(&target{step: h.ID, onError: h, handler: i, cause: f, refused: func(f *Failure) { next(f) }, taken: func() {
 			m.emit(Note{Kind: NoteOnError, Step: f.Step, Err: f.Err, Text: h.Path})
 			m.count(PartOnError, m.parts)
 			taken(Outcome{Kind: OnError, Err: f})

@@ -102,3 +102,11 @@ func parseFirstAttempt(id, meta string) *FirstAttempt {
 func (m *Message) repeatsAt(step string) bool {
 	return m.first != nil && m.first.Step == step && m.isWhole() && len(m.sizes) == 1 && m.sizes[0] == 1
 }
+
+// HandledID names a batch that the services of an on-error have made of the batch with this id. number counts from 1.
+func HandledID(id string, number int, forms ports.Forms) string {
+	if number == 1 {
+		return id
+	}
+	return batchID(id+"!error", number, forms)
+}

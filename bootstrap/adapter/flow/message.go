@@ -33,6 +33,8 @@ type origin struct {
 	receipt Receipt
 	// senderError is what the sender gets in place of its answer when an on-error or the store has the message.
 	senderError error
+	// responded says that a service which has finished has made the response that waits to be sent.
+	responded bool
 	// order is set if an operator has sent the message, separation while it is being split off another message.
 	order      *Order
 	separation *separation

@@ -48,6 +48,8 @@ type Source struct {
 	Redelivers bool
 	// EarlyAck says that the source is acknowledged before the work if another node has the message; with AlwaysEarly also if none has.
 	EarlyAck, AlwaysEarly bool
+	// EarlyResponse says that a response is sent after the service that has made it, and not at the end of the message.
+	EarlyResponse bool
 	// Shared says that other nodes consume from the source too, and any of them may get a redelivery. This node then keeps nothing of a
 	// message that it is not working on: an unfinished one goes back to the source, and a failed one to the master's store.
 	Shared bool
@@ -98,6 +100,8 @@ type ErrorPolicy struct {
 	UntilSuccess bool
 	// Pass says that a part which a service has failed continues with its error on it.
 	Pass bool
+	// Whole says that no part is split off a message, because an on-error wants the original or responds to the sender.
+	Whole bool
 }
 
 // Handler is an on-error: a producer, or the failed-message store.
@@ -106,6 +110,10 @@ type Handler struct {
 	ID, Path string
 	// Answers says that the producer sends an answer to the sender of the message.
 	Answers bool
+	// OnlyResponds says that the producer makes a response and keeps nothing, so it cannot take a message whose sender does not wait.
+	OnlyResponds bool
+	// Original says that it gets the message as it was received, HasServices that services run before the producer.
+	Original, HasServices bool
 }
 
 // StoreHandler is the failed-message store as an on-error.
@@ -155,9 +163,12 @@ func (m *Message) isPersistent() bool {
 	return m.policy.Errors.UntilSuccess && m.order == nil && !m.isWaitedFor()
 }
 
-// splits reports whether a failed part becomes a message of its own. It does not with on-error: source, which takes whole messages, nor
-// beside nodes of version 0.1.0, which would repeat the part with its parent.
-func (m *Message) splits() bool {
+// splits reports whether a failed part becomes a message of its own.
+func (m *Message) splits() bool { return m.tracksParts() && !m.policy.Errors.Whole }
+
+// tracksParts reports whether the parts of a message can end one by one. They cannot with on-error: source, which takes whole messages, nor
+// beside nodes of version 0.1.0, which would repeat a part with its parent.
+func (m *Message) tracksParts() bool {
 	return len(m.policy.Errors.Handlers) > 0 && !m.byReference && !m.policy.AllNodes && m.facts.Forms >= ports.PartForms
 }
 

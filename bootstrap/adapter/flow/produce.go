@@ -27,7 +27,8 @@ func (m *Message) isWhole() bool { return m.batch == 0 && !m.partly }
 // target is a producer that gets the remaining batches of a message.
 type target struct {
 	step string
-	// handler is that of Begin, cause that of Produce.
+	// onError is zero for the workflow's producer. handler is that of Begin, cause that of Produce.
+	onError Handler
 	handler int
 	cause   *Failure
 	// givenUp is set when the retries are used up after some parts were delivered. The remaining parts are split off with this failure.
@@ -51,6 +52,10 @@ func (m *Message) deliver() {
 func (m *Message) produce(t *target) {
 	send := func(Event) {
 		m.begin(Begin{Span: SpanProduce, OnError: t.isOnError(), Handler: t.handler})
+		if t.onError.Original {
+			m.send(t, 0)
+			return
+		}
 		m.nextBatch(t)
 	}
 	// The commit also covers the results of the services. They decide the numbers of the parts, so a window does not spare it then.
@@ -92,6 +97,11 @@ func (m *Message) nextBatch(t *target) {
 		}
 		return
 	}
+	m.produced(t)
+}
+
+// produced ends a produce that has delivered everything.
+func (m *Message) produced(t *target) {
 	m.expose(m.reach(t.isOnError()))
 	m.close(Close{Span: SpanProduce})
 	t.taken()
@@ -149,6 +159,8 @@ func (m *Message) send(t *target, try int) {
 		Duplicate: m.exposure.marks(t.isOnError()), MayLeave: !t.isOnError() && m.mayLeave(), Persistent: m.isPersistent(),
 	}
 	switch {
+	case t.onError.Original:
+		r.Original, r.Batch, r.ID = true, 0, m.id
 	case !t.isOnError() && m.repeatsAt(t.step):
 		r.ID, r.Place = m.first.MessageID, &m.first.Place
 	case t.isOnError() && m.first != nil && len(m.numbers) == 1: // an on-error gets a split-off part under the part's own id
@@ -167,7 +179,15 @@ func (m *Message) sent(t *target, e Event, try int) {
 			m.expose(m.reach(t.isOnError()))
 		}
 		m.interrupt(e)
-	case e.Result == OK, m.owned && errors.Is(e.Err, ports.ErrNobodyWaits):
+	case e.Result == OK && t.onError.OnlyResponds && !m.hasResponse():
+		if t.onError.HasServices {
+			m.expose(MaybeSent)
+		}
+		m.closeProduce()
+		t.refused(&Failure{Step: t.step, Err: errNobodyToAnswer})
+	case e.Result == OK && t.onError.Original:
+		m.produced(t)
+	case e.Result == OK, !t.onError.Original && m.owned && errors.Is(e.Err, ports.ErrNobodyWaits):
 		if e.Result != OK {
 			m.emit(Note{Kind: NoteNobodyWaits, Step: t.step})
 		}
@@ -180,7 +200,7 @@ func (m *Message) sent(t *target, e Event, try int) {
 	case errors.Is(e.Err, ports.ErrFenced):
 		m.emit(Note{Kind: NoteFenced, Step: t.step, Err: e.Err})
 		m.conclude(Outcome{Kind: Left, Err: Halt(e.Err)})
-	case !t.isOnError() && m.splits():
+	case !t.isOnError() && m.tracksParts():
 		m.sortParts(t, &Failure{Step: t.step, Err: e.Err}, try)
 	default:
 		m.sendFailed(t, &Failure{Step: t.step, Err: e.Err}, try)
@@ -200,7 +220,7 @@ func (m *Message) reasons(err error) []error {
 }
 
 // sortParts handles a batch that the receiver has refused in part. Delivered parts are done, parts whose content is at fault are split
-// off, and parts that a retry can help stay in the batch.
+// off if the policy allows it, and the others stay in the batch.
 func (m *Message) sortParts(t *target, f *Failure, try int) {
 	var refused []FailedPart
 	var leaving []int
@@ -209,7 +229,7 @@ func (m *Message) sortParts(t *target, f *Failure, try int) {
 		switch {
 		case reason == nil:
 			leaving = append(leaving, i)
-		case ports.IsContent(reason):
+		case ports.IsContent(reason) && m.splits():
 			leaving, refused = append(leaving, i), append(refused, FailedPart{Number: m.numbers[i], Index: i, Err: reason})
 		default:
 			stay.Failed[len(stay.Failed)] = reason
@@ -234,9 +254,10 @@ func (m *Message) sortParts(t *target, f *Failure, try int) {
 
 // sendFailed repeats the batch as long as that may help.
 func (m *Message) sendFailed(t *target, f *Failure, try int) {
-	// A receiver certainly has nothing only if it has refused the content of every part.
+	// A receiver certainly has nothing only if it has refused the content of every part. An on-error may have got other parts than these.
 	reasons := m.reasons(f.Err)
-	if slices.ContainsFunc(reasons, func(reason error) bool { return !ports.IsContent(reason) || ports.IsPartlyDelivered(reason) }) {
+	if t.onError.Original || t.onError.HasServices ||
+		slices.ContainsFunc(reasons, func(reason error) bool { return !ports.IsContent(reason) || ports.IsPartlyDelivered(reason) }) {
 		m.expose(m.reach(t.isOnError()))
 	}
 	usedUp := try >= m.policy.Retry.Max

@@ -61,12 +61,12 @@ type (
 		commit
 		Receipt Receipt
 	}
-	// Save takes a snapshot after a service and sends it to the mirror: with Whole even if it has not changed. It waits for the commit
-	// only after a checkpoint. The snapshot counts from the effect Advance.
+	// Save takes a snapshot after a service and sends it to the mirror: with Whole even if it has not changed. With Wait it waits for
+	// the commit. The snapshot counts from the effect Advance.
 	Save struct {
 		insert
-		Service int
-		Whole   bool
+		Service     int
+		Whole, Wait bool
 	}
 	// RecordProducing commits that a receiver may get the message.
 	RecordProducing struct{ call }
@@ -124,6 +124,8 @@ type (
 		// Cause is why the batch goes to an on-error; nil for the workflow's producer.
 		Cause *Failure
 		Batch int
+		// Original says that the message as it was received takes the place of the batch.
+		Original bool
 		// ID is the id of the batch. Place, if not nil, is that of its only part. Receivers derive the keys of parts from both.
 		ID    string
 		Place *Place
@@ -153,10 +155,12 @@ type (
 		// received, if that is known.
 		AfterServices bool
 	}
-	// Acknowledge settles the delivery as safe. SenderError, if not nil, is what its sender gets in place of an answer.
+	// Acknowledge settles the delivery as safe. SenderError, if not nil, is what its sender gets in place of an answer. With
+	// Response the sender gets the response that a step has made.
 	Acknowledge struct {
 		commit
 		SenderError error
+		Response    bool
 	}
 	// Pause waits before the next attempt. Err is why, and Try counts the pauses before this one.
 	Pause struct {

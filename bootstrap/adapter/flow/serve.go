@@ -99,6 +99,9 @@ func (m *Message) serve(try int) {
 // serviceFailed repeats the service as long as that may help.
 func (m *Message) serviceFailed(f *Failure, try int) {
 	m.close(Close{Span: SpanTrial})
+	if !m.responded {
+		m.discardResponse()
+	}
 	if !m.policy.ShouldRetry(f, try, m.isPersistent()) {
 		m.fail(f)
 		return
@@ -198,11 +201,12 @@ func (m *Message) keep(try int) {
 			m.advance()
 			return
 		}
-		m.await(Save{Service: m.next, Whole: m.mirrored != payloadCurrent}, func(e Event) { m.saved(e, try) })
+		r := Save{Service: m.next, Whole: m.mirrored != payloadCurrent, Wait: m.service().Checkpoint || m.respondsEarly()}
+		m.await(r, func(e Event) { m.saved(e, r.Wait, try) })
 	})
 }
 
-func (m *Message) saved(e Event, try int) {
+func (m *Message) saved(e Event, waited bool, try int) {
 	s := m.service()
 	switch e.Result {
 	case Failed:
@@ -224,10 +228,14 @@ func (m *Message) saved(e Event, try int) {
 	}
 	m.emit(Advance{Step: s.ID})
 	m.close(Close{Span: SpanTrial})
-	m.step, m.next, m.served, m.uncommitted = s.ID, m.next+1, false, !s.Checkpoint
+	m.step, m.next, m.served, m.uncommitted = s.ID, m.next+1, false, !waited
 	// An earlier master began no later service before this checkpoint was committed. A message from the store starts before its checkpoints.
 	if s.Checkpoint && (m.order == nil || m.order.Release) {
 		m.replayed = false
+	}
+	if m.responded = m.facts.Responded; waited && m.mirrored == payloadCurrent && m.respondsEarly() {
+		m.respond()
+		return
 	}
 	m.advance()
 }

@@ -353,7 +353,7 @@ func (m *Message) resume(r *Record) {
 		if m.fault == nil {
 			m.fault = e.Content.Unreadable
 		}
-		m.first = parseFirstAttempt(m.id, e.Content.FirstAttempt)
+		m.first, m.originalLost = parseFirstAttempt(m.id, e.Content.FirstAttempt), e.Content.OriginalLost
 		if m.suspect = m.policy.IsSuspect(r); m.suspect {
 			m.emit(AwaitStandby{})
 		}

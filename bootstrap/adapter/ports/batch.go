@@ -93,6 +93,15 @@ type BoundedCodec interface {
 	MarshalUpTo(batches []Batch, forms Forms, limit int64) ([]byte, error)
 }
 
+// OriginalCodec is a Codec whose payloads can contain a second one: that of the message as it was received. Unmarshal ignores it. It is
+// found by assertion.
+type OriginalCodec interface {
+	// WithOriginal appends original to a payload that has none.
+	WithOriginal(payload, original []byte) []byte
+	// Original returns what WithOriginal has appended, or nil.
+	Original(payload []byte) []byte
+}
+
 // CredentialCarrier is a Batch whose metadata may contain credentials of its sender. It is found by assertion.
 type CredentialCarrier interface {
 	// DropCredentials removes all credentials except those with these lower-case names, and reports whether it removed any.

@@ -43,6 +43,8 @@ type Traits struct {
 	Transient bool
 	// Answers is set for a component that sends an answer to the sender of the message, who waits for it.
 	Answers bool
+	// Responds is set for a service or a producer that may call Respond. OnlyResponds is set for a producer that does nothing else.
+	Responds, OnlyResponds bool
 	// Catches is set for a service or a producer that handles the errors on parts, as catch and reject_errored do.
 	Catches bool
 	// Gathers is how many messages may have to wait in a producer until their batch is full, see Gathering; 0 if it makes no batches.

@@ -1,6 +1,7 @@
 package simulation_test
 
 import (
+	"bytes"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -21,7 +22,10 @@ type part struct {
 }
 
 // batch is a ports.Batch that keeps places as the real one does.
-type batch struct{ List []part }
+type batch struct {
+	List    []part
+	respond func(ports.Response)
+}
 
 func (b *batch) Parts() int { return len(b.List) }
 func (b *batch) Err() error { return nil }
@@ -89,7 +93,7 @@ func (b *batch) Replace(with map[int][]ports.Batch) {
 func (b *batch) Copy() ports.Batch { return &batch{List: slices.Clone(b.List)} }
 
 // codec is a ports.Codec. With forgets it loses the key of a part's first attempt.
-type codec struct{ forgets bool }
+type codec struct{ forgets, losesOriginal bool }
 
 func (codec) Marshal(batches []ports.Batch, _ ports.Forms) ([]byte, error) {
 	return json.Marshal(batches)
@@ -98,6 +102,7 @@ func (codec) Forms([]byte) ports.Forms { return ports.NewestForms }
 
 func (c codec) Unmarshal(payload []byte) (batches []ports.Batch, err error) {
 	var all []*batch
+	payload, _, _ = bytes.Cut(payload, []byte("\n"))
 	err = json.Unmarshal(payload, &all)
 	for _, b := range all {
 		if c.forgets {

@@ -53,7 +53,7 @@ func (w *world) check() {
 // checkOrder checks all arrivals of one order.
 func (w *world) checkOrder(name string, arrivals []arrival) {
 	message := messageOf(name)
-	if len(arrivals) == 0 && !w.isFiltered(name) && !w.dropped[message] {
+	if len(arrivals) == 0 && !w.isFiltered(name) && !w.dropped[message] && !w.wasRefused(message) {
 		w.violate("loss: %s has not arrived", name)
 	}
 	var trail string
@@ -67,6 +67,9 @@ func (w *world) checkOrder(name string, arrivals []arrival) {
 	for i, a := range arrivals {
 		if !a.onError && a.trail != trail {
 			w.violate("content: %s has passed %q, want %q", name, a.trail, trail)
+		}
+		if a.onError && w.original && a.trail != "" {
+			w.violate("original: %s has reached the on-error after %q", name, a.trail)
 		}
 		for _, before := range arrivals[:i] {
 			own := !a.onError && !before.onError

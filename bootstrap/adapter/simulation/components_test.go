@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/wait"
+	"github.com/understudy-ha/understudy/profiler"
 )
 
 // factory makes the components of one master.
@@ -18,7 +19,10 @@ type factory struct{ *master }
 func (f factory) Check(ports.Spec) []error         { return nil }
 func (f factory) ChangeOver(context.Context) error { return nil }
 func (f factory) Close(context.Context) error      { return nil }
-func (f factory) Codec() ports.Codec               { return codec{forgets: f.world.mutation == newKeys} }
+
+func (f factory) Codec() ports.Codec {
+	return codec{forgets: f.world.mutation == newKeys, losesOriginal: f.world.mutation == lostOriginal}
+}
 
 func (f factory) Traits(s ports.Spec) (t ports.Traits) {
 	switch {
@@ -26,6 +30,8 @@ func (f factory) Traits(s ports.Spec) (t ports.Traits) {
 		t.Forgets, t.Transient = f.world.source == sender || f.world.source == socket, f.world.source == socket
 	case s.Type == "out" && f.world.gathers:
 		t.Gathers = 3
+	case s.Type == "reply" || s.Type == "again" || s.Type == "refuse":
+		t.Responds, t.OnlyResponds = true, s.Kind == profiler.KindProducer
 	}
 	return t
 }
@@ -37,10 +43,16 @@ func (f factory) Consumer(ports.Spec) (ports.Consumer, error) {
 	return &consumer{master: f.master}, nil
 }
 func (f factory) Service(s ports.Spec) (ports.Service, error) {
-	return service{master: f.master, id: s.ID}, nil
+	if f.Traits(s).Responds {
+		return responder{master: f.master, name: s.Type}, nil
+	}
+	return service{master: f.master, id: s.Type}, nil
 }
 
 func (f factory) Producer(s ports.Spec) (ports.Producer, error) {
+	if f.Traits(s).Responds {
+		return responder{master: f.master, name: s.Type}, nil
+	}
 	return &producer{master: f.master, onError: s.Type == "errors", turn: make(chan struct{}, 1)}, nil
 }
 
@@ -73,7 +85,9 @@ func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 func (c *consumer) next() *ports.Delivery {
 	w := c.master.world
 	defer w.lock()()
-	i := slices.IndexFunc(w.messages, func(m part) bool { return !w.acknowledged[m.Name] && !c.out[m.Name] })
+	i := slices.IndexFunc(w.messages, func(m part) bool {
+		return !w.acknowledged[m.Name] && !c.out[m.Name] && !time.Now().Before(w.resendAt[m.Name])
+	})
 	if i < 0 || c.master.dead {
 		return nil
 	}
@@ -83,11 +97,22 @@ func (c *consumer) next() *ports.Delivery {
 	}
 	c.out[m.Name], w.acknowledged[m.Name] = true, w.source == socket
 	w.logf(c.master, "deliver %s", m.Name)
-	return &ports.Delivery{MessageID: m.Name, Batch: &batch{List: []part{m}}, Settle: func(_ context.Context, failure error) error {
+	delivered, response := &batch{List: []part{m}}, ""
+	if c.master.waiting[m.Name] = w.source == sender; w.source == sender {
+		delivered.respond = func(r ports.Response) { response = string(r.Content) }
+	}
+	return &ports.Delivery{MessageID: m.Name, Batch: delivered, Settle: func(_ context.Context, failure error) error {
 		defer w.call(c.master, "settle %s: %v", m.Name, failure)()
 		if c.master.dead {
 			return errNodeGone
 		}
+		if response != "" {
+			w.noteResponse(m.Name, response)
+		}
+		if w.resendAt != nil { // the repeat of a stored message is refused at once, so no time would pass
+			w.resendAt[m.Name] = time.Now().Add(5 * time.Second)
+		}
+		delete(c.master.waiting, m.Name)
 		delete(c.out, m.Name)
 		w.acknowledged[m.Name] = w.acknowledged[m.Name] || failure == nil
 		w.givenBack[m.Name] = w.givenBack[m.Name] || failure != nil
@@ -101,7 +126,7 @@ type service struct {
 }
 
 func (s service) Close(context.Context) error { return nil }
-func (s service) Pure() bool                  { return s.id != "call" }
+func (s service) Pure() bool                  { return s.id != "call" && s.id != "note" }
 
 var (
 	errBad  = &ports.ContentError{Err: errors.New("bad content")}
@@ -119,6 +144,11 @@ func (s service) Process(ctx context.Context, given ports.Batch) (made []ports.B
 			made = append(made, &batch{List: slices.Clone(lines)})
 		}
 		return made, nil
+	case "note":
+		if w.fails("note", b.List[0].Name) {
+			return nil, errAway
+		}
+		return []ports.Batch{b}, nil
 	case "filter":
 		if b.List = slices.DeleteFunc(b.List, func(p part) bool { return w.isFiltered(p.Name) }); len(b.List) == 0 {
 			return nil, nil

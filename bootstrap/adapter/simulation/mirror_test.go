@@ -112,7 +112,7 @@ func (m *master) Receive(ctx context.Context, e ports.Entry) (bool, error) {
 }
 
 func (m *master) Step(ctx context.Context, id, step string, payload []byte, wait bool) (err error) {
-	if committed := m.send(cluster.Op{Kind: cluster.OpStepped, MessageID: id, Step: step, Payload: payload}); wait {
+	if committed := m.send(cluster.Op{Kind: cluster.OpStepped, MessageID: id, Step: step, Payload: payload}); wait && m.world.mutation != hastyReply {
 		_, err = committed(ctx)
 	}
 	return err

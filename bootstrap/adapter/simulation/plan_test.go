@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 )
 
 // The kinds of sources.
@@ -31,7 +32,11 @@ type plan struct {
 	retries bool
 	// idempotent says that the receiver removes duplicates, gathers that it gets several messages in one batch.
 	idempotent, gathers bool
-	messages            []part
+	// original says that the on-error wants the message as it was received.
+	original bool
+	// resendAt, if not nil, has the time before which a sender does not repeat a message.
+	resendAt map[string]time.Time
+	messages []part
 	// faultRate is the percentage of calls that fail. events has what happens at which call, counted through the run.
 	faultRate int
 	events    map[int]string

@@ -47,6 +47,9 @@ type world struct {
 	stored                                             []storedMessage
 	// corrected has the orders that an operator has corrected, long enough ago for the mirror to have the correction.
 	corrected map[string]bool
+	// responses has what the sender of a message has got, refusals the terms in which an on-error has responded to it.
+	responses map[string]string
+	refusals  map[string][]cluster.Term
 	// interrupted says that a master or the workflow has been stopped, crashed that the current master has crashed.
 	interrupted, crashed bool
 	violations           []string
@@ -61,6 +64,8 @@ type master struct {
 	cancel  context.CancelFunc
 	// dead says that the node has crashed: nothing that it does has an effect.
 	dead bool
+	// waiting has the messages whose senders wait for this master.
+	waiting map[string]bool
 }
 
 func (m *master) Context() context.Context { return m.ctx }
@@ -77,6 +82,9 @@ func (m *master) Write(line []byte) (int, error) {
 	defer m.world.lock()()
 	if bytes.Contains(line, []byte("illegal transition")) {
 		m.world.violate("illegal transition: %s", line)
+	}
+	if bytes.Contains(line, []byte("which was not kept")) {
+		m.world.violate("original: %s", line)
 	}
 	m.world.logf(m, "%s", bytes.TrimSpace(line))
 	return len(line), nil
@@ -152,6 +160,7 @@ func simulate(t *testing.T, p *plan, file string) *world {
 			plan: p, stores: [2]map[string]ports.Failed{{}, {}}, due: make(chan string, len(p.events)), draws: map[string]uint64{}, began: time.Now(),
 			acknowledged: map[string]bool{}, givenBack: map[string]bool{}, dropped: map[string]bool{},
 			operated: map[string]bool{}, failed: map[string]bool{}, corrected: map[string]bool{},
+			responses: map[string]string{}, refusals: map[string][]cluster.Term{},
 		}
 		w.promote(t, cfg)
 		if p.source == broker {
@@ -180,7 +189,7 @@ func simulate(t *testing.T, p *plan, file string) *world {
 func (w *world) promote(t *testing.T, cfg *spec.Config) {
 	t.Helper()
 	unlock := w.lock()
-	m := &master{world: w, term: cluster.Term{Number: 1, Node: "b"}}
+	m := &master{world: w, term: cluster.Term{Number: 1, Node: "b"}, waiting: map[string]bool{}}
 	if old := w.master; old != nil {
 		m.term.Number = old.term.Number + 1
 		m.term.Node = []string{"a", "b"}[m.term.Number%2]

@@ -83,11 +83,14 @@ func (h *ErrorHandler) withAllNodes(all bool) *ErrorHandler {
 		return nil
 	}
 	changed := *h
-	changed.Spec.AllNodes = all
+	changed.Spec.AllNodes, changed.Services = all, slices.Clone(h.Services)
+	for i := range changed.Services {
+		changed.Services[i].AllNodes = all
+	}
 	return &changed
 }
 
-// outerHandlers returns the producers in the on-errors of the adapter and its channels.
+// outerHandlers returns the components in the on-errors of the adapter and its channels.
 func (c *Config) outerHandlers() (specs []ports.Spec) {
 	handlers := []*ErrorHandler{c.OnError}
 	for _, channel := range c.Channels {
@@ -95,7 +98,7 @@ func (c *Config) outerHandlers() (specs []ports.Spec) {
 	}
 	for _, h := range handlers {
 		if h.HasProducer() && h.Spec.Node != nil {
-			specs = append(specs, h.Spec)
+			specs = append(specs, h.Steps()...)
 		}
 	}
 	return specs

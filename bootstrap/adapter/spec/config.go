@@ -4,6 +4,7 @@ package spec
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"time"
 
 	"gopkg.in/yaml.v3"
@@ -85,20 +86,6 @@ type Config struct {
 	// Secrets are the credentials that environment variables have put into included files, where components cannot recognize them.
 	Secrets []string
 }
-
-// ErrorHandler says what becomes of messages that have failed: one of its words, or the producer that Spec describes.
-type ErrorHandler struct {
-	// Store: the failed-message store takes them.
-	Store bool
-	// Source: they go back to where they came from, which delivers them again.
-	Source bool
-	// Pass: a part that a service has failed goes on to the next one with its error on it, as in Benthos.
-	Pass bool
-	Spec ports.Spec
-}
-
-// HasProducer reports whether failed messages go to a producer of their own.
-func (h *ErrorHandler) HasProducer() bool { return h != nil && !h.Store && !h.Source && !h.Pass }
 
 // FailedConfig bounds the failed-message store. A message that would exceed a limit is not stored, and so not
 // acknowledged.
@@ -215,7 +202,7 @@ func Check(cfg *Config, factory ports.Factory) error {
 	if errors.Join(faults...) != nil {
 		return errors.Join(faults...)
 	}
-	faults = checkStreams(cfg, factory)
+	faults = append(checkStreams(cfg, factory), checkResponses(cfg, factory)...)
 	for _, spec := range cfg.ForAllNodes().outerHandlers() {
 		found, err := checkSpec(factory, spec)
 		faults = append(append(faults, found...), err)
@@ -231,7 +218,9 @@ func checkSpec(factory ports.Factory, spec ports.Spec) (faults []error, err erro
 // Specs yields every component, in the order of the file. It leaves out those that are missing or have no type: Load has reported them.
 func (c *Config) Specs(all func(ports.Spec) bool) {
 	yield := func(s ports.Spec) bool { return s.Node == nil || s.Type == "" || all(s) }
-	optional := func(h *ErrorHandler) bool { return !h.HasProducer() || yield(h.Spec) }
+	optional := func(h *ErrorHandler) bool {
+		return !slices.ContainsFunc(h.Steps(), func(s ports.Spec) bool { return !yield(s) })
+	}
 	if !optional(c.OnError) {
 		return
 	}

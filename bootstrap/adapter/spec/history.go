@@ -1,7 +1,9 @@
 package spec
 
 import (
-	"regexp"
+	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"gopkg.in/yaml.v3"
 )
@@ -22,7 +24,13 @@ const (
 // maxTrackedKeys is how many business keys a workflow may have.
 const maxTrackedKeys = 16
 
-var keyName = regexp.MustCompile(`^[\pL\pN_][\pL\pN_.-]{0,63}$`)
+// isKeyName reports whether a text has 1 to 64 letters, digits, dots, - and _, and begins with neither a dot nor a -.
+func isKeyName(name string) bool {
+	other := func(c rune) bool {
+		return !unicode.IsLetter(c) && !unicode.IsNumber(c) && !strings.ContainsRune("_.-", c)
+	}
+	return name != "" && name[0] != '.' && name[0] != '-' && utf8.RuneCountInString(name) <= 64 && !strings.ContainsFunc(name, other)
+}
 
 // history reads the settings history and track of a workflow whose consumer has been read.
 func (r *reader) history(w *WorkflowConfig, v values, path string) {
@@ -47,7 +55,7 @@ func (r *reader) history(w *WorkflowConfig, v values, path string) {
 	track.Content = nil
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		name := n.Content[i]
-		if name.Kind != yaml.ScalarNode || !keyName.MatchString(name.Value) {
+		if name.Kind != yaml.ScalarNode || !isKeyName(name.Value) {
 			r.fault(name, path, "%s is not allowed as the name of a key; want at most 64 letters, digits, dots, - and _", show(name))
 			continue
 		}

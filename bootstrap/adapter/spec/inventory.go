@@ -20,8 +20,8 @@ func (c *Config) Components() []Component {
 	}
 	spec := func(s ports.Spec, parent string) { add(s.Kind, s.ID, s.Type, parent+"/"+s.ID) }
 	onError := func(h *ErrorHandler, parent string) {
-		if h.HasProducer() {
-			spec(h.Spec, parent)
+		for _, s := range h.Steps() {
+			spec(s, parent)
 		}
 	}
 	add(profiler.KindAdapter, c.ID, "adapter", c.ID)

@@ -114,8 +114,9 @@ func (r *reader) workflow(n *yaml.Node, place, path string, ids *names) Workflow
 	}
 	w.Producer = r.required(n, v, path, "producer", profiler.KindProducer, place, steps)
 	restoreFile()
-	if w.OnError = r.onError(v, path, place); w.OnError.HasProducer() {
-		r.unique(steps, w.OnError.Spec.ID, nil, v["on-error"], path+".on-error", "step")
+	w.OnError = r.onError(v, path, place)
+	for _, s := range w.OnError.Steps() {
+		r.unique(steps, s.ID, nil, v["on-error"], path+".on-error", "step")
 	}
 	if r.word(v, path, "nodes", "master", "all") == "all" {
 		r.checkAllNodes(&w, v, path)
@@ -132,13 +133,15 @@ func (r *reader) service(n *yaml.Node, path string, i int, place string, steps m
 	}
 	spec, v := r.component(n, named, profiler.KindService, place, fmt.Sprintf("service-%d", i+1), "id", "checkpoint")
 	r.unique(steps, spec.ID, v["id"], n, path, "step")
-	s := ServiceConfig{Spec: spec}
-	if c, ok := v["checkpoint"]; ok {
-		if c.Kind != yaml.ScalarNode || c.Tag != "!!bool" || c.Decode(&s.Checkpoint) != nil {
-			r.fault(c, path+".checkpoint", "%s is not allowed; want true or false", show(c))
-		}
+	return ServiceConfig{Spec: spec, Checkpoint: r.flag(v, path, "checkpoint")}
+}
+
+// flag reads a setting that is false by default.
+func (r *reader) flag(v values, path, key string) (set bool) {
+	if n, ok := v[key]; ok && (n.Kind != yaml.ScalarNode || n.Tag != "!!bool" || n.Decode(&set) != nil) {
+		r.fault(n, path+"."+key, "%s is not allowed; want true or false", show(n))
 	}
-	return s
+	return set
 }
 
 // idOf returns the id of a mapping as it stands there; empty if it has none.
@@ -162,37 +165,6 @@ func (r *reader) required(at *yaml.Node, v values, path, key string, kind profil
 	spec, own := r.component(n, path+"."+key, kind, place, key, "id")
 	r.unique(steps, spec.ID, own["id"], n, path+"."+key, "step")
 	return spec
-}
-
-// The words that on-error can have in place of a producer.
-const (
-	WordStore  = "store"
-	WordSource = "source"
-	WordPass   = "pass"
-)
-
-func (r *reader) onError(v values, path, place string) *ErrorHandler {
-	n, ok := v["on-error"]
-	if !ok {
-		return nil
-	}
-	if n.Kind == yaml.ScalarNode {
-		switch n.Value {
-		case WordStore:
-			return &ErrorHandler{Store: true}
-		case WordSource:
-			return &ErrorHandler{Source: true}
-		case WordPass:
-			return &ErrorHandler{Pass: true}
-		}
-	}
-	if n.Kind != yaml.MappingNode {
-		r.fault(n, path+".on-error", "%s is not allowed; want store (the failed-message store), or a producer, such as {fs: {...}}; "+
-			"or source, which gets the message back, or pass, which lets it go on with its error on it", show(n))
-		return nil
-	}
-	spec, _ := r.component(n, path+".on-error", profiler.KindProducer, place, "on-error", "id")
-	return &ErrorHandler{Spec: spec}
 }
 
 // component reads a mapping with the component's type as the one key that is not the engine's own.

@@ -11,7 +11,7 @@ import (
 func checkStreams(cfg *Config, factory ports.Factory) (faults []error) {
 	for _, channel := range cfg.Channels {
 		for _, w := range channel.Workflows {
-			if w.Consumer.Node == nil || w.Consumer.Type == "" || !streams(factory, w.Consumer) {
+			if w.Consumer.Node == nil || w.Consumer.Type == "" || !traitsOf(factory, w.Consumer).Streams {
 				continue
 			}
 			fault := func(at ports.Spec, text string) {
@@ -20,7 +20,7 @@ func checkStreams(cfg *Config, factory ports.Factory) (faults []error) {
 			if len(w.Services) > 0 {
 				fault(w.Consumer, "there can be no services, because they would not get the content; remove them, or read the file as records")
 			}
-			if w.Producer.Node != nil && w.Producer.Type != "" && !streams(factory, w.Producer) {
+			if w.Producer.Node != nil && w.Producer.Type != "" && !traitsOf(factory, w.Producer).Streams {
 				fault(w.Producer, "the producer must be fs, sftp, ftp or s3, without append and collect, and its name cannot depend on the content")
 			}
 			if !w.LeavesInSource() {
@@ -36,8 +36,8 @@ func (c *WorkflowConfig) LeavesInSource() bool {
 	return c.Acknowledge != AcknowledgeEarly && c.OnTakeover == TakeoverReplay
 }
 
-func streams(factory ports.Factory, spec ports.Spec) bool {
+func traitsOf(factory ports.Factory, spec ports.Spec) ports.Traits {
 	var panicked error // building the component reports it
 	defer ports.Recover("reading of "+spec.Path, &panicked)
-	return factory.Traits(spec).Streams
+	return factory.Traits(spec)
 }

@@ -167,7 +167,7 @@ func (t *task) save(r flow.Save) flow.Event {
 		payload = nil
 	}
 	refused, err := l.writer.Try(l.ctx, t.id, "stepped", func(ctx context.Context) error {
-		return l.term.Mirror.Step(ctx, t.id, s.ID, payload, s.Checkpoint)
+		return l.term.Mirror.Step(ctx, t.id, s.ID, payload, r.Wait)
 	})
 	if refused != nil {
 		return flow.Event{Result: flow.Refused, Err: refused}

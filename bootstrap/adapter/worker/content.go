@@ -24,6 +24,8 @@ type content struct {
 	original, saved, latest snapshot
 	step                    string
 	draft                   draft
+	// forOnError is the encoded message as it was received, with only the credentials that an on-error reads. It is nil unless one wants it.
+	forOnError []byte
 }
 
 // snapshot is a message at one moment: either encoded, or the batches themselves, which the message copies before it changes them. The
@@ -56,6 +58,7 @@ func (t *task) load(r flow.Load) flow.Event {
 	}
 	t.setScope()
 	loaded := flow.Content{Sizes: sizes(c.batches), Forms: c.forms, FirstAttempt: c.batches[0].Meta(flow.MetaFirstAttempt)}
+	loaded.OriginalLost = !t.loadOriginal()
 	if b, is := c.batches[0].(standIn); is && c.step == "" {
 		loaded.Unreadable, loaded.ByReference = b.Unreadable(), b.ByReference()
 	}
@@ -81,7 +84,7 @@ func (t *task) loadDelivery() (err error) {
 		return fmt.Errorf("encode for the mirror: %w", err)
 	}
 	c.original = c.saved
-	return nil
+	return t.keepOriginal()
 }
 
 // begin makes a batch the payload, and takes the first snapshot.
@@ -122,7 +125,8 @@ func (c *content) takeSnapshot() (err error) {
 	}
 	defer ports.Recover("encoding for the mirror", &err)
 	c.latest = snapshot{}
-	if c.latest.encoded, err = codec.MarshalUpTo(c.batches, c.forms, c.term.MaxMirrored); errors.Is(err, ports.ErrPayloadTooLarge) {
+	payload, err := codec.MarshalUpTo(c.batches, c.forms, c.term.MaxMirrored-int64(len(c.forOnError)))
+	if c.latest.encoded = c.withOriginal(payload); errors.Is(err, ports.ErrPayloadTooLarge) {
 		c.latest, c.shared = snapshot{batches: c.batches}, true
 	}
 	return err
@@ -136,7 +140,8 @@ func (c *content) encode(s snapshot) (payload []byte, err error) {
 		return s.encoded, nil
 	}
 	defer ports.Recover("encoding for the mirror", &err)
-	return c.term.Codec.Marshal(s.batches, c.forms)
+	payload, err = c.term.Codec.Marshal(s.batches, c.forms)
+	return c.withOriginal(payload), err
 }
 
 // size is that of the encoded message, 0 if it has not been encoded.

@@ -67,7 +67,7 @@ func (t *task) perform(request flow.Request) flow.Event {
 	case flow.Store:
 		return t.store(&r)
 	case flow.Acknowledge:
-		return t.acknowledge(r.SenderError)
+		return t.acknowledge(r)
 	case flow.Pause:
 		return t.pause(r)
 	}
@@ -96,6 +96,8 @@ func (t *task) apply(effect flow.Effect) {
 		table.Park(t.id, l.Workflow.Config.ID, t.takeSettle())
 	case flow.GiveBack:
 		t.giveBack(e.Err)
+	case flow.DiscardResponse:
+		t.response.made.Store(nil)
 	case flow.RememberReturned:
 		table.RememberReturned(t.id)
 	case flow.RecordSplit:

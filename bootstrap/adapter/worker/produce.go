@@ -44,26 +44,42 @@ func (t *task) produce(r *flow.Produce) flow.Event {
 }
 
 // label returns the batch of a produce with the metadata that the engine sets.
-func (t *task) label(r *flow.Produce) ports.Batch {
+func (t *task) label(r *flow.Produce) (b ports.Batch, err error) {
 	if r.Cause != nil {
 		t.content.unshare() // the metadata for the on-error must not get into the snapshot
 	}
-	b := t.content.batches[r.Batch]
+	if !r.Original {
+		b = t.content.batches[r.Batch]
+	} else if b, err = t.content.originalBatch(); err != nil {
+		return nil, err
+	}
 	if r.Place != nil {
 		b.SetPlace(r.Place.Index, r.Place.Total)
 	}
-	b.SetMeta(ports.MetaMessageID, r.ID)
-	b.SetMeta(ports.MetaTerm, t.loop.term.name)
-	if r.Duplicate {
-		b.SetMeta(ports.MetaPossibleDuplicate, "true")
-	}
+	t.stamp(b, r.ID, r.Duplicate)
 	if r.Cause != nil {
 		b.ClearErr()
 		dropCredentials(b, t.loop.Workflow.Credentials.readOnError)
 		b.SetMeta(ports.MetaError, r.Cause.Reason())
 		b.SetMeta(ports.MetaErrorStep, r.Cause.Step)
 	}
-	return b
+	return b, nil
+}
+
+// stamp sets the metadata by which a receiver recognises a repeat and an old master.
+func (t *task) stamp(b ports.Batch, id string, duplicate bool) {
+	b.SetMeta(ports.MetaMessageID, id)
+	b.SetMeta(ports.MetaTerm, t.loop.term.name)
+	if duplicate {
+		b.SetMeta(ports.MetaPossibleDuplicate, "true")
+	}
+}
+
+func (t *task) callProducer(ctx context.Context, r *flow.Produce, b ports.Batch) error {
+	if ctx = t.response.in(ctx); len(t.producer.Services) > 0 {
+		return t.serveAndProduce(ctx, r, b)
+	}
+	return t.producer.Produce(ctx, b)
 }
 
 // produceOnce calls the producer, for at most retry.timeout.
@@ -73,13 +89,17 @@ func (t *task) produceOnce(ctx context.Context, r *flow.Produce) (err error) {
 			err = fmt.Errorf("panicked: %v", fault)
 		}
 	}()
-	b, limit := t.label(r), t.loop.Workflow.Config.Retry.Timeout
+	b, err := t.label(r)
+	if err != nil {
+		return err
+	}
+	limit := t.loop.Workflow.Config.Retry.Timeout
 	if limit == 0 {
-		return t.producer.Produce(ctx, b)
+		return t.callProducer(ctx, r, b)
 	}
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	if err = t.producer.Produce(limited, b); err == nil || limited.Err() == nil || ctx.Err() != nil {
+	if err = t.callProducer(limited, r, b); err == nil || limited.Err() == nil || ctx.Err() != nil {
 		return err
 	}
 	late := fmt.Errorf("not produced within %s, which is retry.timeout", limit)

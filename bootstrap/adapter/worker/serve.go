@@ -21,7 +21,7 @@ func (t *task) serve(r flow.Serve) flow.Event {
 	}
 	t.progress.setStep(&s.ID)
 	start := t.watch.Start(&s.Probe)
-	made, err := process(t.worker.ctx, s.Service, t.attempt(r.Service, r.Attempt), c.batches, c.shared)
+	made, err := process(t.response.in(t.worker.ctx), s.Service, t.attempt(r.Service, r.Attempt), c.batches, c.shared)
 	if w.Policy.Errors.Pass {
 		made.Failed = nil // failed parts continue with their errors on them
 	}
@@ -56,7 +56,7 @@ func (t *task) servePart(r flow.ServePart) flow.Event {
 	}
 	r.Attempt.Before += r.Part.Index
 	part := []ports.Batch{t.content.failedPart(r.Part.Number)}
-	made, err := process(t.worker.ctx, t.loop.Workflow.Services[r.Service].Service, t.attempt(r.Service, r.Attempt), part, false)
+	made, err := process(t.response.in(t.worker.ctx), t.loop.Workflow.Services[r.Service].Service, t.attempt(r.Service, r.Attempt), part, false)
 	if err == nil && len(made.Failed) == 0 {
 		t.content.draft.replace(r.Part.Number, made.batches)
 		return flow.Event{}

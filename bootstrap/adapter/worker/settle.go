@@ -28,7 +28,7 @@ func (t *task) takeSettle() inflight.Settle {
 }
 
 // acknowledge performs flow.Acknowledge. If the source cannot be reached, it delivers the message again, and the mirror recognises the id.
-func (t *task) acknowledge(senderError error) flow.Event {
+func (t *task) acknowledge(r flow.Acknowledge) flow.Event {
 	l := t.loop
 	// Without a mirror and without redelivery no other node will ever have the message, so the gate need not be asked.
 	if !l.countOnly() || !l.Workflow.Policy.Source.Transient {
@@ -38,7 +38,10 @@ func (t *task) acknowledge(senderError error) flow.Event {
 	}
 	ctx, cancel := l.lingering()
 	defer cancel()
-	if err := t.takeSettle()(ctx, senderError); err != nil {
+	if r.Response {
+		t.response.send(*t.response.made.Load())
+	}
+	if err := t.takeSettle()(ctx, r.SenderError); err != nil {
 		l.Workflow.Stats.Failure(err)
 		l.Workflow.Log.Warn("a finished message could not be acknowledged to its source", "message-id", t.id, "error", err)
 	}

@@ -27,7 +27,8 @@ type task struct {
 	// cameFrom is the id of the message that this one came from, for log lines.
 	cameFrom string
 	// settle ends the delivery; nil if there is none, or no longer.
-	settle inflight.Settle
+	settle   inflight.Settle
+	response *response
 
 	message *flow.Message
 	// request is what the message waits for. answer is not nil if that request has been sent to the mirror ahead of its turn.
@@ -64,6 +65,9 @@ func (l *Loop) newTask(id string) *task {
 func (l *Loop) deliveryTask(d *ports.Delivery) *task {
 	t := l.newTask(d.MessageID)
 	t.delivery, t.digest, t.settle, t.content.rewinds = d, d.Digest, d.Settle, l.rewinds
+	if l.Workflow.Responds {
+		t.response = newResponse(d.Batch)
+	}
 	return t
 }
 
@@ -209,6 +213,7 @@ func (t *task) facts() flow.Facts {
 		Forms: l.term.Understood(), Unmirrored: l.term.Unmirrored,
 		Standby: l.Workflow.Policy.Source.EarlyAck && l.term.hasStandby(), Continues: l.continues(),
 		Idempotent: l.Workflow.Producer.Idempotent(), Dropping: t.dropping() != nil, SentElsewhere: t.claim != nil && t.claim.SentElsewhere(),
+		Responded: t.response.isMade(),
 	}
 	if l.blocked.Load() {
 		f.Blocked = l.stopping()

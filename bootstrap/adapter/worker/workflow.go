@@ -31,8 +31,10 @@ type Workflow struct {
 	// OnErrors has the producer of each of Policy.Errors.Handlers; nil for the store.
 	OnErrors []*Producer
 	// Gathers is the trait of the producer.
-	Gathers     int
-	Credentials Credentials
+	Gathers int
+	// Responds says that a step or an on-error may make a response, KeepsOriginal that an on-error wants the message as it was received.
+	Responds, KeepsOriginal bool
+	Credentials             Credentials
 	// Tracker may be nil.
 	Tracker ports.Tracker
 }
@@ -57,6 +59,8 @@ type Service struct {
 type Producer struct {
 	ports.Producer
 	Step
+	// Services are those of an on-error.
+	Services []Service
 }
 
 // producer returns the producer of a flow.SpanProduce.
@@ -73,5 +77,5 @@ func (w *Workflow) mayRewind() bool {
 	p := &w.Policy
 	hooked := w.Step.Hook != nil || w.Producer.Hook != nil || // the changes of an agent must not get into the snapshot
 		slices.ContainsFunc(w.Services, func(s Service) bool { return s.Hook != nil })
-	return hooked || p.Retry.Services || p.Source.EarlyAck || p.Source.Transient || len(p.Errors.Handlers) > 0
+	return hooked || p.Retry.Services || p.Source.EarlyAck || p.Source.EarlyResponse || p.Source.Transient || len(p.Errors.Handlers) > 0
 }

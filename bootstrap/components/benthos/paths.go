@@ -1,63 +1,55 @@
 package benthos
 
 import (
-	"strings"
+	"net/http"
 
-	"github.com/gorilla/mux"
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
 )
 
-// Path is a path on the shared HTTP server that a component wants.
+// Path is a route that a component wants on a server which it may share.
 type Path struct {
-	Text string
+	httpserver.Route
 	Line int
-}
-
-// Shape is the same for paths that fit the same requests, whatever their variables are called: {id}, {id:[0-9]{3}}.
-func (p Path) Shape() string {
-	var shape strings.Builder
-	depth, named := 0, false
-	for _, c := range p.Text {
-		switch c {
-		case '{':
-			depth++
-			named = depth == 1 // deeper ones are of a pattern
-		case '}':
-			depth--
-			named = false
-		case ':':
-			named = false
-		}
-		if !named || c == '{' {
-			shape.WriteRune(c)
-		}
-	}
-	return shape.String()
+	// Address is "" for the server of the adapter. TLS has the names of the component's files for it.
+	Address, TLS string
 }
 
 // defaultPaths are what http_server components are served at if they do not say.
 var defaultPaths = map[Kind]string{KindInput: "/post", KindOutput: "/get"}
 
-// Paths returns the paths of the http_server components without an address in a resolved node. The default paths for websockets and
-// streams are left out: they are the same for all components, and seldom used.
+// Paths returns the paths of the http_server components in a resolved node, except those with a server of their own. The default paths
+// for websockets and streams are left out: they are the same for all components, and seldom used.
 func Paths(kind Kind, node *yaml.Node) (paths []Path) {
 	for key, value := range within(node) {
-		if key.Value != "http_server" || value.Kind != yaml.MappingNode || hasText(value, "address") {
+		if key.Value != "http_server" || value.Kind != yaml.MappingNode {
 			continue
 		}
-		main := Path{Text: defaultPaths[kind], Line: key.Line}
-		for option, path := range document.Pairs(value) {
-			switch option.Value {
-			case "path":
-				main = Path{Text: path.Value, Line: path.Line}
-			case "ws_path", "stream_path":
-				paths = append(paths, Path{Text: path.Value, Line: path.Line})
+		options := map[string]yaml.Node{"path": {Value: defaultPaths[kind], Line: key.Line}}
+		for option, value := range document.Pairs(value) {
+			options[option.Value] = *value
+		}
+		address := options["address"].Value
+		if address != "" && (kind != KindInput || !httpserver.IsShareable(address)) {
+			continue
+		}
+		add := func(option string, verbs ...string) {
+			if path := options[option]; path.Value != "" {
+				tls := options["cert_file"].Value + "\n" + options["key_file"].Value + "\n" + options["client_ca_file"].Value
+				paths = append(paths, Path{httpserver.NewRoute(path.Value, verbs...), path.Line, address, tls})
 			}
 		}
-		paths = append(paths, main)
+		if address == "" || !httpserver.Hides(address, options["path"].Value, options["ws_path"].Value) {
+			add("ws_path")
+		}
+		add("stream_path")
+		var verbs []string // an output takes every method
+		if listed := options["allowed_verbs"]; kind == KindInput && (listed.Decode(&verbs) != nil || verbs == nil) {
+			verbs = []string{http.MethodPost}
+		}
+		add("path", verbs...)
 	}
 	return paths
 }
@@ -92,6 +84,3 @@ func Listeners(node *yaml.Node) (found []Listener) {
 	}
 	return found
 }
-
-// Fault says what is wrong with a path, nil for nothing. Benthos would not say it, and answer 404.
-func (p Path) Fault() error { return httpserver.Route(mux.NewRouter(), p.Text).GetError() }

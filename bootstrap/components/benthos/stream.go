@@ -130,7 +130,7 @@ func (s *stream) HandleFunc(path string, handler func(http.ResponseWriter, *http
 		close(s.started)
 	default:
 		s.ownReady = s.ownReady && path != readyPath
-		s.mux.Handle(path, http.HandlerFunc(handler))
+		s.mux.Handle(httpserver.NewRoute(path), http.HandlerFunc(handler))
 	}
 }
 

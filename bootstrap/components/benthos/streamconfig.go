@@ -53,7 +53,7 @@ func (r *Runtime) streamConfig(section string, node *yaml.Node, needs []resource
 		lists[kindInput] = append(lists[kindInput], map[string]any{"label": pipe, "inproc": pipe})
 	case sectionOutput:
 		sections[sectionInput] = ours
-		d.servesReady = slices.ContainsFunc(Paths(KindOutput, node), func(path Path) bool { return path.Text == readyPath })
+		d.servesReady = slices.ContainsFunc(Paths(KindOutput, node), func(path Path) bool { return path.Address == "" && path.Path == readyPath })
 	case sectionNone:
 		sections = map[string]any{"metrics": ours, sectionInput: ours, sectionOutput: nothing}
 	default: // a resource, in a stream that carries nothing

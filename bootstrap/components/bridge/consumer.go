@@ -75,10 +75,8 @@ func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 	if c.in.Unnamed {
 		delivery.MessageID, delivery.Digest = "", ""
 	}
-	if from.Reply != nil {
-		var replies *service.SyncResponseStore
-		parts, replies = parts.WithSyncResponseStore()
-		delivery.Settle = c.replier(replies, from.Reply, delivery.Settle)
+	if from.Reply != nil || from.Respond != nil {
+		parts, delivery.Settle = c.replier(parts, from, delivery.Settle)
 	}
 	if component.IsContent(from.Fault) && len(parts) == 1 { // or a retry would take what could not be read for the content
 		parts[0].MetaSetMut(message.MetaUnreadable, message.UnreadableMark(from.Parts[0].Content, from.Fault))
@@ -103,12 +101,23 @@ func Import(parts []*component.Message) service.MessageBatch {
 	return messages
 }
 
-// replier passes the replies to a consumer before it acknowledges a message.
+// replier returns parts that steps can reply to, and a settle that passes the response or the replies to the consumer before it
+// acknowledges the message.
 func (c *consumer) replier(
-	replies *service.SyncResponseStore, reply func(context.Context, []*component.Message), settle func(context.Context, error) error,
-) func(context.Context, error) error {
-	return func(ctx context.Context, failure error) error {
-		if messages := slices.Concat(replies.Read()...); failure == nil && len(messages) > 0 {
+	parts service.MessageBatch, from *component.Delivery, settle func(context.Context, error) error,
+) (service.MessageBatch, func(context.Context, error) error) {
+	parts, replies := parts.WithSyncResponseStore()
+	var made atomic.Pointer[ports.Response]
+	message.AttachResponder(parts, func(response ports.Response) { made.Store(&response) })
+	reply, respond := from.Reply, from.Respond // from has the content, which the engine may be done with long before
+	return parts, func(ctx context.Context, failure error) error {
+		switch response, messages := made.Load(), slices.Concat(replies.Read()...); {
+		case failure != nil:
+		case response != nil && respond != nil:
+			respond(component.Response(*response))
+		case response != nil:
+			reply(c.in.Export(ctx, service.MessageBatch{service.NewMessage(response.Content)}))
+		case len(messages) > 0 && reply != nil:
 			reply(c.in.Export(ctx, messages))
 		}
 		return settle(ctx, failure)

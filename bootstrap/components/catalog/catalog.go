@@ -49,6 +49,7 @@ func Guarantees(can component.Capabilities) (words []string) {
 		{can.RemovesDuplicates, "removes duplicates"},
 		{can.Fences, "fences old masters"},
 		{can.Pure, "has no side effects"},
+		{can.Replies, "replies to the sender"},
 	} {
 		if capability.declared {
 			words = append(words, capability.text)

@@ -17,7 +17,10 @@ func fileDefinitions(server []component.Option) object {
 	workflow["anyOf"] = []any{object{"required": []string{"consumer", "producer"}}, object{"required": []string{"benthos"}}}
 	return object{
 		"id": described(scalar, "A name without spaces and /."),
-		"on-error": described(orVariable(object{"enum": []string{"store", "source", "pass"}}, ref("producer")),
+		"on-error": described(orVariable(object{"enum": []string{"store", "source", "pass"}}, ref("producer"), mapping(object{
+			"original": object{"type": "boolean", "description": "Handle the message as it was received."},
+			"services": listOf(ref("service")), "producer": ref("producer"),
+		}, "producer")),
 			"What happens to a message that has failed. The nearest setting counts."),
 		"adapter": mapping(object{
 			"id": ref("id"), "on-error": ref("on-error"), "channels": listOf(ref("channel")),

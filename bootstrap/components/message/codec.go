@@ -142,7 +142,7 @@ func (Codec) Parts(data []byte) (n int) {
 }
 
 // fields calls see with the value of each length-delimited field with this number, up to the first error.
-func fields(data []byte, number protowire.Number, see func([]byte) error) error { //nolint:unparam // two fields have the same number
+func fields(data []byte, number protowire.Number, see func([]byte) error) error {
 	for len(data) > 0 {
 		found, kind, n := protowire.ConsumeTag(data)
 		if n < 0 {

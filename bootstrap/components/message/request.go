@@ -28,3 +28,32 @@ func RequestOf(batch ports.Batch) (Request, bool) {
 	found, is := own.FirstContext().Value(requestKey{}).(Request)
 	return found, is
 }
+
+var _ ports.Request = (*Batch)(nil)
+
+type responderKey struct{}
+
+// AttachResponder replaces each part by one that has the way back to its sender; see ports.Request.
+func AttachResponder(parts service.MessageBatch, respond func(ports.Response)) {
+	for i, part := range parts {
+		parts[i] = withValue(part, responderKey{}, respond)
+	}
+}
+
+// Responder implements ports.Request. If an input has put several requests into the batch, each gets the response.
+func (b *Batch) Responder() func(ports.Response) {
+	var all []func(ports.Response)
+	for _, part := range b.messages {
+		if respond, is := part.Context().Value(responderKey{}).(func(ports.Response)); is {
+			all = append(all, respond)
+		}
+	}
+	if all == nil {
+		return nil
+	}
+	return func(response ports.Response) {
+		for _, respond := range all {
+			respond(response)
+		}
+	}
+}

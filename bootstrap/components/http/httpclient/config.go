@@ -12,12 +12,19 @@ import (
 
 // config is what a Client is made from.
 type config struct {
-	// url is the source of the option, and address the same with escaping. url and the values of headers are templates.
+	// url is the source of the option, and address the same with escaping. url, verb and the values of headers are templates.
 	url      string
 	address  urlTemplate
 	verb     string
 	headers  map[string]string
 	metadata httpmeta.Filter
+	// bodyVerbs, if not empty, are the methods that have a body.
+	bodyVerbs []string
+	// allHeaders, if not nil, names the metadata for every header of an answer, and separator joins the values of one.
+	allHeaders *httpmeta.Names
+	separator  string
+	// wholeAnswer: a multipart answer stays one part.
+	wholeAnswer bool
 	// extract selects the headers of an answer that become metadata.
 	extract  httpmeta.Filter
 	security security
@@ -34,6 +41,7 @@ type config struct {
 	followRedirects       bool
 	// backoffOn, dropOn and successfulOn are status codes with a meaning of their own.
 	backoffOn, dropOn, successfulOn []int
+	anyStatus                       bool
 	dumpLevel                       string
 	// multipart sends all parts of a message in one request; explicit are its parts if the file lists them.
 	multipart bool
@@ -59,7 +67,7 @@ type multipartField struct{ contentType, disposition, body string }
 // readConfig reads the common options, and reports their errors to them. The errors do not quote a URL, which may have a secret in it.
 func readConfig(options *component.Config, env component.Env) config {
 	c := config{
-		url: options.String("url"), verb: options.String("verb"), headers: options.Map("headers"),
+		url: options.String("url"), verb: options.String("verb"), bodyVerbs: options.Strings("body_verbs"), headers: options.Map("headers"),
 		metadata: httpmeta.Read(options.Object("metadata")), extract: httpmeta.Read(options.Object("extract_headers")),
 		security: readSecurity(options, env.Dir), bearer: options.String("bearer_token"), oauth2: readOAuth2(options.Object("oauth2")),
 		http1: options.Bool("disable_http2"), gzip: options.String("compression") == "gzip",
@@ -67,7 +75,7 @@ func readConfig(options *component.Config, env component.Env) config {
 		retryPeriod: options.Duration("retry_period"), maxPause: options.Duration("max_retry_backoff"),
 		followRedirects: options.Bool("follow_redirects"),
 		backoffOn:       options.Ints("backoff_on"), dropOn: options.Ints("drop_on"), successfulOn: options.Ints("successful_on"),
-		dumpLevel: options.String("dump_request_log_level"), multipart: options.Bool("batch_as_multipart"),
+		anyStatus: options.Bool("any_status"), dumpLevel: options.String("dump_request_log_level"), multipart: options.Bool("batch_as_multipart"),
 	}
 	var err error
 	if c.address, err = parseURLTemplate(c.url); err != nil {

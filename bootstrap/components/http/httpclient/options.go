@@ -32,7 +32,8 @@ func toggledOption(name, doc string, options ...component.Option) component.Opti
 func optionsWith(verb string, more ...component.Option) []component.Option {
 	return slices.Concat([]component.Option{
 		{Name: "url", Type: component.TypeTemplate, Required: true, Example: "https://example.com/orders", Doc: "The address. Values of expressions are escaped."},
-		{Name: "verb", Type: component.TypeString, Default: verb, Doc: "The HTTP method."},
+		{Name: "verb", Type: component.TypeTemplate, Default: verb, Doc: "The HTTP method."},
+		{Name: "body_verbs", Type: component.TypeStrings, Doc: "The methods with which a body is sent. The default is all."},
 		{Name: "headers", Type: component.TypeTemplates, Doc: "Request headers."},
 		httpmeta.Option("metadata", "The metadata to send as headers."),
 		httpmeta.Option("extract_headers", "The headers of the response that become metadata, in lower case."),
@@ -47,6 +48,7 @@ func optionsWith(verb string, more ...component.Option) []component.Option {
 		{Name: "backoff_on", Type: component.TypeInts, Default: "429", Doc: "The statuses that mean: retry later."},
 		{Name: "drop_on", Type: component.TypeInts, Doc: "The statuses that mean: permanently refused."},
 		{Name: "successful_on", Type: component.TypeInts, Doc: "The statuses that mean delivered, beside 2xx."},
+		flagOption("any_status", "Every status that is not in drop_on means delivered."),
 		{
 			Name: "dump_request_log_level", Type: component.TypeString, Choices: []string{"TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL", ""},
 			Doc: "The level at which requests and responses are logged, without credentials.",
@@ -111,7 +113,12 @@ func ProducerDefinition() component.Definition {
 func ServiceDefinition() component.Definition {
 	return component.DefineService(component.Spec{
 		Name: "http", Summary: "Sends each part as an HTTP request, and replaces its content with the response.", RendersTemplates: true,
-		Options: optionsWith(http.MethodPost, flagOption("parallel", "Send the parts of a message concurrently.")),
+		Options: optionsWith(http.MethodPost, flagOption("parallel", "Send the parts of a message concurrently."),
+			component.Option{Name: "split_response", Type: component.TypeBool, Default: "true", Doc: "Make each part of a multipart response a part of the message."},
+			toggledOption("response_headers", "Make every header of the response metadata, as text.",
+				textOption("prefix", "A prefix for the names."),
+				component.Option{Name: "spellings", Type: component.TypeStrings, Doc: "Names of headers to use in place of the canonical ones."},
+				component.Option{Name: "separator", Type: component.TypeString, Default: ", ", Doc: "What joins the values of a repeated header."})),
 	}, newService)
 }
 

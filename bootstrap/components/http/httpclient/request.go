@@ -45,9 +45,18 @@ func contentFault(format string, args ...any) error {
 func (c *Client) request(
 	ctx context.Context, address *url.URL, messages []*component.Message, d delivery,
 ) (request *http.Request, body []byte, err error) {
-	body, contentType, err := c.body(ctx, messages)
+	verb, err := component.Render(ctx, c.verb, messages)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, contentFault("verb: %w", err)
+	}
+	if verb != c.verb && (verb == "" || verb == "null") { // a missing value must not become a method
+		return nil, nil, contentFault("verb: the expression has no value; want one such as POST")
+	}
+	var contentType string
+	if len(c.bodyVerbs) == 0 || slices.Contains(c.bodyVerbs, verb) {
+		if body, contentType, err = c.body(ctx, messages); err != nil {
+			return nil, nil, err
+		}
 	}
 	sent := body
 	if c.gzip && len(body) > 0 {
@@ -55,7 +64,7 @@ func (c *Client) request(
 			return nil, nil, err
 		}
 	}
-	if request, err = http.NewRequestWithContext(ctx, c.verb, address.String(), bytes.NewReader(sent)); err != nil {
+	if request, err = http.NewRequestWithContext(ctx, verb, address.String(), bytes.NewReader(sent)); err != nil {
 		return nil, nil, contentFault("verb: want one such as POST") // the error has the URL in it, which may have a secret
 	}
 	if err := c.setHeaders(request, messages, contentType); err != nil {
@@ -73,7 +82,7 @@ func (c *Client) request(
 			request.Header[strings.ToLower(name)] = values
 		}
 	}
-	if request.Header.Get("Accept-Encoding") == "" && request.Header.Get("Range") == "" && c.verb != http.MethodHead {
+	if request.Header.Get("Accept-Encoding") == "" && request.Header.Get("Range") == "" && verb != http.MethodHead {
 		request.Header.Set("Accept-Encoding", "gzip") // net/http would do so, too, but then decode only a single gzip
 	}
 	if d.repeated && !c.polls {

@@ -80,10 +80,10 @@ func (c *Client) read(ctx context.Context, response *http.Response) (*answer, er
 
 // isSuccess reports whether a status means that the receiver has the message.
 func (c *Client) isSuccess(status int) bool {
-	if slices.Contains(c.dropOn, status) || slices.Contains(c.backoffOn, status) {
+	if slices.Contains(c.dropOn, status) || slices.Contains(c.backoffOn, status) && !c.anyStatus {
 		return false
 	}
-	return status >= 200 && status <= 299 || slices.Contains(c.successfulOn, status) || c.redirectIsAnswer && status >= 300 && status <= 399
+	return c.anyStatus || status >= 200 && status <= 299 || slices.Contains(c.successfulOn, status) || c.redirectIsAnswer && status >= 300 && status <= 399
 }
 
 // statusError is an answer that is no success.
@@ -151,8 +151,8 @@ func hide(text, secret string) string {
 
 // messages makes an answer the content of the messages that were sent, whose metadata stays. A multipart answer has one for each part.
 func (c *Client) messages(sent []*component.Message, got *answer) ([]*component.Message, error) {
-	parts := []httpbody.Part{{}}
-	if len(got.body) > 0 {
+	parts := []httpbody.Part{{Content: got.body}}
+	if len(got.body) > 0 && !c.wholeAnswer {
 		var err error
 		if parts, err = httpbody.Split(got.body, got.header.Get("Content-Type")); err != nil {
 			return nil, fmt.Errorf("the answer cannot be read: %w", err)
@@ -161,6 +161,13 @@ func (c *Client) messages(sent []*component.Message, got *answer) ([]*component.
 	result := make([]*component.Message, len(parts))
 	for i, part := range parts {
 		result[i] = sent[min(i, len(sent)-1)].Derive(part.Content)
+		if c.allHeaders != nil {
+			for header, values := range got.header {
+				for _, name := range c.allHeaders.Of(header) {
+					result[i].Metadata[name] = strings.Join(values, c.separator)
+				}
+			}
+		}
 		result[i].Metadata[metaStatus] = got.status
 		for name, values := range got.header {
 			if name = strings.ToLower(name); !c.extract.Match(name) || len(values) == 0 {

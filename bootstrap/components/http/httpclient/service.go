@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/http/httpmeta"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -24,6 +25,11 @@ func newService(options *component.Config, env component.Env) (*Service, error) 
 	s := &Service{parallel: options.Bool("parallel")}
 	err := s.init(options, env)
 	s.config.wantsBody, s.config.redirectIsAnswer = true, !s.config.followRedirects
+	s.config.wholeAnswer = !options.Bool("split_response")
+	if headers := options.Object("response_headers"); headers.Bool("enabled") {
+		s.config.allHeaders = new(httpmeta.NewNames(headers.String("prefix"), headers.Strings("spellings")))
+		s.config.separator = headers.String("separator")
+	}
 	return s, err
 }
 
@@ -76,8 +82,9 @@ func (c *Client) requestKey(ctx context.Context, parts []*component.Message) str
 		return uuid.NewString()
 	}
 	sum := fnv.New64a()
-	address, _ := component.Render(ctx, c.url, parts)       // what is wrong shows when the request is made
-	_, _ = sum.Write([]byte(c.verb + " " + address + "\n")) // never fails
+	address, _ := component.Render(ctx, c.url, parts) // what is wrong shows when the request is made
+	verb, _ := component.Render(ctx, c.verb, parts)
+	_, _ = sum.Write([]byte(verb + " " + address + "\n")) // never fails
 	for _, part := range parts {
 		_, _ = sum.Write(part.Content)
 	}

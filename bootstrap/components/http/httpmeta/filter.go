@@ -12,8 +12,8 @@ import (
 
 // Filter selects names. The zero value selects none.
 type Filter struct {
-	prefixes []string
-	patterns []*regexp.Regexp
+	prefixes           []string
+	patterns, excluded []*regexp.Regexp
 }
 
 // Option describes a filter.
@@ -21,27 +21,33 @@ func Option(name, doc string) component.Option {
 	return component.Option{Name: name, Type: component.TypeObject, Doc: doc, Options: []component.Option{
 		{Name: "include_prefixes", Type: component.TypeStrings, Doc: "Names that begin with one of these."},
 		{Name: "include_patterns", Type: component.TypeStrings, Doc: "Names that match one of these regular expressions."},
+		{Name: "exclude_patterns", Type: component.TypeStrings, Doc: "Names to leave out of those, by regular expressions."},
 	}}
 }
 
 // Read returns the filter of an Option, and reports its errors to the options.
 func Read(options *component.Config) Filter {
-	f := Filter{prefixes: options.Strings("include_prefixes")}
-	for _, text := range options.Strings("include_patterns") {
+	return Filter{options.Strings("include_prefixes"), compile(options, "include_patterns"), compile(options, "exclude_patterns")}
+}
+
+func compile(options *component.Config, name string) (patterns []*regexp.Regexp) {
+	for _, text := range options.Strings(name) {
 		pattern, err := regexp.Compile(text)
 		if err != nil {
-			options.Errorf("include_patterns", "%v", err)
+			options.Errorf(name, "%v", err)
 			continue
 		}
-		f.patterns = append(f.patterns, pattern)
+		patterns = append(patterns, pattern)
 	}
-	return f
+	return patterns
 }
 
 // Match reports whether a name is selected.
 func (f Filter) Match(name string) bool {
-	return slices.ContainsFunc(f.prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) ||
-		slices.ContainsFunc(f.patterns, func(pattern *regexp.Regexp) bool { return pattern.MatchString(name) })
+	matches := func(pattern *regexp.Regexp) bool { return pattern.MatchString(name) }
+	included := slices.ContainsFunc(f.prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) ||
+		slices.ContainsFunc(f.patterns, matches)
+	return included && !slices.ContainsFunc(f.excluded, matches)
 }
 
 // Of returns the selected metadata of a part, as text.

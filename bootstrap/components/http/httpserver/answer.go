@@ -46,6 +46,20 @@ type response struct {
 	err     error
 }
 
+// responseOf converts what a step has made.
+func responseOf(made component.Response) *response {
+	r := &response{status: made.Status, header: http.Header{}, content: made.Content}
+	if len(made.Content) > 0 {
+		r.header.Set("Content-Type", "application/octet-stream")
+	}
+	for name, value := range made.Headers {
+		if r.header[name] = nil; value != "" { // nil keeps net/http from adding its own
+			r.header.Set(name, value)
+		}
+	}
+	return r
+}
+
 // render makes a response. ctx is that of Delivery.Reply.
 func (e *Endpoint) render(ctx context.Context, parts []*component.Message) *response {
 	text, err := component.Render(ctx, e.status, parts)

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/gorilla/handlers"
-	"github.com/gorilla/mux"
 
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -22,51 +21,60 @@ var ErrNotOpen = errors.New("not open")
 // place is where an endpoint is served.
 type place struct {
 	endpoint *Endpoint
-	// server is the endpoint's own, nil on the shared one, from which remove takes its paths.
+	// server is that of the endpoint's address; nil on that of the adapter.
 	server *Server
+	// remove takes its routes away.
 	remove []func()
 }
 
 // serve lets an endpoint take requests.
-func serve(ctx context.Context, e *Endpoint, shared *Mux) (*place, error) {
-	p := &place{endpoint: e}
-	paths := map[string]http.HandlerFunc{}
-	if e.wsPath != "" {
-		paths[e.wsPath] = e.serveSocket
+func (c *Consumer) serve(ctx context.Context, e *Endpoint) (*place, error) {
+	p, routes := &place{endpoint: e}, c.shared
+	if e.address != "" {
+		p.server, routes = c.addresses.server(Config{
+			Address: e.address, CertFile: e.certFile, KeyFile: e.keyFile, ClientCAFile: e.clientCA,
+			ReadHeaderTimeout: defaultReadHeaderTimeout, IdleTimeout: defaultIdleTimeout,
+		}, e.log)
+	}
+	handle := func(route Route, handler http.Handler) {
+		if e.address != "" && len(e.corsOrigins) > 0 {
+			handler = handlers.CORS(handlers.AllowedOrigins(e.corsOrigins),
+				handlers.AllowedMethods([]string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"}))(handler)
+		}
+		p.remove = append(p.remove, routes.Handle(route, handler))
 	}
 	if e.path != "" {
-		paths[e.path] = e.ServeHTTP
+		handle(NewRoute(e.path, e.verbs...), e)
 	}
-	if e.address == "" {
-		for path, handler := range paths {
-			p.remove = append(p.remove, shared.Handle(path, handler))
-		}
+	if e.wsPath != "" && !Hides(e.address, e.path, e.wsPath) {
+		handle(NewRoute(e.wsPath), http.HandlerFunc(e.serveSocket))
+	}
+	if p.server == nil {
 		return p, nil
 	}
-	router := mux.NewRouter()
-	for _, path := range []string{e.path, e.wsPath} { // a path that ends in a slash takes everything below it, so the socket's is last
-		if path != "" {
-			Route(router, path).Handler(paths[path])
-		}
+	if err := p.server.Acquire(ctx); err != nil {
+		p.removeRoutes()
+		return nil, err
 	}
-	var handler http.Handler = router
-	if len(e.corsOrigins) > 0 {
-		handler = handlers.CORS(handlers.AllowedOrigins(e.corsOrigins),
-			handlers.AllowedMethods([]string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"}))(router)
+	return p, nil
+}
+
+// Hides reports whether the path of a consumer takes the requests for its WebSocket, as a prefix does for one with an address.
+func Hides(address, path, wsPath string) bool {
+	prefix := NewRoute(path).plain()
+	return path == wsPath || address != "" && strings.HasSuffix(prefix, "/") && strings.HasPrefix(wsPath, prefix)
+}
+
+func (p *place) removeRoutes() {
+	for _, remove := range p.remove {
+		remove()
 	}
-	p.server = New(Config{
-		Address: e.address, CertFile: e.certFile, KeyFile: e.keyFile, ClientCAFile: e.clientCA,
-		ReadHeaderTimeout: defaultReadHeaderTimeout, IdleTimeout: defaultIdleTimeout, Logger: e.log,
-	}, handler)
-	return p, p.server.Acquire(ctx)
 }
 
 // leave turns away the waiting senders, and ends the serving.
 func (p *place) leave(ctx context.Context) error {
 	p.endpoint.end(ctx)
-	for _, remove := range p.remove {
-		remove()
-	}
+	defer p.removeRoutes()
 	if p.server == nil {
 		return nil
 	}
@@ -81,7 +89,7 @@ func Definition(decompress bool) component.Definition {
 		Capabilities: component.Capabilities{SenderWaits: true, SharesWork: true},
 	}, func(options *component.Config, env component.Env) (*Consumer, error) {
 		c := &Consumer{config: readEndpoint(options), shared: component.Shared(env.Process, func() *Mux { return &Mux{} }), log: env.Logger}
-		if env.Path != "" {
+		if c.addresses = component.Shared(env.Process, func() *Addresses { return &Addresses{} }); env.Path != "" {
 			c.log = c.log.With("component", env.Path)
 		}
 		return c, nil
@@ -90,9 +98,10 @@ func Definition(decompress bool) component.Definition {
 
 // Consumer takes requests as messages. Without an address it serves its paths on the Mux in Env.Process. It is safe for concurrent use.
 type Consumer struct {
-	config endpointConfig
-	shared *Mux
-	log    *slog.Logger
+	config    endpointConfig
+	shared    *Mux
+	addresses *Addresses
+	log       *slog.Logger
 
 	mu   sync.Mutex
 	open *place // guarded by mu; nil when not open
@@ -110,7 +119,7 @@ func (c *Consumer) Open(ctx context.Context) error {
 	if c.open != nil {
 		return errors.New("already open")
 	}
-	opened, err := serve(ctx, newEndpoint(c.config, component.HostFrom(ctx), c.log), c.shared)
+	opened, err := c.serve(ctx, newEndpoint(c.config, component.HostFrom(ctx), c.log))
 	if err != nil {
 		return err
 	}
@@ -131,7 +140,7 @@ func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 		return nil, fmt.Errorf("receive: %w", err)
 	}
 	return &component.Delivery{
-		ID: x.identity.key, Digest: x.identity.digest, Parts: x.messages, Reservation: x.memory, Reply: x.reply,
+		ID: x.identity.key, Digest: x.identity.digest, Parts: x.messages, Reservation: x.memory, Reply: x.reply, Respond: x.respond,
 		Settle: func(_ context.Context, failure error) error {
 			x.settle(failure)
 			return nil
@@ -152,12 +161,4 @@ func (c *Consumer) Close(ctx context.Context) error {
 		return fmt.Errorf("close: %w", err)
 	}
 	return nil
-}
-
-// Route gives a path its meaning: /orders/{id} has a variable, and /all/ takes everything below it.
-func Route(router *mux.Router, path string) *mux.Route {
-	if strings.HasSuffix(path, "/") {
-		return router.PathPrefix(path)
-	}
-	return router.Path(path)
 }

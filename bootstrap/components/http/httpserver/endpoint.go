@@ -37,8 +37,9 @@ type exchange struct {
 	identity identity
 	// memory is reserved for the messages, and belongs to the node once a worker has them. It may be nil.
 	memory component.Reservation
-	// reply is Delivery.Reply. What it stores may be read after the exchange is settled.
+	// reply and respond are those of the Delivery. What they store may be read after the exchange is settled.
 	reply    func(ctx context.Context, parts []*component.Message)
+	respond  func(component.Response)
 	response *response
 	settled  chan error
 }
@@ -104,8 +105,7 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	}
 	defer e.serving.Done()
 	if !slices.Contains(e.verbs, request.Method) {
-		w.Header().Set("Allow", strings.Join(e.verbs, ", "))
-		http.Error(w, "Incorrect method", http.StatusMethodNotAllowed)
+		e.listMethods(w, request)
 		return
 	}
 	if !e.admits(request) {
@@ -123,8 +123,21 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	}
 	x := &exchange{memory: memory, settled: make(chan error, 1)}
 	x.reply = func(ctx context.Context, parts []*component.Message) { x.response = e.render(ctx, parts) }
+	x.respond = func(made component.Response) { x.response = responseOf(made) }
 	if !e.read(w, request, x) || !e.offer(w, request, x) { //nolint:contextcheck // a sender that goes ends its body
 		memory.Release()
+	}
+}
+
+// listMethods answers a request with a method that the endpoint does not take.
+func (e *Endpoint) listMethods(w http.ResponseWriter, request *http.Request) {
+	allowed := allowedMethods(request, e.verbs)
+	if e.answersOptions && !slices.Contains(allowed, http.MethodOptions) {
+		allowed = append(slices.Clone(allowed), http.MethodOptions)
+	}
+	w.Header().Set("Allow", strings.Join(allowed, ", "))
+	if !e.answersOptions || request.Method != http.MethodOptions {
+		http.Error(w, "Incorrect method", http.StatusMethodNotAllowed)
 	}
 }
 
@@ -139,9 +152,15 @@ func (e *Endpoint) read(w http.ResponseWriter, request *http.Request, x *exchang
 		e.refuseBody(w, request, err)
 		return false
 	}
-	parts, err := httpbody.Split(content, request.Header.Get("Content-Type"))
-	meta := describe(request)
+	parts := []httpbody.Part{{Content: content}}
+	if e.splitsParts {
+		parts, err = httpbody.Split(content, request.Header.Get("Content-Type"))
+	}
+	meta := e.selection.describe(request)
 	meta.describeTransport(request)
+	if e.selection.raw {
+		meta.describeRaw(request)
+	}
 	copies := meta.size() * int64(len(parts)-1)
 	switch {
 	case errors.Is(err, httpbody.ErrTooLarge), copies > maxMetadata:

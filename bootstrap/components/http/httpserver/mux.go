@@ -1,7 +1,7 @@
 package httpserver
 
 import (
-	"cmp"
+	"context"
 	"maps"
 	"net/http"
 	"slices"
@@ -12,49 +12,50 @@ import (
 	"github.com/gorilla/mux"
 )
 
-// Mux is an HTTP multiplexer for inputs and outputs without an address of their own, with paths as Benthos has them: /orders/{id}
-// has a variable, which becomes metadata, and /all/ is for everything below it, too. It is safe for concurrent use.
+// Mux gives each request on one address to the component whose Route it fits. The path decides first, and then the method among the
+// routes of that shape. It is safe for concurrent use.
 type Mux struct {
 	mu       sync.RWMutex
-	handlers map[string][]*handler // by path, the newest last; guarded by mu
-	expected map[string]bool       // guarded by mu
-	// routed are the paths that router has: those that are expected or have a handler. Guarded by mu.
-	routed map[string]bool
-	// router is made anew when these paths change, because a router in use cannot be changed. That compiles every path, so the router
+	handlers map[Route][]*handler // the newest last; guarded by mu
+	expected map[Route]bool       // guarded by mu
+	// routed are the routes that router has: those that are expected or have a handler. Guarded by mu.
+	routed map[Route]bool
+	// router is made anew when these change, because a router in use cannot be changed. That compiles every path, so the router
 	// has no handlers in it: they change whenever a workflow starts or stops.
 	router atomic.Pointer[mux.Router]
 }
 
-// handler serves a path.
+// handler serves a route.
 type handler struct{ http.Handler }
 
-// Handle registers a handler for a path, in place of an older one, which serves again when this one is removed.
-func (m *Mux) Handle(path string, serve http.Handler) (remove func()) {
+// Handle registers a handler for a route, in place of an older one, which serves again when this one is removed. The handler also gets
+// the methods that no route of its shape has, and refuses them.
+func (m *Mux) Handle(route Route, serve http.Handler) (remove func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.handlers == nil {
-		m.handlers = map[string][]*handler{}
+		m.handlers = map[Route][]*handler{}
 	}
 	added := &handler{serve}
-	m.handlers[path] = append(m.handlers[path], added)
-	m.updateLocked(path)
+	m.handlers[route] = append(m.handlers[route], added)
+	m.updateLocked(route)
 	return func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.handlers[path] = slices.DeleteFunc(m.handlers[path], func(h *handler) bool { return h == added })
-		m.updateLocked(path)
+		m.handlers[route] = slices.DeleteFunc(m.handlers[route], func(h *handler) bool { return h == added })
+		m.updateLocked(route)
 	}
 }
 
-// Expect says which paths there are, in place of those of the call before. While a path has no handler, because its workflow is
+// Expect says which routes there are, in place of those of the call before. While a route has no handler, because its workflow is
 // stopped, begins anew or has not begun, the answer is that it will be back: a sender takes a 404 for the end, and forgets
 // the message, and a wider path would take what is not its own.
-func (m *Mux) Expect(paths []string) {
+func (m *Mux) Expect(routes []Route) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	expected := make(map[string]bool, len(paths))
-	for _, path := range paths {
-		expected[path] = true
+	expected := make(map[Route]bool, len(routes))
+	for _, route := range routes {
+		expected[route] = true
 	}
 	if !maps.Equal(expected, m.expected) {
 		m.expected = expected
@@ -67,64 +68,99 @@ func notNow(w http.ResponseWriter, _ *http.Request) {
 	http.Error(w, "no workflow takes messages here at the moment; try again", http.StatusServiceUnavailable)
 }
 
-// Forget takes the paths of a component away that is closed.
-func (m *Mux) Forget(paths []string) {
+// Forget removes the handlers of a component that is closed.
+func (m *Mux) Forget(routes []Route) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, path := range paths {
-		delete(m.handlers, path)
-		m.updateLocked(path)
+	for _, route := range routes {
+		delete(m.handlers, route)
+		m.updateLocked(route)
 	}
 }
 
-// updateLocked makes the router anew if it lacks a path that is wanted, or has a path that is not.
-func (m *Mux) updateLocked(path string) {
-	if wanted := m.expected[path] || len(m.handlers[path]) > 0; wanted != m.routed[path] {
+// updateLocked makes the router anew if it lacks a route that is wanted, or has a route that is not.
+func (m *Mux) updateLocked(route Route) {
+	if wanted := m.expected[route] || len(m.handlers[route]) > 0; wanted != m.routed[route] {
 		m.routeLocked()
 	}
 }
 
+// compiled is a route in a router.
+type compiled struct {
+	Route
+	matcher *mux.Route
+}
+
 func (m *Mux) routeLocked() {
-	m.routed = map[string]bool{}
+	m.routed = map[Route]bool{}
 	maps.Copy(m.routed, m.expected)
-	for path, registered := range m.handlers {
+	for route, registered := range m.handlers {
 		if len(registered) > 0 {
-			m.routed[path] = true
+			m.routed[route] = true
 		}
 	}
-	router := mux.NewRouter()
-	for _, path := range slices.SortedFunc(maps.Keys(m.routed), narrower) {
-		Route(router, path).HandlerFunc(func(w http.ResponseWriter, r *http.Request) { m.handlerOf(path).ServeHTTP(w, r) })
+	router, byShape := mux.NewRouter(), map[string][]compiled{}
+	for _, route := range slices.SortedFunc(maps.Keys(m.routed), narrower) {
+		shape := route.Shape()
+		matcher := route.add(router).HandlerFunc(func(w http.ResponseWriter, r *http.Request) { m.dispatch(byShape[shape], w, r) })
+		byShape[shape] = append(byShape[shape], compiled{route, matcher})
 	}
 	m.router.Store(router)
 }
 
-// handlerOf returns the newest handler of a routed path.
-func (m *Mux) handlerOf(path string) http.Handler {
+type allowedKey struct{}
+
+// allowedMethods returns the methods of all routes that share the path of a request; own if there is one route.
+func allowedMethods(request *http.Request, own []string) []string {
+	if all, is := request.Context().Value(allowedKey{}).([]string); is {
+		return all
+	}
+	return own
+}
+
+// dispatch chooses among the routes of one shape: that for the method, else that for the method which a CORS preflight asks about, else
+// the first.
+func (m *Mux) dispatch(routes []compiled, w http.ResponseWriter, request *http.Request) {
+	chosen := routes[0].Route
+	if len(routes) > 1 {
+		var (
+			allowed   []string
+			variables map[string]string
+			best      = -1
+		)
+		for _, route := range routes {
+			var match mux.RouteMatch
+			if !route.matcher.Match(request, &match) {
+				continue
+			}
+			allowed = append(allowed, strings.Fields(route.verbs)...)
+			rank := 0
+			if route.takes(request.Method) {
+				rank = 2
+			} else if route.takes(request.Header.Get("Access-Control-Request-Method")) {
+				rank = 1
+			}
+			if rank > best {
+				chosen, variables, best = route.Route, match.Vars, rank
+			}
+		}
+		slices.Sort(allowed)
+		request = mux.SetURLVars(request.WithContext(context.WithValue(request.Context(), allowedKey{}, slices.Compact(allowed))), variables)
+	}
+	m.handlerOf(chosen).ServeHTTP(w, request)
+}
+
+// handlerOf returns the newest handler of a route.
+func (m *Mux) handlerOf(route Route) http.Handler {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if registered := m.handlers[path]; len(registered) > 0 {
+	if registered := m.handlers[route]; len(registered) > 0 {
 		return registered[len(registered)-1]
 	}
 	return http.HandlerFunc(notNow)
 }
 
-// narrower orders paths so that the first that fits a request is the right one: paths without variables, paths with variables,
-// and then the prefixes, the longest first.
-func narrower(a, b string) int {
-	width := func(path string) int {
-		switch {
-		case strings.HasSuffix(path, "/"):
-			return 2
-		case strings.Contains(path, "{"):
-			return 1
-		}
-		return 0
-	}
-	return cmp.Or(cmp.Compare(width(a), width(b)), cmp.Compare(len(b), len(a)), cmp.Compare(a, b))
-}
-
-// ServeHTTP calls the handler of the request's path.
+// ServeHTTP calls the handler of the request's route.
 func (m *Mux) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	if router := m.router.Load(); router != nil {
 		router.ServeHTTP(w, request)

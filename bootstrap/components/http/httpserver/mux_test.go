@@ -17,19 +17,19 @@ func TestRouterOutlivesHandlers(t *testing.T) {
 		}
 	}
 	accept := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusAccepted) })
-	m.Expect([]string{"/a", "/b"})
+	m.Expect([]Route{{Path: "/a"}, {Path: "/b"}})
 	router := m.router.Load()
-	m.Expect([]string{"/b", "/a"})
-	remove := m.Handle("/a", accept)
+	m.Expect([]Route{{Path: "/b"}, {Path: "/a"}})
+	remove := m.Handle(NewRoute("/a"), accept)
 	expect("/a", http.StatusAccepted)
 	expect("/b", http.StatusServiceUnavailable)
 	remove()
-	m.Forget([]string{"/a"})
+	m.Forget([]Route{{Path: "/a"}})
 	expect("/a", http.StatusServiceUnavailable)
 	if m.router.Load() != router {
 		t.Error("the router was made anew, though its paths are the same")
 	}
-	remove = m.Handle("/c", accept)
+	remove = m.Handle(NewRoute("/c"), accept)
 	expect("/c", http.StatusAccepted)
 	remove()
 	expect("/c", http.StatusNotFound)

@@ -23,13 +23,14 @@ const (
 
 // endpointConfig is what an Endpoint is made from.
 type endpointConfig struct {
-	path, wsPath               string
-	wsWelcome, wsRateLimited   string
-	verbs                      []string
-	timeout, readTimeout       time.Duration
-	maxSize                    int64
-	unpack                     bool
-	username, password, bearer string
+	path, wsPath                        string
+	wsWelcome, wsRateLimited            string
+	verbs                               []string
+	timeout, readTimeout                time.Duration
+	maxSize                             int64
+	unpack, splitsParts, answersOptions bool
+	selection                           selection
+	username, password, bearer          string
 	// access asks the rate limit, and returns how long to wait; nil without one.
 	access                      func(ctx context.Context) (time.Duration, error)
 	corsOrigins                 []string
@@ -44,12 +45,15 @@ type endpointConfig struct {
 func consumerOptions(decompress bool) []component.Option {
 	const text, file, object = component.TypeString, component.TypeFile, component.TypeObject
 	return []component.Option{
-		{Name: "address", Type: text, Doc: "The address of a dedicated server. Without it, the consumer uses that of `adapter.http`."},
-		{Name: "path", Type: text, Default: "/post", Doc: "The URL path. `/orders/{id}` puts a variable into the metadata, and `/all/` matches every path below it."},
+		{Name: "address", Type: text, Doc: "The address to listen on, which several consumers may share. Without it, the consumer uses that of `adapter.http`."},
+		{Name: "path", Type: text, Default: "/post", Doc: "The URL path. `/orders/{id}` puts a variable into the metadata, and `/all/*` matches `/all` and every path below it."},
 		{Name: "ws_path", Type: text, Default: "/post/ws", Doc: "The path for WebSockets."},
 		{Name: "ws_welcome_message", Type: text, Doc: "Sent to each new WebSocket."},
 		{Name: "ws_rate_limit_message", Type: text, Doc: "Sent to a WebSocket that exceeds the rate limit."},
 		{Name: "allowed_verbs", Type: component.TypeStrings, Default: http.MethodPost, Doc: "The accepted HTTP methods."},
+		{Name: "answer_options", Type: component.TypeBool, Default: "false", Doc: "Answer OPTIONS with the accepted methods, without a message."},
+		{Name: "multipart", Type: component.TypeBool, Default: "true", Doc: "Make each part of a multipart body a part of the message."},
+		selectionOption(),
 		{Name: "timeout", Type: component.TypeDuration, Default: defaultTimeout, Doc: "The longest time that a sender waits for the response."},
 		{Name: "read_timeout", Type: component.TypeDuration, Default: defaultReadTimeout, Doc: "How long a sender may pause in the middle of a message."},
 		{Name: "max_size", Type: component.TypeInt, Default: strconv.Itoa(defaultMaxSize), Doc: "The largest body in bytes, before and after decoding."},
@@ -81,6 +85,7 @@ func readEndpoint(options *component.Config) endpointConfig {
 		wsWelcome: options.String("ws_welcome_message"), wsRateLimited: options.String("ws_rate_limit_message"),
 		verbs: options.Strings("allowed_verbs"), timeout: options.Duration("timeout"), readTimeout: options.Duration("read_timeout"),
 		maxSize: int64(options.Int("max_size")), unpack: options.Bool("decompress"), address: options.String("address"),
+		splitsParts: options.Bool("multipart"), answersOptions: options.Bool("answer_options"), selection: readSelection(options.Object("metadata")),
 		certFile: options.Path("cert_file"), keyFile: options.Path("key_file"), clientCA: options.Path("client_ca_file"),
 		username: login.String("username"), password: login.String("password"), bearer: login.String("bearer_token"),
 		status: response.String("status"), headers: response.Map("headers"), metadata: httpmeta.Read(response.Object("metadata_headers")),

@@ -6,12 +6,14 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/gorilla/mux"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/credential"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpbody"
+	"github.com/understudy-ha/understudy/bootstrap/components/http/httpmeta"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -28,31 +30,91 @@ type metadata struct {
 	credentials []string
 }
 
+// selection is what becomes metadata of a request, and under which names.
+type selection struct {
+	headers, parameters, cookies, raw bool
+	headerNames                       httpmeta.Names
+	parameterPrefix                   string
+}
+
+func selectionOption() component.Option {
+	flag := func(name, standard, doc string) component.Option {
+		return component.Option{Name: name, Type: component.TypeBool, Default: standard, Doc: doc}
+	}
+	return component.Option{Name: "metadata", Type: component.TypeObject, Doc: "What becomes metadata of a request.", Options: []component.Option{
+		flag("headers", "true", "The headers, under their canonical names."),
+		{Name: "header_prefix", Type: component.TypeString, Doc: "A prefix for the names of headers."},
+		{Name: "header_spellings", Type: component.TypeStrings, Doc: "Names of headers to use in place of the canonical ones."},
+		flag("parameters", "true", "The parameters of the query."),
+		{Name: "parameter_prefix", Type: component.TypeString, Doc: "A prefix for the names of parameters."},
+		flag("cookies", "true", "The cookies."),
+		flag("raw", "false", "The path, the query, the URL and the Content-Type as they were sent."),
+	}}
+}
+
+func readSelection(options *component.Config) selection {
+	return selection{
+		headers: options.Bool("headers"), parameters: options.Bool("parameters"), cookies: options.Bool("cookies"), raw: options.Bool("raw"),
+		headerNames:     httpmeta.NewNames(options.String("header_prefix"), options.Strings("header_spellings")),
+		parameterPrefix: options.String("parameter_prefix"),
+	}
+}
+
 // describe makes metadata of a request: its headers, query, variables of the path and cookies. The later ones win.
-func describe(request *http.Request) *metadata {
+func (s *selection) describe(request *http.Request) *metadata {
 	m := &metadata{values: map[string]string{"http_server_user_agent": request.UserAgent()}}
 	for name, values := range request.Header {
-		if len(values) > 0 {
-			m.set(name, values[0], credential.Is(name) || hasCredentialInQuery(values[0]))
+		if !s.headers || len(values) == 0 {
+			continue
+		}
+		secret := credential.Is(name) || hasCredentialInQuery(values[0])
+		for _, key := range s.headerNames.Of(name) {
+			m.set(key, values[0], secret)
 		}
 	}
 	seen := map[string]bool{}
 	for name, value := range parameters(request.URL.RawQuery) {
-		if !seen[name] {
+		if s.parameters && !seen[name] {
 			seen[name] = true
-			m.set(name, value, credential.Is(name))
+			m.set(s.parameterPrefix+name, value, credential.Is(name))
 		}
 	}
 	for name, value := range mux.Vars(request) {
-		m.set(name, value, credential.Is(name))
+		if name != restVariable {
+			m.set(name, value, credential.Is(name))
+		}
 		if credential.Is(name) {
 			m.credentials = append(m.credentials, metaPath)
 		}
 	}
 	for _, cookie := range request.Cookies() {
-		m.set(cookie.Name, cookie.Value, true)
+		if s.cookies {
+			m.set(cookie.Name, cookie.Value, true)
+		}
 	}
 	return m
+}
+
+// describeRaw adds the request's target and its Content-Type as they were sent. A sender cannot override them.
+func (m *metadata) describeRaw(request *http.Request) {
+	path, query, _ := strings.Cut(request.RequestURI, "?")
+	if !strings.HasPrefix(path, "/") { // a proxy sends the whole URL
+		path = request.URL.EscapedPath()
+	}
+	scheme := "http://"
+	if request.TLS != nil {
+		scheme = "https://"
+	}
+	set := func(name, value string, secret bool) {
+		if delete(m.values, name); value != "" {
+			m.set(name, value, secret)
+		}
+	}
+	secretPath := slices.Contains(m.credentials, metaPath)
+	set("http_server_raw_path", path, secretPath)
+	set("http_server_url", scheme+request.Host+path, secretPath)
+	set("http_server_raw_query", query, hasCredentialInQuery("?"+query))
+	set("http_server_content_type", request.Header.Get("Content-Type"), false)
 }
 
 // describeTransport adds what the server has found out by itself. A sender cannot override it.

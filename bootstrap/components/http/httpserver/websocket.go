@@ -39,7 +39,7 @@ func (e *Endpoint) serveSocket(w http.ResponseWriter, request *http.Request) {
 	if e.wsWelcome != "" {
 		_ = socket.WriteMessage(websocket.BinaryMessage, []byte(e.wsWelcome)) // the next read shows what is wrong
 	}
-	for meta, open := describe(request), true; open; {
+	for meta, open := e.selection.describe(request), true; open; {
 		memory, err := e.host.Reserve(request.Context(), 0)
 		if err != nil {
 			return

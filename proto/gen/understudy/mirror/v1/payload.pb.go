@@ -81,7 +81,9 @@ type Payload struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Batches []*PayloadBatch        `protobuf:"bytes,1,rep,name=batches,proto3" json:"batches,omitempty"`
 	// The forms (bootstrap/adapter/ports/forms.go) with which the message began: it keeps its ids. Absent for those of version 0.1.0.
-	Forms         uint32 `protobuf:"varint,2,opt,name=forms,proto3" json:"forms,omitempty"`
+	Forms uint32 `protobuf:"varint,2,opt,name=forms,proto3" json:"forms,omitempty"`
+	// An encoded Payload with the message as it was received. It is present after a service if an on-error of the workflow wants it.
+	Original      []byte `protobuf:"bytes,3,opt,name=original,proto3" json:"original,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -128,6 +130,13 @@ func (x *Payload) GetForms() uint32 {
 		return x.Forms
 	}
 	return 0
+}
+
+func (x *Payload) GetOriginal() []byte {
+	if x != nil {
+		return x.Original
+	}
+	return nil
 }
 
 // PayloadBatch is a list of parts that belong together.
@@ -338,10 +347,11 @@ var File_understudy_mirror_v1_payload_proto protoreflect.FileDescriptor
 
 const file_understudy_mirror_v1_payload_proto_rawDesc = "" +
 	"\n" +
-	"\"understudy/mirror/v1/payload.proto\x12\x14understudy.mirror.v1\"]\n" +
+	"\"understudy/mirror/v1/payload.proto\x12\x14understudy.mirror.v1\"y\n" +
 	"\aPayload\x12<\n" +
 	"\abatches\x18\x01 \x03(\v2\".understudy.mirror.v1.PayloadBatchR\abatches\x12\x14\n" +
-	"\x05forms\x18\x02 \x01(\rR\x05forms\"G\n" +
+	"\x05forms\x18\x02 \x01(\rR\x05forms\x12\x1a\n" +
+	"\boriginal\x18\x03 \x01(\fR\boriginal\"G\n" +
 	"\fPayloadBatch\x127\n" +
 	"\x05parts\x18\x01 \x03(\v2!.understudy.mirror.v1.PayloadPartR\x05parts\"\xd0\x01\n" +
 	"\vPayloadPart\x12\x18\n" +

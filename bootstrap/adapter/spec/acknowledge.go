@@ -1,0 +1,59 @@
+package spec
+
+import (
+	"fmt"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// Acknowledgement is when the source of a workflow is acknowledged, and with what.
+type Acknowledgement struct {
+	// Early says that it is acknowledged before the work, if another node has the message; with Always also if none has.
+	Early, Always bool
+	// AfterResponse says that it is acknowledged after the service that makes a response.
+	AfterResponse bool
+	// Answered says that a step makes an answer, or an on-error a response. The sender then also gets failures.
+	Answered bool
+	// Responds says that a step or an on-error may make a ports.Response.
+	Responds bool
+}
+
+// Acknowledgement applies the setting acknowledge to the traits of a workflow's components. handlers are the on-errors of the workflow,
+// its channel and the adapter, and may be nil.
+func (c *WorkflowConfig) Acknowledgement(traits func(ports.Spec) ports.Traits, handlers ...*ErrorHandler) (a Acknowledgement) {
+	for _, s := range c.Services {
+		t := traits(s.Spec)
+		a.Answered, a.Responds = a.Answered || t.Answers, a.Responds || t.Responds
+	}
+	waits, producer := traits(c.Consumer).Forgets, traits(c.Producer)
+	a.AfterResponse = waits && a.Responds && c.Acknowledge != AcknowledgeLate
+	a.Responds = a.Responds || producer.Responds
+	a.Always = c.Acknowledge == AcknowledgeEarly && (!waits || !a.Responds)
+	handlerAnswers := false
+	for _, h := range handlers {
+		if h != nil && (h.Source || h.Pass) { // those beyond it are not asked
+			break
+		}
+		for _, s := range h.Steps() {
+			t := traits(s)
+			handlerAnswers, a.Responds = handlerAnswers || t.Answers, a.Responds || t.Responds
+		}
+	}
+	a.Answered = a.Answered || producer.Answers || a.Responds
+	a.Early = a.Always || c.Acknowledge == AcknowledgeByKind && !a.Answered && !handlerAnswers && waits
+	return a
+}
+
+// checkResponses reports the workflows whose messages would end in a response that nobody gets.
+func checkResponses(cfg *Config, factory ports.Factory) (faults []error) {
+	for _, channel := range cfg.Channels {
+		for _, w := range channel.Workflows {
+			at := w.Producer
+			if at.Type != "" && w.Consumer.Type != "" && traitsOf(factory, at).OnlyResponds && !traitsOf(factory, w.Consumer).Forgets {
+				faults = append(faults, fmt.Errorf("%s:%d: workflow %s: the producer %s needs a consumer whose sender waits, such as http; "+
+					"the messages of %s would be lost", at.File, at.Node.Line, w.ID, at.Type, w.Consumer.Type))
+			}
+		}
+	}
+	return faults
+}

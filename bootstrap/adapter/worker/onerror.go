@@ -1,0 +1,101 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// This file has what an on-error can have beside its producer: the original message, and services.
+
+// keepOriginal encodes a message that no service has changed yet, if an on-error wants it. From now on it is a part of every encoded
+// snapshot, so the next master has it too.
+func (t *task) keepOriginal() (err error) {
+	c, w := &t.content, t.loop.Workflow
+	if !w.KeepsOriginal {
+		return nil
+	}
+	from := c.saved
+	if b := c.batches[0].Copy(); dropCredentials(b, w.Credentials.readOnError) || from.none() {
+		from = snapshot{batches: []ports.Batch{b}}
+	}
+	c.forOnError, err = c.encode(from)
+	return err
+}
+
+// loadOriginal is keepOriginal for a record. It returns false if the record does not contain the original.
+func (t *task) loadOriginal() (found bool) {
+	c := &t.content
+	codec, able := c.term.Codec.(ports.OriginalCodec)
+	switch {
+	case !t.loop.Workflow.KeepsOriginal:
+	case c.step == "" && t.keepOriginal() == nil:
+	case able:
+		c.forOnError = codec.Original(t.record.Payload)
+	}
+	return c.forOnError != nil
+}
+
+// withOriginal adds the original, if it is kept, to an encoded snapshot.
+func (c *content) withOriginal(payload []byte) []byte {
+	if codec, able := c.term.Codec.(ports.OriginalCodec); able && c.forOnError != nil && payload != nil {
+		return codec.WithOriginal(payload, c.forOnError)
+	}
+	return payload
+}
+
+// originalBatch returns a new copy of the message as it was received.
+func (c *content) originalBatch() (ports.Batch, error) {
+	batches, err := c.term.Codec.Unmarshal(c.forOnError)
+	if err == nil && len(batches) != 1 {
+		err = fmt.Errorf("it has %d batches", len(batches))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the original message cannot be decoded: %w", err)
+	}
+	return batches[0], nil
+}
+
+// serveAndProduce takes a copy of a batch through the services of an on-error, and gives the result to its producer. The mirror records
+// none of this: if it is repeated, it begins with the first service.
+func (t *task) serveAndProduce(ctx context.Context, r *flow.Produce, given ports.Batch) error {
+	batches := []ports.Batch{given.Copy()}
+	for i := range t.producer.Services {
+		s := &t.producer.Services[i]
+		if err := t.interruptionError(); err != nil {
+			return err
+		}
+		start := t.watch.Start(&s.Probe)
+		made, err := process(ctx, s.Service, ports.Attempt{MessageID: r.ID, Step: s.ID, Repeated: r.Duplicate, Term: t.loop.term.name}, batches, false)
+		if err == nil && len(made.Failed) > 0 {
+			err = made.Reason()
+		}
+		if t.watch.Stop(&s.Probe, start, err != nil); err != nil {
+			return fmt.Errorf("%s: %w", s.ID, err)
+		}
+		batches = made.batches
+	}
+	for i, b := range batches {
+		if err := t.interruptionError(); err != nil {
+			return err
+		}
+		t.stamp(b, flow.HandledID(r.ID, i+1, r.Forms), r.Duplicate)
+		if err := t.producer.Produce(ctx, b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var errInterrupted = errors.New("interrupted")
+
+// interruptionError is interruption within a request, which finds the reason itself.
+func (t *task) interruptionError() error {
+	if t.interruption().Result != flow.OK {
+		return errInterrupted
+	}
+	return nil
+}
