@@ -14,15 +14,11 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
-	"github.com/understudy-ha/understudy/bootstrap/components/nested"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // The engine repeats a step only if that can help. Benthos does not say what a failure is about, so this file decides it from the type
 // of the component and from the type or the text of the error.
-
-// externalProcessors are the unregistered processors whose failures may lie outside of the message: in a server, a cache, a program.
-var externalProcessors = []string{"cache", "cached", "command", "dedupe", "rate_limit", "subprocess", nested.Placeholder}
 
 // declared returns the description of a native or a wrapped component, or the zero value for any other type.
 func (r *Runtime) declared(kind component.Kind, name string) component.Spec {
@@ -47,7 +43,7 @@ func (r *Runtime) isProducer(name string) bool {
 // worksOutside reports whether the failures of a type of processor may lie outside of the message.
 func (r *Runtime) worksOutside(name string) bool {
 	spec := r.declared(component.KindService, name)
-	return slices.Contains(externalProcessors, name) || spec.Name != "" && !spec.Capabilities.Pure
+	return failsOutside.of(name) || spec.Name != "" && !spec.Capabilities.Pure
 }
 
 // reach says whether a failure of a component can lie outside of the message.
@@ -157,12 +153,9 @@ func asBatchError(err error) error {
 	return &ports.ContentError{Err: whole}
 }
 
-// catching are the components that do something with the failures which parts carry.
-var catching = []string{"catch", "reject_errored"}
-
-// Catches reports whether a processor or an output, or a component inside of it, looks at such failures.
+// Catches reports whether a processor or an output, or a component inside of it, looks at the failures that parts carry.
 func (r *Runtime) Catches(node *yaml.Node) bool {
-	return r.uses(node, "", map[string]bool{}, func(key string) bool { return slices.Contains(catching, key) }) ||
+	return r.uses(node, "", map[string]bool{}, handlesFailures.of) ||
 		slices.ContainsFunc(r.withResources(node), asksForErrors)
 }
 

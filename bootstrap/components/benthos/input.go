@@ -43,9 +43,9 @@ var (
 func NewConsumer(runtime *Runtime, path string, node *yaml.Node) (*Consumer, error) {
 	c := &Consumer{runtime: runtime, path: path, answers: runtime.Forgets(node), log: runtime.config.Logger.With("component", path)}
 	if !c.answers {
-		c.traits.pushed = runtime.reads(node, pushedInputs)
+		c.traits.pushed = runtime.reads(node, isPushed)
 		c.traits.processes = c.traits.pushed && runtime.Has(node, "processors")
-		if c.traits.pushed || runtime.reads(node, generatingInputs) {
+		if c.traits.pushed || runtime.reads(node, makesMessages) {
 			node, c.traits.flushes = flushAtStop("", node)
 		}
 	}

@@ -48,15 +48,12 @@ func NewProducer(runtime *Runtime, path string, node *yaml.Node) (*Producer, err
 	return &Producer{runtime: runtime, path: path, config: d, traits: runtime.outputTraits(node)}, err
 }
 
-// constructible are the outputs of Benthos that do nothing before the first write, so they can be built as a check.
-var constructible = []string{"cache", "file", "socket", "stdout", "websocket"}
-
-// Construct builds the constructible outputs in a resolved node, and returns their faults. Otherwise these would show only when the
+// Construct builds the outputs with idleUntilWrite in a resolved node, and returns their faults. Otherwise these would show only when the
 // node leads.
 func (r *Runtime) Construct(path string, node *yaml.Node) (faults []error) {
 	for key, value := range document.Pairs(node) {
 		switch {
-		case (slices.Contains(constructible, key.Value) || r.isProducer(key.Value)) && value.Kind == yaml.MappingNode:
+		case (idleUntilWrite.of(key.Value) || r.isProducer(key.Value)) && value.Kind == yaml.MappingNode:
 			one := &yaml.Node{Kind: yaml.MappingNode, Line: key.Line, Content: []*yaml.Node{key, value}}
 			if r.Has(one, "processors") { // they may have an effect
 				continue

@@ -9,12 +9,6 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// transientInputs are the inputs whose source gets no acknowledgement. Benthos keeps a message that was returned in memory, as long as the
-// input is open, and the last messages of a file are not even safe there. dynamic is listed because its inputs are not known.
-var transientInputs = []string{
-	"csv", "dynamic", "file", "generate", "http_client", "socket", "socket_server", "stdin", "subprocess", "websocket",
-}
-
 // Forgets reports whether the source of an input, or of a nested input, is acknowledged at the end of a message and cannot redeliver it.
 func (r *Runtime) Forgets(node *yaml.Node) bool {
 	return r.uses(node, "processors", map[string]bool{}, func(key string) bool {
@@ -23,24 +17,17 @@ func (r *Runtime) Forgets(node *yaml.Node) bool {
 }
 
 // Transient reports whether an input, or a nested input, may lose a message that is returned to it.
-func (r *Runtime) Transient(node *yaml.Node) bool { return r.reads(node, transientInputs) }
-
-// pushedInputs are the transient inputs that get messages from a sender.
-var pushedInputs = []string{"dynamic", "http_client", "socket", "socket_server", "stdin", "websocket"}
-
-// generatingInputs are the transient inputs that make their messages, and may never make the same ones again.
-var generatingInputs = []string{"generate", "subprocess"}
-
-// rereadingInputs are the inputs that begin at the top whenever they are opened.
-var rereadingInputs = []string{"csv", "file", "subprocess"}
+func (r *Runtime) Transient(node *yaml.Node) bool { return r.reads(node, losesReturned) }
 
 // Rereads returns the type of an input, or of an input inside of it, that gives the same messages again at each start; "" if there is
 // none.
 func (r *Runtime) Rereads(node *yaml.Node) string {
-	for _, name := range rereadingInputs {
-		if r.reads(node, []string{name}) {
-			return name
-		}
+	var name string
+	if r.uses(node, "processors", map[string]bool{}, func(key string) bool {
+		name = key
+		return rereadsSource.of(key)
+	}) {
+		return name
 	}
 	if hasCount(node) {
 		return "generate with a count"
@@ -59,13 +46,13 @@ func hasCount(node *yaml.Node) bool {
 	return false
 }
 
-func (r *Runtime) reads(node *yaml.Node, types []string) bool {
-	return r.uses(node, "processors", map[string]bool{}, func(key string) bool { return slices.Contains(types, key) })
+func (r *Runtime) reads(node *yaml.Node, t trait) bool {
+	return r.uses(node, "processors", map[string]bool{}, t.of)
 }
 
 // Answers reports whether a processor or an output, or a component inside of it, answers a request.
 func (r *Runtime) Answers(node *yaml.Node) bool {
-	return r.Has(node, "sync_response") || slices.ContainsFunc(r.withResources(node), propagates)
+	return r.uses(node, "", map[string]bool{}, answersSender.of) || slices.ContainsFunc(r.withResources(node), propagates)
 }
 
 func propagates(node *yaml.Node) (enabled bool) {

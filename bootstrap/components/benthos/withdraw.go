@@ -2,7 +2,6 @@ package benthos
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
@@ -14,13 +13,9 @@ import (
 // An output such as socket takes a message, and waits with it for its receiver. When the workflow stops, the next master can do that
 // waiting, provided that this output has not sent the message and never will.
 
-// withdrawableOutputs are the outputs for which that is known: as long as they have no connection, nothing of their current message has
-// been sent (AsyncWriter, v4.60.0).
-var withdrawableOutputs = []string{"socket", "websocket"}
-
-// isWithdrawable reports whether an output is one of these, and not inside of another output.
+// isWithdrawable reports whether an output is known to do so, and is not inside of another output.
 func isWithdrawable(node *yaml.Node) bool {
-	return node.Kind == yaml.MappingNode && len(node.Content) == 2 && slices.Contains(withdrawableOutputs, node.Content[0].Value)
+	return node.Kind == yaml.MappingNode && len(node.Content) == 2 && holdsUntilConnected.of(node.Content[0].Value)
 }
 
 // pollInterval is the pause between two checks of a connection that a message waits for.
