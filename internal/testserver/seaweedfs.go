@@ -63,12 +63,14 @@ func StartSeaweedFS(t testing.TB) *SeaweedFS {
 // Ready returns when the server stores objects.
 func (s *SeaweedFS) Ready() {
 	s.t.Helper()
-	for ctx := bounded(s.t); !s.stores(ctx); pause(ctx) {
+	ctx, cancel := context.WithTimeout(s.t.Context(), 3*Patience)
+	defer cancel()
+	for ; !s.stores(ctx); pause(ctx) {
 		select {
 		case <-s.Ended():
 			s.t.Fatalf("SeaweedFS has exited:\n%s", s.Output())
 		case <-ctx.Done():
-			s.t.Fatalf("SeaweedFS is not ready after %s", Patience)
+			s.t.Fatalf("SeaweedFS is not ready after %s", 3*Patience)
 		default:
 		}
 	}

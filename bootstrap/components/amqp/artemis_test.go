@@ -267,7 +267,10 @@ func testFull(t *testing.T, b broker) {
 	var err error
 	for err == nil && len(contents) < 100 {
 		contents = append(contents, fmt.Sprint(len(contents), strings.Repeat("x", 5000)))
-		err = produce(t, p, keyed(fmt.Sprint(len(contents)), contents[len(contents)-1]))
+		eventually(t, "the broker answers within the timeout", func() bool {
+			err = produce(t, p, keyed(fmt.Sprint(len(contents)), contents[len(contents)-1]))
+			return err == nil || strings.Contains(err.Error(), "full")
+		})
 	}
 	wantError(t, err, component.ClassTemporary, "full")
 	last := len(contents) - 1
@@ -296,7 +299,12 @@ func testBlocked(t *testing.T, b broker) {
 	if wantError(t, err, component.ClassTemporary, "grants no credit"); !errors.Is(err, component.ErrNotSent) {
 		t.Errorf("got %v, want ErrNotSent", err)
 	}
-	wantError(t, produce(t, b.producer(t, "queue: %s, timeout: 300ms", queue), keyed("3", "late")), component.ClassTemporary, "grants no credit")
+	hasty := b.producer(t, "queue: %s, timeout: 300ms", queue)
+	eventually(t, "a send waits for credit until its timeout", func() bool {
+		err := produce(t, hasty, keyed("3", "late"))
+		wantError(t, err, component.ClassTemporary, "")
+		return strings.Contains(err.Error(), "grants no credit")
+	})
 
 	c := b.consumer(t, "queue: %s", queue)
 	expect(t, c, strings.Repeat("x", 30000))

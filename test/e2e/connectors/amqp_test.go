@@ -27,11 +27,12 @@ func amqpAdapter(address, name string, pool int) string {
     - workflows:
         - id: move
           pool: %d
+          window: %[4]d
           consumer:
-            amqp: {%s, queue: %s.in}
+            amqp: {%[2]s, queue: %[3]s.in}
           producer:
             amqp: {%[2]s, queue: %[3]s.out}
-`, pool, login, name)
+`, pool, login, name, *windowFlag)
 }
 
 // amqpClient uses Artemis through the client library, with a new connection for each call.
@@ -189,10 +190,7 @@ func BenchmarkAMQP(b *testing.B) {
 				Cluster: cluster.Options{Adapter: amqpAdapter(broker.Address, "nodes", pool)}, Workflow: "move", Put: client.put("nodes.in", true),
 				Arrived: func(ctx context.Context) (int, error) { return client.count(ctx, "nodes.out") },
 				Bare: func(ctx context.Context, contents []string) (func() error, error) {
-					// The broker's code is compiled during the first round, which is not timed.
-					warm := contents[:len(contents)/4]
-					err := errors.Join(client.put("bare.in", true)(ctx, warm), client.move(ctx, len(warm), 16), client.put("bare.in", true)(ctx, contents))
-					return func() error { return client.move(ctx, len(contents), pool) }, err
+					return func() error { return client.move(ctx, len(contents), pool) }, client.put("bare.in", true)(ctx, contents)
 				},
 			}.run(b)
 		})

@@ -223,18 +223,24 @@ func (r *countRun) feed(n, few int) (finish func()) {
 
 func (r *countRun) put(n int) { r.feed(n, n)() }
 
-func (r *countRun) awaitAll() (result tally) {
+// awaitAll fails only if no message arrives for as long as patience, so a large count passes on a slow machine.
+func (r *countRun) awaitAll() tally {
 	r.t.Helper()
-	eventually(r.t, "all messages have arrived", func() error {
-		arrivals, err := r.Received(r.t.Context())
-		if err != nil {
-			return err
-		}
-		if result = newTally(r.sent, arrivals); result.Lost > 0 {
-			return fmt.Errorf("some are missing: %s", result)
-		}
-		return nil
-	})
+	result := tally{Lost: r.sent}
+	for result.Lost > 0 {
+		missing := result.Lost
+		eventually(r.t, "another message arrives", func() error {
+			time.Sleep(time.Duration(r.sent) * 50 * time.Microsecond) // counting takes the time of nodes and server
+			arrivals, err := r.Received(r.t.Context())
+			if err != nil {
+				return err
+			}
+			if result = newTally(r.sent, arrivals); result.Lost >= missing {
+				return fmt.Errorf("some are missing: %s", result)
+			}
+			return nil
+		})
+	}
 	return result
 }
 

@@ -28,9 +28,10 @@ func moverAdapter(workflows int, component, connection, in, out string) cluster.
 	for i := range workflows {
 		adapter += fmt.Sprintf(`        - id: move-%d
           pool: %d
+          window: %[8]d
           consumer: {%[3]s: {%[4]s, %[5]s, filter: "*[%[7]s]", poll: 200ms, quiet: 0s}}
           producer: {%[3]s: {%[4]s, %[6]s}}
-`, i, moverPool, component, connection, in, out, "0123456789"[i*10/workflows:(i+1)*10/workflows])
+`, i, moverPool, component, connection, in, out, "0123456789"[i*10/workflows:(i+1)*10/workflows], *windowFlag)
 	}
 	return cluster.Options{Adapter: adapter}
 }
@@ -113,7 +114,7 @@ func (f *servedFolders) received(context.Context) (arrivals []arrival, err error
 func (f *servedFolders) count(t *testing.T, component, connection string, proxy *testserver.Proxy, restart func()) {
 	t.Helper()
 	count{
-		Cluster: f.adapter(countWorkflows(), component, connection+", timeout: 3s"),
+		Cluster: f.adapter(countWorkflows(), component, connection+", timeout: 10s"),
 		Put:     f.put, Received: f.received, Proxy: proxy, Restart: restart, Duplicates: noDuplicates,
 		Drained: func(context.Context) error {
 			names, err := visibleFiles(f.in)

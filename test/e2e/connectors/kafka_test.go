@@ -24,6 +24,7 @@ const kafkaPartitions = 8
 
 // TestKafka copies one topic to another. A reader with read_committed must see each record once.
 func TestKafka(t *testing.T) {
+	t.Parallel()
 	server := testserver.StartKafka(t, 1)
 	t.Run("master", func(t *testing.T) {
 		topics := newKafkaTopics(t, server, "master")
@@ -49,7 +50,7 @@ func BenchmarkKafka(b *testing.B) {
 		b.Run(fmt.Sprint("pool=", pool), func(b *testing.B) {
 			topics, bare := newKafkaTopics(b, server, fmt.Sprint("nodes-", pool)), newKafkaTopics(b, server, fmt.Sprint("bare-", pool))
 			throughput{
-				Cluster: cluster.Options{Adapter: topics.adapter(fmt.Sprint("pool: ", pool), "order: none", "")}, Workflow: "copy", Put: topics.put,
+				Cluster: cluster.Options{Adapter: topics.adapter(fmt.Sprintf("pool: %d, window: %d", pool, *windowFlag), "order: none", "")}, Workflow: "copy", Put: topics.put,
 				Arrived: func(ctx context.Context) (int, error) {
 					arrivals, err := topics.received(ctx)
 					return len(arrivals), err
@@ -60,6 +61,37 @@ func BenchmarkKafka(b *testing.B) {
 			}.run(b)
 		})
 	}
+}
+
+// BenchmarkKafkaTakeover measures from kill -9 of the master until a reader with read_committed has a record that was written to the source
+// after the kill. That includes the election, and the reopening of both the consumer and the producer. Run it with -benchtime=5x.
+func BenchmarkKafkaTakeover(b *testing.B) {
+	topics := newKafkaTopics(b, testserver.StartKafka(b, 1), "takeover")
+	c := newCluster(b, cluster.Options{Nodes: 2, Adapter: topics.adapter("pool: 8", "", "")})
+	must(b, c.Start())
+	sent := 0
+	copyOne := func() {
+		must(b, topics.put(within(b), numbered(sent, 1)))
+		sent++
+		for ctx := within(b); len(topics.arrivals) < sent; {
+			_, err := topics.received(ctx)
+			must(b, err)
+		}
+	}
+	var times []time.Duration
+	for b.Loop() {
+		master := settled(b, c)
+		copyOne()
+		begun := time.Now()
+		master.Kill()
+		copyOne()
+		times = append(times, time.Since(begun))
+		must(b, master.Start())
+	}
+	slices.Sort(times)
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(float64(times[len(times)/2].Milliseconds()), "median-ms")
+	b.ReportMetric(float64(slices.Max(times).Milliseconds()), "longest-ms")
 }
 
 // kafkaTopics is a source and a destination. The group has the name of the source.

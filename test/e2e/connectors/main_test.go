@@ -6,6 +6,7 @@ package connectors_test
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -21,6 +22,7 @@ import (
 var (
 	messagesFlag = flag.Int("messages", 300, "how many messages a count or a benchmark moves")
 	roundsFlag   = flag.Int("rounds", 1, "how often a count injects each fault")
+	windowFlag   = flag.Int("window", 1, "the window of the workflows")
 	seedFlag     = flag.Uint64("seed", 1, "the seed for the order and the moments of the faults")
 )
 
@@ -34,8 +36,9 @@ var built = sync.OnceValues(func() (cluster.Binaries, error) {
 	if dist := os.Getenv("UNDERSTUDY_DIST"); dist != "" {
 		return cluster.InDist(dist)
 	}
+	// The race detector needs cgo, but the product has none. With it, every package would be compiled once more.
 	dir, err := distDir()
-	if err != nil {
+	if err := errors.Join(err, os.Setenv("CGO_ENABLED", "0")); err != nil {
 		return cluster.Binaries{}, err
 	}
 	return cluster.Build(context.Background(), dir)

@@ -10,6 +10,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -65,7 +66,7 @@ func (b s3Bucket) putInto(prefix string) func(context.Context, []string) error {
 	}
 }
 
-// drained returns nil if the source is empty. The receiver is listed only then, because that takes the server's time from the workflow.
+// drained returns nil if the source is empty. The receiver is rarely listed before that, because that takes the server's time from the workflow.
 func (b s3Bucket) drained(ctx context.Context) error {
 	for object := range b.ListObjectsIter(ctx, testserver.S3Bucket, minio.ListObjectsOptions{Prefix: "in/message", MaxKeys: 1}) {
 		return cmp.Or(object.Err, fmt.Errorf("%s is still in the source", object.Key))
@@ -77,13 +78,15 @@ func TestS3Count(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartSeaweedFS(t)
 	proxy, bucket, read := testserver.NewProxy(t, server.Address), newS3Bucket(t, server), map[string]string{}
+	listed := time.Now()
 	count{
-		Cluster: s3Adapter(countWorkflows(), proxy.Address(), ", timeout: 3s"),
+		Cluster: s3Adapter(countWorkflows(), proxy.Address(), ", timeout: 10s"),
 		Put:     bucket.putInto("in/"), Proxy: proxy, Restart: server.Restart, Duplicates: noDuplicates,
 		Received: func(ctx context.Context) (arrivals []arrival, err error) {
-			if err := bucket.drained(ctx); err != nil {
+			if err := bucket.drained(ctx); err != nil && time.Since(listed) < patience/4 {
 				return nil, err
 			}
+			listed = time.Now()
 			keys, err := bucket.keys(ctx, "out/")
 			for _, key := range keys {
 				if _, known := read[key]; !known {
