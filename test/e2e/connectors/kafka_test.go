@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -63,11 +64,11 @@ func BenchmarkKafka(b *testing.B) {
 	}
 }
 
-// BenchmarkKafkaTakeover measures from kill -9 of the master until a reader with read_committed has a record that was written to the source
-// after the kill. That includes the election, and the reopening of both the consumer and the producer. Run it with -benchtime=5x.
+// BenchmarkKafkaTakeover measures from kill -9 of the master until the next master has received a new record, and until a reader with
+// read_committed has its copy. Both include the election. Run it with -benchtime=5x.
 func BenchmarkKafkaTakeover(b *testing.B) {
 	topics := newKafkaTopics(b, testserver.StartKafka(b, 1), "takeover")
-	c := newCluster(b, cluster.Options{Nodes: 2, Adapter: topics.adapter("pool: 8", "", "")})
+	c := newCluster(b, cluster.Options{Nodes: 2, Adapter: topics.adapter("services: [{mapping: 'root = timestamp_unix_milli()'}]", "", "")})
 	must(b, c.Start())
 	sent := 0
 	copyOne := func() {
@@ -78,20 +79,24 @@ func BenchmarkKafkaTakeover(b *testing.B) {
 			must(b, err)
 		}
 	}
-	var times []time.Duration
+	var received, copied []int64
 	for b.Loop() {
 		master := settled(b, c)
 		copyOne()
 		begun := time.Now()
 		master.Kill()
 		copyOne()
-		times = append(times, time.Since(begun))
+		at, err := strconv.ParseInt(topics.arrivals[sent-1].Content, 10, 64)
+		must(b, err)
+		received, copied = append(received, at-begun.UnixMilli()), append(copied, time.Since(begun).Milliseconds())
 		must(b, master.Start())
 	}
-	slices.Sort(times)
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(float64(times[len(times)/2].Milliseconds()), "median-ms")
-	b.ReportMetric(float64(slices.Max(times).Milliseconds()), "longest-ms")
+	for name, times := range map[string][]int64{"received": received, "copied": copied} {
+		slices.Sort(times)
+		b.ReportMetric(float64(times[len(times)/2]), name+"-median-ms")
+		b.ReportMetric(float64(slices.Max(times)), name+"-longest-ms")
+	}
 }
 
 // kafkaTopics is a source and a destination. The group has the name of the source.
