@@ -254,7 +254,9 @@ func (in *inbox) list(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("list folder: %w", err)
 	}
-	in.sort(found)
+	if in.sort(found); in.listings == 0 {
+		found = in.begunFirst(ctx, found)
+	}
 	in.enqueue(found, markers, names, began)
 	if in.config.Keep && partial == nil {
 		in.memory.prune(names)

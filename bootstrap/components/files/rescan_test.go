@@ -4,6 +4,9 @@ import (
 	"context"
 	"testing"
 	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // The node holds a streamed message that the consumer has not delivered when it has rescanned.
@@ -27,5 +30,25 @@ func TestRescanIncludesStreamsThatAreReadInPlace(t *testing.T) {
 		default:
 			t.Fatal("not rescanned")
 		}
+	})
+}
+
+// successor is the Host of a master that has one message in flight.
+type successor struct {
+	component.Standalone
+	inFlight string
+}
+
+func (s successor) InFlight(id string) bool { return id == s.inFlight }
+
+func TestMessageInFlightIsDeliveredFirst(t *testing.T) {
+	onEach(t, func(t *testing.T, s *server) {
+		old := openConsumer(t, s, "")
+		s.put("in/b", "first")
+		ctx := component.WithHost(t.Context(), successor{inFlight: expect(t, old, "first").ID})
+		s.put("in/a", "claimed ahead")
+		expect(t, old, "claimed ahead")
+		must(t, old.Close(t.Context()))
+		consume(t, open[*files.Consumer](ctx, t, &client{server: s}, component.KindConsumer, "", ""), "first", "claimed ahead")
 	})
 }

@@ -215,3 +215,20 @@ func (in *inbox) refuse(c *candidate, reason string) {
 		in.config.Logger.Error("file cannot be consumed, and is skipped until it changes", "path", in.path(c.name), "reason", reason)
 	}
 }
+
+// begunFirst moves the files to the front whose messages an earlier master has begun, so that no later file overtakes them.
+func (in *inbox) begunFirst(ctx context.Context, entries []Entry) []Entry {
+	var begun, others []Entry
+	for _, entry := range entries {
+		file := entry
+		if _, claimed := originalName(entry.Name); claimed { // the id has the exact time, which a listing may lack
+			file, _ = in.storage.Stat(ctx, in.path(entry.Name)) // take reports a failure
+		}
+		if in.host.InFlight(in.config.MessageID(in.idOf(entry.Name, file), file.Size)) {
+			begun = append(begun, entry)
+		} else {
+			others = append(others, entry)
+		}
+	}
+	return append(begun, others...)
+}

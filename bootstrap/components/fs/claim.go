@@ -57,3 +57,19 @@ func claimedName(name, number string, filter *files.Filter, forms component.Form
 	}
 	return places[0] + claimSuffix
 }
+
+// begunFirst orders the claims of an earlier master. It may have claimed a file ahead, which must not overtake the messages in flight.
+func (s *scan) begunFirst(claims []string) []string {
+	s.inOrder(claims)
+	var begun, others []string
+	for _, claim := range claims {
+		path := s.path(claim)
+		found, err := look(path)
+		if err == nil && s.host.InFlight(s.config.MessageID(found.messageID(strings.TrimSuffix(path, claimSuffix)), found.size)) {
+			begun = append(begun, claim)
+		} else {
+			others = append(others, claim)
+		}
+	}
+	return append(begun, others...)
+}

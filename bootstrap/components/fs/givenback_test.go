@@ -144,3 +144,14 @@ func TestGivenBackDuringTheWork(t *testing.T) {
 		})
 	}
 }
+
+func TestMessageInFlightIsDeliveredFirst(t *testing.T) {
+	s := newSite(t)
+	old := s.consumer("")
+	s.put("b", "first")
+	id := receive(t, old).MessageID
+	s.put("a", "claimed ahead")
+	receive(t, old)
+	must(t, old.Close(t.Context()))
+	s.consume(succeed(t, join(s.dir, "in"), ports.NewestForms, &history{undelivered: id}), "first", "claimed ahead")
+}

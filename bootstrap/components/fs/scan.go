@@ -214,7 +214,9 @@ func (s *scan) readOn() error {
 	if len(s.queue) >= pieceSize {
 		free = nil
 	}
-	s.inOrder(free)
+	if s.inOrder(free); s.pass == 1 {
+		claimed = s.begunFirst(claimed)
+	}
 	s.queue = slices.Concat(claimed, s.queue, free)
 	if whole {
 		s.end()
