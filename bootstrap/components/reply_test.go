@@ -74,7 +74,7 @@ func TestRoutesOnOneAddress(t *testing.T) {
 	}
 	_, err := s.StopWorkflows(t.Context(), "w2")
 	must(t, err)
-	s.expectAnswer("GET /echo/7", "", "503 nobody takes messages here at the moment; try again") // and not the wider path
+	s.expectAnswer("GET /echo/7", "", "503 no workflow takes messages here at the moment; try again") // and not the wider path
 	s.expectAnswer("PUT /echo/7", "", "200 put 7")
 }
 
