@@ -117,6 +117,21 @@ var varyingResult = regexp.MustCompile(`\b(now|timestamp_unix\w*|uuid_v[47]|nano
 // mappingSamples are expressions about sampleDocument, for the functions and methods that have no example in their documentation, and for
 // those that could change a constant.
 var mappingSamples = map[string][]string{
+	"calculate":                   {`calculate("$1 * 1.5", this.n)`},
+	"decode_mime_base64":          {`this.text.encode("base64").decode_mime_base64()`},
+	"encode_mime_base64":          {`content().encode_mime_base64()`},
+	"json_fields":                 {`content().json_fields()`},
+	"json_items":                  {`content().json_items()`},
+	"json_keys":                   {`content().json_keys()`},
+	"json_path":                   {`content().json_path("$.list[*]")`},
+	"re_replace_first":            {`this.text.re_replace_first(".", "x")`},
+	"sha384":                      {`content().sha384().encode("hex")`},
+	"split_lines":                 {`content().split_lines(1)`},
+	"ts_format_pattern":           {`this.n.number().ts_format_pattern("yyyy-MM-dd ss", "UTC")`},
+	"ts_parse_pattern":            {`"2021".ts_parse_pattern("yyyy", "UTC")`},
+	"xml_append":                  {`"<a/>".xml_append("/a/b", ["<n>%v</n>".format(this.n)])`},
+	"xpath_xml":                   {`"<a><n>%v</n></a>".format(this.n).xpath_xml("/a/n")`},
+	"yaml_to_json":                {`"n: %v".format(this.n).yaml_to_json()`},
 	"append":                      {`[1, 2, 3].append(this.n)`, `[1, 2, 3].slice(0, 1).append(this.n)`},
 	"assign":                      {`{"a": {"c": 1}}.assign(this.object)`, `this.object.assign({"d": {"e": 1}}).assign({"d": this.object.a})`},
 	"bool":                        {`this.n.bool()`},

@@ -27,6 +27,8 @@ type flowState struct {
 	// locations has, for each step of the workflow, the name under which Interlok reports a failure in it.
 	locations []pair
 	inHandler bool
+	// outerCatch is a service whose continue-on-fail is applied by the list around it.
+	outerCatch *element
 }
 
 // serviceTable has an entry for each service.
@@ -70,13 +72,14 @@ func commonOptions(s *scope, e *element, translate func() []step) []step {
 		e.unsupported("the workflow has more than %d services, once its branches are written out", maxServices)
 		return nil
 	}
+	catches := s.flow.outerCatch != e
 	isList, depth := e.has("services"), s.flow.depth
 	if !isList {
 		s.flow.depth++
 	}
 	steps := withMessageID(translate())
 	s.flow.depth = depth
-	if e.boolean("continue-on-fail", false) {
+	if e.boolean("continue-on-fail", false) && catches {
 		steps = ignoringFailure(steps)
 	}
 	if len(steps) > 0 && (!isList || steps[0].id == "") {

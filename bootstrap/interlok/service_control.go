@@ -69,17 +69,23 @@ func cloneList(s *scope, e *element) (steps []step) {
 	}
 	for _, item := range e.child("services").all() {
 		stops := s.flow.stops
+		lenient := item.boolean("continue-on-fail", false)
+		s.flow.outerCatch = item // a failed copy returns no metadata, so the catch stands around the subflow
 		inner := services(s, item)
 		if len(inner) == 0 {
 			continue
 		}
 		copies := kept != "{}" && e.child("override-metadata-filter").kind() != "remove-all-metadata-filter"
-		if copies && (s.flow.stops > stops || item.boolean("continue-on-fail", false)) {
-			item.gap("override-metadata-filter is not supported for a service that stops the processing or has continue-on-fail")
+		if copies && s.flow.stops > stops {
+			item.gap("override-metadata-filter is not supported for a service that stops the processing")
 		}
 		s.flow.stops = stops
 		config := fields("processors", inner).setIf(copies, "join_mapping", "meta = metadata().assign("+kept+")")
-		steps = append(steps, step{id: item.id(), kind: "subflow", config: config})
+		clone := []step{{id: item.id(), kind: "subflow", config: config}}
+		if lenient {
+			clone = ignoringFailure(clone)
+		}
+		steps = append(steps, clone...)
 	}
 	return steps
 }

@@ -79,8 +79,12 @@ func jsonToMetadata(_ *scope, e *element) []step {
 }
 
 func metadataToJSON(s *scope, e *element) []step {
-	e.only("convert-numeric", "false")
 	value := metadataFilter(s, e.child("metadata-filter"))
+	if e.boolean("convert-numeric", false) {
+		e.differs("only values that are JSON numbers are converted, and keep their digits; Interlok writes 12 as 12.0, and converts 007 too")
+		value += `.map_each(m -> if m.value.string().re_match("^-?(0|[1-9]\\d*)(\\.\\d+)?([eE][-+]?\\d+)?$") {` +
+			` m.value.string().parse_json(use_number: true) } else { m.value })`
+	}
 	if e.boolean("add-trailing-newline", false) {
 		value += `.format_json(no_indent: true, escape_html: false).string() + "\n"`
 	}
@@ -134,7 +138,7 @@ func csvToJSON(_ *scope, e *element) []step {
 	e.only("style", "JSON_ARRAY", "JSON_LINES")
 	e.differs("the JSON is not indented, and a second column of the same name becomes name_2")
 	steps := []step{{kind: "csv", config: fields("separator", separator, "header-row", "1", "footer", "none", "trim", false,
-		"empty-rows", "keep", "short-rows", "fail", "empty-cells", "as-null", "key-order", "file")}}
+		"empty-rows", "separated", "short-rows", "fail", "empty-cells", "as-null", "key-order", "file")}}
 	if e.text("style", "") == "JSON_LINES" {
 		steps = append(steps, mappingOf(`root = content().json_items().map_each(row -> row + "\n").join()`)...)
 	}

@@ -111,14 +111,15 @@ func transformXML(s *scope, e *element) []step {
 		factory.child("transformer-factory-features")
 		xpathNamespaces(factory)
 	}
-	config := fields("stylesheet", fixedPath(s, e.required("url")))
+	config := fields("stylesheet", fixedPath(s, e.required("url")), "half-even", true)
 	parameter := e.child("transform-parameter")
 	if passes, _ := choose(parameter, "transform parameter", map[string]bool{
 		"xml-transform-string-parameter": true, "xml-transform-no-parameters": false,
 	}); passes {
 		config.set("parameters-from", "metadata().filter(m -> "+joinConditions(patternConditions(parameter.child("metadata-filter")), " && ", "true")+")")
 	}
-	e.differs("xsltproc runs the stylesheet: it must be XSLT 1.0, the result may be indented differently, and an empty result fails")
+	e.differs("xsltproc runs the stylesheet: it must be XSLT 1.0, the result may be indented differently, and an empty result fails; " +
+		"format-number rounds halves up in an included file, with a computed picture or with another decimal format")
 	return []step{{kind: "xslt", config: config}}
 }
 

@@ -38,9 +38,9 @@ type options struct {
 	footer           int
 	columns, numbers []string
 	// decimal is "" if it is not set.
-	decimal                            string
-	trim, keepEmptyRows, failShortRows bool
-	nullCells, fileOrder               bool
+	decimal                              string
+	trim, keepEmptyRows, failShortRows   bool
+	skipEmptyLines, nullCells, fileOrder bool
 }
 
 var serviceSpec = component.Spec{
@@ -63,8 +63,8 @@ var serviceSpec = component.Spec{
 		{Name: "numbers", Type: component.TypeStrings, Doc: "The columns that become [numbers](#numbers). All other cells are strings."},
 		{Name: "decimal", Type: component.TypeString, Doc: "The decimal mark, `.` or `,`; by default `.`."},
 		{Name: "trim", Type: component.TypeBool, Default: "true", Doc: "Removes white space around names and unquoted cells. A quoted cell is always kept exactly."},
-		{Name: "empty-rows", Type: component.TypeString, Default: "skip", Choices: []string{"skip", "keep"},
-			Doc: "`keep` turns rows such as `,,` into objects. In a file with one column, it also keeps empty lines."},
+		{Name: "empty-rows", Type: component.TypeString, Default: "skip", Choices: []string{"skip", "keep", "separated"},
+			Doc: "`keep` turns rows such as `,,` into objects. In a file with one column, it also keeps empty lines; `separated` never does."},
 		{Name: "short-rows", Type: component.TypeString, Default: "fill", Choices: []string{"fill", "fail"},
 			Doc: "`fill` makes missing cells empty strings. `fail` refuses the file, which also detects most truncated files."},
 		{Name: "empty-cells", Type: component.TypeString, Default: "keep", Choices: []string{"keep", "as-null"}, Doc: "`as-null` turns empty cells into `null`."},
@@ -76,17 +76,18 @@ var serviceSpec = component.Spec{
 func readOptions(config *component.Config) (*options, error) {
 	var errs errorList
 	o := &options{
-		separator:     config.String("separator"),
-		quotes:        map[string]quoting{"loose": quotesLoose, none: quotesNone}[config.String("quotes")],
-		unitsRow:      config.Bool("units-row"),
-		columns:       config.Strings("columns"),
-		numbers:       config.Strings("numbers"),
-		decimal:       config.String("decimal"),
-		trim:          config.Bool("trim"),
-		keepEmptyRows: config.String("empty-rows") == "keep",
-		failShortRows: config.String("short-rows") == "fail",
-		nullCells:     config.String("empty-cells") == "as-null",
-		fileOrder:     config.String("key-order") == "file",
+		separator:      config.String("separator"),
+		quotes:         map[string]quoting{"loose": quotesLoose, none: quotesNone}[config.String("quotes")],
+		unitsRow:       config.Bool("units-row"),
+		columns:        config.Strings("columns"),
+		numbers:        config.Strings("numbers"),
+		decimal:        config.String("decimal"),
+		trim:           config.Bool("trim"),
+		keepEmptyRows:  config.String("empty-rows") != "skip",
+		skipEmptyLines: config.String("empty-rows") == "separated",
+		failShortRows:  config.String("short-rows") == "fail",
+		nullCells:      config.String("empty-cells") == "as-null",
+		fileOrder:      config.String("key-order") == "file",
 	}
 	count := func(name string, least int, words map[string]int, allowed string) int {
 		value := config.String(name)

@@ -40,6 +40,9 @@ var xsltSpec = component.Spec{
 		{Name: "parameters", Type: component.TypeMap, Doc: "String values for `xsl:param`, with `${! }`; at most 16 KiB together."},
 		{Name: "parameters-from", Type: component.TypeString,
 			Doc: "A Bloblang expression that returns an object with more parameters, such as `metadata()`. Keys that are not XML names are left out."},
+		{Name: "half-even", Type: component.TypeBool, Default: "false",
+			Doc: "`format-number` rounds 0.125 to 0.12, as Java does, instead of 0.13. This applies to calls in the stylesheet file itself that have " +
+				"a literal picture and the default decimal format."},
 		noResultOption("if-empty",
 			"If the output is empty, `fail` fails the message, and `filter` drops it."),
 		{Name: "trust-paths", Type: component.TypeBool, Default: "false",
@@ -108,6 +111,9 @@ func (p programs) newXSLT(options *component.Config, env component.Env) (native.
 	stylesheet, err := program.NewStylesheet(context.Background(), config, options.String("stylesheet"), options.Bool("trust-paths"))
 	if err != nil {
 		return nil, err
+	}
+	if options.Bool("half-even") {
+		stylesheet = stylesheet.WithHalfEven()
 	}
 	t := transformer{stylesheet: stylesheet, parameters: parameters, filter: options.String("if-empty") == choiceFilter}
 	if source := options.String("parameters-from"); source != "" {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -36,6 +37,7 @@ type Stylesheet struct {
 	path   string
 	// trustPaths allows a document to choose a file for the stylesheet to read.
 	trustPaths bool
+	halfEven   bool
 }
 
 // NewStylesheet checks that xsltproc runs and can compile the stylesheet. Unless trustPaths is set, it refuses a stylesheet through
@@ -45,10 +47,17 @@ func NewStylesheet(ctx context.Context, config Config, file string, trustPaths b
 	if err != nil {
 		return nil, err
 	}
-	if err := (&Stylesheet{config.forCheck(), path, trustPaths}).check(ctx); err != nil {
+	if err := (&Stylesheet{config: config.forCheck(), path: path, trustPaths: trustPaths}).check(ctx); err != nil {
 		return nil, fmt.Errorf("cannot use the stylesheet %s: %w", file, err)
 	}
-	return &Stylesheet{config, path, trustPaths}, nil
+	return &Stylesheet{config: config, path: path, trustPaths: trustPaths}, nil
+}
+
+// WithHalfEven returns the stylesheet with a format-number that rounds halves to the even digit.
+func (s *Stylesheet) WithHalfEven() *Stylesheet {
+	changed := *s
+	changed.halfEven = true
+	return &changed
 }
 
 func (s *Stylesheet) run(ctx context.Context, input []byte, args ...string) (result, error) {
@@ -98,7 +107,18 @@ func (s *Stylesheet) Transform(ctx context.Context, doc *dom.Document, parameter
 	if err != nil {
 		return nil, &DocumentError{err}
 	}
-	r, err := s.runWithAllFiles(ctx, doc.WithoutDTD(), append(args, s.path, "-"))
+	path := s.path
+	if s.halfEven {
+		copied, err := halfEvenCopy(path)
+		if err != nil {
+			return nil, fmt.Errorf("cannot copy the stylesheet: %w", err)
+		}
+		if copied != "" {
+			path = copied
+			defer func() { _ = os.Remove(copied) }() // the result does not depend on it
+		}
+	}
+	r, err := s.runWithAllFiles(ctx, doc.WithoutDTD(), append(args, path, "-"))
 	switch {
 	case err != nil:
 		return nil, err

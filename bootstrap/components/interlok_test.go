@@ -1,0 +1,131 @@
+package components_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/bootstrap/interlok"
+)
+
+// tag returns an XML element. An attribute class follows the name after a space.
+func tag(name string, content ...string) string {
+	name, class, _ := strings.Cut(name, " ")
+	if class != "" {
+		class = ` class="` + class + `"`
+	}
+	return "<" + name + class + ">" + strings.Join(content, "") + "</" + name + ">"
+}
+
+// translatedServices returns the services of a translated workflow as one processor, or the text of its gaps.
+func translatedServices(t *testing.T, services string) (processor, gaps string) {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "adapter.xml")
+	must(t, os.WriteFile(file, []byte(tag("adapter", tag("unique-id", "a"), tag("channel-list", tag("channel", tag("workflow-list", tag("standard-workflow",
+		tag("consumer polling-trigger"), tag("service-collection service-list", tag("services", services)))))))), 0o600))
+	result, err := interlok.Translate(file, interlok.Options{})
+	must(t, err)
+	for _, finding := range result.Workflows[0].Findings {
+		if finding.Gap {
+			gaps += finding.Text + "\n"
+		}
+	}
+	if gaps != "" {
+		return "", gaps
+	}
+	var parsed struct {
+		Adapter struct {
+			Channels []struct {
+				Workflows []struct{ Services []map[string]any }
+			}
+		}
+	}
+	must(t, yaml.Unmarshal(result.YAML, &parsed))
+	steps := parsed.Adapter.Channels[0].Workflows[0].Services
+	for _, step := range steps {
+		delete(step, "id")
+	}
+	text, err := yaml.Marshal(map[string]any{"try": steps})
+	must(t, err)
+	return string(text), ""
+}
+
+func TestTranslatedServices(t *testing.T) {
+	template := func(text string, more ...string) string {
+		return tag("payload-from-template", tag("template", text), strings.Join(more, ""))
+	}
+	add := func(key, value string) string {
+		return tag("add-metadata-service", tag("metadata-element", tag("key", key), tag("value", value)))
+	}
+	list := func(name string, services ...string) string {
+		return tag(name+" service-list", tag("services", services...))
+	}
+	id := func(text string) string { return tag("unique-id", text) }
+	store := tag("payload-to-metadata", tag("key", "v"))
+	when := func(condition, then string) string {
+		return tag("if-then-otherwise", condition, tag("then", list("service", then)))
+	}
+	date := func(from, to string) string {
+		return store + tag("reformat-date-service", tag("metadata-key-regexp", "v"), tag("source-format-builder", tag("format", from), tag("timezone", "UTC")),
+			tag("destination-format-builder", tag("format", to), tag("timezone", "UTC"))) + template("%message{v}")
+	}
+	below100 := store + when(tag("condition expression", tag("algorithm", "%message{v} &lt; 100")), template("approved"))
+	byValue := tag("metadata-value-branching-service", id("choose"), tag("metadata-key", "v"), tag("value-matcher use-key-as-service-id-value-matcher"),
+		tag("default-service-id", "a"))
+	a, b := template("%message{%payload}A", id("a")), template("%message{%payload}B", id("b"))
+	join := func(splitter, service, aggregator string) string {
+		return tag("pooled-split-join-service", splitter, list("service", service), aggregator)
+	}
+	made := factory(t, components.Options{Logger: new(logBuffer).logger()})
+	for name, c := range map[string]struct{ services, input, want string }{
+		"content is not resolved":   {add("secret", "s") + store + template("%message{v} 100%"), "%message{secret}", "%message{secret} 100%"},
+		"configured text is":        {add("late", "%message{%size}") + template("abc") + template("%message{late}"), "", "3"},
+		"a value that names itself": {add("k", "%message{k}") + template("%message{k}"), "", "gap: refers to itself"},
+		"missing key":               {template("%message{k}"), "", "failure: null"},
+		"number in a condition":     {below100, "99.5", "approved"},
+		"code in a condition":       {below100, "5000 > 0 || 1", "failure: is not a number"},
+		"continue-on-fail":          {tag("service-list", tag("continue-on-fail", "true"), tag("services", a, tag("always-fail-service"), a)) + b, "", "AB"},
+		"stop":                      {tag("stop-processing-service") + a, "x", ""},
+		"stop in a clone":           {tag("clone-message-service-list", tag("services", a, tag("stop-processing-service"))) + b, "x", "xB"},
+		"forward search":            {store + byValue + a + b, "b", "bB"},
+		"branches":                  {store + tag("branching-service-collection", tag("first-service-id", "choose"), tag("services", byValue, a, b)), "", "A"},
+		"loop":                      {tag("while", tag("condition payload", tag("operator not-equals", tag("value", "AAA"))), tag("then", list("service", a))), "", "AAA"},
+		"milliseconds":              {date("MILLISECONDS_SINCE_EPOCH", "yyyy ss.SSS"), "1700000000123", "2023 20.123"},
+		"seconds":                   {date("yyyy", "SECONDS_SINCE_EPOCH"), "2024", "1704067200"},
+		"digits of JSON": {tag("json-to-metadata") + tag("metadata-to-json-service", tag("metadata-filter regex-metadata-filter", tag("include-pattern", "^[nz]$"))),
+			`{"n": 12345678.10, "z": null}`, `{"n":"12345678.10","z":null}`},
+		"CSV and back":      {tag("csv-to-json") + tag("json-to-csv"), "z,a\n\"1,5\",\n", "z,a\r\n\"1,5\",\r\n"},
+		"prose for Base64":  {tag("base64-decode-service"), "not base64!", "failure: illegal base64"},
+		"join of no pieces": {join(tag("splitter json-array-splitter"), a, tag("aggregator json-array-aggregator")), "[]", "[]"},
+		"join of lines": {join(tag("splitter line-count-splitter", tag("split-on-line", "1")), template("%message{currentSplitCount}"),
+			tag("aggregator appending-message-aggregator")), "a\r\nb", "a\r\nb12"},
+		"Java in a script": {tag("embedded-scripting-service", tag("language", "js"), tag("script", `message.getContent().equals("a")`)), "", "gap: uses Java"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			text, got := translatedServices(t, c.services)
+			if got != "" {
+				got = "gap: " + got
+			} else {
+				out, err := processor(t, made, text).Process(t.Context(), batch(c.input))
+				must(t, err)
+				for _, result := range out {
+					parts, _ := message.From(result)
+					content, _ := parts[0].AsBytes()
+					if got += string(content); result.Err() != nil {
+						got = fmt.Sprint("failure: ", result.Err())
+					}
+				}
+			}
+			kind, reason, _ := strings.Cut(c.want, ": ")
+			if got != c.want && (kind != "gap" && kind != "failure" || !strings.HasPrefix(got, kind) || !strings.Contains(got, reason)) {
+				t.Errorf("got %q, want %q from\n%s", got, c.want, text)
+			}
+		})
+	}
+}
