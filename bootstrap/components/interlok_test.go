@@ -105,6 +105,11 @@ func TestTranslatedServices(t *testing.T) {
 		"join of no pieces": {join(tag("splitter json-array-splitter"), a, tag("aggregator json-array-aggregator")), "[]", "[]"},
 		"join of lines": {join(tag("splitter line-count-splitter", tag("split-on-line", "1")), template("%message{currentSplitCount}"),
 			tag("aggregator appending-message-aggregator")), "a\r\nb", "a\r\nb12"},
+		"numbers in JSON": {add("a", "1.10") + add("b", "007") + tag("metadata-to-json-service", tag("convert-numeric", "true"),
+			tag("metadata-filter regex-metadata-filter", tag("include-pattern", "^[ab]$"))), "", `{"a":1.10,"b":"007"}`},
+		"empty line in CSV": {tag("csv-to-json"), "a\n1\n\n2\n", `[{"a":"1"},{"a":"2"}]`},
+		"metadata of clones": {tag("clone-message-service-list", tag("override-metadata-filter no-op-metadata-filter"), tag("services", add("k", "1"),
+			tag("service-list", tag("continue-on-fail", "true"), tag("services", add("k", "2"), tag("always-fail-service"))))) + template("%message{k}"), "", "1"},
 		"Java in a script": {tag("embedded-scripting-service", tag("language", "js"), tag("script", `message.getContent().equals("a")`)), "", "gap: uses Java"},
 	} {
 		t.Run(name, func(t *testing.T) {

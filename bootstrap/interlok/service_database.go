@@ -32,15 +32,20 @@ func queryDatabase(s *scope, e *element) []step {
 	if !found {
 		return nil
 	}
-	translator.only("column-name-style", "NoStyle")
+	translator.only("column-name-style", "NoStyle", "LowerCase", "UpperCase")
+	name := "name" + map[string]string{"LowerCase": ".lowercase()", "UpperCase": ".uppercase()"}[translator.text("column-name-style", "")]
 	translator.differs("dates, times and binary values have the forms of the connector sql, not those of the JDBC driver")
-	if !toMetadata {
+	switch {
+	case toMetadata:
+	case name == "name":
 		return []step{query}
+	default:
+		return []step{query, mapping("root = this.map_each(row -> row.map_each_key(name -> " + name + "))")}
 	}
 	prefix := quote(translator.ref("metadata-key-prefix", "JdbcDataQueryServiceOutput") + translator.ref("separator", "_"))
 	return []step{{kind: "subflow", config: fields("processors", []step{query}, "join_mapping",
 		`let row = @subflow_results.index(0).content.json_items().index(0).or("{}").json_fields()`+"\n"+
-			"meta = metadata().assign($row.map_each(column -> column.value.or(\"\")).map_each_key(name -> "+prefix+" + name))")}}
+			"meta = metadata().assign($row.map_each(column -> column.value.or(\"\")).map_each_key(name -> "+prefix+" + "+name+"))")}}
 }
 
 // sqlToken matches what can contain or be a parameter: a string, a quoted name, a comment, or a placeholder of JDBC or Interlok.
