@@ -142,7 +142,7 @@ func (p Process) commandTree(args Args) *cobra.Command {
 		newMembersCommand(dataDir), newTakeoversCommand(dataDir), newHistoryCommand(dataDir), newFailedCommand(dataDir), newInflightCommand(dataDir), newWorkflowCommand(dataDir),
 		newReloadCommand(dataDir), newAspectsCommand(dataDir), newPluginsCommand(dataDir))
 	addGroup(root, "Commands that need no node",
-		newInitCommand(), newKeygenCommand(), newComponentsCommand(withComponents), newTestCommand(adapterFile, withComponents),
+		newInitCommand(), newImportCommand(), newKeygenCommand(), newComponentsCommand(withComponents), newTestCommand(adapterFile, withComponents),
 		newTestConnectionCommand(node.Options{Config: loadOptions(args), BuiltIn: p.BuiltIn, Env: p.Env}),
 		newNotifyCommand(loadOptions(args)), p.newCompletionCommand(), p.newManualCommand(), p.newPodLabelCommand())
 	completeArguments(root, dataDir)

@@ -81,7 +81,7 @@ func TestFirstAdapterOfAList(t *testing.T) {
 			"bootstrap.properties:1: adapterConfigUrl.0: not read, because adapter.config names the adapter (bootstrap.properties:2)",
 		}},
 		{"one of Interlok's own", []string{"adapterConfigUrl.0=config/adapter.xml"}, "adapter.yaml", []string{
-			`bootstrap.properties:1: adapterConfigUrl.0: "config/adapter.xml" is not an adapter file that can be read here; config/adapter.yaml runs`,
+			`bootstrap.properties:1: adapterConfigUrl.0: "config/adapter.xml" is not read, and config/adapter.yaml runs; to run that file instead, name it in adapterConfigUrl`,
 		}},
 	} {
 		on := props(test.lines...)

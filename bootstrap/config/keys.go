@@ -122,7 +122,7 @@ func (l *loader) firstAdapter() {
 	usual, _ := find(standard, l.search)
 	file, err := fileName(first.value)
 	if path, _ := find(file, l.search); usual != "" && (err != nil || path == "" || strings.EqualFold(filepath.Ext(path), ".xml")) {
-		l.warnAt(first.from, firstAdapterKey, "%s is not an adapter file that can be read here; %s runs", property.Quote(first.value), l.show(usual))
+		l.warnAt(first.from, firstAdapterKey, "%s is not read, and %s runs; to run that file instead, name it in adapterConfigUrl", property.Quote(first.value), l.show(usual))
 		return
 	}
 	l.warnAt(first.from, firstAdapterKey, "read as %s, because nothing else names an adapter", adapterKey)

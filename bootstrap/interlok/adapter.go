@@ -123,8 +123,10 @@ func (a *adapter) result() *Result {
 			r.Workflows = append(r.Workflows, Workflow{ID: c.id + "/" + w.id, Findings: w.findings})
 		}
 	}
-	if !runs {
-		a.root.gap("no channel with a workflow starts automatically, so there is nothing to run")
+	if r.runs = runs; len(r.Workflows) == 0 {
+		a.root.gap("the adapter has no workflow")
+	} else if !runs {
+		a.root.differs("no channel starts automatically, so there is nothing to run until you enable one")
 	}
 	r.Findings = collect(a.root, a.parts)
 	for e := range a.parts {

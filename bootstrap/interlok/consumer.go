@@ -74,14 +74,6 @@ func messageFactory(component *element) string {
 	return e.text("default-char-encoding", "")
 }
 
-// needsNo makes a connection a gap for a component that would ignore it.
-func needsNo(s *scope, connection, component *element) {
-	if connection != nil {
-		component.gap("this component cannot use a %s", connection.kind())
-		s.release(connection)
-	}
-}
-
 // needs reports whether the connection of a component has this kind. Anything else is a gap.
 func needs(connection, component *element, kind string) bool {
 	if connection == nil {
@@ -165,7 +157,7 @@ func quartz(e *element) string {
 }
 
 func pollingTrigger(s *scope, e, connection *element) consumer {
-	needsNo(s, connection, e)
+	s.release(connection)
 	e.ignore("destination", "max-messages-per-poll") // the destination only names a thread, and a poll has one message
 	template, provider := e.ref("template", ""), e.child("message-provider")
 	var in consumer

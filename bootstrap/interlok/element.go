@@ -2,7 +2,6 @@ package interlok
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -195,11 +194,12 @@ func (e *element) duration(name string, fallback time.Duration) time.Duration {
 	unit, known := units[c.text("unit", "MILLISECONDS")]
 	c.required("interval")
 	n := time.Duration(c.integer("interval", 0))
-	if !known || n < 0 || n > math.MaxInt64/unit {
+	if !known || n < 0 {
 		c.gap("%d %s is not a valid interval", int64(n), c.text("unit", ""))
 		return fallback
 	}
-	return n * unit
+	const century = 100 * 365 * 24 * time.Hour // stands for any longer time
+	return min(n, century/unit) * unit
 }
 
 // only accepts an option if it is absent or has one of these values. Any other value is a gap.

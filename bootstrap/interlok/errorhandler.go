@@ -58,7 +58,10 @@ func errorHandling(s *scope, settings *object, in consumer) any {
 		return "store"
 	}
 	if !s.keeps {
-		e.differs("the handler writes the message nowhere, so a failed message is not kept")
+		if steps, out = replyLast(s, steps, out); out.keys[0] == "drop" {
+			out = fields("reject", interpolate("@error"))
+			out.comment = "The handler writes the message nowhere, so it goes to the store of failed messages."
+		}
 	}
 	if len(steps) > 0 || readsMetadata(out) {
 		steps = append(in.metadata[:len(in.metadata):len(in.metadata)], steps...)
@@ -79,13 +82,7 @@ func handlerSteps(s *scope, e *element) ([]step, *object) {
 		only.ignore("unique-id")
 		return finalProducer(s, only.child("producer"), s.connection(only.child("connection")))
 	}
-	steps := handlerServices(s, e)
-	if n := len(steps) - 1; n >= 0 && steps[n].kind == "reply" && !s.keeps {
-		// As the producer, a reply passes the message on to the store if no sender gets it.
-		s.keeps = true
-		return steps[:n], fields("reply", steps[n].config)
-	}
-	return steps, drop()
+	return handlerServices(s, e), drop()
 }
 
 // soleService returns e, or its only service if e is a list without options.

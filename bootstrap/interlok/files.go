@@ -10,7 +10,7 @@ import (
 const keepingConsumer = "non-deleting-fs-consumer"
 
 func fsConsumer(s *scope, e, connection *element) consumer {
-	needsNo(s, connection, e)
+	s.release(connection)
 	directory, filter := consumeSource(e, "base-directory-url", "filter-expression")
 	config := fields("directory", s.path(directory)).setIf(e.boolean("create-dirs", false), "create", true)
 	selectFiles(e, filter, config)
@@ -106,7 +106,7 @@ func filePattern(consumer, filter *element) string {
 var plainGlob = regexp.MustCompile(`^[\w*?-][\w*?.-]*$`)
 
 func fsProducer(s *scope, e, connection *element, final bool) producer {
-	needsNo(s, connection, e)
+	s.release(connection)
 	create := e.boolean("create-dirs", false)
 	directory, below := fsDirectory(s, produceTarget(e, "base-directory-url"))
 	if below != "" && !create {
@@ -150,16 +150,21 @@ func fsDirectory(s *scope, t target) (directory, below string) {
 	return ".", "(" + t.expression(s) + `).re_replace_all("^file:(//(localhost)?)?/\\./", "").trim_suffix("/")`
 }
 
+// idWithText matches the expression of a name that is the message's id, with plain text around it.
+var idWithText = regexp.MustCompile(`^(?:"([\w .-]*)" \+ )?` + serviceMessageID + `(?: \+ "([\w .-]*)")?$`)
+
 // nameFiles sets the name and if-exists of a producer of files.
 func nameFiles(s *scope, e *element, p *producer, below, exists string, final bool) {
 	creator := e.child("filename-creator")
 	name, constant := fileNameOf(s, creator)
 	unique := strings.Contains(name, serviceMessageID)
-	switch {
-	case unique && exists == "fail" && final && !s.namedByID && below == "":
-		name = strings.ReplaceAll(name, serviceMessageID, producerMessageID)
-	case unique && exists == "fail":
-		exists = "keep-both" // a repeat after a takeover is recognised
+	// Both forms recognise a repeat after a takeover. The first would also take the file of an earlier step for one.
+	if match := idWithText.FindStringSubmatch(name); match != nil && exists == "fail" && final && !s.namedByID && below == "" {
+		p.config.set("name", match[1]+interpolate(producerMessageID)+match[2])
+		return
+	}
+	if unique && exists == "fail" {
+		exists = "keep-both"
 	}
 	s.namedByID = s.namedByID || unique && !final
 	if !final && !p.asService {

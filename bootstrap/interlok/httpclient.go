@@ -10,7 +10,7 @@ import (
 const requestTimeout = 5 * time.Minute
 
 func httpProducer(s *scope, e, connection *element, final bool) producer {
-	needsNo(s, connection, e)
+	s.release(connection)
 	e.ignore("response-header-handler", "ignore-reply-metadata") // a producer discards the response
 	config := producerRequest(s, e)
 	if !final && e.boolean("ignore-server-response-code", false) {
@@ -100,7 +100,7 @@ func requestor(s *scope, e *element) []step {
 		e.ignore("reply-timeout")
 		return nil
 	}
-	needsNo(s, connection, producer)
+	s.release(connection)
 	messageFactory(producer)
 	producer.ignore("unique-id", "ignore-reply-metadata") // the response is written into the message itself
 	config := producerRequest(s, producer)
@@ -121,7 +121,7 @@ func call(s *scope, e *element, config *object) []step {
 	case "http-response-headers-as-metadata":
 		prefix := handler.text("metadata-prefix", "")
 		names := spellings(s, prefix)
-		config.set("response_headers", fields("prefix", prefix, "separator", handler.text("metadata-separator", "\t")).setIf(len(names) > 0, "spellings", names))
+		config.set("response_headers", fields("enabled", true, "prefix", prefix, "separator", handler.text("metadata-separator", "\t")).setIf(len(names) > 0, "spellings", names))
 	default:
 		handler.unsupported("this handler is not supported")
 	}

@@ -16,7 +16,7 @@ type broker struct {
 }
 
 // brokerAddress matches one address of a broker URL, which may be a failover list.
-var brokerAddress = regexp.MustCompile(`(tcp|nio|ssl|amqps?)://([^:/?,()]+):(\d+)`)
+var brokerAddress = regexp.MustCompile(`(tcp|nio|ssl|amqps?)://([^:/?,()]+):(\d+|\x00[\w.]+\x00)`)
 
 func jmsConnection(s *scope, component, e *element) broker {
 	b := broker{config: fields()}
@@ -28,7 +28,7 @@ func jmsConnection(s *scope, component, e *element) broker {
 	var address string
 	switch vendor.kind() {
 	case "basic-active-mq-implementation":
-		address = vendor.required("broker-url").ownText()
+		address = s.resolve(vendor.required("broker-url").ownRef())
 	case "standard-jndi-implementation":
 		address, b.artemis = jndiAddress(s, vendor)
 	default:

@@ -32,7 +32,7 @@ func (a *adapter) print(r *Result) ([]byte, map[int]int, error) {
 			stopped = append(stopped, o)
 		}
 	}
-	tree := node(fields("adapter", top.set("channels", channels)).at(a.root))
+	tree := node(fields("adapter", top.set("channels", listOrOpen(channels))).at(a.root))
 	tree.HeadComment = fmt.Sprintf("Translated from %q by bootstrap import. Keep this file in the same folder.", filepath.Base(a.root.file))
 	shareHandlers(tree, map[string]*yaml.Node{})
 	text, err := encode(tree)
@@ -52,10 +52,18 @@ func (a *adapter) print(r *Result) ([]byte, map[int]int, error) {
 		}
 		text = append(text, "# These channels have auto-start=false. To run one, remove its comment signs.\n"...)
 		for _, line := range strings.Split(strings.TrimSuffix(string(more), "\n"), "\n")[1:] {
-			text = append(text, "# "+commentSafe.Replace(line)+"\n"...)
+			text = append(text, "#  "+commentSafe.Replace(line)+"\n"...)
 		}
 	}
 	return text, lines, nil
+}
+
+// listOrOpen leaves an empty list without brackets, so that items can follow it.
+func listOrOpen(items []*object) any {
+	if len(items) == 0 {
+		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null"}
+	}
+	return items
 }
 
 // commentSafe removes what YAML also takes for the end of a line.

@@ -96,12 +96,20 @@ func (p producer) steps(s *scope) []step {
 // finalProducer returns the producer of a workflow or an error handler, and the steps before it.
 func finalProducer(s *scope, e, connection *element) ([]step, *object) {
 	p := translateProducer(s, e, connection, true)
-	if p.kind == "" || p.asService {
+	if p.kind == "" || p.asService || p.kind == "reply" && s.consumer.kind() != jettyConsumer {
 		return p.steps(s), drop()
 	}
 	s.keeps = true
 	steps := needingID(append(p.before, step{kind: p.kind, config: p.config}))
 	return steps[:len(steps)-1], fields(p.kind, p.config)
+}
+
+// replyLast makes a reply at the end of the steps the producer, if there is no other. The sender then gets it when the message is done.
+func replyLast(s *scope, steps []step, out *object) ([]step, *object) {
+	if n := len(steps) - 1; n >= 0 && steps[n].kind == "reply" && out.keys[0] == "drop" && s.consumer.kind() == jettyConsumer {
+		return steps[:n], fields("reply", steps[n].config)
+	}
+	return steps, out
 }
 
 func drop() *object { return fields("drop", fields()) }

@@ -30,6 +30,8 @@ type Result struct {
 	// Findings are those that belong to no workflow.
 	Findings  []Finding
 	Workflows []Workflow
+	// runs is false if no channel starts automatically.
+	runs bool
 	// lines has the line in adapter.xml for each line of YAML.
 	lines map[int]int
 }
@@ -133,6 +135,9 @@ func Load(file string, properties map[string]string) (*spec.Config, error) {
 	}
 	if len(gaps) > 0 {
 		return nil, errors.Join(append(gaps, fmt.Errorf("%s cannot run as it is; bootstrap import shows which workflows can", file))...)
+	}
+	if !result.runs {
+		return nil, fmt.Errorf("%s: no channel starts automatically, so there is nothing to run; remove auto-start from one", file)
 	}
 	cfg, err := spec.LoadGenerated(file, result.YAML, result.lines)
 	if cfg != nil {

@@ -57,7 +57,7 @@ func translateWorkflow(s *scope, e *element, id, channelID string) *workflow {
 	}
 	steps := workflowServices(s, e.child("service-collection"))
 	last, out := finalProducer(s, e.child("producer"), s.connection(channel.child("produce-connection")))
-	if steps = append(steps, last...); len(steps) > 0 || readsMetadata(out) {
+	if steps, out = replyLast(s, append(steps, last...), out); len(steps) > 0 || readsMetadata(out) {
 		steps = append(in.metadata, steps...)
 	}
 	if steps = append(in.content, steps...); in.waits && !s.replies {
@@ -76,7 +76,7 @@ func readsMetadata(producer *object) bool {
 		return true
 	}
 	text, _ := render(producer) // an error recurs when the whole file is printed
-	rest := strings.ReplaceAll(string(text), producerMessageID, "")
+	rest := strings.ReplaceAll(string(text), interpolate(producerMessageID), "")
 	return strings.Contains(rest, "${!")
 }
 

@@ -117,6 +117,8 @@ func node(value any) *yaml.Node {
 			n.Content = append(n.Content, node(key), node(v.values[i]))
 		}
 		return n
+	case *yaml.Node:
+		return v
 	case step:
 		o := fields(v.kind, v.config)
 		o.comment = strings.Join(strings.Fields(v.id), " ")

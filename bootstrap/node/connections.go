@@ -53,7 +53,7 @@ func TestConnections(ctx context.Context, options Options, workflow string, time
 		err = errors.New("this node has no adapter file, so it has no connections to test")
 	}
 	if err == nil {
-		s.adapter, err = spec.Load(s.cfg.AdapterFile)
+		s.adapter, err = s.readAdapter(s.cfg.AdapterFile)
 	}
 	if err == nil {
 		err = checkWorkflowID(s.adapter, workflow)

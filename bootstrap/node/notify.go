@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/notify"
@@ -56,7 +55,7 @@ func TryChannels(ctx context.Context, options config.Options) ([]Delivery, error
 	}
 	s := &setup{cfg: cfg}
 	if cfg.AdapterFile != "" {
-		s.adapter, _ = spec.Load(cfg.AdapterFile) // only for the name of the cluster
+		s.adapter, _ = s.readAdapter(cfg.AdapterFile) // only for the name of the cluster
 	}
 	machine, _ := os.Hostname()
 	now, sender := time.Now(), cmp.Or(cfg.NodeID, machine)

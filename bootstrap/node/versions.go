@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/control"
+	"github.com/understudy-ha/understudy/bootstrap/interlok"
 	"github.com/understudy-ha/understudy/bootstrap/versions"
 )
 
@@ -25,10 +26,15 @@ func identify(cfg *spec.Config) string {
 	return cfg.Digest
 }
 
+// readAdapter reads an adapter file, which may be Interlok's XML.
+func (s *setup) readAdapter(file string) (*spec.Config, error) {
+	return interlok.Load(file, s.cfg.Properties())
+}
+
 // loadAdapter reads the adapter file at a start. If that is still the file that a rollback has rejected, the kept version is used, or a
 // crash would undo the rollback.
 func (s *setup) loadAdapter() (*spec.Config, error) {
-	cfg, err := spec.Load(s.cfg.AdapterFile)
+	cfg, err := s.readAdapter(s.cfg.AdapterFile)
 	kept, unreadable := s.versions().Current()
 	if unreadable != nil || kept == nil || kept.InsteadOf != identify(cfg) {
 		return cfg, err
@@ -42,7 +48,7 @@ func (s *setup) loadAdapter() (*spec.Config, error) {
 // nextAdapter reads the adapter file for a reload, or else the version before the one in use, which it returns as well.
 func (s *setup) nextAdapter(inUse *spec.Config, previous bool) (*spec.Config, *versions.Version, error) {
 	if !previous {
-		cfg, err := spec.Load(inUse.File)
+		cfg, err := s.readAdapter(inUse.File)
 		return cfg, nil, err
 	}
 	kept, err := s.versions().Previous(inUse.Digest)
@@ -69,7 +75,7 @@ func (s *setup) keepVersion(cfg *spec.Config, previous *versions.Version, log *s
 		s.save(cfg, log)
 		return nil
 	}
-	rejected, _ := spec.Load(cfg.File) // it may have errors, which is a reason for a rollback
+	rejected, _ := s.readAdapter(cfg.File) // it may have errors, which is a reason for a rollback
 	insteadOf := identify(rejected)
 	if insteadOf == cfg.Digest { // the operator has restored the file
 		insteadOf = ""
