@@ -53,6 +53,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.workflow }} of {{ $labels.job }} has not received an expected message"
+      - alert: UnderstudyFailing
+        expr: max by (job, code, workflow, node) (understudy_health_reason{code!~"stalled|silence|no-master|not-working"}) == 2
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} is failing: {{ $labels.code }}"
+          description: "`understudy health` has the details and the remedy."
       - alert: UnderstudyWorkflowBehind
         expr: max by (job, workflow) (understudy_health_reason{code=~"old-message|backlog"})
         for: 1m
@@ -74,7 +81,7 @@ groups:
       - alert: UnderstudyUnhealthy
         expr: >-
           max by (job, code, workflow, node) (understudy_health_reason{
-          code!~"stalled|silence|old-message|backlog|disk|certificate|no-master|not-working|no-standby|cannot-lead|paused|failed-messages|workflow-stopped"})
+          code!~"stalled|silence|old-message|backlog|disk|certificate|no-master|not-working|no-standby|cannot-lead|paused|failed-messages|workflow-stopped"}) == 1
         for: 1m
         labels: {severity: warning}
         annotations:

@@ -123,6 +123,7 @@ tests:
       - {series: 'understudy_health_reason{job="understudy", instance="a", code="disk", node="b"}', values: 1x24}
       - {series: 'understudy_health_reason{job="understudy", instance="a", code="certificate", node="a"}', values: 1x24}
       - {series: 'understudy_health_reason{job="understudy", instance="a", code="disconnected", workflow="orders", step="consumer"}', values: 2x24}
+      - {series: 'understudy_health_reason{job="understudy", instance="a", code="disconnected", workflow="prices", step="producer"}', values: 1x24}
     alert_rule_test:
       - eval_time: 90s
         alertname: UnderstudyWorkflowSilent
@@ -145,7 +146,12 @@ tests:
           - exp_labels: {severity: warning, job: understudy, node: a}
             exp_annotations: {summary: "A certificate of a in understudy expires soon, or has expired"}
       - eval_time: 90s
+        alertname: UnderstudyFailing
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy, code: disconnected, workflow: orders}
+            exp_annotations: {summary: "understudy is failing: disconnected", description: "`understudy health` has the details and the remedy."}
+      - eval_time: 90s
         alertname: UnderstudyUnhealthy
         exp_alerts:
-          - exp_labels: {severity: warning, job: understudy, code: disconnected, workflow: orders}
+          - exp_labels: {severity: warning, job: understudy, code: disconnected, workflow: prices}
             exp_annotations: {summary: understudy reports disconnected, description: "`understudy health` has the details and the remedy."}
