@@ -151,9 +151,19 @@ func (t *causeTable) largest() (causes []*controlv1.FailedCause, leftOut uint64)
 
 // appendPattern appends an error without what differs from message to message: words with digits, the name of the message's file, and
 // quoted values. Quoted text stays from the first brace on, or from a quote after a colon: that is a receiver's answer, which names the cause.
+// The number of the part is left out, and of several failed parts the first one counts.
 func appendPattern(to []byte, text, file string) []byte {
 	inAnswer := false
 	for len(text) > 0 {
+		if rest, found := cutPartNumber(text); found {
+			text = rest
+			continue
+		}
+		if next, found := strings.CutPrefix(text, "; "); found {
+			if _, found := cutPartNumber(next); found {
+				break
+			}
+		}
 		n, digits := 0, false
 		for ; n < len(text) && isWordByte(text[n]); n++ {
 			digits = digits || text[n] >= '0' && text[n] <= '9'
@@ -175,6 +185,14 @@ func appendPattern(to []byte, text, file string) []byte {
 		text = text[n:]
 	}
 	return to
+}
+
+// cutPartNumber removes a prefix such as "part 12: ".
+func cutPartNumber(text string) (rest string, found bool) {
+	if rest, found = strings.CutPrefix(text, "part "); !found {
+		return text, false
+	}
+	return strings.CutPrefix(strings.TrimLeft(rest, "0123456789"), ": ")
 }
 
 func isWordByte(b byte) bool {

@@ -103,6 +103,10 @@ func TestErrorPatterns(t *testing.T) {
 		{`parsing "abc": invalid syntax`, `parsing "x y": invalid syntax`, true},
 		{"read /in/a.csv: no header", "read /in/b.csv: no header", true},
 		{`422: "no such customer"`, `422: "out of stock"`, false},
+		{"part 1: 422: no customer", "422: no customer", true},
+		{"part 2: no customer; part 17: no customer", "part 1: no customer", true},
+		{"part 1: no customer", "part 1: no stock", false},
+		{"a: b; c", "a: b; d", false},
 		{"400 Bad Request", "404 Not Found", false},
 		{`422: {"error":"no such customer"}`, `422: {"error":"out of stock"}`, false},
 	} {
