@@ -34,6 +34,9 @@ type Options struct {
 	// takeover, before the store is read. It reports whether another node led when the store was last compared with the mirror. It is
 	// nil if there is no mirror to ask.
 	RemoveFinished func(ctx context.Context) (othersLed bool)
+	// Edited is called when the files of a message in Failed are found to be edited, also for an edit that was found in an earlier term.
+	// It may be nil, and must not block.
+	Edited func(messageID, term string, at time.Time)
 	// Grace is how long, after the deadline of Stop or Close, components may take to give up what was
 	// cancelled and to close; 0 means 5 s.
 	Grace time.Duration

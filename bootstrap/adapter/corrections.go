@@ -13,6 +13,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/internal/wait"
 )
 
@@ -106,6 +107,9 @@ func (r *run) syncCorrection(ctx context.Context, w *inflight.Waiting) (ports.Fa
 	if known.payload == nil && edited != known.inStore {
 		c.Edited = max(edited, known.Edited+1) // a file that was restored from a backup has an earlier time
 	}
+	if edited != 0 && edited != known.inStore {
+		r.reportEdit(&f)
+	}
 	r.corrections.set(id, c)
 	if c.Edited == w.Correction || w.StoreOnly || r.Unmirrored || r.Understood() < ports.PartForms { // 0.1.0 takes a mark for a message
 		return f, nil
@@ -127,6 +131,14 @@ func (r *run) syncCorrection(ctx context.Context, w *inflight.Waiting) (ports.Fa
 		r.Log.Info("the correction of a failed message is in the mirror", "message-id", id)
 	}
 	return f, nil
+}
+
+// reportEdit passes an edit on to the history.
+func (r *run) reportEdit(f *ports.Failed) {
+	report, u := r.adapter.options.Edited, r.adapter.unit(f.Workflow)
+	if report != nil && (u == nil || u.cfg.History != spec.HistoryOff) {
+		report(f.MessageID, r.Gate.Term(), slices.MinFunc([]time.Time{f.Edited, time.Now()}, time.Time.Compare))
+	}
 }
 
 // unixNano returns 0 for the zero time.

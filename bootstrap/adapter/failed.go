@@ -124,6 +124,9 @@ func (a *Adapter) EditFailed(ctx context.Context, id string, part int, content [
 	if !editable || m.Status != flow.InStore {
 		return nil, fmt.Errorf("message %s is held, and only failed messages can be edited: release it or drop it", id)
 	}
+	if m.Payload != nil { // the takeover may not have stored it yet
+		r.copyToStore(&m.Record)
+	}
 	f, err := r.syncCorrection(ctx, &m.Waiting)
 	if err == nil {
 		err = check(f.Payload)

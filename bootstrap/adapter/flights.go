@@ -59,24 +59,33 @@ func (a *Adapter) Flights() map[string]Flight {
 		return nil
 	}
 	found := map[string]Flight{}
-	r.Table.Each(func(id string, w *inflight.Waiting, owner inflight.Owner) {
-		switch {
-		case owner != nil:
-			p := owner.Progress()
-			found[id] = Flight{
-				MessageID: id, Workflow: p.Workflow, Activity: ActivityWorking, At: p.At, Producing: p.Producing, Step: p.Step, Reason: p.Reason,
-				Received: p.Received,
-			}
-		case w != nil:
-			found[id] = Flight{
-				MessageID: id, Workflow: w.WorkflowID, Activity: activities[w.Status], Producing: w.State == cluster.EntryProducing, Step: w.Step,
-				Reason: w.Reason, Received: w.Received, Bytes: int64(len(w.Payload)), PossibleDuplicate: w.PossibleDuplicate, Unmirrored: w.StoreOnly,
-			}
-		default:
-			found[id] = Flight{MessageID: id, Activity: ActivityQueued}
-		}
-	})
+	r.Table.Each(func(id string, w *inflight.Waiting, owner inflight.Owner) { found[id] = flightOf(id, w, owner) })
 	return found
+}
+
+// Flight returns one message in flight.
+func (a *Adapter) Flight(id string) (f Flight, found bool) {
+	if r := cmp.Or(a.current.Load(), a.draining.Load()); r != nil {
+		r.Table.One(id, func(id string, w *inflight.Waiting, owner inflight.Owner) { f, found = flightOf(id, w, owner), true })
+	}
+	return f, found
+}
+
+func flightOf(id string, w *inflight.Waiting, owner inflight.Owner) Flight {
+	switch {
+	case owner != nil:
+		p := owner.Progress()
+		return Flight{
+			MessageID: id, Workflow: p.Workflow, Activity: ActivityWorking, At: p.At, Producing: p.Producing, Step: p.Step, Reason: p.Reason,
+			Received: p.Received,
+		}
+	case w != nil:
+		return Flight{
+			MessageID: id, Workflow: w.WorkflowID, Activity: activities[w.Status], Producing: w.State == cluster.EntryProducing, Step: w.Step,
+			Reason: w.Reason, Received: w.Received, Bytes: int64(len(w.Payload)), PossibleDuplicate: w.PossibleDuplicate, Unmirrored: w.StoreOnly,
+		}
+	}
+	return Flight{MessageID: id, Activity: ActivityQueued}
 }
 
 var activities = [flow.Statuses]Activity{

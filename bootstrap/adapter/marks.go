@@ -74,7 +74,7 @@ func (r *run) markContext(ctx context.Context) (context.Context, context.CancelF
 // takeMarks separates what was in flight into messages and marks. onTrial has the reason for holding each message that was on trial. The
 // stop mark of a workflow that this file does not have stays in the mirror: the next master's file may have it.
 func (r *run) takeMarks(entries []ports.Entry) (messages []flow.Record, onTrial map[string]string) {
-	onTrial = map[string]string{}
+	messages, onTrial = make([]flow.Record, 0, len(entries)), map[string]string{}
 	var split []string
 	for _, e := range entries {
 		if workflow, is := ports.StopMark(e.MessageID); is {

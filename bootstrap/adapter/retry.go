@@ -153,7 +153,7 @@ func (a *Adapter) RetryBatch(ctx context.Context, ids []string, timeout time.Dur
 
 // notFailed explains why a message can be neither tried again nor dropped: mostly another operator has just sent it.
 func (a *Adapter) notFailed(id string, err error) error {
-	if f, known := a.Flights()[id]; known && errors.Is(err, ports.ErrNoSuchFailed) {
+	if f, known := a.Flight(id); known && errors.Is(err, ports.ErrNoSuchFailed) {
 		return fmt.Errorf("message %s is in flight: %s; bootstrap inflight show %s has more", id, f.Activity, id)
 	}
 	return err
@@ -269,7 +269,7 @@ func (a *Adapter) Release(ctx context.Context, id string, wait time.Duration, wh
 
 // notHeld returns why a message cannot be released.
 func (a *Adapter) notHeld(id string) error {
-	f, known := a.Flights()[id]
+	f, known := a.Flight(id)
 	if !known {
 		return fmt.Errorf("%w: %q", ErrNoSuchInFlight, id)
 	}

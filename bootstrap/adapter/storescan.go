@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
@@ -13,6 +14,27 @@ import (
 )
 
 // At a takeover this node's store of failed messages and the mirror are brought into agreement, in both directions.
+
+const (
+	// storeWrites is how many messages of the mirror are written to the store at once. They share the flushes of the disk.
+	storeWrites = 8
+	// mirrorWrites is how many messages of the store are written to the mirror at once. They share the round trips to the standbys.
+	mirrorWrites = 64
+)
+
+// eachFailed calls do for all items, with at most limit calls at once, until ctx ends.
+func eachFailed[T any](ctx context.Context, limit int, items []T, do func(T)) {
+	var next atomic.Int64
+	var working sync.WaitGroup
+	for range min(limit, len(items)) {
+		working.Go(func() {
+			for i := next.Add(1) - 1; i < int64(len(items)) && ctx.Err() == nil; i = next.Add(1) - 1 {
+				do(items[i])
+			}
+		})
+	}
+	working.Wait()
+}
 
 // storeScan is the state of the first reading of the failed-message store in a run, which goes on beside the workflows. It is safe for
 // concurrent use.
@@ -72,12 +94,18 @@ func (s *storeScan) hasStored(id string) bool {
 
 // storeAdopted copies a message that has failed on another node from the mirror into this node's store, or updates its last failure
 // there. The mirror keeps a message that the store cannot take.
-func (r *run) storeAdopted(channel string, record flow.Record) {
-	if r.Store == nil {
-		return
+func (r *run) storeAdopted(record *flow.Record) {
+	if r.Store != nil {
+		r.withStored(record.MessageID, func(*inflight.Claim) { r.copyToStore(record) })
 	}
-	adopted := *failedMessage(inflight.Waiting{Record: record, Status: flow.InStore}).Failed
-	adopted.Channel = channel
+}
+
+// copyToStore is storeAdopted for a caller that has the claim.
+func (r *run) copyToStore(record *flow.Record) {
+	adopted := *failedMessage(inflight.Waiting{Record: *record, Status: flow.InStore}).Failed
+	if u := r.adapter.unit(record.WorkflowID); u != nil { // a reload may have removed it
+		adopted.Channel = u.channel.id
+	}
 	if known, err := r.Store.Get(r.Receiving, record.MessageID); err != nil || known.Attempts < adopted.Attempts {
 		// This node's copy is from an earlier attempt. If a receiver may have parts since, they must keep their numbers.
 		adopted.Replace = known.Step != adopted.Step && known.Edited.IsZero() && adopted.PossibleDuplicate && r.Codec.Parts(adopted.Payload) > 1
@@ -105,7 +133,7 @@ func (r *run) withStored(id string, do func(*inflight.Claim)) {
 // takeOverStored compares this node's store with entries, the mirror's content at the takeover. The function that it returns removes
 // messages that another node has dealt with meanwhile, and gives the mirror those that it has lost. With a mirror this runs after the
 // workflows have started, because a disk takes longer to read thousands of messages than a takeover may take.
-func (r *run) takeOverStored(entries map[string]ports.Entry) (settle func()) {
+func (r *run) takeOverStored(entries map[string]*ports.Entry) (settle func()) {
 	succeeds := r.Succeeds
 	if removeFinished := r.adapter.options.RemoveFinished; !r.Unmirrored && removeFinished != nil {
 		succeeds = removeFinished(r.Receiving) || succeeds
@@ -123,8 +151,9 @@ func (r *run) takeOverStored(entries map[string]ports.Entry) (settle func()) {
 			continue // it failed just now, and is known
 		}
 		e, mirrored := entries[f.MessageID]
-		f.Receipt, f.PossibleDuplicate = cmp.Or(e.Receipt, f.Receipt), f.PossibleDuplicate || e.PossibleDuplicate
-		if !mirrored && succeeds {
+		if mirrored {
+			f.Receipt, f.PossibleDuplicate = cmp.Or(e.Receipt, f.Receipt), f.PossibleDuplicate || e.PossibleDuplicate
+		} else if succeeds {
 			f.PossibleDuplicate = true
 			r.storeScan.noteUnproven(f.MessageID)
 		}
@@ -136,14 +165,7 @@ func (r *run) takeOverStored(entries map[string]ports.Entry) (settle func()) {
 		}
 	}
 	close(r.storeScan.listed)
-	return func() {
-		for _, do := range rest {
-			if r.Receiving.Err() != nil {
-				return
-			}
-			do()
-		}
-	}
+	return func() { eachFailed(r.Receiving, mirrorWrites, rest, func(do func()) { do() }) }
 }
 
 // putStored makes a message wait as a stored one, whatever its status was before. It returns false if the message is under way.
@@ -192,17 +214,14 @@ func (r *run) remirror(ctx context.Context, claim *inflight.Claim, f ports.Faile
 	}
 	whole.PossibleDuplicate = f.PossibleDuplicate
 	record := flow.RecordOf(&whole)
-	done, err := r.writer().Insert(ctx, record.Entry, false)
+	done, mirrored, err := r.writer().InsertFailed(ctx, record.Entry)
 	switch {
-	case err != nil:
-		return // this node stops leading, and tries again in its next term
+	case err != nil: // this node stops leading, and tries again in its next term
 	case done:
 		r.Log.Info("a failed message was finished by another node", "message-id", f.MessageID)
 		claim.Take(flow.InStore)
 		r.forgetStored(f.MessageID)
-		return
-	}
-	if mirrored, _ := r.writer().HoldFailed(ctx, f.MessageID, record.Reason); mirrored {
+	case mirrored:
 		r.Table.Put(inflight.Waiting{Record: flow.RecordOf(&f), Status: flow.InStore})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -21,11 +22,11 @@ const takeoverWrites = 256
 // takeOver decides what becomes of each message in flight, before anything new can come in. onTrial has the reason for holding each
 // message that the last master left on trial.
 func (r *run) takeOver(ctx context.Context, records []flow.Record, onTrial map[string]string) error {
-	byID := make(map[string]ports.Entry, len(records))
 	for i := range records {
 		r.applyCorrection(&records[i])
-		byID[records[i].MessageID] = records[i].Entry
 	}
+	byID := indexLater(records)
+	failed, records := r.separateFailed(records)
 	records, err := r.repairParts(ctx, records, byID)
 	if err != nil {
 		return err
@@ -36,10 +37,15 @@ func (r *run) takeOver(ctx context.Context, records []flow.Record, onTrial map[s
 	switch {
 	case r.Store == nil:
 	case r.Unmirrored: // only the store can recognize a stored message that its source delivers again, so it is read first
-		r.afterStart(r.takeOverStored(byID))
+		r.afterStart(r.takeOverStored(byID()))
 	default:
-		r.afterStart(func() { r.takeOverStored(byID)() })
+		r.afterStart(func() { r.takeOverStored(byID())() })
 	}
+	for _, record := range failed {
+		r.Table.Inherit(record.MessageID)
+		r.Table.Put(inflight.Waiting{Record: *record, Status: flow.InStore})
+	}
+	r.afterStart(func() { eachFailed(r.Receiving, storeWrites, failed, r.storeAdopted) })
 	if err := r.holdOnTrial(ctx, records, onTrial); err != nil {
 		return err
 	}
@@ -57,15 +63,46 @@ func (r *run) takeOver(ctx context.Context, records []flow.Record, onTrial map[s
 	return writing.Wait()
 }
 
+// indexLater returns a function that indexes records by their ids when it is first called. Most takeovers need that only after the
+// workflows have started. The records must not be changed.
+func indexLater(records []flow.Record) func() map[string]*ports.Entry {
+	return sync.OnceValue(func() map[string]*ports.Entry {
+		byID := make(map[string]*ports.Entry, len(records))
+		for i := range records {
+			byID[records[i].MessageID] = &records[i].Entry
+		}
+		return byID
+	})
+}
+
+// separateFailed returns the records that remain failed messages, and copies of the others. There can be 100,000 of the first kind, so
+// they are neither copied nor sorted while the workflows wait.
+func (r *run) separateFailed(records []flow.Record) (failed []*flow.Record, others []flow.Record) {
+	for i := range records {
+		record := &records[i]
+		if record.State == cluster.EntryHeld && r.staysFailed(record) {
+			failed = append(failed, record)
+		} else {
+			others = append(others, *record)
+		}
+	}
+	return failed, others
+}
+
+func (r *run) staysFailed(record *flow.Record) bool {
+	verdict, _ := flow.TakeOver(record, nil, r.adapter.unit(record.WorkflowID) != nil)
+	return verdict == flow.KeepFailed
+}
+
 // repairParts returns the records without the parts whose entries are incomplete, and releases those.
-func (r *run) repairParts(ctx context.Context, records []flow.Record, byID map[string]ports.Entry) (whole []flow.Record, err error) {
+func (r *run) repairParts(ctx context.Context, records []flow.Record, byID func() map[string]*ports.Entry) (whole []flow.Record, err error) {
 	for _, record := range records {
 		id, isPart := flow.ParsePartID(record.MessageID)
-		if parent, inFlight := byID[id.Parent]; !isPart || !inFlight || flow.RepairPart(&record, id, &parent) {
+		if !isPart || byID()[id.Parent] == nil || flow.RepairPart(&record, id, byID()[id.Parent]) {
 			whole = append(whole, record)
 			continue
 		}
-		delete(byID, record.MessageID)
+		delete(byID(), record.MessageID)
 		if err := r.writer().Release(ctx, record.MessageID); err != nil {
 			return nil, err
 		}
@@ -134,8 +171,7 @@ func (r *run) enact(ctx context.Context, d decision) error {
 	}
 	r.Table.Put(inflight.Waiting{Record: record, Status: waitsAs[d.verdict]})
 	if d.verdict == flow.KeepFailed {
-		channel := d.unit.channel.id
-		r.afterStart(func() { r.withStored(id, func(*inflight.Claim) { r.storeAdopted(channel, record) }) })
+		r.afterStart(func() { r.storeAdopted(&record) })
 	}
 	return nil
 }

@@ -18,6 +18,9 @@ import (
 
 // visible writes signs that are not printable as Go writes them in a text, \n or \x1b, except those in keep.
 func visible(text, keep string) string {
+	if !strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' }) {
+		return text
+	}
 	hidden := func(r rune) bool { return !unicode.IsPrint(r) && !strings.ContainsRune(keep, r) }
 	if strings.IndexFunc(text, hidden) < 0 && utf8.ValidString(text) {
 		return text
@@ -95,7 +98,9 @@ func shownValue(field protoreflect.FieldDescriptor, value protoreflect.Value) (p
 	case lineFields[field.FullName()]:
 		return protoreflect.ValueOfString(visible(value.String(), "\n")), true
 	default:
-		return protoreflect.ValueOfString(visible(value.String(), "")), true
+		if shown := visible(value.String(), ""); shown != value.String() {
+			return protoreflect.ValueOfString(shown), true
+		}
 	}
 	return value, false
 }

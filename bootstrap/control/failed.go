@@ -25,18 +25,15 @@ const maxShownError = 2 * redact.MaxError
 // maxShown is how many bytes of a failed message's content are sent over the control socket.
 const maxShown = 1 << 20
 
-func failedProto(m adapter.FailedMessage, store *failedstore.Store) *controlv1.FailedMessage {
-	out := &controlv1.FailedMessage{
+// failedProto converts a message, without its folder.
+func failedProto(m adapter.FailedMessage) *controlv1.FailedMessage {
+	return &controlv1.FailedMessage{
 		MessageId: Text(m.MessageID), Channel: m.Channel, Workflow: Text(m.Workflow), ErrorStep: Text(m.ErrorStep),
 		Error:    Text(redact.Shorten(m.Error, maxShownError)),
 		Attempts: uint32(m.Attempts), Term: m.Term, Step: Text(m.Step), PossibleDuplicate: m.PossibleDuplicate, Bytes: m.Bytes,
 		Held: m.Held, Mirrored: m.Mirrored, ReceivedUnixNano: unixNano(m.Received), FailedUnixNano: unixNano(m.Failed.Failed),
 		Source: Text(redact.Shorten(m.Source, redact.MaxName)),
 	}
-	if folder, found := store.Folder(m.MessageID); found {
-		out.Folder = folder
-	}
-	return out
 }
 
 // ShowFailed implements management.Source.
@@ -73,7 +70,10 @@ func (s *Service) showFailed(ctx context.Context, request *controlv1.ShowFailedR
 	if err != nil {
 		return nil, grpcError(err)
 	}
-	out := &controlv1.ShowFailedResponse{Message: failedProto(m, store), NodeId: s.nodeID, Revision: revision(m.Payload)}
+	out := &controlv1.ShowFailedResponse{Message: failedProto(m), NodeId: s.nodeID, Revision: revision(m.Payload)}
+	if folder, found := store.Folder(m.MessageID); found {
+		out.Message.Folder = folder
+	}
 	out.Parts, out.Truncated = shownParts(parts, maxShown)
 	return out, nil
 }
@@ -139,6 +139,16 @@ func (s *Service) retryFailedBatch(ctx context.Context, request *controlv1.Retry
 	if err != nil {
 		return nil, err
 	}
+	store, err := s.engine.FailedStore()
+	if err != nil {
+		return nil, err
+	}
+	endGroup := store.GroupRemovals()
+	defer func() {
+		if err := endGroup(); err != nil {
+			s.log.Error("the removal of retried messages from the failed-message store could not be completed", "error", err)
+		}
+	}()
 	ids := request.MessageIds
 	s.logCommand(request.Who, fmt.Sprintf("failed retry %s (the first of up to %d)", ShellWord(ids[0]), len(ids)))
 	out, began := &controlv1.RetryFailedBatchResponse{}, time.Now()

@@ -100,9 +100,13 @@ func (s *Service) listFailed(ctx context.Context, request *controlv1.ListFailedR
 	if !master {
 		out.MasterId = s.masterID()
 	}
-	for _, m := range page {
-		p := failedProto(*m, store)
-		p.Error = redact.Shorten(p.Error, maxListedError)
+	ids := make([]string, len(page))
+	for i, m := range page {
+		ids[i] = m.MessageID
+	}
+	for i, folder := range store.Folders(ids) {
+		p := failedProto(*page[i])
+		p.Error, p.Folder = redact.Shorten(p.Error, maxListedError), folder
 		out.Messages = append(out.Messages, p)
 	}
 	if unreadable != nil {

@@ -138,7 +138,7 @@ func (s *Service) offerOne(ctx context.Context, master, id string) error {
 		return status.Errorf(codes.Aborted, "a message has %d bytes, and the mirror takes at most %d", len(f.Payload), contract.MaxPayload)
 	}
 	_, err = askNode[*controlv1.AdoptFailedResponse](ctx, s, master, &controlv1.AdoptFailedRequest{
-		Message: failedProto(adapter.FailedMessage{Failed: &f}, store), Payload: f.Payload, Receipt: []byte(f.Receipt),
+		Message: failedProto(adapter.FailedMessage{Failed: &f}), Payload: f.Payload, Receipt: []byte(f.Receipt),
 	})
 	return err
 }
@@ -168,7 +168,7 @@ func (s *Service) adoptFailed(ctx context.Context, request *controlv1.AdoptFaile
 	if m.GetMessageId() == "" || ports.IsMark(m.MessageId) {
 		return nil, status.Error(codes.Aborted, "the offered message has no valid id")
 	}
-	if _, inFlight := a.Flights()[m.MessageId]; inFlight {
+	if _, inFlight := a.Flight(m.MessageId); inFlight {
 		return &controlv1.AdoptFailedResponse{}, nil
 	}
 	if _, err := a.FailedMessage(ctx, m.MessageId); err == nil {

@@ -2,7 +2,6 @@ package control
 
 import (
 	"errors"
-	"regexp"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -43,11 +42,13 @@ func grpcError(err error) error {
 	return status.Error(codes.Unknown, err.Error())
 }
 
-var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+func needsQuotes(r rune) bool {
+	return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("_@%+=:,./-", r)
+}
 
 // ShellWord quotes text for a POSIX shell, if necessary.
 func ShellWord(text string) string {
-	if plainWord.MatchString(text) {
+	if text != "" && !strings.ContainsFunc(text, needsQuotes) {
 		return text
 	}
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"

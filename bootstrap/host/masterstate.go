@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -181,8 +180,13 @@ func (n *Node) seal(ctx context.Context, m *masterState) (ports.Mirror, []ports.
 	n.mirror.reportGap(term, before.gap(lead))
 	taken := entries(lead.Entries, lead.Ended)
 	if len(taken) > 0 || lead.TakenFrom != "" {
-		messages := slices.DeleteFunc(slices.Clone(taken), func(e ports.Entry) bool { return ports.IsMark(e.MessageID) })
-		n.log.Info("the mirror has been taken over", "in_flight", len(messages), "from", lead.TakenFrom,
+		messages := 0
+		for i := range taken {
+			if !ports.IsMark(taken[i].MessageID) {
+				messages++
+			}
+		}
+		n.log.Info("the mirror has been taken over", "in_flight", messages, "from", lead.TakenFrom,
 			"index", lead.Sealed.Index)
 	}
 	m.plugin = plugin

@@ -31,7 +31,7 @@ func duringTakeover(ctx context.Context) context.Context {
 }
 
 func newTally(mirror ports.Mirror, inherited []ports.Entry) *tally {
-	t := &tally{Mirror: mirror, open: map[string]bool{}}
+	t := &tally{Mirror: mirror, open: make(map[string]bool, len(inherited))}
 	for _, e := range inherited {
 		if ports.IsMark(e.MessageID) {
 			continue

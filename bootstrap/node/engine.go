@@ -94,7 +94,7 @@ func (e *engine) buildAdapter(weaver *profiler.Weaver) (*workload, error) {
 	if err != nil {
 		return nil, err
 	}
-	w, err := e.build(cfg, e.jobs, weaver, adapter.Options{Failed: store, RemoveFinished: e.removeFinished})
+	w, err := e.build(cfg, e.jobs, weaver, adapter.Options{Failed: store, RemoveFinished: e.removeFinished, Edited: e.recordEdit})
 	if err != nil {
 		return nil, err
 	}

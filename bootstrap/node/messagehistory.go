@@ -3,11 +3,13 @@ package node
 import (
 	"context"
 	"path/filepath"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/health"
 	"github.com/understudy-ha/understudy/bootstrap/history"
 	"github.com/understudy-ha/understudy/bootstrap/history/store"
+	"github.com/understudy-ha/understudy/bootstrap/history/timeline"
 	"github.com/understudy-ha/understudy/internal/diskspace"
 )
 
@@ -71,4 +73,9 @@ func (e *engine) recorder() ports.Recorder {
 		return nil
 	}
 	return e.history
+}
+
+// recordEdit records an edit of the files of a failed message.
+func (e *engine) recordEdit(messageID, term string, at time.Time) {
+	e.history.Action(at, term, timeline.FileEditor, timeline.ActionEdit, messageID, "")
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/hashicorp/go-plugin"
 	"google.golang.org/grpc"
@@ -194,20 +195,20 @@ func (c *CacheSyncClient) Lead(ctx context.Context, term Term) (Lead, error) {
 		return Lead{}, fromStatus(ctx, c.plugin, operation, err)
 	}
 	var lead Lead
+	var chunks [][]Entry // appending 100,000 entries one by one would take longer than receiving them
 	sealed := false
 	for {
 		r, err := stream.Recv()
 		switch {
 		case errors.Is(err, io.EOF) && sealed:
+			lead.Entries = slices.Concat(chunks...)
 			return lead, nil
 		case errors.Is(err, io.EOF):
 			return Lead{}, fromStatus(ctx, c.plugin, operation, errors.New("the answer ended before the seal"))
 		case err != nil:
 			return Lead{}, fromStatus(ctx, c.plugin, operation, err)
 		}
-		for _, entry := range r.GetEntries() {
-			lead.Entries = append(lead.Entries, clusterproto.ToEntry(entry))
-		}
+		chunks = append(chunks, toEntries(r.GetEntries()))
 		if r.GetSealed() != nil {
 			sealed = true
 			lead.Sealed, lead.TakenFrom = clusterproto.ToPosition(r.GetSealed()), r.GetTakenFrom()
@@ -243,13 +244,15 @@ func (c *CacheSyncClient) Adopted(ctx context.Context, taken func([]Entry)) erro
 	if err != nil {
 		return fromStatus(ctx, c.plugin, operation, err)
 	}
-	return fromStatus(ctx, c.plugin, operation, eachOf(stream, func(r *cachesyncv1.AdoptedResponse) {
-		entries := make([]Entry, 0, len(r.GetEntries()))
-		for _, entry := range r.GetEntries() {
-			entries = append(entries, clusterproto.ToEntry(entry))
-		}
-		taken(entries)
-	}))
+	return fromStatus(ctx, c.plugin, operation, eachOf(stream, func(r *cachesyncv1.AdoptedResponse) { taken(toEntries(r.GetEntries())) }))
+}
+
+func toEntries(received []*mirrorv1.Entry) []Entry {
+	entries := make([]Entry, len(received))
+	for i, entry := range received {
+		entries[i] = clusterproto.ToEntry(entry)
+	}
+	return entries
 }
 
 // eachOf gives all that a stream brings to told, and returns how it ended.

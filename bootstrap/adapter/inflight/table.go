@@ -166,12 +166,21 @@ func (t *Table) Each(see func(id string, w *Waiting, owner Owner)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, r := range t.rows {
-		switch {
-		case r.claim != nil:
-			see(id, r.waiting, r.claim.owner)
-		case r.waiting != nil:
-			see(id, r.waiting, nil)
-		}
+		r.show(id, see)
+	}
+}
+
+// One is Each for one id.
+func (t *Table) One(id string, see func(id string, w *Waiting, owner Owner)) {
+	t.editKnown(id, func(r *row) { r.show(id, see) })
+}
+
+func (r *row) show(id string, see func(id string, w *Waiting, owner Owner)) {
+	switch {
+	case r.claim != nil:
+		see(id, r.waiting, r.claim.owner)
+	case r.waiting != nil:
+		see(id, r.waiting, nil)
 	}
 }
 

@@ -24,21 +24,31 @@ var (
 )
 
 // editedAt returns when the payload or the metadata in the folder of a message was last edited; zero if neither was.
-func editedAt(dir string) (last time.Time) {
-	record, err := os.Stat(filepath.Join(dir, recordFile))
-	if err != nil {
-		return last
-	}
+func editedAt(dir string) time.Time {
+	_, edited := inspect(dir)
+	return edited
+}
+
+// inspect returns the size of the files in the folder of a message, and editedAt.
+func inspect(dir string) (size int64, edited time.Time) {
+	var recorded time.Time
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
-		if ext := filepath.Ext(e.Name()); ext != payloadExt && ext != metadataExt {
+		info, err := e.Info()
+		if err != nil {
 			continue
 		}
-		if info, err := e.Info(); err == nil && info.ModTime().After(record.ModTime()) && info.ModTime().After(last) {
-			last = info.ModTime()
+		size += info.Size()
+		if ext := filepath.Ext(e.Name()); e.Name() == recordFile {
+			recorded = info.ModTime()
+		} else if (ext == payloadExt || ext == metadataExt) && info.ModTime().After(edited) {
+			edited = info.ModTime()
 		}
 	}
-	return last
+	if recorded.IsZero() || !edited.After(recorded) {
+		return size, time.Time{}
+	}
+	return size, edited
 }
 
 // Edits implements ports.EditableStore. It does not delay the other methods.

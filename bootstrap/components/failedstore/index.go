@@ -135,12 +135,7 @@ func (s *Store) forgetLocked(name string) {
 }
 
 // sizeOf returns the size of the files in a folder.
-func sizeOf(dir string) (size int64) {
-	entries, _ := os.ReadDir(dir)
-	for _, e := range entries {
-		if info, err := e.Info(); err == nil {
-			size += info.Size()
-		}
-	}
+func sizeOf(dir string) int64 {
+	size, _ := inspect(dir)
 	return size
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/durable"
 )
 
 // replacedPrefix is on the name of a message's folder while a new one is written in its place. Readers skip it like any temporary folder.
@@ -36,4 +37,21 @@ func restore(dir, name string) error {
 		return os.RemoveAll(old)
 	}
 	return os.Rename(old, current)
+}
+
+// writeNew writes the files of a message under a name that is free.
+func (s *Store) writeNew(name string, content []file) error {
+	temporary, err := s.writeTemporary(content)
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(s.dir, name)
+	if err := os.Rename(temporary, path); err != nil {
+		return errors.Join(err, os.RemoveAll(temporary))
+	}
+	if err := durable.SyncFolder(s.dir); err != nil {
+		// It may not survive, so it must not count as kept.
+		return errors.Join(err, os.RemoveAll(path))
+	}
+	return nil
 }

@@ -3,9 +3,7 @@
 package failedstore
 
 import (
-	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -21,7 +19,6 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/filename"
 	"github.com/understudy-ha/understudy/internal/cluster"
-	"github.com/understudy-ha/understudy/internal/durable"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
@@ -54,6 +51,8 @@ type Store struct {
 	// mirror has begun, nil if there is none. Guarded by mu.
 	held     cluster.HeldMessages
 	putSince map[string]bool
+
+	removals removals // guarded by mu
 
 	comparing sync.Mutex // one comparison with the mirror at a time
 }
@@ -127,80 +126,62 @@ func (s *Store) SetLimits(limits Limits) {
 func (s *Store) Folder(id string) (path string, found bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if name := filename.ForID(id); s.known[name] != nil && s.known[name].MessageID == id {
-		return filepath.Join(s.dir, name), true
-	}
-	name, found, err := s.findLocked(id)
+	name, found, err := s.findListedLocked(id)
 	return filepath.Join(s.dir, name), found && err == nil
 }
 
-// Put implements ports.FailedStore.
-func (s *Store) Put(ctx context.Context, f ports.Failed) error {
+// findListedLocked is findLocked, but reads no file for a message that has been listed. An operator may have removed its folder since.
+func (s *Store) findListedLocked(id string) (name string, found bool, err error) {
+	if name := filename.ForID(id); s.known[name] != nil && s.known[name].MessageID == id {
+		return name, true, nil
+	}
+	return s.findLocked(id)
+}
+
+// Folders is Folder for the messages of a list, with "" for one that is not stored. It reads no file.
+func (s *Store) Folders(ids []string) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	name, found, err := s.findLocked(f.MessageID)
-	if err != nil {
-		return err
-	}
-	if err := s.notePutLocked(f.MessageID, !found); err != nil {
-		return err
-	}
-	if found {
-		if f.Replace {
-			return s.replaceLocked(name, f)
+	folders := make([]string, len(ids))
+	for i, id := range ids {
+		name := filename.ForID(id)
+		if known := s.known[name]; known != nil && known.MessageID != id {
+			name = filename.Hash(id)
 		}
-		return s.updateLocked(name, f)
+		if _, found := s.sizes[name]; found {
+			folders[i] = filepath.Join(s.dir, name)
+		}
 	}
-	content, err := files(f)
-	if err != nil {
-		return fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)
-	}
-	var size int64
-	for _, c := range content {
-		size += int64(len(c.content))
-	}
-	if s.fullLocked(size) {
-		_ = s.refreshLocked() // an operator may have removed some by hand; after an error the old numbers count
-	}
-	switch {
-	case len(s.sizes) >= s.limits.MaxMessages:
-		return fmt.Errorf("%w: it has %d messages, failed.max-messages is %d: retry or drop some, or raise the limit (%s)",
-			ports.ErrStoreFull, len(s.sizes), s.limits.MaxMessages, s.dir)
-	case s.total+size > s.limits.MaxBytes:
-		return fmt.Errorf("%w: it has %d bytes, this message %d, failed.max-size is %d: retry or drop some, or raise the limit (%s)",
-			ports.ErrStoreFull, s.total, size, s.limits.MaxBytes, s.dir)
-	}
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	if err := s.writeNew(name, content); err != nil {
-		return fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)
-	}
-	s.noteLocked(name, size)
-	return nil
+	return folders
 }
 
 // findLocked returns the folder of a message, or the name for a new one.
 func (s *Store) findLocked(id string) (name string, found bool, err error) {
+	name, r, err := s.findRecordLocked(id)
+	return name, r != nil, err
+}
+
+// findRecordLocked is findLocked with the record of the message, which is nil if there is none.
+func (s *Store) findRecordLocked(id string) (name string, _ *record, _ error) {
 	// Names may differ in what the file system does not tell apart.
 	for _, name = range []string{filename.ForID(id), filename.Hash(id)} {
 		r, err := s.record(name)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			if _, err := os.Lstat(filepath.Join(s.dir, name)); errors.Is(err, fs.ErrNotExist) {
-				return name, false, nil
+				return name, nil, nil
 			}
 		case err != nil:
 			s.changedLocked(name)
-			return "", false, fmt.Errorf("failed-message store: %s cannot be read: %w", filepath.Join(s.dir, name, recordFile), err)
+			return "", nil, fmt.Errorf("failed-message store: %s cannot be read: %w", filepath.Join(s.dir, name, recordFile), err)
 		case r.MessageID == id:
 			if known := s.known[name]; known != nil && !reflect.DeepEqual(*known, r.failed(known.Bytes)) { // the file was edited
 				s.changedLocked(name)
 			}
-			return name, true, nil
+			return name, &r, nil
 		}
 	}
-	return "", false, fmt.Errorf("failed-message store: %s has folders that are no messages, by the name of message %s: move them away",
+	return "", nil, fmt.Errorf("failed-message store: %s has folders that are no messages, by the name of message %s: move them away",
 		s.dir, id)
 }
 
@@ -212,123 +193,52 @@ func (s *Store) record(name string) (record, error) {
 	return parseRecord(data)
 }
 
-// writeNew writes the files of a message that is not there.
-func (s *Store) writeNew(name string, content []file) error {
-	temporary := filepath.Join(s.dir, temporaryPrefix+rand.Text())
-	err := os.Mkdir(temporary, 0o700)
-	for _, c := range content {
-		if err != nil {
-			break
-		}
-		err = s.write(filepath.Join(temporary, c.name), c.content)
-	}
-	if err == nil {
-		err = durable.SyncFolder(temporary)
-	}
-	path := filepath.Join(s.dir, name)
-	if err == nil {
-		err = os.Rename(temporary, path)
-	}
-	if err != nil {
-		return errors.Join(err, os.RemoveAll(temporary))
-	}
-	if err := durable.SyncFolder(s.dir); err != nil {
-		// It may not survive, so it must not count as kept.
-		return errors.Join(err, os.RemoveAll(path))
-	}
-	return nil
-}
-
-// updateLocked notes that a message has failed again.
-func (s *Store) updateLocked(name string, f ports.Failed) error {
-	old, err := s.record(name)
-	if err != nil {
-		return fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)
-	}
-	r := newRecord(f)
-	r.Step, r.Batches, r.Parts, r.Received, r.Source, r.Forms = old.Step, old.Batches, old.Parts, old.Received, old.Source, old.Forms
-	r.Receipt = cmp.Or(r.Receipt, old.Receipt)
-	r.PossibleDuplicate = r.PossibleDuplicate || old.PossibleDuplicate
-	status, err := r.status()
-	if err != nil {
-		return fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)
-	}
-	dir := filepath.Join(s.dir, name)
-	stored, err := os.Stat(filepath.Join(dir, recordFile))
-	for _, c := range status {
-		if err == nil {
-			err = s.replace(dir, c)
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)
-	}
-	_ = os.Chtimes(filepath.Join(dir, recordFile), time.Time{}, stored.ModTime()) // see editedAt; without it only this node has an edit
-	if err := durable.SyncFolder(dir); err != nil {
-		return fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)
-	}
-	s.noteLocked(name, sizeOf(dir))
-	return nil
-}
-
-// replace puts a file into the place of another one, whole.
-func (s *Store) replace(dir string, c file) error {
-	temporary := filepath.Join(dir, temporaryPrefix+rand.Text())
-	err := s.write(temporary, c.content)
-	if err == nil {
-		err = os.Rename(temporary, filepath.Join(dir, c.name))
-	}
-	if err != nil {
-		return errors.Join(err, removeFile(temporary))
-	}
-	return nil
-}
-
-func removeFile(path string) error {
-	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
-}
-
-func (s *Store) write(path string, content []byte) error {
-	f, err := s.create(path)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	if err == nil {
-		err = f.Sync()
-	}
-	return errors.Join(err, f.Close())
-}
-
 // Get implements ports.FailedStore.
 func (s *Store) Get(_ context.Context, id string) (ports.Failed, error) {
+	if f, ok := s.getListed(id); ok {
+		return f, nil
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	name, found, err := s.findLocked(id)
+	name, r, err := s.findRecordLocked(id)
 	if err != nil {
 		return ports.Failed{}, err
 	}
-	if !found {
+	if r == nil {
 		return ports.Failed{}, fmt.Errorf("%w: %q", ports.ErrNoSuchFailed, id)
 	}
-	f, err := s.read(name)
+	f, err := s.read(name, r)
 	if err != nil {
 		return f, fmt.Errorf("failed-message store: %s: %w", filepath.Join(s.dir, name), err)
 	}
 	return f, nil
 }
 
-// read puts a message together from its files.
-func (s *Store) read(name string) (ports.Failed, error) {
-	dir := filepath.Join(s.dir, name)
-	r, err := s.record(name)
-	if err != nil {
-		return ports.Failed{}, err
+// getListed reads a message that has been listed, without the lock, so that a bulk retry reads one message while it removes another. ok is
+// false if the message cannot be read like that, or has changed meanwhile: every change replaces its entry in known.
+func (s *Store) getListed(id string) (f ports.Failed, ok bool) {
+	name := filename.ForID(id)
+	listed := func() *ports.Failed {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.known[name]
 	}
-	edited := editedAt(dir) // before the files are read, so that a later edit has a later time
+	known := listed()
+	if known == nil || known.MessageID != id {
+		return f, false
+	}
+	r, err := s.record(name)
+	if err != nil || !reflect.DeepEqual(*known, r.failed(known.Bytes)) {
+		return f, false
+	}
+	f, err = s.read(name, &r)
+	return f, err == nil && listed() == known
+}
+
+// read puts a message together from its files.
+func (s *Store) read(name string, r *record) (f ports.Failed, err error) {
+	dir := filepath.Join(s.dir, name)
+	size, edited := inspect(dir) // before the files are read, so that a later edit has a later time
 	payload := mirrorv1.Payload{Forms: r.Forms}
 	i := 0
 	for _, n := range r.Batches {
@@ -343,7 +253,7 @@ func (s *Store) read(name string) (ports.Failed, error) {
 		}
 		payload.Batches = append(payload.Batches, batch)
 	}
-	f := r.failed(sizeOf(dir))
+	f = r.failed(size)
 	f.Edited = edited
 	f.Payload, err = proto.MarshalOptions{Deterministic: true}.Marshal(&payload)
 	return f, err
@@ -364,34 +274,4 @@ func readPart(dir string, i int, r *partRecord) (*mirrorv1.PayloadPart, error) {
 		return nil, fmt.Errorf("%s: %w", metadataFile+suffix+metadataExt, err)
 	}
 	return part, nil
-}
-
-// Remove implements ports.FailedStore.
-func (s *Store) Remove(_ context.Context, id string) error {
-	temporary, err := s.hide(id)
-	if err != nil || temporary == "" {
-		return err
-	}
-	// The lock is not held for the slow part, so that the workers of a pool share the disk's flushes.
-	if err := errors.Join(durable.SyncFolder(s.dir), os.RemoveAll(temporary)); err != nil {
-		return fmt.Errorf("failed-message store: remove message %s: %w", id, err)
-	}
-	return nil
-}
-
-// hide gives the folder of a message a temporary name, because half a message must not look like one. It returns the new path, or "" if
-// there is no such message.
-func (s *Store) hide(id string) (string, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	name, found, err := s.findLocked(id)
-	if err != nil || !found {
-		return "", err
-	}
-	temporary := filepath.Join(s.dir, temporaryPrefix+rand.Text())
-	if err := os.Rename(filepath.Join(s.dir, name), temporary); err != nil {
-		return "", fmt.Errorf("failed-message store: remove message %s: %w", id, err)
-	}
-	s.forgetLocked(name)
-	return temporary, nil
 }

@@ -21,6 +21,9 @@ const (
 	ActionResend  = "resend"
 )
 
+// FileEditor is the operator of an edit that was made in the files of the failed-message store, where no name is known.
+const FileEditor = "a user of the store's files"
+
 // Outcomes returns all outcomes.
 func Outcomes() []string {
 	return []string{
@@ -63,7 +66,7 @@ func Merge(records []*historyv1.Record) (*historyv1.Summary, []*historyv1.Event)
 		}
 		events = append(events, r.Events...)
 	}
-	events = withoutFinishedStarts(order(withOneRebuilt(events)))
+	events = withoutRepeatedEdits(withoutFinishedStarts(order(withOneRebuilt(events))))
 	s.ReceivedUnixNano = records[0].ReceivedUnixNano
 	if first := slices.IndexFunc(events, func(e *historyv1.Event) bool { return is(e, ports.EventReceived) }); first >= 0 {
 		s.ReceivedUnixNano = events[first].UnixNano
@@ -125,6 +128,32 @@ func withoutFinishedStarts(events []*historyv1.Event) []*historyv1.Event {
 	}
 	return slices.DeleteFunc(events, func(e *historyv1.Event) bool {
 		return is(e, ports.EventStarted) && finished[attempt{e.Node, e.Step, e.UnixNano}]
+	})
+}
+
+// sameEdit is how far the modification time of a file can be from the time of its edit, in nanoseconds.
+const sameEdit = 5e9
+
+// withoutRepeatedEdits removes each edit of a file that is in the timeline already. A node also finds the files that it has changed for a
+// named operator, and finds an edit again after a restart.
+func withoutRepeatedEdits(events []*historyv1.Event) []*historyv1.Event {
+	var kept []*historyv1.Event
+	for _, e := range events {
+		if e.Action == ActionEdit && e.Operator != FileEditor {
+			kept = append(kept, e)
+		}
+	}
+	return slices.DeleteFunc(events, func(e *historyv1.Event) bool {
+		if e.Action != ActionEdit || e.Operator != FileEditor {
+			return false
+		}
+		repeated := slices.ContainsFunc(kept, func(k *historyv1.Event) bool {
+			return k.Node == e.Node && max(k.UnixNano-e.UnixNano, e.UnixNano-k.UnixNano) < sameEdit
+		})
+		if !repeated {
+			kept = append(kept, e)
+		}
+		return repeated
 	})
 }
 

@@ -108,3 +108,24 @@ func TestRefusedKeysAreNotThoseOfTheMessage(t *testing.T) {
 		t.Errorf("without the first message it is %v", alone)
 	}
 }
+
+// A node finds an edit in the files that it has written for an operator, and again after a restart.
+func TestEachEditIsShownOnce(t *testing.T) {
+	var records []*historyv1.Record
+	for _, e := range []struct {
+		operator string
+		second   int64
+	}{{timeline.FileEditor, 10}, {"alice", 11}, {"bob", 12}, {timeline.FileEditor, 60}, {timeline.FileEditor, 60}, {timeline.FileEditor, 90}} {
+		r := record(fmt.Sprint("1:a operator@", e.second))
+		r.Events[0].Action, r.Events[0].Operator = timeline.ActionEdit, e.operator
+		records = append(records, r)
+	}
+	_, events := timeline.Merge(records)
+	var seconds []int64
+	for _, e := range events {
+		seconds = append(seconds, e.UnixNano/1e9)
+	}
+	if want := []int64{11, 12, 60, 90}; !slices.Equal(seconds, want) {
+		t.Errorf("edits at %v, want %v", seconds, want)
+	}
+}
