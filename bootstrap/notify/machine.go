@@ -48,7 +48,7 @@ type Input struct {
 type Notification struct {
 	Channel, Cluster, Node string
 	Time                   time.Time
-	// Verdict is the verdict at that time.
+	// Verdict is the verdict at that time, or the level of an open incident that is not known to have ended, if that is worse.
 	Verdict health.Level
 	// Events are in the order of their time.
 	Events []Event
@@ -115,11 +115,25 @@ func (m *Machine) Step(in Input) (due []Notification) {
 		if events := m.ready(channel, in.Now); len(events) > 0 && !m.limited(channel, in.Now, slices.ContainsFunc(events, m.isAlarm)) {
 			d.underWay = true
 			due = append(due, Notification{
-				Channel: channel, Cluster: m.config.Cluster, Node: m.config.Node, Time: in.Now, Verdict: in.Verdict.Level, Events: events,
+				Channel: channel, Cluster: m.config.Cluster, Node: m.config.Node, Time: in.Now, Verdict: m.level(in), Events: events,
 			})
 		}
 	}
 	return due
+}
+
+// level returns Notification.Verdict. A new master has not yet measured that a workflow is still stalled, and must not announce that all
+// is well.
+func (m *Machine) level(in Input) health.Level {
+	level := in.Verdict.Level
+	for key, incident := range m.Ledger.Incidents {
+		last := incident.last()
+		current := slices.ContainsFunc(in.Verdict.Reasons, func(r health.Reason) bool { return r.Key() == key })
+		if last.level() > level && !current && !in.Cleared(last.Reason) {
+			level = last.level()
+		}
+	}
+	return level
 }
 
 // Done reports whether a channel has accepted a notification. If it has not, a later Step returns the events again.

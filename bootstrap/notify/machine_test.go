@@ -209,3 +209,14 @@ func TestDutyOf(t *testing.T) {
 		}
 	}
 }
+
+func TestTakeoverDoesNotHideAnOpenIncident(t *testing.T) {
+	t.Parallel()
+	b := newBench()
+	b.hold(time.Minute, reason(health.Stalled, health.Failing, 0))
+	b.machine.TookOver(b.now, "a has taken over", "")
+	due := b.machine.Step(Input{Now: b.now.Add(2 * Propagation), Duty: AllIncidents, Cleared: func(health.Reason) bool { return false }})
+	if len(due) != 1 || due[0].Summarize().Title != "shop is failing: takeover" {
+		t.Errorf("got %+v", due)
+	}
+}
