@@ -17,7 +17,7 @@ import (
 
 const (
 	// storeWrites is how many messages of the mirror are written to the store at once. They share the flushes of the disk.
-	storeWrites = 8
+	storeWrites = 4
 	// mirrorWrites is how many messages of the store are written to the mirror at once. They share the round trips to the standbys.
 	mirrorWrites = 64
 )
@@ -90,6 +90,23 @@ func (s *storeScan) hasStored(id string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.storedSince[id]
+}
+
+// storeAllAdopted is storeAdopted for the failed messages of a takeover. It reads no file of a message that the store lists with its last
+// failure: a node that has led before has most of them.
+func (r *run) storeAllAdopted(records []*flow.Record) {
+	if r.Store == nil || len(records) == 0 {
+		return
+	}
+	index, _ := indexOf(r.Receiving, r.Store) // takeOverStored has logged the error
+	eachFailed(r.Receiving, storeWrites, records, func(record *flow.Record) {
+		reason, _ := flow.ParseReason(record.Reason)
+		if i, stored := index.Position[record.MessageID]; stored && index.Messages[i].Attempts >= reason.Attempts {
+			r.withStored(record.MessageID, func(*inflight.Claim) { r.Table.DropPayload(record.MessageID) })
+		} else {
+			r.storeAdopted(record)
+		}
+	})
 }
 
 // storeAdopted copies a message that has failed on another node from the mirror into this node's store, or updates its last failure

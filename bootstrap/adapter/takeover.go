@@ -45,7 +45,7 @@ func (r *run) takeOver(ctx context.Context, records []flow.Record, onTrial map[s
 		r.Table.Inherit(record.MessageID)
 		r.Table.Put(inflight.Waiting{Record: *record, Status: flow.InStore})
 	}
-	r.afterStart(func() { eachFailed(r.Receiving, storeWrites, failed, r.storeAdopted) })
+	r.afterStart(func() { r.storeAllAdopted(failed) })
 	if err := r.holdOnTrial(ctx, records, onTrial); err != nil {
 		return err
 	}

@@ -155,18 +155,18 @@ func (t *causeTable) largest() (causes []*controlv1.FailedCause, leftOut uint64)
 func appendPattern(to []byte, text, file string) []byte {
 	inAnswer := false
 	for len(text) > 0 {
-		if rest, found := cutPartNumber(text); found {
-			text = rest
-			continue
-		}
-		if next, found := strings.CutPrefix(text, "; "); found {
-			if _, found := cutPartNumber(next); found {
-				break
-			}
-		}
 		n, digits := 0, false
 		for ; n < len(text) && isWordByte(text[n]); n++ {
 			digits = digits || text[n] >= '0' && text[n] <= '9'
+		}
+		if text[:n] == "part" {
+			if rest, found := cutPartNumber(text); found {
+				if bytes.HasSuffix(to, []byte("; ")) {
+					return to[:len(to)-len("; ")]
+				}
+				text = rest
+				continue
+			}
 		}
 		varies := digits || n > 0 && file != "" && strings.HasSuffix(text[:n], file)
 		if n == 0 {

@@ -198,9 +198,13 @@ func offered(request *controlv1.AdoptFailedRequest) ports.Failed {
 
 // warning warns about the adopted messages in a list. It is empty if there are none.
 func (a *adoptions) warning(list []adapter.FailedMessage) string {
+	adopted := map[string]bool{}
+	for id := range a.ids.Range {
+		adopted[id.(string)] = true
+	}
 	var ids []string
 	for i := range list {
-		if _, adopted := a.ids.Load(list[i].MessageID); adopted {
+		if len(adopted) > 0 && adopted[list[i].MessageID] {
 			ids = append(ids, list[i].MessageID)
 		}
 	}
