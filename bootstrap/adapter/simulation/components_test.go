@@ -10,7 +10,6 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/wait"
-	"github.com/understudy-ha/understudy/profiler"
 )
 
 // factory makes the components of one master.
@@ -31,7 +30,7 @@ func (f factory) Traits(s ports.Spec) (t ports.Traits) {
 	case s.Type == "out" && f.world.gathers:
 		t.Gathers = 3
 	case s.Type == "reply" || s.Type == "again" || s.Type == "refuse":
-		t.Responds, t.OnlyResponds = true, s.Kind == profiler.KindProducer
+		t.Responds, t.OnlyResponds = true, s.Kind.String() == "producer"
 	}
 	return t
 }
