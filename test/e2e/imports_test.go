@@ -260,9 +260,14 @@ var importRules = []importRule{
 	},
 	{
 		packages: []string{"bootstrap/interlok/..."},
-		ours:     []string{"bootstrap/interlok/...", "bootstrap/adapter/spec", "internal/textfile"},
-		third:    []string{"gopkg.in/yaml.v3"},
-		why:      "the translation of adapter.xml produces text, and builds no component",
+		ours: []string{
+			"bootstrap/interlok/...", "bootstrap/adapter/spec", "internal/textfile",
+			// Their compilers find the patterns, paths and scripts that are gaps.
+			"bootstrap/components/datepattern", "bootstrap/components/formula", "bootstrap/components/javascript", "bootstrap/components/jolt",
+			"bootstrap/components/jsontree", "bootstrap/components/xml/xpath",
+		},
+		third: []string{"gopkg.in/yaml.v3"},
+		why:   "the translation of adapter.xml produces text, and builds no component",
 	},
 	{
 		packages: []string{"bootstrap/scaffold"},
@@ -369,7 +374,7 @@ var importRules = []importRule{
 			"golang.org/x/net/http/httpguts", "golang.org/x/oauth2/...", "github.com/jackc/pgx/v5/...", "github.com/go-sql-driver/mysql",
 			"github.com/klauspost/compress/...", "github.com/pierrec/lz4/v4", "github.com/itchyny/timefmt-go",
 			"github.com/pkg/sftp", "golang.org/x/crypto/ssh/...", "github.com/jlaffaye/ftp", "github.com/minio/minio-go/v7/...",
-			"github.com/Azure/go-amqp",
+			"github.com/Azure/go-amqp", "github.com/dop251/goja/...",
 			"github.com/gorilla/mux", // from which Benthos takes the variables of a path
 		},
 		why: "the only package that knows Benthos knows nothing else but the engine's ports",
