@@ -139,7 +139,7 @@ func TestFailuresKeepTheirClass(t *testing.T) {
 }
 
 func TestCapabilitiesAreThoseOfTheInstance(t *testing.T) {
-	all := component.Capabilities{Redelivers: true, Requeues: true, SharesWork: true, SenderWaits: true, RemovesDuplicates: true, Fences: true, Pure: true}
+	all := component.Capabilities{Redelivers: true, Requeues: true, SharesWork: true, SenderWaits: true, RemovesDuplicates: true, Fences: true, Pure: true, Replies: true}
 	allSet(t, all)
 	p := &proxy{}
 	p.setStatus((&instance{Component: &fake{}, spec: component.Spec{Capabilities: all}}).status(false))
