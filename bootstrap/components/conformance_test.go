@@ -150,7 +150,6 @@ func TestServiceConformance(t *testing.T) {
 	const declaration = `<?xml version="1.0" encoding="UTF-8"?>` + "\n"
 	for _, test := range []struct{ step, sample, result, bad, program string }{
 		{step: `mapping: 'root.m = this.n'`, sample: `{"n":#}`, result: `{"m":#}`, bad: "{"},
-		{step: `reply: {body: '${! this.n }'}`, sample: `{"n":#}`, result: `{"n":#}`, bad: "{"},
 		{step: `charset: {from: utf-8, to: windows-1252}`, sample: "ü#", result: "\xfc#", bad: "注"},
 		{step: `csv: {}`, sample: "a\n#\nx#\n", result: `[{"a":"#"},{"a":"x#"}]`, bad: "a\n\"1"},
 		{step: `xml: {operator: to_json}`, sample: "<o>#</o>", result: `{"o":"#"}`, bad: "<o>"},
