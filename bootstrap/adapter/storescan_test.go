@@ -42,16 +42,18 @@ func TestRefillOfTheMirror(t *testing.T) {
 		time.Sleep(time.Second / 2)
 		for range 5 {
 			synctest.Wait()
+			w.mu.Lock()
 			for id, e := range w.entries {
 				if e.State != cluster.EntryHeld || e.Step != w.failed.items[id].Step {
-					t.Fatalf("a takeover would find %+v", e)
+					t.Errorf("a takeover would find %+v", e)
 				}
 			}
+			w.mu.Unlock()
 			time.Sleep(time.Second)
 		}
 		list, err := a.FailedMessages(t.Context())
 		if err != nil || len(list) != messages-1 || slices.ContainsFunc(list, func(m adapter.FailedMessage) bool { return !m.Mirrored }) {
-			t.Errorf("%d are listed and %d mirrored, want %d: %v", len(list), len(w.entries), messages-1, err)
+			t.Errorf("%d are listed, want %d that are mirrored: %v", len(list), messages-1, err)
 		}
 		stop(t, a)
 	})
