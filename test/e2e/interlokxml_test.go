@@ -50,6 +50,7 @@ func TestInterlokAdapter(t *testing.T) {
 			}
 		}
 	}
+	notYet := []int{http.StatusNotFound, http.StatusServiceUnavailable}
 	order := func(query, want string) {
 		t.Helper()
 		eventually(t, "the response "+want, func() error {
@@ -63,7 +64,7 @@ func TestInterlokAdapter(t *testing.T) {
 			}
 			defer response.Body.Close()
 			body, err := io.ReadAll(response.Body)
-			if got := fmt.Sprint(response.StatusCode, " ", string(body)); err == nil && got != want && response.StatusCode != http.StatusServiceUnavailable {
+			if got := fmt.Sprint(response.StatusCode, " ", string(body)); err == nil && got != want && !slices.Contains(notYet, response.StatusCode) {
 				t.Fatalf("the response is %q, want %q", got, want)
 			} else if got != want {
 				return fmt.Errorf("got %q", got)
