@@ -20,7 +20,13 @@ type Acknowledgement struct {
 
 // Acknowledgement applies the setting acknowledge to the traits of a workflow's components. handlers are the on-errors of the workflow,
 // its channel and the adapter, and may be nil.
-func (c *WorkflowConfig) Acknowledgement(traits func(ports.Spec) ports.Traits, handlers ...*ErrorHandler) (a Acknowledgement) {
+func (c *WorkflowConfig) Acknowledgement(declared func(ports.Spec) ports.Traits, handlers ...*ErrorHandler) (a Acknowledgement) {
+	traits := func(s ports.Spec) ports.Traits {
+		if s.Type == "" { // the file has an error here, which Load has reported
+			return ports.Traits{}
+		}
+		return declared(s)
+	}
 	for _, s := range c.Services {
 		t := traits(s.Spec)
 		a.Answered, a.Responds = a.Answered || t.Answers, a.Responds || t.Responds
