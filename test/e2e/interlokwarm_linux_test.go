@@ -119,8 +119,11 @@ func (w *warmInterlok) release() {
 func (w *warmInterlok) ready(c *cluster.Cluster) *cluster.Node {
 	w.t.Helper()
 	master := settled(w.t, c)
+	control, err := master.Control()
+	w.must(err)
+	defer func() { w.must(control.Close()) }()
 	eventually(w.t, "the standby can lead", func() error {
-		status, err := master.Status(within(w.t))
+		status, err := control.Status(within(w.t))
 		if peers := status.GetElection().GetPeers(); err == nil && (len(peers) != 1 || !peers[0].GetCanLead()) {
 			err = fmt.Errorf("the peers are %v", peers)
 		}
