@@ -3,17 +3,16 @@ package amqp
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"log/slog"
 	"net"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/Azure/go-amqp"
 
+	"github.com/understudy-ha/understudy/internal/certs"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -114,11 +113,9 @@ func readLogin(options *component.Config, inURL *url.Userinfo) amqp.SASLType {
 func readTLS(options *component.Config) *tls.Config {
 	settings := &tls.Config{MinVersion: tls.VersionTLS12}
 	if file := options.Path("ca-file"); file != "" {
-		settings.RootCAs = x509.NewCertPool()
-		if text, err := os.ReadFile(file); err != nil {
+		var err error
+		if settings.RootCAs, err = certs.LoadPool(file); err != nil {
 			options.Errorf("ca-file", "%v", err)
-		} else if !settings.RootCAs.AppendCertsFromPEM(text) {
-			options.Errorf("ca-file", "%s has no certificate in PEM form", file)
 		}
 	}
 	switch cert, key := options.Path("cert-file"), options.Path("key-file"); {

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/understudy-ha/understudy/internal/wait"
 )
 
 // The pause before a new connection doubles from the first to the last.
@@ -63,7 +65,7 @@ func (k *keeper) run(ctx context.Context, conn *connection) {
 				pause = firstPause
 			}
 		}
-		if !sleep(ctx, pause) {
+		if !wait.Sleep(ctx, pause) {
 			return
 		}
 		var err error
@@ -75,16 +77,6 @@ func (k *keeper) run(ctx context.Context, conn *connection) {
 
 func lost(conn *connection) error {
 	return fmt.Errorf("the connection to %s was lost: %w", conn.address, explain(context.Cause(conn.alive)))
-}
-
-// sleep reports whether the time has passed before ctx ended.
-func sleep(ctx context.Context, duration time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(duration):
-		return true
-	}
 }
 
 // publish logs the beginning and the end of an outage, and when it turns into a refusal.

@@ -14,6 +14,7 @@ import (
 	"github.com/Azure/go-amqp"
 
 	"github.com/understudy-ha/understudy/internal/testserver"
+	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/plugins/component/componenttest"
 )
@@ -46,7 +47,7 @@ func within(t testing.TB) context.Context {
 func eventually(t testing.TB, what string, done func() bool) {
 	t.Helper()
 	for ctx := within(t); !done(); {
-		if !sleep(ctx, 10*time.Millisecond) {
+		if !wait.Sleep(ctx, 10*time.Millisecond) {
 			t.Fatalf("waited in vain until %s", what)
 		}
 	}

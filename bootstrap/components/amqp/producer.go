@@ -11,6 +11,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 
+	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -160,7 +161,7 @@ func (p *producer) produce(ctx context.Context, part *component.Message, to dest
 	stoppable, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	defer context.AfterFunc(host.Stopping(), func() { //nolint:contextcheck // the wait ends with either context
-		if sleep(stoppable, stopGrace) {
+		if wait.Sleep(stoppable, stopGrace) {
 			stop(errStopping)
 		}
 	})()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 
+	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -166,7 +167,7 @@ func (r *reader) measureBacklog(ctx context.Context) {
 	for {
 		err := r.pollBacklog(ctx)
 		r.waiting.Store(nil)
-		if errors.Is(err, errNoManagement) || !sleep(ctx, max(r.backlogInterval, time.Second)) {
+		if errors.Is(err, errNoManagement) || !wait.Sleep(ctx, max(r.backlogInterval, time.Second)) {
 			return
 		}
 	}
@@ -196,7 +197,7 @@ func (r *reader) pollBacklog(ctx context.Context) error {
 		done()
 		if err == nil {
 			r.waiting.Store(&waiting)
-			sleep(ctx, r.backlogInterval)
+			wait.Sleep(ctx, r.backlogInterval)
 			err = ctx.Err()
 		}
 	}
