@@ -109,7 +109,8 @@ func eventText(m *historyv1.Summary, e *historyv1.Event) string {
 	}
 	add(e.Detail != "" && e.Detail != texts[0], "%s", e.Detail)
 	add(e.Answer != "", "answer: %s", e.Answer)
-	add(e.Error != "", "%s", short(e.Error))
+	reason, _, _ := strings.Cut(e.Error, "\n") // not shortened: the cause is often in the middle
+	add(reason != "", "%s", reason)
 	return strings.Join(texts, "; ")
 }
 

@@ -284,6 +284,8 @@ func (p *preprocessor) outside(e *element, name, written string) string {
 	}
 	if p.strict {
 		e.gap("the variable %s is not defined", name)
+	} else {
+		e.differs("%s stays as text; if it is a variable, define it and check the property preProcessors", written)
 	}
 	return written
 }

@@ -100,6 +100,7 @@ func branchingCollection(s *scope, e *element) []step {
 		case id == "":
 			return nil
 		case i < 0:
+			e.differs("there is no service %q, so a message that is routed to it fails", id)
 			return failWith(quote("there is no service " + id))
 		case slices.Contains(way, id):
 			e.gap("branches that lead back to the service %q are not supported", id)
