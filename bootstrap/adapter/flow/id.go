@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -109,4 +110,10 @@ func HandledID(id string, number int, forms ports.Forms) string {
 		return id
 	}
 	return batchID(id+"!error", number, forms)
+}
+
+// RestID names the parts with these places in the batch with this id.
+func RestID(id string, places []int) string {
+	sum := sha256.Sum256(fmt.Append(nil, places))
+	return fmt.Sprintf("%s!rest-%x", id, sum[:8])
 }

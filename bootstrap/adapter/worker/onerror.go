@@ -78,16 +78,47 @@ func (t *task) serveAndProduce(ctx context.Context, r *flow.Produce, given ports
 		}
 		batches = made.batches
 	}
+	id := idAfterServices(r.ID, given, batches)
 	for i, b := range batches {
 		if err := t.interruptionError(); err != nil {
 			return err
 		}
-		t.stamp(b, flow.HandledID(r.ID, i+1, r.Forms), r.Duplicate)
+		t.stamp(b, flow.HandledID(id, i+1, r.Forms), r.Duplicate)
 		if err := t.producer.Produce(ctx, b); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// idAfterServices returns the id for what the services of an on-error have made of a batch. If they have split or merged the rest of a
+// partly delivered batch, the places of the results do not identify them: the next attempt may have another rest. A receiver would then
+// drop new parts as duplicates, so the id names the rest.
+func idAfterServices(id string, given ports.Batch, made []ports.Batch) string {
+	if !lacksParts(given) {
+		return id
+	}
+	parts, placed := 0, true
+	for _, b := range made {
+		parts, placed = parts+b.Parts(), placed && lacksParts(b)
+	}
+	if placed && parts == given.Parts() {
+		return id
+	}
+	places := make([]int, given.Parts())
+	for i := range places {
+		places[i], _ = given.Place(i)
+	}
+	return flow.RestID(id, places)
+}
+
+// lacksParts reports whether the parts of a batch have their places in a larger one.
+func lacksParts(b ports.Batch) bool {
+	if b.Parts() == 0 {
+		return false
+	}
+	_, total := b.Place(0)
+	return total > b.Parts()
 }
 
 var errInterrupted = errors.New("interrupted")
