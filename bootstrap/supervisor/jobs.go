@@ -14,10 +14,10 @@ import (
 // drainTimeout is how long a job that drains may go on when the role is lost or the host has crashed. The lease may end it sooner.
 const drainTimeout = 2 * time.Second
 
-var (
-	errNoTerm   = errors.New("programs of workflows run only on the master")
-	errTermOver = errors.New("the program was killed, because the term or its lease has ended")
-)
+var errNoTerm = errors.New("programs of workflows run only on the master")
+
+// ErrTermOver is the result of a job that was killed with the term or its lease. If the lease has been renewed, the next launch succeeds.
+var ErrTermOver = errors.New("the program was killed, because the term or its lease has ended")
 
 // Jobs is the Launcher of a node. It runs all jobs under one shim, which kills them and their descendants when the term ends, when the host
 // exits, and before a lease ends that is not renewed. The shim is started on demand and serves all later terms.
@@ -184,7 +184,7 @@ func (j *Jobs) watch(t *jobsTerm) error {
 			j.current().checkHealth()
 		case <-lost:
 			lost = nil
-			if !errors.Is(context.Cause(t.Context), errTermOver) { // Stop has a deadline of its own
+			if !errors.Is(context.Cause(t.Context), ErrTermOver) { // Stop has a deadline of its own
 				j.current().stop(boottime.Now() + drainTimeout)
 			}
 		case deadline := <-t.stop:
@@ -205,7 +205,7 @@ func (j *Jobs) Stop(ctx context.Context) error {
 	if t == nil {
 		return nil
 	}
-	t.cancel(errTermOver)
+	t.cancel(ErrTermOver)
 	t.launches.Wait()
 	t.stop <- deadlineOf(ctx, boottime.Now()+drainTimeout)
 	t.watched.Wait()

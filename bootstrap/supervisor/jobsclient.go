@@ -200,7 +200,7 @@ func (p *shimJob) Wait() (Exit, error) {
 		return Exit{}, errJobsShimLost
 	case e.Killed && e.Job.Signal != "":
 		p.afterExpiry()
-		return Exit{}, errTermOver
+		return Exit{}, ErrTermOver
 	}
 	return *e.Job, nil
 }

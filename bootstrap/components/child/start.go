@@ -11,6 +11,9 @@ import (
 // Launcher starts programs. In a node it is the shim that ends them with the term.
 type Launcher = supervisor.Launcher
 
+// ErrTermOver is the result of a program that was killed with the term or its lease.
+var ErrTermOver = supervisor.ErrTermOver
+
 // Direct returns the Launcher for use outside of a node. Its programs get term 0, as on a node without an election.
 func Direct() Launcher {
 	return supervisor.Direct{Env: []string{"UNDERSTUDY_TERM=0", "UNDERSTUDY_TERM_NODE="}}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/child"
 )
 
 func TestChoosesFile(t *testing.T) {
@@ -21,6 +23,22 @@ func TestChoosesFile(t *testing.T) {
 	} {
 		if got := choosesFile(expression); got != want {
 			t.Errorf("%s: %v", expression, got)
+		}
+	}
+}
+
+func TestProgramIsRepeatedUnlessTheDocumentIsAtFault(t *testing.T) {
+	lapsed, crashed, invalid := child.ErrTermOver, errors.New("crashed"), documentErrorf("too large")
+	for _, results := range [][]error{
+		{lapsed, lapsed, lapsed, lapsed, nil}, {crashed, lapsed, crashed, nil}, {crashed, crashed, crashed}, {lapsed, invalid},
+	} {
+		runs := 0
+		_, err := repeat(t.Context(), func() (result, error) {
+			runs++
+			return result{}, results[min(runs, len(results))-1]
+		})
+		if runs != len(results) || !errors.Is(err, results[len(results)-1]) {
+			t.Errorf("%v: got %v after %d runs", results, err, runs)
 		}
 	}
 }

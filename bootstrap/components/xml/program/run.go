@@ -51,6 +51,8 @@ const (
 	memoryInterval = 50 * time.Millisecond
 	// pipeDelay is how long to wait for children of a killed wrapper script to close its output.
 	pipeDelay = 5 * time.Second
+	// maxAttempts bounds the runs for one document that fail because of the program or the machine.
+	maxAttempts = 3
 )
 
 func (c Config) absolute(path string) (string, error) {
@@ -99,6 +101,24 @@ var errTimeout = errors.New("timeout")
 
 // run runs the program with a document on its standard input.
 func (c Config) run(ctx context.Context, input []byte, args ...string) (result, error) {
+	return repeat(ctx, func() (result, error) { return c.runOnce(ctx, input, args) })
+}
+
+// repeat runs a program again if it was cut short through no fault of the document, which is safe because it has no effects. A node that
+// stalls lets its lease lapse and loses its programs. Such runs are not counted: the next one waits for the lease, or fails with the term.
+func repeat(ctx context.Context, run func() (result, error)) (result, error) {
+	for failures := 0; ; {
+		r, err := run()
+		if !errors.Is(err, child.ErrTermOver) {
+			failures++
+		}
+		if _, final := errors.AsType[*DocumentError](err); final || err == nil || ctx.Err() != nil || failures == maxAttempts {
+			return r, err
+		}
+	}
+}
+
+func (c Config) runOnce(ctx context.Context, input []byte, args []string) (result, error) {
 	name := filepath.Base(c.Program)
 	limited, cancel := context.WithTimeoutCause(ctx, c.Timeout, errTimeout)
 	defer cancel()
