@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"runtime"
 	"time"
 
 	"github.com/dop251/goja"
@@ -83,6 +84,11 @@ func (s *service) Process(ctx context.Context, parts []*component.Message) ([]*c
 	for i, part := range parts {
 		changed := part.Derive(part.Content)
 		err := s.run(ctx, changed)
+		if errors.Is(err, errMemory) { // another workflow may have filled the heap
+			runtime.GC()
+			changed = part.Derive(part.Content)
+			err = s.run(ctx, changed)
+		}
 		switch {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
@@ -107,7 +113,7 @@ func (s *service) run(ctx context.Context, part *component.Message) (err error) 
 		}
 	}()
 	_, err = vm.RunProgram(s.prelude)
-	if err := errors.Join(err, vm.Set("message", messageObject(part)), vm.Set("log", logObject(ctx, s.log))); err != nil {
+	if err := errors.Join(err, boundJSON(vm), vm.Set("message", messageObject(part)), vm.Set("log", logObject(ctx, s.log))); err != nil {
 		return err
 	}
 	if _, err = vm.RunProgram(s.program); err == nil {
@@ -115,6 +121,9 @@ func (s *service) run(ctx context.Context, part *component.Message) (err error) 
 	}
 	if _, is := errors.AsType[*goja.StackOverflowError](err); is {
 		return fmt.Errorf("functions are nested more than %d deep", maxCallDepth)
+	}
+	if _, is := errors.AsType[*goja.InterruptedError](err); is {
+		return err
 	}
 	return errors.New(err.Error()) // the text of an exception is computed by the script, so it must be read while the limits apply
 }

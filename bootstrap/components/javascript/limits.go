@@ -2,6 +2,7 @@ package javascript
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"runtime"
 	"runtime/metrics"
@@ -14,22 +15,29 @@ import (
 // watchInterval is how often the heap is measured. Most scripts end before the first measurement.
 const watchInterval = 10 * time.Millisecond
 
+var errMemory = errors.New("exceeded its max-memory")
+
 // watch interrupts the script when it exceeds a limit or ctx ends. The returned function stops watching.
 //
-// The interpreter does not count its memory, so the growth of the whole heap stands in for it.
+// The interpreter does not count its memory, so the growth of the whole heap stands in for it. Time is counted in ticks, which are
+// dropped while the node stalls, so that a stall does not fail a message.
 func (s *service) watch(ctx context.Context, vm *goja.Runtime) (stop func()) {
-	ctx, cancel := context.WithTimeoutCause(ctx, s.timeout, fmt.Errorf("exceeded its timeout of %v", s.timeout))
+	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		ticker := time.NewTicker(watchInterval)
 		defer ticker.Stop()
 		limit := int64(-1)
-		for {
+		for left := s.timeout; ; {
 			select {
 			case <-ctx.Done():
 				vm.Interrupt(context.Cause(ctx))
 				return
 			case <-ticker.C:
+			}
+			if left -= watchInterval; left <= 0 {
+				vm.Interrupt(fmt.Errorf("exceeded its timeout of %v", s.timeout))
+				return
 			}
 			if limit < 0 {
 				limit = heapSize() + s.maxMemory
@@ -38,7 +46,7 @@ func (s *service) watch(ctx context.Context, vm *goja.Runtime) (stop func()) {
 				continue
 			}
 			if runtime.GC(); heapSize() > limit {
-				vm.Interrupt(fmt.Errorf("exceeded its max-memory of %d bytes", s.maxMemory))
+				vm.Interrupt(fmt.Errorf("%w of %d bytes", errMemory, s.maxMemory))
 				return
 			}
 		}
@@ -50,6 +58,40 @@ func heapSize() int64 {
 	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	metrics.Read(sample)
 	return int64(sample[0].Value.Uint64())
+}
+
+// boundJSON makes JSON.parse refuse deep nesting. Its recursion has no limit, and an overflow of the Go stack would end the node.
+func boundJSON(vm *goja.Runtime) error {
+	object := vm.Get("JSON").ToObject(vm)
+	parse, is := object.Get("parse").Export().(func(goja.FunctionCall) goja.Value)
+	if !is {
+		return errors.New("JSON.parse is not a built-in function")
+	}
+	return object.Set("parse", func(call goja.FunctionCall) goja.Value {
+		text := call.Argument(0).ToString()
+		if nestedTooDeep(text.String()) {
+			panic(vm.NewTypeError("JSON.parse: the text is nested more than %d deep", maxCallDepth)) // goja throws it in the script
+		}
+		return parse(goja.FunctionCall{This: call.This, Arguments: []goja.Value{text, call.Argument(1)}})
+	})
+}
+
+func nestedTooDeep(json string) bool {
+	depth, quoted := 0, false
+	for i := 0; i < len(json) && depth <= maxCallDepth; i++ {
+		switch c := json[i]; {
+		case c == '"':
+			quoted = !quoted
+		case c == '\\':
+			i++
+		case quoted:
+		case c == '[' || c == '{':
+			depth++
+		case c == ']' || c == '}':
+			depth--
+		}
+	}
+	return depth > maxCallDepth
 }
 
 // restrictions bounds the built-in functions that allocate any amount in one call, during which a script cannot be interrupted.
