@@ -46,7 +46,7 @@ func componentCases() []componentCase {
 		{"wildcards", "", files(`<file-filter-imp>org.apache.commons.io.filefilter.WildcardFileFilter</file-filter-imp><filter-expression>[a]*</filter-expression>`),
 			[]string{`filter: regexp:^\[a\].*$`}},
 		{"folder at night", "", files(`<poller class="quartz-cron-poller"><cron-expression>0 0 2 * * ?</cron-expression></poller>`), []string{"only at certain times"}},
-		{"name with the time", "", named("%s_%tY%&lt;tm%%"), []string{`now().(t -> @message_id + "_" + t.ts_strftime("%Y%m") + "%")`}},
+		{"name with the time", "", named("%s_%tY%&lt;tm%%"), []string{`now().(t -> @understudy_uuid + "_" + t.ts_strftime("%Y%m") + "%")`}},
 		{"name with the id", "", named("o-%1$s.xml"), []string{`name: o-${! meta("message-id").uuid_v5("url") }.xml`, "not services"}},
 		{"name with a width", "", named("%10s"), []string{"the conversion %10s is not supported"}},
 		{"missing folder", "", folderConsumer + `<producer class="fs-producer"><base-directory-url>out</base-directory-url></producer>`,

@@ -11,7 +11,7 @@ import (
 const (
 	payloadText = "content().string()"
 	payloadSize = "content().length().string()"
-	uniqueID    = "@message_id"
+	uniqueID    = "@understudy_uuid"
 )
 
 // maxExpansions bounds the deferred values that one workflow expands, because values that use each other twice grow exponentially.
@@ -109,6 +109,7 @@ func resolveKey(s *scope, at *element, key string) string {
 	case "adpparentguid", "adpnextmlemarkersequence":
 		at.gap("the metadata %s, which Interlok sets itself, is not supported", key)
 	}
+	refuseEngineKey(at, key)
 	return withDeferred(s, at, key, metadataValue(key)+".not_null()")
 }
 
@@ -152,6 +153,7 @@ func metadataValue(key string) string {
 
 // setMetadata returns the line of a mapping that sets a key.
 func setMetadata(at *element, key, code string) string {
+	refuseEngineKey(at, key)
 	switch {
 	case key == "" || strings.HasPrefix(key, "$$"):
 		at.gap("%q is not supported as the key of a new metadata value", key)
@@ -163,17 +165,30 @@ func setMetadata(at *element, key, code string) string {
 	return "meta " + quote(key) + " = " + code
 }
 
-// ownMetadata matches the keys that Interlok does not have.
-const ownMetadata = `^(understudy-|http_server_|message_id$|error$|error-step$)`
+// refuseEngineKey reports a key whose value the engine replaces before it calls the producer.
+func refuseEngineKey(at *element, key string) {
+	if key == "message-id" || key == "term" || key == "possible-duplicate" {
+		at.gap("Understudy sets the metadata %s itself; use another key", key)
+	}
+}
+
+// ownMetadata returns a pattern for the keys that Interlok does not have. Outside of an error handler, error is a key like any other.
+func ownMetadata(s *scope) string {
+	keys := `understudy[-_]|http_server_|message-id$`
+	if s.flow.inHandler {
+		keys += `|error$|error-step$`
+	}
+	return "^(" + keys + ")"
+}
 
 // metadataFilter returns Bloblang for the object of the metadata that pass the filter e. Without a filter, all of Interlok's keys pass.
-func metadataFilter(_ *scope, e *element) string {
+func metadataFilter(s *scope, e *element) string {
 	condition := filterCondition(e)
 	if condition == "false" {
 		return "{}"
 	}
 	if !strings.HasPrefix(condition, "m.key") { // no pattern names the keys to include
-		condition = strings.TrimPrefix(condition+" && !m.key.re_match("+quote(ownMetadata)+")", "true && ")
+		condition = strings.TrimPrefix(condition+" && !m.key.re_match("+quote(ownMetadata(s))+")", "true && ")
 	}
 	return "metadata().filter(m -> " + condition + ")"
 }

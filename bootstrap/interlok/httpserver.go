@@ -296,7 +296,7 @@ func headerPatterns(filter *element) *object {
 		include = []string{".*"}
 	}
 	// Metadata that Interlok does not have must not become a header.
-	for _, key := range []string{"understudy-charset", "http_server_credentials", "message_id", "message-id", "term", "error", "error-step"} {
+	for _, key := range []string{"understudy-charset", "http_server_credentials", "understudy_uuid", "message-id", "term", "error", "error-step"} {
 		if slices.ContainsFunc(include, func(pattern string) bool { matched, _ := regexp.MatchString(pattern, key); return matched }) {
 			exclude = append(exclude, "^"+key+"$")
 		}

@@ -117,7 +117,7 @@ func drop() *object { return fields("drop", fields()) }
 const (
 	// producerMessageID is the message's UUID in a producer, and serviceMessageID the same after the service message_id.
 	producerMessageID = `meta("message-id").uuid_v5("url")`
-	serviceMessageID  = "@message_id"
+	serviceMessageID  = "@understudy_uuid"
 )
 
 // needingID puts the service that provides the message's UUID before steps that use it.

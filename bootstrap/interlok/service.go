@@ -130,7 +130,7 @@ func ignoringFailure(steps []step) []step {
 	return []step{{kind: "processors", config: append(untilFailure(steps), step{kind: "catch", config: []step{warn}})}}
 }
 
-// withMessageID adds the step that sets @message_id, if one of the steps reads it. Nested steps have been through this already.
+// withMessageID adds the step that sets @understudy_uuid, if one of the steps reads it. Nested steps have been through this already.
 func withMessageID(steps []step) []step {
 	for _, one := range steps {
 		if one.kind == "message_id" {

@@ -27,8 +27,8 @@ func metadataServices() map[string]service {
 			}
 			return mappingOf(lines...)
 		},
-		"metadata-filter-service": func(_ *scope, e *element) []step {
-			return mappingOf("meta = metadata().filter(m -> " + filterCondition(e.child("filter")) + " || m.key.re_match(" + quote(ownMetadata) + "))")
+		"metadata-filter-service": func(s *scope, e *element) []step {
+			return mappingOf("meta = metadata().filter(m -> " + filterCondition(e.child("filter")) + " || m.key.re_match(" + quote(ownMetadata(s)) + "))")
 		},
 		"metadata-appender-service": func(s *scope, e *element) []step {
 			var values []string
@@ -189,13 +189,13 @@ func generateUniqueValue(_ *scope, e *element) []step {
 }
 
 func renameKeys(method string) service {
-	return func(_ *scope, e *element) []step {
+	return func(s *scope, e *element) []step {
 		filter := e.child("keys-to-modify")
 		if filter == nil {
 			return nil
 		}
 		return mappingOf(
-			"let chosen = "+metadataFilter(nil, filter),
+			"let chosen = "+metadataFilter(s, filter),
 			"meta = metadata().filter(m -> !$chosen.keys().contains(m.key)).assign($chosen.map_each_key(key -> key."+method+"()))")
 	}
 }

@@ -49,7 +49,7 @@ func changeValues(change func(*scope, *element) string) service {
 			return mappingOf(setMetadata(e, source, "if "+metadataValue(source)+" != null { "+metadataValue(source)+methods+" }"))
 		}
 		return mappingOf(
-			"let chosen = metadata().filter(m -> m.key.re_match("+quote(pattern)+") && !m.key.re_match("+quote(ownMetadata)+"))",
+			"let chosen = metadata().filter(m -> m.key.re_match("+quote(pattern)+") && !m.key.re_match("+quote(ownMetadata(s))+"))",
 			"meta = metadata().assign($chosen.map_each(m -> m.value.string()"+methods+"))")
 	}
 }

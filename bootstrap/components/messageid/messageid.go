@@ -13,7 +13,7 @@ import (
 // Components returns the definition of the service message_id.
 func Components() []component.Definition {
 	return []component.Definition{component.DefineService(component.Spec{
-		Name: "message_id", Summary: "Sets the metadata `message_id` to a UUID that is the same in every attempt.",
+		Name: "message_id", Summary: "Sets the metadata `understudy_uuid` to a UUID that is the same in every attempt.",
 		Capabilities: component.Capabilities{Pure: true}, IgnoresContent: true,
 	}, func(*component.Config, component.Env) (service, error) { return service{}, nil })}
 }
@@ -38,7 +38,7 @@ func (service) Close(context.Context) error { return nil }
 // Process implements component.Service.
 func (service) Process(_ context.Context, parts []*component.Message) ([]*component.Message, error) {
 	for _, part := range parts {
-		part.Metadata["message_id"] = Of(part)
+		part.Metadata["understudy_uuid"] = Of(part)
 	}
 	return parts, nil
 }
