@@ -122,9 +122,10 @@ func fsProducer(s *scope, e, connection *element, final bool) producer {
 	}
 	if temporary := e.child("temp-directory"); temporary != nil {
 		temporary.close()
-		if exists == "append" {
+		switch exists {
+		case "append":
 			temporary.gap("Interlok replaces the file in this case instead of appending; remove one of the two options")
-		} else if exists == "fail" {
+		case "fail":
 			temporary.differs("files are staged in the target folder, and an existing file is not overwritten")
 		}
 	}
@@ -259,7 +260,7 @@ func formatName(s *scope, e *element, format string) string {
 func timePart(conversion string) string {
 	switch letter, found := strings.CutPrefix(conversion, "t"); {
 	case !found || letter == "":
-	case strings.Contains("YymdjHIMSFTRz", letter):
+	case len(letter) == 1 && strings.ContainsAny(letter, "YymdjHIMSFTRz"):
 		return `t.ts_strftime("%` + letter + `")`
 	case letter == "L":
 		return `t.ts_format(".000").slice(1)`

@@ -76,7 +76,7 @@ func (c *consumer) Receive(ctx context.Context) (*ports.Delivery, error) {
 		delivery.MessageID, delivery.Digest = "", ""
 	}
 	if from.Reply != nil || from.Respond != nil {
-		parts, delivery.Settle = c.replier(parts, from, delivery.Settle)
+		parts, delivery.Settle = c.replier(parts, from, delivery.Settle) //nolint:contextcheck // parts have contexts of their own
 	}
 	if component.IsContent(from.Fault) && len(parts) == 1 { // or a retry would take what could not be read for the content
 		parts[0].MetaSetMut(message.MetaUnreadable, message.UnreadableMark(from.Parts[0].Content, from.Fault))

@@ -31,7 +31,7 @@ type lz4Frames struct {
 func (f *lz4Frames) Read(p []byte) (int, error) {
 	if f.left == 0 {
 		head, err := f.source.Peek(5)
-		if len(head) == 0 || err != nil && err != io.EOF { //nolint:errorlint // only io.EOF itself is the regular end
+		if len(head) == 0 || err != nil && err != io.EOF {
 			return 0, err
 		}
 		if f.begun && !f.inFrame && isPadding(head[0]) {

@@ -74,7 +74,8 @@ func (r *reading) read(f field, beforeNumber bool) (found bool) {
 		if groups == nil {
 			return false
 		}
-		g := append(groups, "", "", "")
+		g := make([]string, 7) // a pattern may have fewer groups
+		copy(g, groups)
 		r.zone, r.rest = time.FixedZone(g[0], offsetSeconds(g[1]+g[4], g[2]+g[5], g[3]+g[6])), r.rest[len(g[0]):]
 		return true
 	case 'a':

@@ -10,6 +10,7 @@ import (
 	"go/token"
 	"math/big"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -43,7 +44,7 @@ var (
 func Compile(source string, count int) (*Formula, error) {
 	tree, err := parser.ParseExpr(strings.NewReplacer("$", "_", "\n", " ", "<-", "< -").Replace(source))
 	if err != nil || !alphabet.MatchString(source) {
-		return nil, fmt.Errorf("the formula %q is not valid: it may have numbers, $1, parentheses, round(), + - * / %%, comparisons, &&, || and !", source)
+		return nil, fmt.Errorf("the formula %q is not valid: it may have numbers, $1, parentheses, round(), + - * / %%, comparisons and the operators ! && ||", source)
 	}
 	evaluate, err := compile(tree, count)
 	if err != nil {
@@ -136,7 +137,7 @@ func constant(text string) (node, error) {
 
 func compileBinary(tree *ast.BinaryExpr, count int) (node, error) {
 	operator := tree.Op.String()
-	if !strings.Contains(" + - * / % < <= > >= == != && || ", " "+operator+" ") {
+	if !slices.Contains(strings.Fields("+ - * / % < <= > >= == != && ||"), operator) {
 		return nil, fmt.Errorf("has the unsupported operator %s", operator)
 	}
 	left, leftErr := compile(tree.X, count)

@@ -39,8 +39,9 @@ func newService(options *component.Config, _ component.Env) (*service, error) {
 	if options.Has("spec") == options.Has("file") {
 		return nil, errors.New("set either spec or file")
 	}
-	text, err := []byte(options.String("spec")), error(nil)
+	text := []byte(options.String("spec"))
 	if options.Has("file") {
+		var err error
 		if text, err = os.ReadFile(options.Path("file")); err != nil {
 			return nil, err
 		}
