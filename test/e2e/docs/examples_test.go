@@ -79,7 +79,7 @@ func runner(b block) func(*stage, *testing.T, block) {
 		"ini override.conf":             (*stage).checkDropIn,
 		"sql":                           (*stage).runTransaction,
 		"xml META-INF/profiler-aop.xml": (*stage).checkWeave,
-		"xml adapter.xml":               (*stage).writeConfig,
+		"xml config/adapter.xml":        (*stage).write,
 		"xml order.xml":                 (*stage).write,
 		"xml *.xs[dl]":                  (*stage).writeConfig,
 		"json order.xml":                (*stage).convertXML,
