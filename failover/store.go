@@ -136,7 +136,7 @@ func (s *FileStore) SaveNodes(nodes []string) error { return s.saveJSON("nodes",
 // SaveMaster writes the master file.
 func (s *FileStore) SaveMaster(master election.Watch) error { return s.saveJSON("master", master) }
 
-// SaveBoots writes the boots file.
+// SaveBoots writes the last known boot number of each node, keyed by node id, to the file "boots".
 func (s *FileStore) SaveBoots(boots map[string]uint64) error { return s.saveJSON("boots", boots) }
 
 func (s *FileStore) saveJSON(name string, value any) error {

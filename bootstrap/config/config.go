@@ -362,7 +362,7 @@ func (l *loader) crossCheck() {
 	if l.config.CacheSyncEnabled == ToggleOff || group != l.value("cachesync.group") || port != l.value("cachesync.port") {
 		return
 	}
-	// The defaults differ, so that one of these has been set.
+	// failover and cachesync have the same group and port here. Their defaults differ, so at least one of these keys was set explicitly.
 	keys := []string{"cachesync.port", "failover.port", "cachesync.group", "failover.group"}
 	if l.config.EhcacheFile != "" {
 		for _, key := range []string{"cachesync.port", "cachesync.group"} {

@@ -18,7 +18,7 @@ type departure struct {
 	reason string
 	// to is the requested successor; empty lets the election choose.
 	to string
-	// patience is the drain timeout.
+	// patience is the drain timeout: how long messages in flight may take to finish before this node gives up the master role.
 	patience time.Duration
 	// failure is why the workload cannot go on here; nil if it can.
 	failure error

@@ -13,10 +13,10 @@ import (
 // whole group are not meant for it.
 const guardScript = `trap '' HUP INT TERM; read _; kill -9 0`
 
-// startGuard makes the process group of a plugin that is to be started, with a shell in it. The signal by which the kernel ends a plugin
-// with its host reaches that one process; what it has started, or what a script has started in its place, is ended by the guard. It
-// is there first: a host can be killed at any moment. Without a shell there is none: that is so in containers, where everything
-// ends with the host.
+// startGuard creates the process group for a plugin and starts the guard in it: a shell that kills the group when the host exits. The
+// kernel's parent-death signal reaches only the process that the host started. The guard also kills that process's children, including a
+// plugin that a wrapper script started. The guard starts before the plugin, because the host can be killed at any moment. On a system
+// without a shell there is no guard. That is the case in containers, where all processes exit with the host.
 //
 // linger is nil unless the plugin may outlive the host. The caller closes the returned files when the plugin has been started.
 func startGuard(plugin *exec.Cmd, linger *Linger, logger *slog.Logger) (wait func(), inherited []*os.File) {

@@ -78,8 +78,8 @@ func (l *Loop) Inject(ctx context.Context, r *Retry) error {
 	}
 }
 
-// Offer is Inject in the background, after the messages that were offered before. If the workflow stops first, or an operator drops the
-// message, it waits as before, and the channel has the reason.
+// Offer calls Inject in the background, after the messages that were offered earlier. If the workflow stops or an operator drops the message
+// before a worker takes it, Offer puts the message back on hold, releases the claim, and sends the reason on the returned channel.
 func (l *Loop) Offer(r *Retry) <-chan error {
 	refused, offered := make(chan error, 1), make(chan struct{})
 	before := l.queue.lastOffered.Swap(&offered)
