@@ -37,15 +37,15 @@ type Peer struct {
 	ID, Address string
 	// Connected reports whether the connection to the peer is currently established.
 	Connected bool
-	// SetReport is the peer's latest status report. Asked is when that report was requested, by Parts.Now, so the report is no older than Asked.
+	// Word is the peer's latest status report. Asked is when that report was requested, by Parts.Now, so the report is no older than Asked.
 	// Asked is zero if no report was ever requested.
-	SetReport SetReport
-	Asked     time.Time
+	Word  Word
+	Asked time.Time
 }
 
-// SetReport is the status report that a node sends to its peers. A standby that has lost its master uses these reports to decide whether it is
-// still in sync. A zero SetReport gives no guarantee.
-type SetReport struct {
+// Word is the status report that a node sends to its peers. A standby that has lost its master uses these reports to decide whether it is
+// still in sync. A zero Word gives no guarantee.
+type Word struct {
 	// Term and Version identify the node's latest in-sync set. They are zero if it has none.
 	Term    cluster.Term
 	Version uint64

@@ -63,8 +63,8 @@ func (p *pulse) silence(now time.Time) time.Duration {
 	return now.Sub(p.silentFrom)
 }
 
-// staleReportExpires returns the time from which no node relies on a SetReport that the standby sent before now. A SetReport is valid for validFor. If
-// the standby was in contact with the master for that whole period, each such SetReport has Attached set and guarantees nothing, so there is no
+// staleReportExpires returns the time from which no node relies on a Word that the standby sent before now. A Word is valid for validFor. If
+// the standby was in contact with the master for that whole period, each such Word has Attached set and guarantees nothing, so there is no
 // need to wait.
 func (p *pulse) staleReportExpires(now time.Time, validFor time.Duration) time.Time {
 	if !p.steadyFrom.IsZero() && !p.steadyFrom.After(now.Add(-validFor)) {

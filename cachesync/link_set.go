@@ -24,7 +24,7 @@ type setKnowledge struct {
 	// sent is the version of the last set that was sent on this stream. acknowledged is that of the last set that the standby has
 	// acknowledged, on any stream.
 	sent, acknowledged uint64
-	// trustedFrom is when the SetReports that the standby sent before it received the acknowledged set have all expired.
+	// trustedFrom is when the Words that the standby sent before it received the acknowledged set have all expired.
 	trustedFrom time.Time
 	// goesBy are the sets that the standby may be using to decide whether it is in sync: the last acknowledged set that included it, and
 	// the sets sent since then that include it.
@@ -71,13 +71,13 @@ func (s *setKnowledge) takeEffect(member bool) { s.member, s.believes = member, 
 // hasAcknowledged reports whether the standby has acknowledged this set of the current term, or a later one.
 func (s *setKnowledge) hasAcknowledged(record Record) bool { return s.acknowledged >= record.Version }
 
-// vouchesFor reports whether the standby has acknowledged record, and the SetReports that it sent before that have expired.
+// vouchesFor reports whether the standby has acknowledged record, and the Words that it sent before that have expired.
 func (s *setKnowledge) vouchesFor(record Record, now time.Time) bool {
 	return s.hasAcknowledged(record) && !now.Before(s.trustedFrom)
 }
 
 // hasWitnesses reports whether each set in goesBy has a witness: a member, other than the standby and that set's master, for which
-// qualifies holds. A standby that has lost its master queries the other members, and infers from a witness's SetReport, or from the lack of one,
+// qualifies holds. A standby that has lost its master queries the other members, and infers from a witness's Word, or from the lack of one,
 // that it may have been excluded.
 func (s *setKnowledge) hasWitnesses(standby string, qualifies func(id string) bool) bool {
 	for _, record := range s.goesBy {

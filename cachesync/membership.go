@@ -75,7 +75,7 @@ func (k *link) knowsToBeOutLocked(record Record, now time.Time) bool {
 		return true
 	}
 	informed := func(id string) bool {
-		other := k.masterState.links[id] // nil for this node, whose SetReport always has Attached set while it is master
+		other := k.masterState.links[id] // nil for this node, whose Word always has Attached set while it is master
 		return record.Has(id) && (other == nil || other.set.vouchesFor(record, now))
 	}
 	return k.overdueLocked(now) && (k.pulse.silence(now) >= k.r.config.aloneAfter() || k.set.hasWitnesses(k.peer, informed))
@@ -190,7 +190,7 @@ func (k *link) letLeadGoOnLocked() {
 	}
 }
 
-// membersKnowLocked reports whether the remaining members have acknowledged the proposed set, and their earlier SetReports have expired.
+// membersKnowLocked reports whether the remaining members have acknowledged the proposed set, and their earlier Words have expired.
 func (g *masterState) membersKnowLocked(now time.Time) bool {
 	for id, k := range g.links {
 		if k.set.member && g.sets.proposed.Has(id) && !k.set.vouchesFor(g.sets.proposed, now) {

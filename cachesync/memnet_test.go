@@ -86,7 +86,7 @@ const (
 
 // heard is what somebody has said of its standing, and when.
 type heard struct {
-	word cachesync.SetReport
+	word cachesync.Word
 	at   time.Time
 }
 
@@ -165,7 +165,7 @@ func (p *node) speak(ctx context.Context) {
 	tick := time.NewTicker(gossip)
 	defer tick.Stop()
 	for {
-		word, _ := p.SetReport()
+		word, _ := p.Word()
 		p.net.mu.Lock()
 		for id := range p.net.nodes {
 			if !p.net.cuts[pair(p.id, id)] {
@@ -329,7 +329,7 @@ func (p *node) others() []cachesync.Peer {
 			continue
 		}
 		said := p.net.words[[2]string{p.id, id}]
-		peers = append(peers, cachesync.Peer{ID: id, SetReport: said.word, Asked: said.at})
+		peers = append(peers, cachesync.Peer{ID: id, Word: said.word, Asked: said.at})
 	}
 	return peers
 }

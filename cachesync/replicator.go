@@ -265,7 +265,7 @@ func (r *Replicator) movedLocked() {
 	}
 }
 
-// Changed returns a channel that is closed after the next change to the result of SetReport. It may also be closed spuriously.
+// Changed returns a channel that is closed after the next change to the result of Word. It may also be closed spuriously.
 func (r *Replicator) Changed() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -311,7 +311,7 @@ func (r *Replicator) Watch(ctx context.Context, changed func(cluster.MirrorState
 		r.mu.Lock()
 		state, again := r.stateLocked(), r.changed
 		same := !first && reflect.DeepEqual(state, last)
-		// A standby that no master waits for derives its state from its peers' SetReports. Their changes are not signalled, so keep polling.
+		// A standby that no master waits for derives its state from its peers' Words. Their changes are not signalled, so keep polling.
 		rest := looked && same && (state.Leading || r.countedOnLocked(r.now()))
 		r.resting = r.resting || rest
 		r.mu.Unlock()

@@ -24,7 +24,7 @@ type following struct {
 	legacy bool
 }
 
-// reportLifetime is how long the last SetReport of a peer counts as current.
+// reportLifetime is how long the last Word of a peer counts as current.
 func reportLifetime(c Config) time.Duration { return c.LagTimeout / 4 }
 
 // inContactLocked reports whether the last contact with the master is within the lag timeout.
@@ -46,15 +46,15 @@ func (r *Replicator) inSyncLocked(now time.Time) bool {
 }
 
 // noLaterSetLocked reports whether the other members of record cannot have formed a set without this node, although this node has lost
-// contact with the master. It returns false if a member has no current SetReport, or may still be in contact with the master.
+// contact with the master. It returns false if a member has no current Word, or may still be in contact with the master.
 func (r *Replicator) noLaterSetLocked(record Record, now time.Time) bool {
-	setReports := make(map[string]SetReport)
+	setReports := make(map[string]Word)
 	for _, peer := range r.peers.Known() {
-		if record.Stamp().Compare(cluster.SetStamp{Term: peer.SetReport.Term, Version: peer.SetReport.Version}) < 0 {
-			return false // a newer set exists, however old the SetReport is
+		if record.Stamp().Compare(cluster.SetStamp{Term: peer.Word.Term, Version: peer.Word.Version}) < 0 {
+			return false // a newer set exists, however old the Word is
 		}
 		if now.Sub(peer.Asked) < reportLifetime(r.config) {
-			setReports[peer.ID] = peer.SetReport
+			setReports[peer.ID] = peer.Word
 		}
 	}
 	suspects, master := 0, false
@@ -73,13 +73,13 @@ func (r *Replicator) noLaterSetLocked(record Record, now time.Time) bool {
 		!r.following.heard.IsZero() && now.Sub(r.following.heard) < record.AloneAfter
 }
 
-// SetReport returns this node's status report, which its peers use to decide whether they are in sync. ask is true if this node needs their
+// Word returns this node's status report, which its peers use to decide whether they are in sync. ask is true if this node needs their
 // reports.
-func (r *Replicator) SetReport() (setReport SetReport, ask bool) {
+func (r *Replicator) Word() (setReport Word, ask bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	inContact := r.inContactLocked(r.now())
 	record := r.promise.Record
-	setReport = SetReport{Term: record.Term, Version: record.Version, Attached: r.masterState != nil || inContact}
+	setReport = Word{Term: record.Term, Version: record.Version, Attached: r.masterState != nil || inContact}
 	return setReport, !setReport.Attached && record.Has(r.config.NodeID)
 }

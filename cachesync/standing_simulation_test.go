@@ -172,7 +172,7 @@ func (r *trial) unopposed(p *node) bool {
 		if id == p.id || !r.reaches(p.id, id) {
 			continue
 		}
-		if word, _ := other.SetReport(); word.Attached {
+		if word, _ := other.Word(); word.Attached {
 			return false
 		}
 	}

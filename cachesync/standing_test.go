@@ -204,7 +204,7 @@ func TestSuspendedStandbyCountsItselfOut(t *testing.T) {
 		if s := b.State(); s.InSync {
 			t.Errorf("b says %+v", s)
 		}
-		if word, _ := b.SetReport(); word.Attached {
+		if word, _ := b.Word(); word.Attached {
 			t.Errorf("b says %+v", word)
 		}
 		time.Sleep(time.Second)

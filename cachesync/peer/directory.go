@@ -40,9 +40,9 @@ type remote struct {
 	id, boot, address string
 	conn              *grpc.ClientConn
 	heard             time.Time
-	setReport         cachesync.SetReport // the peer's latest status report
-	asked             time.Time           // when that report was requested
-	ready             bool                // the connection is established
+	setReport         cachesync.Word // the peer's latest status report
+	asked             time.Time      // when that report was requested
+	ready             bool           // the connection is established
 	// stalledHandshakes counts the TLS handshakes in a row that have timed out on an established connection.
 	stalledHandshakes atomic.Int32
 }
@@ -69,7 +69,7 @@ func (d *directory) known() []cachesync.Peer {
 	defer d.mu.Unlock()
 	peers := make([]cachesync.Peer, 0, len(d.remotes))
 	for _, r := range d.remotes {
-		peers = append(peers, cachesync.Peer{ID: r.id, Address: r.address, Connected: r.ready, SetReport: r.setReport, Asked: r.asked})
+		peers = append(peers, cachesync.Peer{ID: r.id, Address: r.address, Connected: r.ready, Word: r.setReport, Asked: r.asked})
 	}
 	slices.SortFunc(peers, func(a, b cachesync.Peer) int { return strings.Compare(a.ID, b.ID) })
 	return peers
@@ -106,7 +106,7 @@ func (d *directory) drops() map[string]uint64 {
 }
 
 // heard records an announcement, and keeps a connection to its sender open until ctx ends. asked is when this node sent the request that
-// the announcement answers. If it is zero, a known peer's SetReport is not updated, because the announcement may have been delayed in a buffer.
+// the announcement answers. If it is zero, a known peer's Word is not updated, because the announcement may have been delayed in a buffer.
 // stale is how long a connected process must be silent before another process with the same node id may replace it.
 func (d *directory) heard(ctx context.Context, a *mirrorv1.Announcement, asked, now time.Time, stale time.Duration) error {
 	d.mu.Lock()
@@ -154,8 +154,8 @@ func (d *directory) heard(ctx context.Context, a *mirrorv1.Announcement, asked, 
 }
 
 // setReportOf extracts the sender's status report from an announcement.
-func setReportOf(a *mirrorv1.Announcement) cachesync.SetReport {
-	return cachesync.SetReport{Term: clusterproto.ToTerm(a.SetTerm), Version: a.SetVersion, Attached: a.Attached}
+func setReportOf(a *mirrorv1.Announcement) cachesync.Word {
+	return cachesync.Word{Term: clusterproto.ToTerm(a.SetTerm), Version: a.SetVersion, Attached: a.Attached}
 }
 
 // keepWarm keeps the connection established and r.ready up to date, until the connection is closed or ctx ends.

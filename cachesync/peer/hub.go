@@ -34,9 +34,9 @@ type Datagrams interface {
 type Replica interface {
 	Accept(hello cachesync.Hello) (*cachesync.Session, error)
 	Offer(hello cachesync.Hello, beyond *ledger.Log) (*ledger.Snapshot, error)
-	// SetReport returns this node's status report, and whether to request the reports of its peers.
-	SetReport() (setReport cachesync.SetReport, ask bool)
-	// Changed returns a channel that is closed after the next change to the result of SetReport. It may also be closed spuriously.
+	// Word returns this node's status report, and whether to request the reports of its peers.
+	Word() (setReport cachesync.Word, ask bool)
+	// Changed returns a channel that is closed after the next change to the result of Word. It may also be closed spuriously.
 	Changed() <-chan struct{}
 }
 
@@ -81,10 +81,10 @@ type Hub struct {
 	// The fields below are used only by the goroutine that runs discover.
 
 	replica Replica
-	// said is the SetReport in the last announcement sent, and sequence that announcement's sequence number.
-	said     cachesync.SetReport
+	// said is the Word in the last announcement sent, and sequence that announcement's sequence number.
+	said     cachesync.Word
 	sequence uint64
-	// asked maps the sequence number of each recent request for SetReports to the time it was sent.
+	// asked maps the sequence number of each recent request for Words to the time it was sent.
 	asked map[uint64]time.Time
 	// questions maps a peer's id to the sequence number of its latest unanswered request.
 	questions map[string]uint64
@@ -222,7 +222,7 @@ func (h *Hub) discover(ctx context.Context) {
 		case <-changed:
 		case <-soon:
 			soon = nil
-			_, ask := h.replica.SetReport()
+			_, ask := h.replica.Word()
 			h.announce(ask, false)
 		case data, open := <-packets:
 			if !open {
@@ -239,15 +239,15 @@ func (h *Hub) discover(ctx context.Context) {
 	}
 }
 
-// due reports whether to announce before the next tick. Peers use this node's SetReport to decide whether they are in sync.
+// due reports whether to announce before the next tick. Peers use this node's Word to decide whether they are in sync.
 func (h *Hub) due() bool {
-	setReport, ask := h.replica.SetReport()
+	setReport, ask := h.replica.Word()
 	return ask || setReport != h.said || len(h.questions) > 0
 }
 
 // announce sends an announcement to all nodes. ask requests their announcements in return; leaving announces this node's shutdown.
 func (h *Hub) announce(ask, leaving bool) {
-	h.said, _ = h.replica.SetReport()
+	h.said, _ = h.replica.Word()
 	h.sequence++
 	message := &mirrorv1.Announcement{
 		Magic: magic, Version: version, MinVersion: minVersion,

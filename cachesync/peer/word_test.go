@@ -19,7 +19,7 @@ import (
 
 // speaker is a replica that only says how it stands.
 type speaker struct {
-	word cachesync.SetReport
+	word cachesync.Word
 	ask  bool
 }
 
@@ -29,7 +29,7 @@ func (s *speaker) Offer(cachesync.Hello, *ledger.Log) (*ledger.Snapshot, error) 
 	return nil, errors.New("no")
 }
 
-func (s *speaker) SetReport() (cachesync.SetReport, bool) { return s.word, s.ask }
+func (s *speaker) Word() (cachesync.Word, bool) { return s.word, s.ask }
 
 func (s *speaker) Changed() <-chan struct{} { return nil } // it says the same for ever
 
@@ -78,11 +78,11 @@ func awaitPeer(t *testing.T, hub *peer.Hub, want func(cachesync.Peer) bool) cach
 // Who asks learns how the others stand, and how old that is at most.
 func TestWordsAreAnswers(t *testing.T) {
 	a := newAir()
-	said := cachesync.SetReport{Term: cluster.Term{Number: 7, Node: "x"}, Version: 3, Attached: true}
+	said := cachesync.Word{Term: cluster.Term{Number: 7, Node: "x"}, Version: 3, Attached: true}
 	before := time.Now()
 	asking := speak(t, a, "one", &speaker{ask: true})
 	speak(t, a, "two", &speaker{word: said})
-	known := awaitPeer(t, asking, func(p cachesync.Peer) bool { return p.SetReport == said && !p.Asked.IsZero() })
+	known := awaitPeer(t, asking, func(p cachesync.Peer) bool { return p.Word == said && !p.Asked.IsZero() })
 	if known.Asked.Before(before) || known.Asked.After(time.Now()) {
 		t.Errorf("asked at %v, it was started at %v", known.Asked, before)
 	}
