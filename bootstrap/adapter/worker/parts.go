@@ -20,8 +20,10 @@ func (t *task) prepareEndOfPart() {
 		parent := part.Parent
 		splits, forOperator := l.term.Table.HasSplits(parent)
 		if splits && !forOperator {
-			// If this is halted, so is the end of the part.
-			refused, _ := l.writer.Try(l.ctx, parent, "producing", func(ctx context.Context) error { return l.term.Mirror.Producing(ctx, parent) })
+			// A stop of the workflow must not interrupt this: only the refusal shows that the parent has ended, and that nothing would
+			// remove the mark. If the term is halted, so is the end of the part.
+			producing := func(ctx context.Context) error { return l.term.Mirror.Producing(ctx, parent) }
+			refused, _ := l.term.Writer(l.Workflow.Log).Try(l.term.Work, parent, "producing", producing)
 			splits = refused == nil
 		}
 		if splits {
