@@ -49,7 +49,7 @@ type (
 	}
 	// DiscardResponse forgets the response of a step that has failed.
 	DiscardResponse struct{ effect }
-	// RememberReturned notes that a receiver may have a message which the mirror forgets. If its sender repeats it, it is marked.
+	// RememberReturned notes that a receiver may have a message which the table forgets. If its sender repeats it, it is marked.
 	RememberReturned struct{ effect }
 	// RecordSplit notes that this message is split off its parent or, with Undo, that it is not any more.
 	RecordSplit struct {

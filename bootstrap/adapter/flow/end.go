@@ -156,6 +156,9 @@ func (m *Message) leave(why error) {
 		if m.stage == stageNew && !m.owned { // only its source has it
 			m.count(PartReturned, m.parts)
 		}
+		if m.exposure == MaybeSent { // a stopping adapter still takes what its senders have sent, and that may be this message again
+			m.emit(RememberReturned{})
+		}
 		m.giveBack(why, o)
 		return
 	}
