@@ -13,6 +13,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/bootstrap/components/nested"
 )
 
@@ -99,9 +100,13 @@ func (s *subflow) contents(original *service.Message) ([][]byte, error) {
 	if s.split == nil {
 		return [][]byte{nil}, nil
 	}
-	value, err := original.BloblangQueryValue(s.split)
+	result, err := message.Query(original.Copy(), s.split) // BloblangQueryValue would leave this undefined
 	if err != nil {
 		return nil, err
+	}
+	var value any
+	if result != nil && !result.HasBytes() {
+		value, _ = result.AsStructured() // there is nothing to parse
 	}
 	list, is := value.([]any)
 	if !is {
