@@ -25,6 +25,13 @@ func (w *world) excuseUnmirrored() {
 	w.crashed = false
 }
 
+// mayRepeat reports whether delivered parts of a message may be sent again by now: after a takeover, a stop or an operator's retry, and
+// after the store has refused the message of a workflow that cannot split off failed parts.
+func (w *world) mayRepeat(message string) bool {
+	failsWhole := w.original || strings.Contains(w.onError, "refuse")
+	return w.interrupted || w.operated[message] || failsWhole && w.failed[message]
+}
+
 // check looks at a world that has settled.
 func (w *world) check() {
 	status, flights := w.master.adapter.Status().Workflows[0], w.master.adapter.Flights()
@@ -73,7 +80,9 @@ func (w *world) checkOrder(name string, arrivals []arrival) {
 		}
 		for _, before := range arrivals[:i] {
 			own := !a.onError && !before.onError
-			if own && a.key != before.key && !anew {
+			// Only the mirror records which parts a stored message has to leave out. Without it they are repeated, with the mark.
+			forgotten := a.afterBlackout && a.marked
+			if own && a.key != before.key && !anew && !forgotten {
 				w.violate("key: %s has arrived as %s and as %s", name, before.key, a.key)
 			}
 			recognized := own && w.idempotent && a.key == before.key
@@ -82,7 +91,11 @@ func (w *world) checkOrder(name string, arrivals []arrival) {
 			if !a.marked && !recognized && !copied && (!anew || !w.interrupted) {
 				w.violate("mark: %s has arrived again without a mark", name)
 			}
-			if before.confirmed && own && !w.interrupted && w.onError != "source" && w.source != sender && !w.operated[message] {
+			switch {
+			case !before.confirmed || !own || a.mayRepeat || w.onError == "source" || w.source == sender:
+			case a.storeFull:
+				w.violate("full store: %s was sent again after its delivery, without a takeover", name)
+			default:
 				w.violate("repeat: %s was sent again after its delivery, without a takeover", name)
 			}
 		}
@@ -96,7 +109,7 @@ func (w *world) checkSequence() {
 	}
 	aside := maps.Clone(w.operated)
 	maps.Copy(aside, w.failed)
-	for _, e := range w.mirror.log {
+	for _, e := range slices.Concat(w.mirror.lost, w.mirror.log) {
 		message, _, isPart := strings.Cut(e.Op.MessageID, "!")
 		aside[message] = aside[message] || isPart || e.Op.Kind == cluster.OpHeld
 	}

@@ -176,6 +176,10 @@ func (s service) Process(ctx context.Context, given ports.Batch) (made []ports.B
 type arrival struct {
 	name, key, trail           string
 	onError, marked, confirmed bool
+	// mayRepeat is world.mayRepeat at its time. storeFull says that the stores took no new message.
+	mayRepeat, storeFull bool
+	// afterBlackout says that the mirror had been lost before it.
+	afterBlackout bool
 }
 
 type producer struct {
@@ -249,6 +253,7 @@ func (p *producer) send(ctx context.Context, b *batch, losesAnswers bool) error 
 			w.arrivals = append(w.arrivals, arrival{
 				name: name, key: fmt.Sprint(id, "/", index), trail: line.Trail, onError: p.onError,
 				marked: line.Meta[ports.MetaPossibleDuplicate] != "", confirmed: !lost && refused.Failed[i] == nil,
+				mayRepeat: w.mayRepeat(messageOf(name)), storeFull: w.isFull(), afterBlackout: len(w.mirror.lost) > 0,
 			})
 		}
 	}

@@ -20,6 +20,8 @@ type mirror struct {
 	table     *ledger.Table
 	log       []ledger.LogEntry
 	committed int
+	// lost is the log that a blackout has erased. Only the invariants read it.
+	lost []ledger.LogEntry
 }
 
 var limits = ledger.Limits{DedupeCount: 10_000, DedupeTime: 1000 * time.Hour}
@@ -162,7 +164,7 @@ func (s store) Put(_ context.Context, f ports.Failed) error {
 		f.Edited = time.Time{}
 	case known:
 		f.Payload, f.Step, f.Edited, f.PossibleDuplicate = old.Payload, old.Step, old.Edited, f.PossibleDuplicate || old.PossibleDuplicate
-	case time.Now().Before(s.world.fullUntil):
+	case s.world.isFull():
 		return ports.ErrStoreFull
 	}
 	s.items[f.MessageID] = f

@@ -40,6 +40,9 @@ type plan struct {
 	// faultRate is the percentage of calls that fail. events has what happens at which call, counted through the run.
 	faultRate int
 	events    map[int]string
+	// fullFor is how long the stores are full at the start. blackout is the round at whose end both nodes lose power; 0 for none.
+	fullFor  time.Duration
+	blackout int
 	// mutation is the fault that the model has put back in, if any.
 	mutation string
 }

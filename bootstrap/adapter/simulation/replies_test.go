@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -28,18 +27,7 @@ const (
 )
 
 func TestMutationsWithReplies(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "adapter.yaml")
-	for mutation, invariant := range map[string]string{hastyReply: "reply:", lostOriginal: "original:"} {
-		found := false
-		for s := uint64(1); s <= 2000 && !found; s++ {
-			p := newReplyingPlan(s)
-			p.mutation = mutation
-			found = slices.ContainsFunc(simulate(t, p, file).violations, func(v string) bool { return strings.HasPrefix(v, invariant) })
-		}
-		if !found {
-			t.Errorf("%s: no schedule breaks the invariant %q", mutation, invariant)
-		}
-	}
+	findMutations(t, newReplyingPlan, map[string]string{hastyReply: "reply:", lostOriginal: "original:"})
 }
 
 // newReplyingPlan returns the plan of a seed with the services reply and again, which both respond, and with another on-error. The

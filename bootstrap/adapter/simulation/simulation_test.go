@@ -51,8 +51,14 @@ const (
 
 // TestMutations requires the simulation to find each fault by the invariant that it breaks.
 func TestMutations(t *testing.T) {
+	findMutations(t, newPlan, map[string]string{newKeys: "key:", impatientBatch: "patience:", unseenEdits: "correction:"})
+}
+
+// findMutations takes the prefix of the violation that each mutation must cause.
+func findMutations(t *testing.T, newPlan func(seed uint64) *plan, invariants map[string]string) {
+	t.Helper()
 	file := filepath.Join(t.TempDir(), "adapter.yaml")
-	for mutation, invariant := range map[string]string{newKeys: "key:", impatientBatch: "patience:", unseenEdits: "correction:"} {
+	for mutation, invariant := range invariants {
 		found := false
 		for s := uint64(1); s <= 2000 && !found; s++ {
 			p := newPlan(s)

@@ -113,6 +113,11 @@ func (w *world) call(m *master, format string, args ...any) (unlock func()) {
 	}
 	w.calls++
 	if event := w.events[w.calls]; event != "" && !w.calm {
+		// After a blackout the master writes stored messages to the mirror, each as several changes that the real mirror sends in one
+		// batch. This model would cut them apart, and the next master would replay such a message from its first service.
+		if event == "crash" && len(w.mirror.lost) > 0 {
+			event = "handover"
+		}
 		w.logf(m, "EVENT %s", event)
 		if event == "crash" {
 			m.dead, w.crashed = true, true
@@ -136,6 +141,8 @@ func (w *world) draw(site, subject string) uint64 {
 func (w *world) fails(site, subject string) bool {
 	return !w.calm && int(w.draw(site, subject)%100) < w.faultRate
 }
+
+func (w *world) isFull() bool { return time.Now().Before(w.fullUntil) }
 
 // noteRefusal is called when a step refuses the content of an order.
 func (w *world) noteRefusal(name string) {
@@ -162,6 +169,7 @@ func simulate(t *testing.T, p *plan, file string) *world {
 			operated: map[string]bool{}, failed: map[string]bool{}, corrected: map[string]bool{},
 			responses: map[string]string{}, refusals: map[string][]cluster.Term{},
 		}
+		w.fullUntil = w.began.Add(p.fullFor)
 		w.promote(t, cfg)
 		if p.source == broker {
 			w.join(t, cfg)
@@ -172,7 +180,9 @@ func simulate(t *testing.T, p *plan, file string) *world {
 			case event := <-w.due:
 				w.act(t, cfg, event)
 			case <-time.After(40 * time.Second):
-				rounds++
+				if rounds++; rounds == p.blackout {
+					w.cutPower(t, cfg)
+				}
 				w.act(t, cfg, []string{"", "correct", "retry", ""}[rounds])
 			}
 		}
@@ -211,13 +221,14 @@ func (w *world) promote(t *testing.T, cfg *spec.Config) {
 	unlock = w.lock()
 	m.adapter = a
 	unlock()
-	err = a.Start(t.Context(), ports.Run{Gate: m, Mirror: m, InFlight: entries, Succeeds: m.term.Number > 1, Shared: func() bool {
+	err = a.Start(t.Context(), ports.Run{Gate: m, Mirror: m, InFlight: entries, Succeeds: m.term.Number > 1, Forms: w.forms, Shared: func() bool {
 		defer w.lock()()
 		return !w.alone
 	}})
 	if err != nil && m.ctx.Err() == nil {
 		t.Fatal(err)
 	}
+	w.transferStranded(m)
 }
 
 // retire stops a master, which has a second for it.

@@ -1,0 +1,132 @@
+package simulation_test
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+	"github.com/understudy-ha/understudy/cachesync/ledger"
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+// TestSimulationWithOutages runs workflows whose stores are full at the start, or whose nodes both lose power, and with it the mirror.
+func TestSimulationWithOutages(t *testing.T) { runSchedules(t, newOutagePlan) }
+
+// More mutations.
+const (
+	// wholeWhenFull: while the store is full, a refused part fails its whole message.
+	wholeWhenFull = "whole message when the store is full"
+	// noTransfer: a standby does not give the master the failed messages that only its disk has.
+	noTransfer = "no transfer of stranded messages"
+)
+
+func TestMutationsWithOutages(t *testing.T) {
+	findMutations(t, newOutagePlan, map[string]string{wholeWhenFull: "full store:", noTransfer: "loss:"})
+}
+
+// newOutagePlan returns the plan of a seed with a full store, a blackout, or both.
+func newOutagePlan(seed uint64) *plan {
+	p, r := newPlan(seed), rand.New(rand.NewPCG(seed, 3))
+	outages := 1 + r.IntN(3)
+	if outages&1 != 0 {
+		p.fullFor = 20 * time.Second
+	}
+	if outages&2 != 0 {
+		p.blackout = 1 + r.IntN(3)
+	}
+	return p
+}
+
+// forms is Run.Forms. With the format of version 0.1.0 the engine does not split off a failed part.
+func (w *world) forms() ports.Forms {
+	if w.mutation != wholeWhenFull {
+		return ports.NewestForms
+	}
+	defer w.lock()()
+	if w.isFull() {
+		return ports.ReleasedForms
+	}
+	return ports.NewestForms
+}
+
+// cutPower restarts both nodes with empty mirrors, and the standby is up first. Only the stores survive that, so it does nothing unless
+// each message is finished or stored.
+func (w *world) cutPower(t *testing.T, cfg *spec.Config) {
+	t.Helper()
+	m := w.master
+	flights := m.adapter.Flights()
+	unlock := w.lock()
+	if m.dead || !w.isAtRest(flights) {
+		unlock()
+		return
+	}
+	w.logf(m, "BLACKOUT")
+	m.dead = true
+	m.cancel()
+	// The standby has been comparing its store with the mirror.
+	maps.DeleteFunc(w.standbyStore(), func(id string, _ ports.Failed) bool { return flights[id].Activity != adapter.ActivityFailed })
+	w.mirror = mirror{lost: w.mirror.log}
+	unlock()
+	w.operators.Go(func() { w.retire(m) })
+	w.promote(t, cfg)
+}
+
+// isAtRest reports whether all messages are acknowledged, and the master's store has each unfinished one.
+func (w *world) isAtRest(flights map[string]adapter.Flight) bool {
+	for id, flight := range flights {
+		if _, stored := w.stores[w.master.term.Number%2][id]; !stored || flight.Activity != adapter.ActivityFailed {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(w.messages, func(p part) bool { return !w.acknowledged[p.Name] })
+}
+
+func (w *world) standbyStore() map[string]ports.Failed { return w.stores[(w.master.term.Number+1)%2] }
+
+// transferStranded gives a new master the messages that only the standby's store has since a blackout. It is the model of OfferFailed in
+// package control and of AdoptFailed in package host.
+func (w *world) transferStranded(m *master) {
+	unlock := w.lock()
+	stranded := len(w.mirror.lost) > 0 && w.mutation != noTransfer
+	offers := maps.Clone(w.standbyStore())
+	unlock()
+	if !stranded {
+		return
+	}
+	for _, id := range slices.Sorted(maps.Keys(offers)) {
+		_, inFlight := m.adapter.Flight(id)
+		if _, err := m.adapter.FailedMessage(m.ctx, id); inFlight || err == nil {
+			continue
+		}
+		f := offers[id]
+		f.PossibleDuplicate = true
+		if entry := flow.RecordOf(&f).Entry; m.addHeld(entry) {
+			_ = m.adapter.TakeUp(m.ctx, []ports.Entry{entry}) // after a crash the next master gets the entry from the mirror
+		}
+	}
+}
+
+// addHeld commits a held entry in one batch, unless the mirror has the message or records it as done.
+func (m *master) addHeld(e ports.Entry) (added bool) {
+	w := m.world
+	defer w.call(m, "adopt %s", e.MessageID)()
+	ops := []cluster.Op{{Kind: cluster.OpReceived, WorkflowID: e.WorkflowID, Payload: e.Payload, Receipt: e.Receipt}, {Kind: cluster.OpProducing}}
+	if e.Step != "" {
+		ops = append(ops, cluster.Op{Kind: cluster.OpStepped, Step: e.Step})
+	}
+	for _, op := range append(ops, cluster.Op{Kind: cluster.OpHeld, Reason: e.Reason}) {
+		op.MessageID, op.Time = e.MessageID, time.Now().Truncate(time.Millisecond)
+		if verdict, _ := w.mirror.table.Decide(&op); verdict != ledger.Accept || m.dead {
+			return false
+		}
+		w.mirror.append(m.term, op)
+	}
+	w.mirror.committed = len(w.mirror.log)
+	return true
+}
