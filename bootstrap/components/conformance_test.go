@@ -143,12 +143,14 @@ func TestHTTPConformance(t *testing.T) {
 	}
 }
 
-// TestServiceConformance covers the services that are implemented or replaced here, and mapping for those of Benthos. In samples and
-// results, # stands for the number of the sample.
-func TestServiceConformance(t *testing.T) {
-	skipSuiteIfShort(t)
+// serviceCase is a service with its fixture. In sample and result, # stands for the number of the sample.
+type serviceCase struct{ step, sample, result, bad, program string }
+
+// serviceCases has the services that are implemented or replaced here, and mapping for those of Benthos.
+func serviceCases() []serviceCase {
 	const declaration = `<?xml version="1.0" encoding="UTF-8"?>` + "\n"
-	for _, test := range []struct{ step, sample, result, bad, program string }{
+	const echo = `while read -r line; do case $line in bad) echo refused >&2;; *) echo "got $line";; esac; done`
+	return []serviceCase{
 		{step: `mapping: 'root.m = this.n'`, sample: `{"n":#}`, result: `{"m":#}`, bad: "{"},
 		{step: `charset: {from: utf-8, to: windows-1252}`, sample: "ü#", result: "\xfc#", bad: "注"},
 		{step: `csv: {}`, sample: "a\n#\nx#\n", result: `[{"a":"#"},{"a":"x#"}]`, bad: "a\n\"1"},
@@ -160,7 +162,20 @@ func TestServiceConformance(t *testing.T) {
 		{step: `unarchive: {format: json_array}`, sample: `[#,[#]]`, result: `#|[#]`, bad: "[1"},
 		{step: `decompress: {algorithm: snappy}`, sample: "\x03\x08#", result: "#", bad: "\x09"},
 		{step: `parallel: {processors: [mapping: 'root.m = this.n']}`, sample: `{"n":#}`, result: `{"m":#}`, bad: "{"},
-	} {
+		{step: `javascript: {code: 'message.setContent(JSON.parse(message.getContent()).n + "!")', timeout: 1m}`, sample: `{"n":#}`, result: "#!", bad: "{"},
+		{step: `jolt: {spec: '[{"operation": "shift", "spec": {"n": "m"}}]'}`, sample: `{"n":#}`, result: `{"m":#}`, bad: "{"},
+		{
+			step: `subflow: {split_mapping: 'root = this.map_each(n -> n.string())', processors: [mapping: 'root = content() + "!"'], ` +
+				`join_mapping: 'root = @subflow_results.map_each(r -> r.content.string())'}`,
+			sample: "[#,1#]", result: `["#!","1#!"]`, bad: "[1",
+		},
+		{step: `subprocess: {name: sh, args: [-c, '` + echo + `']}`, sample: "order #", result: "got order #", bad: "bad", program: "sh"},
+	}
+}
+
+func TestServiceConformance(t *testing.T) {
+	skipSuiteIfShort(t)
+	for _, test := range serviceCases() {
 		name, _, _ := strings.Cut(test.step, ":")
 		t.Run(name, func(t *testing.T) {
 			if _, err := exec.LookPath(cmp.Or(test.program, os.Args[0])); err != nil {

@@ -1,0 +1,88 @@
+package components_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/understudy-ha/understudy/bootstrap/components"
+	"github.com/understudy-ha/understudy/profiler"
+)
+
+// conformanceRuns has the file and the function that run the suite for each type, except for those of serviceCases.
+var conformanceRuns = map[string]string{
+	"amqp consumer":      "amqp/artemis_test.go testConsumerConformance",
+	"amqp producer":      "amqp/artemis_test.go testProducerConformance",
+	"cron consumer":      "cron/conformance_test.go TestConformance",
+	"format_csv service": "conformance_test.go TestFormatCSVConformance",
+	"fs consumer":        "fs/conformance_test.go TestConsumerConformance",
+	"fs producer":        "fs/conformance_test.go TestProducerConformance",
+	"ftp consumer":       "ftp/conformance_test.go TestConformance",
+	"ftp producer":       "ftp/conformance_test.go TestConformance",
+	"http consumer":      "conformance_test.go TestHTTPConformance",
+	"http producer":      "conformance_test.go TestHTTPConformance",
+	"http service":       "conformance_test.go TestHTTPConformance",
+	"jetstream consumer": "jetstream/conformance_test.go TestConsumerConformance",
+	"jetstream producer": "jetstream/conformance_test.go TestProducerConformance",
+	"kafka consumer":     "kafka/main_test.go TestBroker",
+	"kafka producer":     "kafka/main_test.go TestBroker",
+	"message_id service": "messageid/conformance_test.go TestConformance",
+	"produce service":    "conformance_produce_test.go TestProduceConformance",
+	"reply producer":     "reply/conformance_test.go TestProducerConformance",
+	"reply service":      "reply/conformance_test.go TestServiceConformance",
+	"s3 consumer":        "s3/conformance_test.go (s *store) testConformance",
+	"s3 producer":        "s3/conformance_test.go (s *store) testConformance",
+	"sftp consumer":      "sftp/conformance_test.go TestConformance",
+	"sftp producer":      "sftp/conformance_test.go TestConformance",
+	"sql consumer":       "sql/conformance_test.go TestConformance",
+	"sql producer":       "sql/conformance_test.go TestConformance",
+	"sql service":        "sql/conformance_test.go TestConformance",
+}
+
+// withoutConformance has the reason for each type of this project that the suite does not run.
+var withoutConformance = map[string]string{
+	"all producer":        "it is part of the engine, which records what each of its producers has received; package fanout tests it",
+	"subprocess consumer": "it is an input of Benthos, and has no definition; package subprocess tests it",
+	"subprocess producer": "it is an output of Benthos, and has no definition; package subprocess tests it",
+}
+
+// TestEveryBuiltinHasAConformanceRun fails for a registered type with neither a run nor a reason, and for an entry that is out of date.
+func TestEveryBuiltinHasAConformanceRun(t *testing.T) {
+	var existing []string
+	f := factory(t, components.Options{})
+	for _, kind := range []profiler.Kind{profiler.KindConsumer, profiler.KindService, profiler.KindProducer} {
+		for _, name := range f.Types(kind) {
+			existing = append(existing, fmt.Sprintf("%s %s", name, kind))
+		}
+	}
+	covered := map[string]bool{}
+	for _, c := range serviceCases() {
+		name, _, _ := strings.Cut(c.step, ":")
+		covered[name+" service"] = true
+	}
+	for name, run := range conformanceRuns {
+		file, function, _ := strings.Cut(run, " ")
+		_, rest, _ := strings.Cut(readFile(t, file), "\nfunc "+function+"(")
+		if body, _, _ := strings.Cut(rest, "\nfunc "); !strings.Contains(body, "componenttest.Run(") {
+			t.Errorf("%s: %s has no function %s that calls componenttest.Run", name, file, function)
+		}
+		covered[name] = true
+	}
+	for name, reason := range withoutConformance {
+		if covered[name] || reason == "" {
+			t.Errorf("%s: want either a run or a reason", name)
+		}
+		covered[name] = true
+	}
+	for name := range covered {
+		if !slices.Contains(existing, name) {
+			t.Errorf("%s does not exist; remove its entry", name)
+		}
+	}
+	for _, definition := range components.Builtin() {
+		if name := fmt.Sprintf("%s %s", definition.Spec.Name, definition.Spec.Kind); !covered[name] {
+			t.Errorf("%s has no conformance run; add one to conformanceRuns or serviceCases, or a reason to withoutConformance", name)
+		}
+	}
+}
