@@ -14,6 +14,7 @@ linters:
     - depguard
     - errcheck
     - errorlint
+    - forbidigo
     - gocritic
     - govet
     - ineffassign
@@ -166,6 +167,10 @@ linters:
         - (io.Closer).Close
         - (*os.File).Close
         - (net.Conn).Close
+    forbidigo:
+      forbid:
+        - pattern: ^syscall\.E(CONNREFUSED|CONNRESET|CONNABORTED|ADDRINUSE|PIPE|TIMEDOUT|NOBUFS|NOSPC|DQUOT|NAMETOOLONG|NOEXEC)$
+          msg: Windows returns other numbers; use internal/oserr
     gocritic:
       disabled-checks:
         - ifElseChain
@@ -211,6 +216,10 @@ linters:
     generated: strict
     presets:
       - std-error-handling
+    rules:
+      # Tests and the contract's test suite make such errors, and the others are for one system. ENOSPC of inotify is not about a disk.
+      - linters: [forbidigo]
+        path: (_test|_linux|_unix)\.go$|internal/oserr/|plugins/contract/contracttest/|bootstrap/components/fs/watch\.go$
 
 formatters:
   enable:

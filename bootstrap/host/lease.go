@@ -5,8 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"syscall"
 	"time"
+
+	"github.com/understudy-ha/understudy/internal/oserr"
 )
 
 // A workload that cannot check the gate, such as an external program, needs three more things from the host: the end of the lease, a copy
@@ -55,7 +56,7 @@ func (n *Node) awaitLiveness(ctx context.Context) (*liveness, error) {
 	said := false
 	for deadline := n.opt.Clock() + n.opt.Election.Patience; ; {
 		l, err := listenLiveness(*n.opt.Election.Liveness, n.opt.NodeID, n.opt.Cluster, n.gate, n.log)
-		if !errors.Is(err, syscall.EADDRINUSE) || n.opt.Clock() >= deadline {
+		if !oserr.AddressInUse(err) || n.opt.Clock() >= deadline {
 			return l, err
 		}
 		if !said {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hashicorp/go-plugin"
 
+	"github.com/understudy-ha/understudy/internal/oserr"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -96,9 +97,9 @@ func explainStart(path string, err error) error {
 	line, _, _ := strings.Cut(begin, "\n")
 	interpreter, isScript := strings.CutPrefix(line, "#!")
 	switch {
-	case errors.Is(err, syscall.ENOEXEC) && begin == "":
+	case oserr.BadExecutable(err) && begin == "":
 		return errors.New("the file is empty; was there room on the disk when it was copied?")
-	case errors.Is(err, syscall.ENOEXEC):
+	case oserr.BadExecutable(err):
 		return fmt.Errorf("this system (%s/%s) cannot run it: it is %s; build it with GOOS=%s GOARCH=%s",
 			runtime.GOOS, runtime.GOARCH, format(path), runtime.GOOS, runtime.GOARCH)
 	case errors.Is(err, fs.ErrPermission):

@@ -10,13 +10,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/understudy-ha/understudy/internal/oserr"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
@@ -96,7 +96,7 @@ func whyAbsent(path string, err error) string {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return "this user may not ask; do it as the user that the node runs as"
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case oserr.Refused(err):
 		return "the node that had this data.dir is dead; start it again"
 	case !errors.Is(err, fs.ErrNotExist):
 		return err.Error()

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"syscall"
 	"time"
 
 	"github.com/understudy-ha/understudy/cachesync"
+	"github.com/understudy-ha/understudy/internal/oserr"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
@@ -26,9 +26,9 @@ const deadPeerTimeout = 16 * time.Second
 
 // openLine dials a peer and sends the hello.
 func (h *Hub) openLine(ctx context.Context, r *remote, hello cachesync.Hello) (cachesync.Stream, cachesync.Answer, error) {
-	raw, err := (&net.Dialer{KeepAliveConfig: keepAlive}).DialContext(ctx, "tcp", r.address)
+	raw, err := (&net.Dialer{KeepAliveConfig: keepAlive, Control: oserr.RefusePromptly}).DialContext(ctx, "tcp", r.address)
 	if err != nil {
-		if errors.Is(err, syscall.ECONNREFUSED) {
+		if oserr.Refused(err) {
 			err = fmt.Errorf("%w: %w", cachesync.ErrGone, err)
 		}
 		return nil, cachesync.Answer{}, fmt.Errorf("replicate to %s: %w", r.id, err)
@@ -70,7 +70,7 @@ func (c *lineCall) Send(m *mirrorv1.ReplicateRequest) error {
 	err := c.write(c.first, m)
 	c.first = ""
 	var failed net.Error
-	if errors.As(err, &failed) || errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.EPIPE) {
+	if errors.As(err, &failed) || errors.Is(err, net.ErrClosed) || oserr.BrokenPipe(err) {
 		return io.EOF
 	}
 	return err

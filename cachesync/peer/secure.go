@@ -19,11 +19,12 @@ import (
 	"math/big"
 	"net"
 	"os"
-	"syscall"
 	"time"
 
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/understudy-ha/understudy/internal/oserr"
 )
 
 // Key is a secret that the nodes of a cluster share.
@@ -245,12 +246,12 @@ func (w *watchedCredentials) ClientHandshake(ctx context.Context, authority stri
 // cutOff reports whether a handshake failed because the connection ended or stalled, as when a process is killed or the network fails. Such
 // a failure is not an authentication failure.
 func cutOff(err error) bool {
-	for _, end := range []error{io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, syscall.ECONNRESET, syscall.ECONNABORTED, syscall.EPIPE, syscall.ETIMEDOUT, os.ErrDeadlineExceeded} {
+	for _, end := range []error{io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, os.ErrDeadlineExceeded} {
 		if errors.Is(err, end) {
 			return true
 		}
 	}
-	return false
+	return oserr.Disconnected(err)
 }
 
 // authError returns the error for a peer that failed authentication.

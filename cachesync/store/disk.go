@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/understudy-ha/understudy/cachesync"
+	"github.com/understudy-ha/understudy/internal/oserr"
 )
 
 // disk wraps the file system under Pebble so that Pebble never sees a failed write: it would panic with its locks held, or retry in a busy
@@ -81,7 +82,7 @@ func (d *disk) write(op func() error) error {
 	for {
 		found := d.found.Load()
 		err := d.timed(op)
-		if !noRoom(err) {
+		if !oserr.DiskFull(err) {
 			return d.check(err)
 		}
 		d.awaitRoom(err, found)
@@ -92,7 +93,7 @@ func (d *disk) write(op func() error) error {
 func (d *disk) sync(op func() error) error {
 	found := d.found.Load()
 	err := d.timed(op)
-	if noRoom(err) {
+	if oserr.DiskFull(err) {
 		d.awaitRoom(err, found) // so that the restarted process finds space
 	}
 	return d.check(err)
@@ -113,8 +114,6 @@ func (d *disk) fail(err error) {
 	select {}
 }
 
-func noRoom(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
-
 // probeBytes is the free space at which a full disk counts as usable again: enough for a log file and a flushed memtable.
 const probeBytes = 4 << 20
 
@@ -126,7 +125,7 @@ func (d *disk) awaitRoom(why error, found uint64) {
 	if d.found.Load() != found {
 		return
 	}
-	d.full.Store(&fullError{path: d.path, quota: errors.Is(why, syscall.EDQUOT)})
+	d.full.Store(&fullError{path: d.path, quota: oserr.OverQuota(why)})
 	defer d.full.Store(nil)
 	d.log.Error("mirror: no space left on the disk, no new messages are taken until there is", "path", d.path, "error", why)
 	for ok := false; !ok; ok = d.probe() == nil {

@@ -18,16 +18,17 @@ import (
 
 	"github.com/understudy-ha/understudy/failover/election"
 	"github.com/understudy-ha/understudy/failover/wire"
+	"github.com/understudy-ha/understudy/internal/oserr"
 	"github.com/understudy-ha/understudy/internal/wait"
 )
 
-// Dialer opens a TCP connection to an IP address and port. An error that is syscall.ECONNREFUSED means that the remote kernel is alive and
+// Dialer opens a TCP connection to an IP address and port. An error for which oserr.Refused holds means that the remote kernel is alive and
 // no process listens there.
 type Dialer func(ctx context.Context, address string) (net.Conn, error)
 
 // NetDialer returns the Dialer of the system. It sends no keep-alives: a dead link is the heartbeat's matter.
 func NetDialer() Dialer {
-	dialer := &net.Dialer{KeepAlive: -1}
+	dialer := &net.Dialer{KeepAlive: -1, Control: oserr.RefusePromptly}
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		return dialer.DialContext(ctx, "tcp", address)
 	}
@@ -196,7 +197,7 @@ func (w *Watcher) GoneNow(ctx context.Context, target election.Watch) bool {
 		_ = conn.Close()
 		return false
 	}
-	if !isRefused(err) {
+	if !oserr.Refused(err) {
 		return false
 	}
 	// The kernel closes both within microseconds; that the connection has ended is noticed by another goroutine.
@@ -291,7 +292,7 @@ func (w *Watcher) meet(ctx context.Context, target election.Watch) (net.Conn, wi
 	defer cancel()
 	conn, err := w.Dial(attempt, target.Liveness.Address)
 	if err != nil {
-		if isRefused(err) {
+		if oserr.Refused(err) {
 			return nil, wire.Hello{}, refused
 		}
 		w.Log.Debug("no answer from the master's process", "peer", target.Term.Node, "error", err)

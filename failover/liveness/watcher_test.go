@@ -3,6 +3,8 @@ package liveness
 import (
 	"net"
 	"testing"
+
+	"github.com/understudy-ha/understudy/internal/oserr"
 )
 
 // TestRefused: a port at which nobody listens is told from one that does not answer.
@@ -22,7 +24,7 @@ func TestRefused(t *testing.T) {
 	if conn, err := dial(t.Context(), conn.LocalAddr().String()); err == nil {
 		conn.Close()
 		t.Error("a closed port answers")
-	} else if !isRefused(err) {
+	} else if !oserr.Refused(err) {
 		t.Errorf("a refusal is not recognised: %v", err)
 	}
 }

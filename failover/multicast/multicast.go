@@ -23,6 +23,7 @@ import (
 	"golang.org/x/net/ipv4"
 
 	"github.com/understudy-ha/understudy/failover"
+	"github.com/understudy-ha/understudy/internal/oserr"
 )
 
 // queue is how many datagrams wait for the receiver before the sockets' own buffers fill.
@@ -177,7 +178,7 @@ func hint(err error) string {
 	switch {
 	case errors.Is(err, net.ErrClosed):
 		return ""
-	case errors.Is(err, syscall.ENOBUFS):
+	case oserr.NoBuffers(err):
 		return "; the system's queue is full, this datagram is lost"
 	case errors.Is(err, syscall.EPERM):
 		return "; a firewall of this machine forbids it"

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/failover"
+	"github.com/understudy-ha/understudy/internal/oserr"
 )
 
 const (
@@ -22,7 +23,7 @@ const (
 
 // suspect makes the watch look at the interface at once if an error of sending may come from there.
 func (t *Transport) suspect(err error) {
-	if err == nil || errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.ENOBUFS) || errors.Is(err, syscall.EPERM) {
+	if err == nil || errors.Is(err, net.ErrClosed) || oserr.NoBuffers(err) || errors.Is(err, syscall.EPERM) {
 		return
 	}
 	t.look()

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"syscall"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 	"github.com/redpanda-data/benthos/v4/public/service"
@@ -15,6 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/child"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/internal/oserr"
 )
 
 // command replaces Benthos's processor of that name, which collects any amount of output and does not say whether a retry can help.
@@ -151,7 +151,7 @@ func (c *command) failure(ctx context.Context, result child.Result, err error) e
 	switch exit := result.Exit; {
 	case result.Killed != nil:
 	case exit == nil: // arguments that are too long or have a NUL byte never work
-		content = errors.Is(err, syscall.E2BIG) || errors.Is(err, syscall.EINVAL)
+		content = oserr.BadArguments(err)
 	case exit.Code <= 0, slices.Contains(alwaysTemporary, exit.Code):
 	case c.temporary != nil:
 		content = !c.temporary(exit.Code)

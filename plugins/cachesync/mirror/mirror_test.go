@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/understudy-ha/understudy/cachesync/peer"
 	"github.com/understudy-ha/understudy/internal/freeport"
 	"github.com/understudy-ha/understudy/internal/leaktest"
+	"github.com/understudy-ha/understudy/internal/oserr"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
@@ -42,7 +42,7 @@ func loopback(t testing.TB) map[string]string {
 			t.Fatal(err)
 		}
 		group, err := openMulticast(config)
-		if errors.Is(err, syscall.EADDRINUSE) {
+		if oserr.AddressInUse(err) {
 			t.Fatal(err)
 		} else if err != nil {
 			t.Skipf("no multicast on %s: %v", device.Name, err)

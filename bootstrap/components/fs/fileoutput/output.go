@@ -13,7 +13,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
@@ -22,6 +21,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/confine"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/internal/oserr"
 )
 
 // Register puts the output in the place of Benthos's, and so the other components that make paths from messages.
@@ -124,7 +124,7 @@ func (o *output) Write(ctx context.Context, m *service.Message) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	writer, err := o.fileLocked(filepath.Clean(name))
-	if !o.path.Static() && (errors.Is(err, syscall.EISDIR) || errors.Is(err, syscall.ENAMETOOLONG)) {
+	if !o.path.Static() && oserr.BadFileName(err) {
 		return &ports.ContentError{Err: err} // the message names a file that cannot exist
 	}
 	if err != nil {

@@ -2,10 +2,10 @@ package httpserver
 
 import (
 	"context"
-	"errors"
 	"net"
-	"syscall"
 	"time"
+
+	"github.com/understudy-ha/understudy/internal/oserr"
 )
 
 const (
@@ -22,7 +22,7 @@ func listen(ctx context.Context, address string) (net.Listener, error) {
 	for {
 		over := patience.Err() != nil
 		listener, err := net.Listen("tcp", address)
-		if over || !errors.Is(err, syscall.EADDRINUSE) {
+		if over || !oserr.AddressInUse(err) {
 			return listener, err
 		}
 		select {

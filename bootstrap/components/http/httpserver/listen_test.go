@@ -4,10 +4,11 @@ import (
 	"errors"
 	"net"
 	"strings"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/understudy-ha/understudy/internal/oserr"
 )
 
 // The port of a master that has just died is waited for, and that of another program not for long.
@@ -19,7 +20,7 @@ func TestListenWaitsForThePort(t *testing.T) {
 		}
 		address := taken.Addr().String()
 		began := time.Now()
-		if _, err := listen(t.Context(), address); !errors.Is(err, syscall.EADDRINUSE) || time.Since(began) != portPatience {
+		if _, err := listen(t.Context(), address); !oserr.AddressInUse(err) || time.Since(began) != portPatience {
 			t.Errorf("after %s: %v", time.Since(began), err)
 		}
 		opened := make(chan error)
