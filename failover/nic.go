@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"runtime"
 	"slices"
 	"strings"
 )
@@ -135,6 +136,9 @@ func matcher(spec string) (matches func(NIC) bool, reason string, err error) {
 	}
 	if strings.Contains(spec, "/") {
 		return nil, "", fmt.Errorf("%q is no network such as 192.168.1.0/24", spec)
+	}
+	if spec == "lo" && runtime.GOOS == "windows" { // where the loopback interface has a long, translated name
+		return func(n NIC) bool { return n.Address.IsLoopback() }, "it is the loopback interface", nil
 	}
 	return func(n NIC) bool { return n.Name == spec }, "the configuration names it", nil
 }
