@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"strings"
 
+	"github.com/understudy-ha/understudy/internal/osfile"
 	"github.com/understudy-ha/understudy/internal/property"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -168,12 +169,14 @@ func fileName(value string) (string, error) {
 	if !strings.EqualFold(scheme, "file") {
 		return "", fmt.Errorf("%s: only files can be read, not %s URLs", property.Quote(value), scheme)
 	}
+	host := ""
 	if after, ok := strings.CutPrefix(rest, "//"); ok {
-		host, path, _ := strings.Cut(after, "/")
-		if host != "" && host != "localhost" {
-			return "", fmt.Errorf("%s: the file is on another host; want file:///path or a path", property.Quote(value))
-		}
-		rest = "/" + path
+		host, rest, _ = strings.Cut(after, "/")
+		rest = "/" + rest
+	}
+	rest, reachable := osfile.URLPath(host, rest)
+	if !reachable {
+		return "", fmt.Errorf("%s: the file is on another host; want file:///path or a path", property.Quote(value))
 	}
 	path, err := url.PathUnescape(rest)
 	if err != nil || strings.Trim(path, "/") == "" {

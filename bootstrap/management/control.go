@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/understudy-ha/understudy/internal/oserr"
+	"github.com/understudy-ha/understudy/internal/osfile"
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
@@ -62,7 +63,7 @@ func Listen(path string, source Source) (*Control, error) {
 	if err != nil {
 		return nil, fmt.Errorf("control socket: %w", err)
 	}
-	if err := os.Chmod(path, 0o600); err != nil {
+	if err := osfile.MakePrivate(path); err != nil {
 		return nil, errors.Join(fmt.Errorf("control socket: %w", err), listener.Close())
 	}
 	c := &Control{server: grpc.NewServer(grpc.UnaryInterceptor(whenUp(source))), path: path, served: make(chan error, 1)}

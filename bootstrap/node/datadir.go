@@ -14,6 +14,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/config"
 	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/internal/osfile"
 )
 
 // DataDir is a node's own folder: its id, its control socket and what its plugins keep.
@@ -24,7 +25,7 @@ type DataDir struct {
 
 // openDataDir creates the folder if it does not exist, and locks it: two nodes with one folder would have the same id and the same votes.
 func openDataDir(path string) (*DataDir, error) {
-	if err := os.MkdirAll(path, 0o700); err != nil {
+	if err := osfile.MkdirPrivate(path); err != nil {
 		return nil, fmt.Errorf("data.dir: %w", err)
 	}
 	lock := flock.New(filepath.Join(path, "lock"), flock.SetPermissions(0o600))

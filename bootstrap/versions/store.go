@@ -19,6 +19,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/internal/osfile"
 )
 
 const (
@@ -189,7 +190,7 @@ func (s Store) write(v *Version, sources []spec.Source) (err error) {
 		err = errors.Join(err, durable.WriteFile(filepath.Join(v.Folder, name), source.Text))
 	}
 	if err = errors.Join(err, v.writeManifest()); err == nil {
-		err = os.Rename(v.Folder, filepath.Join(s.Dir, strconv.Itoa(v.number)))
+		err = osfile.Rename(v.Folder, filepath.Join(s.Dir, strconv.Itoa(v.number)))
 	}
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(v.Folder))
@@ -218,7 +219,7 @@ func (s Store) remove(numbers []int) error {
 	for _, n := range numbers {
 		name := strconv.Itoa(n)
 		hidden := filepath.Join(s.Dir, temporaryPrefix+"old-"+name)
-		if err := errors.Join(os.RemoveAll(hidden), os.Rename(filepath.Join(s.Dir, name), hidden)); err != nil {
+		if err := errors.Join(os.RemoveAll(hidden), osfile.Rename(filepath.Join(s.Dir, name), hidden)); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"syscall"
+
+	"github.com/understudy-ha/understudy/internal/osfile"
 )
 
 // WriteFile writes a file so that after a crash of the machine at any moment either the old or the new content is there, and the new one
@@ -26,7 +28,7 @@ func WriteFile(path string, content []byte) error {
 		err = giveTo(temp.Name(), path)
 	}
 	if err == nil {
-		err = os.Rename(temp.Name(), path)
+		err = osfile.Rename(temp.Name(), path)
 	}
 	if err != nil {
 		return errors.Join(err, os.Remove(temp.Name()))

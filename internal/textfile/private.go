@@ -5,12 +5,17 @@ import (
 	"io/fs"
 	"os"
 	"runtime"
+
+	"github.com/understudy-ha/understudy/internal/osfile"
 )
 
-// CheckPrivate refuses a file with secrets if others than the node may read or change it. Windows has no such modes, so every file passes there.
+// CheckPrivate refuses a file with secrets if others than the node may read or change it.
 func CheckPrivate(info fs.FileInfo, path string) error {
+	if runtime.GOOS == "windows" {
+		return osfile.CheckACL(path)
+	}
 	owner, user := ownerOf(info), os.Geteuid()
-	if runtime.GOOS == "windows" || !tooOpen(info.Mode(), owner, user) {
+	if !tooOpen(info.Mode(), owner, user) {
 		return nil
 	}
 	remedy := "chmod 600 " + path

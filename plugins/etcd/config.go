@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/understudy-ha/understudy/internal/certs"
+	"github.com/understudy-ha/understudy/internal/osfile"
 	"github.com/understudy-ha/understudy/internal/redact"
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
@@ -112,6 +113,9 @@ func readLogin(path string) (user, password string, err error) {
 	}
 	if runtime.GOOS != "windows" && info.Mode().Perm()&0o007 != 0 {
 		return "", "", fmt.Errorf("%s: everybody may read or change it (mode %04o): chmod 600 %s", path, info.Mode()&fs.ModePerm, path)
+	}
+	if err := osfile.CheckACL(path); err != nil {
+		return "", "", fmt.Errorf("%s: %w", path, err)
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {

@@ -12,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/understudy-ha/understudy/internal/osfile"
 )
 
 // variable matches what Benthos's own files may contain: ${NAME}, ${NAME:default}, ${NAME|base64decode} and,
@@ -85,10 +87,9 @@ func LocalPath(text string) (path string, local bool) {
 	}
 	if after, found := strings.CutPrefix(rest, "//"); found {
 		host, tail, _ := strings.Cut(after, "/")
-		if host != "" && host != "localhost" {
+		if rest, local = osfile.URLPath(host, "/"+tail); !local {
 			return text, false
 		}
-		rest = "/" + tail
 	}
 	if decoded, err := url.PathUnescape(rest); err == nil {
 		rest = decoded

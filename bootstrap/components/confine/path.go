@@ -14,6 +14,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/osfile"
 	"github.com/understudy-ha/understudy/internal/redact"
 )
 
@@ -176,5 +177,5 @@ func isAbsolute(path string) bool {
 
 // isReserved reports whether an element is no ordinary name on this system, such as NUL or C: on Windows.
 func isReserved(element string) bool {
-	return element != "" && element != ".." && !filepath.IsLocal(element)
+	return element != "" && element != ".." && (!filepath.IsLocal(element) || osfile.Reserved(element))
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/internal/osfile"
 )
 
 // The record of a message is written after its payload and metadata, and keeps its modification time when the message fails again. So a
@@ -115,7 +116,7 @@ func (s *Store) writeEdited(path string, content []byte) error {
 		err = os.Chtimes(temporary, time.Time{}, at)
 	}
 	if err == nil {
-		err = os.Rename(temporary, path)
+		err = osfile.Rename(temporary, path)
 	}
 	if err != nil {
 		return errors.Join(err, removeFile(temporary))

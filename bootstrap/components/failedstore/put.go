@@ -13,6 +13,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/internal/osfile"
 )
 
 // Put implements ports.FailedStore. A new message is written without the lock, so that its flushes delay neither lists nor other messages.
@@ -69,7 +70,7 @@ func (s *Store) publish(f ports.Failed, temporary string, size int64) (string, e
 	if err := s.checkRoomLocked(size); err != nil {
 		return "", err
 	}
-	if err := os.Rename(temporary, filepath.Join(s.dir, name)); err != nil {
+	if err := osfile.Rename(temporary, filepath.Join(s.dir, name)); err != nil {
 		return "", fmt.Errorf("failed-message store: message %s: %w", f.MessageID, err)
 	}
 	s.noteLocked(name, size)
@@ -163,7 +164,7 @@ func (s *Store) replace(dir string, c file) error {
 	temporary := filepath.Join(dir, temporaryPrefix+rand.Text())
 	err := s.write(temporary, c.content)
 	if err == nil {
-		err = os.Rename(temporary, filepath.Join(dir, c.name))
+		err = osfile.Rename(temporary, filepath.Join(dir, c.name))
 	}
 	if err != nil {
 		return errors.Join(err, removeFile(temporary))

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/internal/osfile"
 )
 
 const (
@@ -78,7 +79,7 @@ func (s *Store) hide(id string) error {
 		return err
 	}
 	temporary := filepath.Join(s.dir, temporaryPrefix+rand.Text())
-	switch err := os.Rename(filepath.Join(s.dir, name), temporary); {
+	switch err := osfile.Rename(filepath.Join(s.dir, name), temporary); {
 	case err == nil:
 		s.removals.folders = append(s.removals.folders, temporary)
 	case !errors.Is(err, fs.ErrNotExist):

@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/internal/osfile"
 )
 
 // replacedPrefix is on the name of a message's folder while a new one is written in its place. Readers skip it like any temporary folder.
@@ -18,7 +19,7 @@ const replacedPrefix = temporaryPrefix + "old-"
 func (s *Store) replaceLocked(name string, f ports.Failed) error {
 	content, err := files(f)
 	if err == nil {
-		err = os.Rename(filepath.Join(s.dir, name), filepath.Join(s.dir, replacedPrefix+name))
+		err = osfile.Rename(filepath.Join(s.dir, name), filepath.Join(s.dir, replacedPrefix+name))
 	}
 	if err == nil {
 		err = errors.Join(s.writeNew(name, content), restore(s.dir, name))
@@ -36,7 +37,7 @@ func restore(dir, name string) error {
 	if _, err := os.Stat(current); err == nil {
 		return os.RemoveAll(old)
 	}
-	return os.Rename(old, current)
+	return osfile.Rename(old, current)
 }
 
 // writeNew writes the files of a message under a name that is free.
@@ -46,7 +47,7 @@ func (s *Store) writeNew(name string, content []file) error {
 		return err
 	}
 	path := filepath.Join(s.dir, name)
-	if err := os.Rename(temporary, path); err != nil {
+	if err := osfile.Rename(temporary, path); err != nil {
 		return errors.Join(err, os.RemoveAll(temporary))
 	}
 	if err := durable.SyncFolder(s.dir); err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/filename"
 	"github.com/understudy-ha/understudy/internal/cluster"
+	"github.com/understudy-ha/understudy/internal/osfile"
 	mirrorv1 "github.com/understudy-ha/understudy/proto/gen/understudy/mirror/v1"
 )
 
@@ -165,6 +166,9 @@ func (s *Store) findLocked(id string) (name string, found bool, err error) {
 func (s *Store) findRecordLocked(id string) (name string, _ *record, _ error) {
 	// Names may differ in what the file system does not tell apart.
 	for _, name = range []string{filename.ForID(id), filename.Hash(id)} {
+		if osfile.Reserved(name) {
+			continue
+		}
 		r, err := s.record(name)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):

@@ -10,11 +10,11 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/filename"
+	"github.com/understudy-ha/understudy/internal/osfile"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -113,7 +113,7 @@ func checkElement(name string) error {
 	switch {
 	case name == "", name == ".", !filepath.IsLocal(name),
 		strings.ContainsAny(name, "/\x00"), strings.ContainsRune(name, filepath.Separator),
-		runtime.GOOS == "windows" && strings.Contains(name, ":"):
+		osfile.Reserved(name):
 		return fmt.Errorf("%q cannot be the name of a file in the folder: check name and the metadata in it", name)
 	case reserved != "":
 		return fmt.Errorf("%q cannot be the name of a file: names with %s are the producer's own", name, reserved)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/internal/osfile"
 )
 
 // copyPiece is how much is copied between two checks of the context.
@@ -17,7 +18,7 @@ const copyPiece = 16 << 20
 // Copy implements files.Copier, for a move to another file system. The copy keeps the permissions, the time and the owner, as far as that
 // file system and this user allow.
 func (s *storage) Copy(ctx context.Context, from files.Entry, to string) error {
-	source, err := os.Open(from.Name)
+	source, err := osfile.Open(from.Name)
 	if err != nil {
 		return err
 	}

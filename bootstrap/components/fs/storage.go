@@ -14,6 +14,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/internal/osfile"
 )
 
 // storage is the file system of this machine as a files.Storage. Its names are absolute.
@@ -83,7 +84,7 @@ func (*storage) Open(_ context.Context, file files.Entry, offset int64) (io.Read
 }
 
 func openAt(path string, offset int64) (io.ReadCloser, error) {
-	file, err := os.Open(path)
+	file, err := osfile.Open(path)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +104,7 @@ func (s *storage) creationMode() fs.FileMode {
 
 func (s *storage) Write(_ context.Context, name string, content io.Reader, size int64, replace bool) error {
 	if replace { // its permissions may forbid writing
-		if err := os.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := osfile.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
@@ -140,7 +141,7 @@ func copyAll(to io.Writer, content io.Reader, size int64) error {
 func (*storage) Rename(_ context.Context, from, to string, replace bool) error {
 	rename := renameNew
 	if replace || strings.Contains(to, "/"+files.StagingRoot+"/") { // renameNew cannot move a staging folder on NFS; its new name is random
-		rename = os.Rename
+		rename = osfile.Rename
 	}
 	err := rename(from, to)
 	switch {
@@ -152,7 +153,7 @@ func (*storage) Rename(_ context.Context, from, to string, replace bool) error {
 	return err
 }
 
-func (*storage) Remove(_ context.Context, file files.Entry) error { return os.Remove(file.Name) }
+func (*storage) Remove(_ context.Context, file files.Entry) error { return osfile.Remove(file.Name) }
 
 // MakeDir makes dir and those above it, each with its permissions and made durable. The hidden folders of the producer have the default
 // permissions.

@@ -5,6 +5,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/windows"
+
+	"github.com/understudy-ha/understudy/internal/osfile"
 )
 
 func writable(string) error { return nil }
@@ -42,18 +44,4 @@ func look(path string) (info, error) {
 }
 
 // renameNew renames a file, and fails with fs.ErrExist if the new name is taken.
-func renameNew(from, to string) error {
-	source, err := windows.UTF16PtrFromString(from)
-	if err != nil {
-		return &os.LinkError{Op: "rename", Old: from, New: to, Err: err}
-	}
-	target, err := windows.UTF16PtrFromString(to)
-	if err != nil {
-		return &os.LinkError{Op: "rename", Old: from, New: to, Err: err}
-	}
-	// Without MOVEFILE_REPLACE_EXISTING.
-	if err := windows.MoveFileEx(source, target, windows.MOVEFILE_WRITE_THROUGH); err != nil {
-		return &os.LinkError{Op: "rename", Old: from, New: to, Err: err}
-	}
-	return nil
-}
+func renameNew(from, to string) error { return osfile.RenameNew(from, to) }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
 	"github.com/understudy-ha/understudy/internal/durable"
+	"github.com/understudy-ha/understudy/internal/osfile"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -167,7 +167,7 @@ func (s *scan) claim(ctx context.Context, entry string, found info) (claim strin
 		return "", false // The next master may work on the file by now. With another time or name it would be a second message.
 	}
 	if err == nil && marked != claim && !keepsID && !distinguish(s.path(claim), found) {
-		if err = os.Rename(s.path(claim), s.path(marked)); err == nil { // nobody has a file of that name
+		if err = osfile.Rename(s.path(claim), s.path(marked)); err == nil { // nobody has a file of that name
 			claim = marked
 		}
 	}
@@ -220,7 +220,7 @@ func (s *scan) deliver(entry string, found info, fresh bool) *component.Delivery
 // read reads a claimed file. The memory it needs is what the file had when it was looked at.
 func (s *scan) read(entry string, found info) ([]byte, error) {
 	path := s.path(entry)
-	file, err := os.Open(path)
+	file, err := osfile.Open(path)
 	if err != nil {
 		return nil, err
 	}

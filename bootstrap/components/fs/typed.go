@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/understudy-ha/understudy/internal/osfile"
 )
 
 var shellVariable = regexp.MustCompile(`^(?:\$([A-Za-z_][A-Za-z0-9_]*)|%([A-Za-z_][A-Za-z0-9_]*)%)`)
@@ -40,7 +42,7 @@ func misread(typed, path string) error {
 func pathOfURL(text string) string {
 	path := strings.TrimPrefix(text, "file:")
 	if parsed, err := url.Parse(text); err == nil && parsed.Path != "" {
-		path = parsed.Path
+		path, _ = osfile.URLPath(parsed.Host, parsed.Path)
 	}
 	if strings.HasPrefix(path, "/.") {
 		path = path[1:]

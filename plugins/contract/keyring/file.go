@@ -1,6 +1,7 @@
 package keyring
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -8,13 +9,14 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/understudy-ha/understudy/internal/osfile"
 	"github.com/understudy-ha/understudy/internal/textfile"
 )
 
 // maxFile is the greatest size of a key file in bytes. Two keys and their comments need 300.
 const maxFile = 64 << 10
 
-// Load reads a key file. On Unix it is refused if others than the node may read or change it.
+// Load reads a key file. It is refused if others than the node may read or change it.
 func Load(path string) (Ring, error) {
 	info, err := os.Stat(path) // First: to open a pipe would block.
 	if err == nil {
@@ -65,7 +67,7 @@ func explain(err error, path string) error {
 // Create writes a new key file that only its owner can read. It does not replace one, and leaves none behind if it
 // cannot be written.
 func (r Ring) Create(path string) error {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	file, err := osfile.CreatePrivate(path)
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("%s exists already: a key that other nodes use is not thrown away; 'bootstrap keygen --add %s' adds a new one", path, path)
 	}
@@ -91,16 +93,16 @@ func (r Ring) Replace(path string) error {
 	if err != nil {
 		return fmt.Errorf("key file: %w", err)
 	}
-	temp, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*") // 0600
+	temp, err := osfile.CreatePrivate(filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+"-"+rand.Text()))
 	if err != nil {
 		return fmt.Errorf("key file: %w", err)
 	}
 	err = r.fill(temp)
 	if err == nil {
-		err = giveTo(temp.Name(), old)
+		err = errors.Join(giveTo(temp.Name(), old), osfile.CopyACL(path, temp.Name()))
 	}
 	if err == nil {
-		err = os.Rename(temp.Name(), path)
+		err = osfile.Rename(temp.Name(), path)
 	}
 	if err != nil {
 		return fmt.Errorf("key file: %w", errors.Join(err, os.Remove(temp.Name())))
