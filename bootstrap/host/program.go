@@ -38,12 +38,11 @@ func (p program) run(ctx context.Context) error {
 	cmd := exec.CommandContext(ctx, p.words[0], p.words[1:]...)
 	cmd.Env = append(os.Environ(), p.env...)
 	cmd.WaitDelay = outputTimeout
-	ownGroup(cmd)
 	output := &lineWriter{line: p.line}
 	cmd.Stdout, cmd.Stderr = output, output // one writer for both, so they are written one after the other
 	runtime.LockOSThread()                  // the parent-death signal is tied to the thread
 	defer runtime.UnlockOSThread()
-	err := cmd.Run()
+	err := runAsGroup(cmd)
 	output.flush()
 	switch {
 	case err == nil, errors.Is(err, exec.ErrWaitDelay) && ctx.Err() == nil:

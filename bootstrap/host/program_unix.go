@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// ownGroup puts a command into a process group of its own, which is killed as a whole.
-func ownGroup(cmd *exec.Cmd) {
+// runAsGroup runs a command in a process group of its own, which is killed as a whole.
+func runAsGroup(cmd *exec.Cmd) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	killWithParent(cmd.SysProcAttr)
 	cmd.Cancel = func() error {
@@ -20,4 +20,5 @@ func ownGroup(cmd *exec.Cmd) {
 		}
 		return err
 	}
+	return cmd.Run()
 }

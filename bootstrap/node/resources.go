@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"sync/atomic"
 
 	"github.com/understudy-ha/understudy/bootstrap/host"
@@ -116,7 +117,7 @@ func shimCommand() ([]string, error) {
 		return nil, fmt.Errorf("find this binary, which is the shim of the program as well: %w", err)
 	}
 	const self = "/proc/self/exe"
-	if running, err := os.Stat(self); err == nil {
+	if running, err := os.Stat(self); err == nil && runtime.GOOS != "windows" { // Wine shows that file too
 		if named, err := os.Stat(path); err != nil || !os.SameFile(running, named) {
 			path = self
 		}

@@ -101,8 +101,12 @@ func runCommand(ctx context.Context, words []string, dir string, env []string) e
 	cmd := exec.CommandContext(ctx, path, words[1:]...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, withEnvironment(env), &output, &output
 	cmd.WaitDelay = 100 * time.Millisecond // a process that it leaves behind may hold the output open
-	killAsGroup(cmd)
-	switch err := cmd.Run(); {
+	release, err := startAsGroup(cmd)
+	if err == nil {
+		err = cmd.Wait()
+		release()
+	}
+	switch {
 	case err == nil || errors.Is(err, exec.ErrWaitDelay):
 		return nil
 	case ctx.Err() != nil:

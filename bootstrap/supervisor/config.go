@@ -66,9 +66,6 @@ func (c Config) Validate() error {
 	fault := func(key, format string, args ...any) {
 		faults = append(faults, fmt.Errorf(key+": "+format, args...))
 	}
-	if err := Supported(); err != nil {
-		fault("workload.command", "%w", err)
-	}
 	if len(c.Command) == 0 || c.Command[0] == "" {
 		fault("workload.command", "is empty; want a program and its arguments")
 	}

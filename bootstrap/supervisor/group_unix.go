@@ -43,15 +43,6 @@ func newGroup(control cgroup, keptOpen []uintptr, stop syscall.Signal, out *outl
 	return &group{cgroup: control, keptOpen: keptOpen, outlet: out, stopSignal: stop, events: make(chan groupEvent, 2)}
 }
 
-// groupEvent reports that the first process has exited (exit is set), or that all processes have.
-type groupEvent struct {
-	exit *exit
-	// left is how many processes the first one has left behind.
-	left int
-	// killed is set if any process had to be killed.
-	killed bool
-}
-
 // drainTime is how long output is still read after the last process has exited. An escaped process may hold the pipes open.
 const drainTime = 100 * time.Millisecond
 

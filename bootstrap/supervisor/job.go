@@ -75,17 +75,18 @@ func (d Direct) Launch(ctx context.Context, job Job) (Process, error) {
 	cmd := exec.CommandContext(running, job.Name, job.Args...)
 	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = job.Dir, job.Stdin, job.Stdout, job.Stderr
 	cmd.Env = append(cmd.Environ(), d.Env...)
-	killAsGroup(cmd)
-	if err := cmd.Start(); err != nil {
+	release, err := startAsGroup(cmd)
+	if err != nil {
 		kill()
 		return nil, err
 	}
-	return &directProcess{cmd: cmd, kill: kill}, nil
+	return &directProcess{cmd: cmd, kill: kill, release: release}, nil
 }
 
 type directProcess struct {
-	cmd  *exec.Cmd
-	kill context.CancelFunc
+	cmd     *exec.Cmd
+	kill    context.CancelFunc
+	release func()
 }
 
 func (p *directProcess) PID() int { return p.cmd.Process.Pid }
@@ -94,6 +95,7 @@ func (p *directProcess) Kill() { p.kill() }
 
 func (p *directProcess) Wait() (Exit, error) {
 	defer p.kill()
+	defer p.release()
 	err := p.cmd.Wait()
 	state := p.cmd.ProcessState
 	if state == nil {

@@ -63,11 +63,9 @@ func NewJobs(opt Options) *Jobs {
 
 // Prepare implements Launcher: it starts the shim while the node is still a standby.
 func (j *Jobs) Prepare() {
-	if Supported() == nil {
-		j.preparing.Do(func() {
-			j.background.Go(func() { _, _ = j.connect() }) // Launch tries again, and reports the error
-		})
-	}
+	j.preparing.Do(func() {
+		j.background.Go(func() { _, _ = j.connect() }) // Launch tries again, and reports the error
+	})
 }
 
 // connect returns the client of a running shim.
@@ -122,9 +120,6 @@ func (j *Jobs) Launch(ctx context.Context, job Job) (Process, error) {
 	j.mu.Unlock()
 	if t == nil {
 		return nil, errNoTerm
-	}
-	if Supported() != nil {
-		return Direct{Env: slices.Concat(t.environment(), j.opt.environment(""))}.Launch(ctx, job)
 	}
 	awaitLease := func(ctx context.Context) (time.Duration, error) {
 		return t.awaitLease(ctx, j.opt.Clock, jobsShim.margin(j.opt.Lease))

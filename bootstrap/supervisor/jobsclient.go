@@ -143,6 +143,9 @@ func (c *jobsClient) spawn(job Job, env []string, until time.Duration) (*shimJob
 	if cmd.Err != nil {
 		return nil, cmd.Err
 	}
+	if err := checkArguments(cmd.Path, job.Args); err != nil {
+		return nil, err
+	}
 	spawn := &spawnOrder{Path: []byte(cmd.Path), Args: [][]byte{[]byte(job.Name)}, Dir: job.Dir, Env: env, Drains: job.Drains}
 	for _, arg := range job.Args {
 		spawn.Args = append(spawn.Args, []byte(arg))

@@ -59,7 +59,7 @@ func AwaitPrevious(ctx context.Context, opt Options) error {
 		kinds = append(kinds, programShim)
 	}
 	for _, kind := range kinds {
-		if _, err := os.Stat(filepath.Join(opt.DataDir, kind.lock())); errors.Is(err, fs.ErrNotExist) || Supported() != nil {
+		if _, err := os.Stat(filepath.Join(opt.DataDir, kind.lock())); errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		within := drainTimeout

@@ -71,7 +71,7 @@ func (r *Role) Open(ctx context.Context) { r.arm(ctx, forever) }
 // arm sets the deadline of the shim, and replaces a shim that has died. The node works without one: the kernel still expires the addresses.
 func (r *Role) arm(ctx context.Context, until time.Duration) {
 	limit := order{Op: opLimit, Until: until, Cleanup: &r.plan}
-	if Supported() != nil || r.shim != nil && r.shim.order(limit) == nil || boottime.Now() < r.retryAt {
+	if !shimOutlivesHost || r.shim != nil && r.shim.order(limit) == nil || boottime.Now() < r.retryAt {
 		return
 	}
 	if r.shim != nil {

@@ -12,11 +12,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Supported reports why a command cannot be a workload on this system; nil if it can.
-func Supported() error { return nil }
+// shimOutlivesHost is true where a shim is a separate process.
+const shimOutlivesHost = true
 
-// killAsGroup starts a command in a new session, and kills its whole process group when its context ends.
-func killAsGroup(cmd *exec.Cmd) {
+// startAsGroup starts a command in a new session, and kills its whole process group when its context ends. The caller calls release after
+// cmd.Wait.
+func startAsGroup(cmd *exec.Cmd) (release func(), err error) {
 	cmd.SysProcAttr = attributes(nil)
 	cmd.Cancel = func() error {
 		if unix.Kill(-cmd.Process.Pid, unix.SIGKILL) != nil {
@@ -24,7 +25,11 @@ func killAsGroup(cmd *exec.Cmd) {
 		}
 		return nil
 	}
+	return func() {}, cmd.Start()
 }
+
+// checkArguments accepts all arguments: no shell interprets them.
+func checkArguments(string, []string) error { return nil }
 
 // stopSignal returns the signal of that name, with or without SIG.
 func stopSignal(name string) (syscall.Signal, error) {
