@@ -57,10 +57,15 @@ func Main(ctx context.Context, p Process) int {
 		return int(status)
 	}
 	fmt.Fprintf(p.Stderr, "%s: %s\n", p.Name, p.named(indent(err)))
-	if errors.As(err, new(usageError)) || errors.As(err, new(node.ConfigurationError)) {
+	if isUsage(err) {
 		return exitUsage
 	}
 	return exitError
+}
+
+// isUsage reports whether the command line or the configuration is wrong.
+func isUsage(err error) bool {
+	return errors.As(err, new(usageError)) || errors.As(err, new(node.ConfigurationError))
 }
 
 // indent sets the lines of a joined error below each other. What they quote of messages stays text.
@@ -92,14 +97,17 @@ func (p Process) dispatch(ctx context.Context) error {
 	case args.Command != "":
 		return p.subcommand(ctx, args)
 	}
-	options := node.Options{
+	if args.ConfigCheck {
+		return node.Check(ctx, p.nodeOptions(args))
+	}
+	return node.Run(ctx, p.nodeOptions(args))
+}
+
+func (p Process) nodeOptions(args Args) node.Options {
+	return node.Options{
 		Config: loadOptions(args), Agents: args.Agents, MemoryLimit: args.MemoryLimit, Warnings: args.Warnings,
 		BuiltIn: p.BuiltIn, Version: p.Version, Env: p.Env, Stdout: p.Stdout, Stderr: p.Stderr,
 	}
-	if args.ConfigCheck {
-		return node.Check(ctx, options)
-	}
-	return node.Run(ctx, options)
 }
 
 // subcommand asks a running node.
@@ -145,6 +153,9 @@ func (p Process) commandTree(args Args) *cobra.Command {
 		newInitCommand(), newImportCommand(), newKeygenCommand(), newComponentsCommand(withComponents), newTestCommand(adapterFile, withComponents),
 		newTestConnectionCommand(node.Options{Config: loadOptions(args), BuiltIn: p.BuiltIn, Env: p.Env}),
 		newNotifyCommand(loadOptions(args)), p.newCompletionCommand(), p.newManualCommand(), p.newPodLabelCommand())
+	if commands := p.systemCommands(args); len(commands) > 0 {
+		addGroup(root, "Commands for this operating system", commands...)
+	}
 	completeArguments(root, dataDir)
 	completeFlags(root)
 	p.nameCommands(root)

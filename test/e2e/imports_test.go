@@ -337,6 +337,11 @@ var importRules = []importRule{
 		why:      "the shim knows a program and the time; what a mastership is comes in through an interface of its own",
 	},
 	{
+		packages: []string{"bootstrap/winservice"},
+		third:    []string{"golang.org/x/sys/...", "golang.org/x/time/rate"},
+		why:      "it talks to the service control manager; the command line gives it the node",
+	},
+	{
 		packages: []string{"bootstrap/floating"},
 		third:    []string{"github.com/vishvananda/netlink", "golang.org/x/net/ipv6", "golang.org/x/sys/..."},
 		why:      "it assigns and announces addresses; the supervisor decides when",
