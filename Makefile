@@ -88,14 +88,16 @@ $(DIST)/config/%: bootstrap/example/%
 	@cp $< $@
 
 ARCHES          ?= amd64 arm64
+WINDOWS_ARCHES  ?= amd64
 
 .PHONY: packages
-packages: $(NFPM) ## deb, rpm and tar.gz for amd64 and arm64, a container image, lists of modules and checksums, into dist/packages; ARCHES=amd64
+packages: $(NFPM) ## deb, rpm and tar.gz for amd64 and arm64, a container image, a zip for Windows, lists of modules and checksums, into dist/packages; ARCHES=amd64 WINDOWS_ARCHES=
 	for arch in $(ARCHES); do GOOS=linux GOARCH=$$arch $(MAKE) --no-print-directory dist DIST=dist/linux-$$arch EXE= VERSION=$(VERSION); done
+	for arch in $(WINDOWS_ARCHES); do GOOS=windows GOARCH=$$arch $(MAKE) --no-print-directory dist DIST=dist/windows-$$arch EXE=.exe VERSION=$(VERSION); done
 	@mkdir -p dist/texts dist/tool
 	$(GO_BUILD) -o dist/texts/understudy ./bootstrap
 	go -C packaging/tool build -buildvcs=false -o $(CURDIR)/dist/tool/ ./...
-	VERSION=$(VERSION) EPOCH=$$(git log -1 --format=%ct) ARCHES="$(ARCHES)" NFPM=$(NFPM) SBOM=dist/tool/sbom IMAGE=dist/tool/image packaging/build
+	VERSION=$(VERSION) EPOCH=$$(git log -1 --format=%ct) ARCHES="$(ARCHES)" WINDOWS_ARCHES="$(WINDOWS_ARCHES)" NFPM=$(NFPM) SBOM=dist/tool/sbom IMAGE=dist/tool/image packaging/build
 
 .PHONY: demo
 demo: dist ## three nodes, one killed and one stopped while 2000 files flow; KEEP=1 keeps the folder
