@@ -172,6 +172,10 @@ e2e: ## whole-system tests alone; as root with iproute2 also in network namespac
 netns: $(TEST_TOOLS) ## as root, with iproute2 and nftables: clusters in network namespaces, with lost, late and cut-off traffic
 	UNDERSTUDY_NETNS=1 $(call go-test,-short -count=1 -vet=off -timeout=30m,./test/e2e/netns)
 
+.PHONY: wine
+wine: ## as root on Debian: the zip for Windows, its services and programs, under Wine
+	.ci/wine/run
+
 .PHONY: soak
 soak: fuzz ## as root: what takes too long for make check: fuzzing, all generated cases, all cluster sizes, and random faults
 	CGO_ENABLED=1 go test -race -count=1 -vet=off -shuffle=on -timeout=30m $(GENERATED)

@@ -22,6 +22,9 @@ func TestConsumerRefusesWhatIsTooLarge(t *testing.T) {
 	write(t, join(dir, "a-large"), "")
 	must(t, os.Truncate(join(dir, "a-large"), 1<<30))
 	must(t, os.Symlink(join(dir, "nowhere"), join(dir, "b-link")))
+	if _, err := os.Lstat(join(dir, "b-link")); err != nil {
+		t.Skip("Wine reports success, but creates no link")
+	}
 	write(t, join(dir, "c-small"), "small")
 	consumer := openConsumer(t, config)
 	var before, after runtime.MemStats

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -114,9 +115,13 @@ func TestSubfolders(t *testing.T) {
 	}
 	must(t, first.Settle(t.Context(), nil))
 	d := receive(t, consumer)
+	mode := "0640"
+	if runtime.GOOS == "windows" {
+		mode = "0666"
+	}
 	for key, want := range map[string]string{
 		"fs_name": "a.json", "fs_path": join(dir, "x", "y", "a.json"), "fs_dir": join(dir, "x", "y"), "fs_rel_path": "x/y/a.json",
-		"fs_rel_dir": "x/y", "fs_mode": "0640",
+		"fs_rel_dir": "x/y", "fs_mode": mode,
 	} {
 		if got := d.Batch.Meta(key); got != want {
 			t.Errorf("%s is %q, want %q", key, got, want)

@@ -38,6 +38,9 @@ func TestReplaceFollowsALink(t *testing.T) {
 	if err := os.Symlink("real.key", link); err != nil {
 		t.Skipf("no links here: %v", err)
 	}
+	if _, err := os.Lstat(link); err != nil {
+		t.Skip("Wine reports success, but creates no link")
+	}
 	next := keyring.Generate()
 	if err := next.Replace(link); err != nil {
 		t.Fatal(err)
