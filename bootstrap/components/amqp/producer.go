@@ -266,7 +266,11 @@ func (c *connection) transfer(ctx context.Context, sender *amqp.Sender, turn cha
 	if c.alive.Err() != nil {
 		return amqp.SendReceipt{}, notSent(ctx, lost(c))
 	}
-	defer context.AfterFunc(ctx, func() { c.end(errNoCredit) })()
+	defer context.AfterFunc(ctx, func() {
+		c.end(errNoCredit)
+		// A cancelled send gives its credit back to the link. If the link has ended with the connection, only Close ends that wait.
+		_ = sender.Close(ctx)
+	})()
 	receipt, err := sender.SendWithReceipt(ctx, message, nil)
 	// The library makes these two errors itself, before it has written the end of the message. Those of the broker are wrapped.
 	local, _ := err.(*amqp.Error) //nolint:errorlint // see above

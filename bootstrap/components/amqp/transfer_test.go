@@ -1,0 +1,91 @@
+package amqp
+
+import (
+	"context"
+	"encoding/binary"
+	"io"
+	"net"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/Azure/go-amqp"
+)
+
+// A send that is cancelled while the library writes it must return, even if the connection ends first. The scheduler seldom chooses that
+// order, hence the repeats. A send that never returns makes synctest report a deadlock.
+func TestCancelledTransferReturns(t *testing.T) {
+	for range 500 {
+		synctest.Test(t, func(t *testing.T) {
+			conn, sender := attachToScriptedBroker(t)
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			_, err := conn.transfer(cancelledAtWrite{ctx, cancel}, sender, make(chan struct{}, 1), amqp.NewMessage([]byte("order")))
+			if err == nil || conn.alive.Err() == nil {
+				t.Errorf("transfer returned %v, and the connection has the error %v; want both to fail", err, conn.alive.Err())
+			}
+		})
+	}
+}
+
+// cancelledAtWrite is cancelled by the first call of Err, which the library makes just before it writes a frame.
+type cancelledAtWrite struct {
+	context.Context //nolint:containedctx // it is a context
+	cancel          context.CancelFunc
+}
+
+func (c cancelledAtWrite) Err() error {
+	if c.Context.Err() == nil {
+		c.cancel()
+		synctest.Wait()
+	}
+	return c.Context.Err()
+}
+
+// attachToScriptedBroker returns a sender that has credit. The broker confirms no message.
+func attachToScriptedBroker(t *testing.T) (*connection, *amqp.Sender) {
+	t.Helper()
+	const (
+		header = "AMQP\x00\x01\x00\x00"
+		null   = "\x40"
+		yes    = "\x41"
+		zero   = "\x43"
+		ten    = "\x52\x0a"
+		name   = "\xa1\x01l"
+		target = "\x00\x53\x29\x45"
+	)
+	open, begin := frame(0x10, name), frame(0x11, "\x60\x00\x00", zero, ten, ten)
+	attach, flow := frame(0x12, name, zero, yes, null, null, null, target), frame(0x13, zero, ten, zero, ten, zero, zero, ten)
+
+	client, server := net.Pipe()
+	go func() {
+		requests := newSocket(server)
+		for _, answer := range [][]byte{[]byte(header), open, begin, slices.Concat(attach, flow)} {
+			if requests.readFrame() == nil {
+				_, _ = server.Write(answer)
+			}
+		}
+		_, _ = io.Copy(io.Discard, server)
+	}()
+	conn := &connection{socket: newSocket(client)}
+	conn.alive, conn.end = context.WithCancelCause(t.Context())
+	context.AfterFunc(conn.alive, func() { _ = client.Close() })
+	if err := conn.open(t.Context(), nil, "test"); err != nil {
+		t.Fatal(err)
+	}
+	sender, err := conn.session.NewSender(t.Context(), "orders", &amqp.SenderOptions{Name: "l"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return conn, sender
+}
+
+// frame encodes a performative whose fields are encoded already.
+func frame(descriptor byte, fields ...string) []byte {
+	var list []byte
+	for _, field := range fields {
+		list = append(list, field...)
+	}
+	body := append([]byte{codeDescribed, codeSmallUlong, descriptor, 0xc0, byte(len(list) + 1), byte(len(fields))}, list...)
+	return slices.Concat(binary.BigEndian.AppendUint32(nil, uint32(frameHeaderSize+len(body))), []byte{2, 0, 0, 0}, body)
+}
