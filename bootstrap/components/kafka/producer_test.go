@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -191,6 +192,20 @@ func testForeignStateTopic(t *testing.T, b *broker) {
 		s := newNode(t, false).producer(out, 1, out.direct()+", transactional-id: "+state.name)
 		eventually(t, "the state topic is refused", func() bool { return strings.Contains(fmt.Sprint(s.Produce(within(t), s.parts("x"))), want) })
 	}
+	out.expect()
+}
+
+// A transaction of another id stands for one that the coordinator has forgotten: initialising the producer's id ends neither.
+func testHangingTransaction(t *testing.T, b *broker) {
+	out, state := b.newTopic(t, 1), b.newTopic(t, 1, "cleanup.policy", "compact")
+	other := state.newClient(kgo.TransactionalID(state.name+"-other"), kgo.TransactionTimeout(5*time.Minute))
+	eventually(t, "a transaction begins", func() bool { return other.BeginTransaction() == nil })
+	must(t, other.ProduceSync(within(t), kgo.KeyStringRecord("key", "value")).FirstErr())
+
+	s := newNode(t, false).producer(out, 1, out.direct()+", connect-timeout: 2s, transactional-id: "+state.name)
+	eventually(t, "the error names the transaction", func() bool {
+		return strings.Contains(fmt.Sprint(s.Produce(within(t), s.parts("x"))), "the transaction at offset 0 has not ended")
+	})
 	out.expect()
 }
 

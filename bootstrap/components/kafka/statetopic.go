@@ -66,10 +66,8 @@ func (s *stateTopic) replay(ctx context.Context, upTo place) (*ledger.Ledger, er
 			s.first = max(start, end-back)
 			s.next, s.markers = s.first, nil
 		}
-		for s.next < end {
-			if err := s.fetch(ctx); err != nil {
-				return nil, fmt.Errorf("read the state topic %s: %w", s.topic.name, err)
-			}
+		if err := s.readTo(ctx, end); err != nil {
+			return nil, fmt.Errorf("read the state topic %s: %w", s.topic.name, err)
 		}
 		replayed, complete := ledger.Replay(s.limits, s.markers)
 		switch {
@@ -80,6 +78,22 @@ func (s *stateTopic) replay(ctx context.Context, upTo place) (*ledger.Ledger, er
 		}
 		s.first = -1
 	}
+}
+
+// readTo fails at a transaction that does not end. Only its outcome would show whether its records were written.
+func (s *stateTopic) readTo(ctx context.Context, end int64) error {
+	for progressed := time.Now(); s.next < end; {
+		from := s.next
+		if err := s.fetch(ctx); err != nil {
+			return err
+		}
+		if s.next > from {
+			progressed = time.Now()
+		} else if time.Since(progressed) > s.admin.timeout {
+			return fmt.Errorf("the transaction at offset %d has not ended; if that lasts, see \"Hanging transactions\" in the manual", from)
+		}
+	}
+	return nil
 }
 
 func (s *stateTopic) fetch(ctx context.Context) error {
