@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -33,6 +34,9 @@ type Kafka struct {
 	Proxies []*Proxy
 	// ClassPath has the broker and the Java client.
 	ClassPath string
+
+	// controller is the listener of the controller.
+	controller string
 }
 
 // StartKafka starts a broker with so many proxies, and returns when it answers. settings are lines for server.properties.
@@ -42,6 +46,7 @@ func StartKafka(t testing.TB, proxies int, settings ...string) *Kafka {
 	address := func() string { return fmt.Sprintf("127.0.0.1:%d", freeport.For(t)) }
 	dir, controller := t.TempDir(), address()
 	k := &Kafka{Address: address(), TLS: address(), ClassPath: filepath.Join(kafkaLibraries(t), "*")}
+	k.controller = "CONTROLLER://" + controller
 	keyStore := k.writeCertificate(t, dir)
 
 	listeners := "PLAINTEXT://" + k.Address + ",SSL://" + k.TLS
@@ -62,7 +67,7 @@ func StartKafka(t testing.TB, proxies int, settings ...string) *Kafka {
 	text := strings.Join(append([]string{
 		"process.roles=broker,controller", "node.id=1", "log.dirs=" + filepath.Join(dir, "data"),
 		"controller.quorum.voters=1@" + controller, "controller.listener.names=CONTROLLER",
-		"listeners=CONTROLLER://" + controller + "," + listeners, "advertised.listeners=" + advertised, "listener.security.protocol.map=" + protocols,
+		"listeners=" + k.controller + "," + listeners, "advertised.listeners=" + advertised, "listener.security.protocol.map=" + protocols,
 		"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512", "ssl.client.auth=required",
 		"ssl.keystore.type=PEM", "ssl.keystore.location=" + keyStore, "ssl.truststore.type=PEM", "ssl.truststore.location=" + k.CertFile,
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true", "super.users=User:ANONYMOUS",
@@ -152,25 +157,48 @@ func (k *Kafka) Java(t testing.TB, args ...string) string {
 // Ready returns when the broker has started.
 func (k *Kafka) Ready() {
 	k.t.Helper()
-	for limit := time.Now().Add(3 * Patience); !strings.Contains(k.Output(), "Kafka Server started"); pause(k.t.Context()) {
+	k.awaitOutput("Kafka Server started")
+}
+
+func (k *Kafka) awaitOutput(pattern string) {
+	k.t.Helper()
+	wanted := regexp.MustCompile(pattern)
+	for limit := time.Now().Add(3 * Patience); !wanted.MatchString(k.Output()); pause(k.t.Context()) {
 		select {
 		case <-k.Ended():
 			k.t.Fatalf("Kafka has exited:\n%s", k.Output())
 		default:
 		}
 		if time.Now().After(limit) {
-			k.t.Fatalf("Kafka at %s is not ready after %s", k.Address, 3*Patience)
+			k.t.Fatalf("Kafka at %s has not logged %q after %s", k.Address, pattern, 3*Patience)
 		}
 	}
 }
 
 // Restart kills the broker, starts it again, and returns when it answers.
+//
+// The controller runs alone first until it has fenced the broker, as it would in a cluster whose controllers survive. Otherwise the broker
+// would start as a leader and be fenced a moment later. Kafka 4.4 can then complete a transaction without writing its markers, which leaves
+// it hanging.
 func (k *Kafka) Restart() {
+	k.t.Helper()
+	both := k.Args
+	k.restartWith(slices.Concat([]string{"-Dorg.slf4j.simpleLogger.log.org.apache.kafka.controller.ClusterControlManager=info"}, both, []string{
+		"--override", "process.roles=controller", "--override", "broker.session.timeout.ms=1000",
+		"--override", "listeners=" + k.controller, "--override", "advertised.listeners=" + k.controller,
+	}))
+	k.awaitOutput("(?s)controller activation.*fenced=1")
+	time.Sleep(time.Second) // The controller logs a record before it writes it, and logs nothing afterwards.
+	k.restartWith(both)
+	k.Ready()
+}
+
+func (k *Kafka) restartWith(args []string) {
 	k.t.Helper()
 	k.Kill()
 	k.output.mu.Lock()
 	k.output.text = nil
 	k.output.mu.Unlock()
+	k.Args = args
 	k.Start()
-	k.Ready()
 }
