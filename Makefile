@@ -158,11 +158,14 @@ breaking: $(BUF)
 # A program with the race detector sleeps for a second before it ends, and tests start hundreds of them.
 .PHONY: race
 race: export GORACE := atexit_sleep_ms=0
-race: $(TEST_TOOLS) ## all unit tests, and the story with real nodes, under the race detector
+race: $(TEST_TOOLS) ## the unit tests of all code with goroutines, and the story with real nodes, under the race detector
 	CGO_ENABLED=1 $(call go-test,-race -vet=off -shuffle=on -p=4 -timeout=30m,$(CONCURRENT))
-	CGO_ENABLED=1 $(call go-test,-race -vet=off -short -shuffle=on,$(CORES) $(GENERATED))
-	$(call go-test,-vet=off -shuffle=on,$(CORES))
+	CGO_ENABLED=1 $(call go-test,-race -vet=off -short -shuffle=on,$(GENERATED))
 	CGO_ENABLED=1 UNDERSTUDY_E2E_RACE=1 $(call go-test,-count=1 -vet=off -timeout=20m -run='TestStory$$|TestCleanStop|TestPluginKilled|TestStrangers',./test/e2e)
+
+.PHONY: cores
+cores: $(TEST_TOOLS) ## all tests of the state machines, which have no goroutines and no clock
+	$(call go-test,-vet=off -shuffle=on -timeout=60m,$(CORES))
 
 .PHONY: e2e
 e2e: ## whole-system tests alone; as root with iproute2 also in network namespaces
