@@ -15,6 +15,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpbody"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpclient"
+	"github.com/understudy-ha/understudy/internal/wait"
 )
 
 func pollerType() Type {
@@ -75,8 +76,8 @@ func (p *poller) ReadBatch(ctx context.Context) (service.MessageBatch, service.A
 		if messages := p.take(bridge.Import(parts)); messages != nil {
 			return messages, func(context.Context, error) error { return nil }, nil
 		}
-		if err := wait(ctx, pause); err != nil {
-			return nil, nil, err
+		if !wait.Sleep(ctx, pause) {
+			return nil, nil, ctx.Err()
 		}
 	}
 }
@@ -165,7 +166,8 @@ func (s *streamer) endLocked(ctx context.Context, err error) error {
 	case !errors.Is(err, io.EOF):
 		return err
 	case s.reconnect:
-		return cmp.Or(wait(ctx, firstIdlePause), service.ErrNotConnected)
+		wait.Sleep(ctx, firstIdlePause)
+		return cmp.Or(ctx.Err(), service.ErrNotConnected)
 	}
 	return service.ErrEndOfInput
 }
@@ -191,13 +193,4 @@ func (s *streamer) Close(ctx context.Context) error {
 type readCloser struct {
 	io.Reader
 	io.Closer
-}
-
-func wait(ctx context.Context, pause time.Duration) error {
-	select {
-	case <-time.After(pause):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -21,6 +21,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
 	"github.com/understudy-ha/understudy/bootstrap/components/credential"
+	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -105,16 +106,17 @@ func (c *Client) send(ctx context.Context, messages []*component.Message, d deli
 		pause := max(min(pauses.NextBackOff(), c.maxPause), pauseAfter(err))
 		component.HostFrom(ctx).Retrying(err, pause)
 		c.log.Debug("the request failed, trying again", "error", err, "pause", pause)
-		if stopped := wait(ctx, d.leave, pause); stopped != nil {
+		if stopped := d.sleep(ctx, pause); stopped != nil {
 			return nil, fmt.Errorf("%w, after: %w", stopped, err)
 		}
 	}
 }
 
-func wait(ctx, leave context.Context, pause time.Duration) error {
+// sleep pauses before the next attempt. It returns component.ErrNotSent if the message may be left meanwhile.
+func (d delivery) sleep(ctx context.Context, pause time.Duration) error {
 	var left <-chan struct{}
-	if leave != nil {
-		left = leave.Done()
+	if d.leave != nil {
+		left = d.leave.Done()
 	}
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
@@ -141,7 +143,7 @@ func (c *Client) attempt(ctx context.Context, messages []*component.Message, d d
 		}
 		pause := pauseAfter(held)
 		component.HostFrom(ctx).Retrying(held, pause)
-		if stopped := wait(ctx, d.leave, pause); stopped != nil {
+		if stopped := d.sleep(ctx, pause); stopped != nil {
 			return nil, fmt.Errorf("%w, after: %w", stopped, held)
 		}
 	}
@@ -150,11 +152,11 @@ func (c *Client) attempt(ctx context.Context, messages []*component.Message, d d
 		if err == nil && pause <= 0 {
 			break
 		}
-		if err == nil {
-			err = wait(ctx, nil, pause)
-		}
 		if err != nil {
 			return nil, err
+		}
+		if !wait.Sleep(ctx, pause) {
+			return nil, ctx.Err()
 		}
 	}
 	return c.once(ctx, address, messages, d)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/internal/oserr"
+	"github.com/understudy-ha/understudy/internal/wait"
 )
 
 const (
@@ -25,9 +26,6 @@ func listen(ctx context.Context, address string) (net.Listener, error) {
 		if over || !oserr.AddressInUse(err) {
 			return listener, err
 		}
-		select {
-		case <-time.After(portPause):
-		case <-patience.Done():
-		}
+		wait.Sleep(patience, portPause)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpbody"
+	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -110,9 +111,7 @@ func (e *Endpoint) exchangeSocket(socket *websocket.Conn, meta *metadata, conten
 		case <-e.closing.Done():
 			return false
 		}
-		select {
-		case <-time.After(pause):
-		case <-e.closing.Done():
+		if !wait.Sleep(e.closing, pause) {
 			return false
 		}
 	}
