@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
@@ -22,7 +23,7 @@ func (m distantMirror) Hold(ctx context.Context, id, reason string) error {
 	return m.mirror.Hold(ctx, id, reason)
 }
 
-// The messages that only the store has share their round trips, and none is in the mirror without its hold meanwhile.
+// The messages that only the store has share their round trips, and none is in the mirror without its hold or its mark meanwhile.
 func TestRefillOfTheMirror(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {
 		const messages = 200
@@ -40,11 +41,12 @@ func TestRefillOfTheMirror(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second / 2)
-		for range 5 {
+		for range 15 {
 			synctest.Wait()
 			w.mu.Lock()
 			for id, e := range w.entries {
-				if e.State != cluster.EntryHeld || e.Step != w.failed.items[id].Step {
+				whole := e.State == cluster.EntryHeld && e.Step == w.failed.items[id].Step
+				if !whole && !ports.IsMark(id) && !flow.IsHalfInserted(&e, string(w.entries[ports.TrialPrefix+id].Payload)) {
 					t.Errorf("a takeover would find %+v", e)
 				}
 			}

@@ -22,13 +22,16 @@ const takeoverWrites = 256
 // takeOver decides what becomes of each message in flight, before anything new can come in. onTrial has the reason for holding each
 // message that the last master left on trial.
 func (r *run) takeOver(ctx context.Context, records []flow.Record, onTrial map[string]string) error {
+	records, err := r.releaseHalfInserted(ctx, records, onTrial)
+	if err != nil {
+		return err
+	}
 	for i := range records {
 		r.applyCorrection(&records[i])
 	}
 	byID := indexLater(records)
 	failed, records := r.separateFailed(records)
-	records, err := r.repairParts(ctx, records, byID)
-	if err != nil {
+	if records, err = r.repairParts(ctx, records, byID); err != nil {
 		return err
 	}
 	for i := range records {
@@ -61,6 +64,21 @@ func (r *run) takeOver(ctx context.Context, records []flow.Record, onTrial map[s
 		}
 	}
 	return writing.Wait()
+}
+
+// releaseHalfInserted returns the records without the failed messages whose entries are incomplete, and releases those.
+func (r *run) releaseHalfInserted(ctx context.Context, records []flow.Record, onTrial map[string]string) (whole []flow.Record, err error) {
+	if len(onTrial) == 0 {
+		return records, nil
+	}
+	for _, record := range records {
+		if !flow.IsHalfInserted(&record.Entry, onTrial[record.MessageID]) {
+			whole = append(whole, record)
+		} else if err := r.writer().Release(ctx, record.MessageID); err != nil {
+			return nil, err
+		}
+	}
+	return whole, nil
 }
 
 // indexLater returns a function that indexes records by their ids when it is first called. Most takeovers need that only after the

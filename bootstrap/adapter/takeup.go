@@ -25,12 +25,15 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []ports.Entry) error {
 	if r == nil || r.Receiving.Err() != nil {
 		return ErrNotRunning
 	}
+	onTrial := map[string]string{}
 	for _, e := range entries { // these marks count before their messages are replayed
 		if id, is := strings.CutPrefix(e.MessageID, ports.CorrectionPrefix); is {
 			r.inheritCorrection(id, e.Payload)
 		} else if id, is := strings.CutPrefix(e.MessageID, ports.SplitPrefix); is {
 			r.Table.AddPart(id)
 			r.Table.AddSplitMark(id)
+		} else if id, is := strings.CutPrefix(e.MessageID, ports.TrialPrefix); is {
+			onTrial[id] = string(e.Payload)
 		}
 	}
 	var faults []error
@@ -40,7 +43,7 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []ports.Entry) error {
 			r.takeUpMark(ctx, e.MessageID)
 			continue
 		}
-		if err := r.takeUp(ctx, e); err != nil {
+		if err := r.takeUp(ctx, e, onTrial[e.MessageID]); err != nil {
 			faults = append(faults, fmt.Errorf("resume message %s: %w", e.MessageID, err))
 			if ctx.Err() != nil || r.Halted() != nil {
 				break // the others would fail alike
@@ -50,17 +53,17 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []ports.Entry) error {
 			awaiting[l] = true
 		}
 	}
+	for id := range onTrial { // a trial on a node that led alone does not count here
+		r.EndTrial(ctx, id)
+	}
 	for l := range awaiting {
 		l.AwaitSource()
 	}
 	return errors.Join(faults...)
 }
 
-// takeUpMark removes the mark of a trial or of a stop on a node that led alone: neither counts here.
+// takeUpMark removes the mark of a stop on a node that led alone: it does not count here.
 func (r *run) takeUpMark(ctx context.Context, mark string) {
-	if id, is := strings.CutPrefix(mark, ports.TrialPrefix); is {
-		r.EndTrial(ctx, id)
-	}
 	if workflow, is := ports.StopMark(mark); is && r.adapter.unit(workflow) != nil && !r.stopMarks[workflow] {
 		r.stopMarks[workflow] = true
 		err := r.unmark(ctx, workflow)
@@ -68,7 +71,8 @@ func (r *run) takeUpMark(ctx context.Context, mark string) {
 	}
 }
 
-func (r *run) takeUp(ctx context.Context, e ports.Entry) error {
+// takeUp decides about one message. trialMark is the text of its trial mark, if it has one.
+func (r *run) takeUp(ctx context.Context, e ports.Entry, trialMark string) error {
 	r.Table.AddPart(e.MessageID)
 	if part, is := flow.ParsePartID(e.MessageID); is && r.Table.HasWorker(part.Parent) {
 		r.Table.MarkSent(part.Parent) // its worker does not know that it has to leave the part out
@@ -79,6 +83,13 @@ func (r *run) takeUp(ctx context.Context, e ports.Entry) error {
 	claim, _ := r.Table.TryClaim(e.MessageID)
 	if claim == nil {
 		return nil // it is under way
+	}
+	if flow.IsHalfInserted(&e, trialMark) {
+		defer claim.Release()
+		if known := r.Table.Get(e.MessageID); known.Status != flow.NotWaiting && !known.StoreOnly {
+			return nil // the mirror has kept the entry of this term
+		}
+		return r.writer().Release(ctx, e.MessageID)
 	}
 	if r.doneSince(ctx, e) {
 		claim.Release()

@@ -37,26 +37,28 @@ func (n *Node) AdoptFailed(ctx context.Context, failed ports.Failed) (adopted bo
 	return true, taker.TakeUp(term, []ports.Entry{entry}) //nolint:contextcheck // see above
 }
 
-// addHeld writes a held entry that is a possible duplicate. The changes are sent together, so that the standbys receive them in one batch.
+// addHeld writes a held entry that is a possible duplicate. A mark covers the time in which the entry is incomplete.
 // added is false without an error if the message is done.
 func (m *mirror) addHeld(ctx context.Context, e ports.Entry) (added bool, err error) {
-	ops := []contract.Op{received(e), {Kind: contract.OpProducing, MessageID: e.MessageID}}
+	mark := flow.InsertionMark(&e)
+	ops := []contract.Op{received(mark), received(e), {Kind: contract.OpProducing, MessageID: e.MessageID}}
 	if e.Step != "" {
 		ops = append(ops, contract.Op{Kind: contract.OpStepped, MessageID: e.MessageID, Step: e.Step})
 	}
-	ops = append(ops, contract.Op{Kind: contract.OpHeld, MessageID: e.MessageID, Reason: e.Reason})
+	ops = append(ops, contract.Op{Kind: contract.OpHeld, MessageID: e.MessageID, Reason: e.Reason},
+		contract.Op{Kind: contract.OpReleased, MessageID: mark.MessageID})
 	var commits []func(context.Context) (contract.CommitResult, error)
 	for i, op := range ops {
 		op.More = i < len(ops)-1
 		commits = append(commits, m.send(ctx, op))
 	}
-	switch result, err := commits[0](ctx); {
+	switch result, err := commits[1](ctx); {
 	case err != nil, result == contract.DoneBefore:
 		return false, err
 	case result != contract.Committed:
 		return false, fmt.Errorf("mirror message %s: %s", e.MessageID, result)
 	}
-	for _, commit := range commits[1:] {
+	for _, commit := range commits[2:] {
 		if _, err := commit(ctx); err != nil {
 			return false, errors.Join(err, m.Release(ctx, e.MessageID)) // otherwise the next master would replay it
 		}

@@ -10,7 +10,11 @@ import (
 // This file has the ways in which the work on a message ends.
 
 // HaltError is why a message is left unfinished.
-type HaltError struct{ Cause error }
+type HaltError struct {
+	Cause error
+	// fenced says that a produce had the result Fenced.
+	fenced bool
+}
 
 // Halt returns the Err of the result Halted.
 func Halt(cause error) error { return &HaltError{Cause: cause} }
@@ -143,7 +147,8 @@ func (m *Message) released(why error, o Outcome) {
 // leave fails the delivery and changes nothing in the mirror, so that the next master continues with the message.
 func (m *Message) leave(why error) {
 	o := Outcome{Kind: Left, Err: why}
-	stopsAlone, refused := errors.Is(why, ports.ErrWorkflowStopping), errors.Is(why, ports.ErrRefused) || errors.Is(why, ports.ErrFenced)
+	halt, isHalt := errors.AsType[*HaltError](why)
+	stopsAlone, refused := errors.Is(why, ports.ErrWorkflowStopping), errors.Is(why, ports.ErrRefused) || isHalt && halt.fenced
 	if m.owned && (m.stage == stageNew || m.facts.Unmirrored && !stopsAlone && !refused) {
 		m.note(NoteLost, why)
 	}

@@ -43,6 +43,10 @@ const (
 	Halted
 	// DropOrdered: an operator wants the message gone.
 	DropOrdered
+	// Fenced: the receiver has seen a newer term.
+	Fenced
+	// NobodyWaits: the producer has a reply for a sender that is no longer connected.
+	NobodyWaits
 )
 
 func (e *Event) interrupted() bool { return e.Result == Halted || e.Result == DropOrdered }

@@ -47,7 +47,25 @@ func (m *Message) noteFailure(f *Failure) {
 // fail gives the undelivered rest of a message to its on-errors.
 func (m *Message) fail(f *Failure) {
 	m.noteFailure(f)
+	if m.keepsItsPlace(f) {
+		m.offerUntilTaken(f, m.finish, 0)
+		return
+	}
 	m.divert(f, m.finish, func(err error) { m.unhandled(f, err) })
+}
+
+// keepsItsPlace reports whether a failed message waits for an on-error, as a split-off part does. That is so if it cannot split off parts,
+// and the receiver has some of them: another attempt would send those again.
+func (m *Message) keepsItsPlace(f *Failure) bool {
+	return m.policy.Errors.Whole && m.policy.Errors.HasStore && m.tracksParts() && m.isPatient() &&
+		f.Step == m.policy.Producer && !f.Rewind && !m.isWhole()
+}
+
+// offerUntilTaken is divert, repeated until an on-error or the store takes the message.
+func (m *Message) offerUntilTaken(f *Failure, taken func(Outcome), try int) {
+	m.divert(f, taken, func(err error) {
+		m.await(Pause{Kind: BeforeOffer, Err: err, Try: try}, func(Event) { m.offerUntilTaken(f, taken, try+1) })
+	})
 }
 
 // divert offers the message to the nearest on-error, and to the next one if that fails. taken is called if a producer has the message,

@@ -31,15 +31,16 @@ func (w *walk) policy() *Policy {
 	}
 	p.Errors = []ErrorPolicy{
 		{}, {HasStore: true, UntilSuccess: true, Handlers: []Handler{StoreHandler}}, {HasStore: w.chance(2), Handlers: []Handler{{ID: "errors"}}},
-	}[w.random.IntN(3)]
+		{HasStore: true, Whole: true, Handlers: []Handler{{ID: "errors", Original: true}}},
+	}[w.random.IntN(4)]
 	return p
 }
 
 func (w *walk) failure() error {
 	content := &ports.ContentError{Err: errors.New("bad")}
 	return []error{
-		errors.New("away"), content, ports.ErrFenced, &ports.PartErrors{Failed: map[int]error{0: content, 2: errors.New("away")}},
-	}[w.random.IntN(4)]
+		errors.New("away"), content, &ports.PartErrors{Failed: map[int]error{0: content, 2: errors.New("away")}},
+	}[w.random.IntN(3)]
 }
 
 // run takes a message to its end.
@@ -109,7 +110,7 @@ func (w *walk) result(r Request) Event {
 	if w.steps++; w.steps > 10_000 {
 		w.t.Fatalf("the message does not end: %T", r)
 	}
-	result := Result(w.random.IntN(int(DropOrdered) + 1))
+	result := Result(w.random.IntN(int(NobodyWaits) + 1))
 	switch r.(type) {
 	case Keep, Load, Rewind:
 		return Event{}

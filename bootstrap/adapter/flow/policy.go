@@ -157,11 +157,12 @@ func (m *Message) isWaitedFor() bool {
 	return m.open && m.policy.Source.Waits() && !m.policy.Source.Transient
 }
 
-// isPersistent reports whether the message is tried until it succeeds, unless its content is at fault. That is so if the file has no
-// on-error for it, and neither a sender nor an operator waits for the result.
-func (m *Message) isPersistent() bool {
-	return m.policy.Errors.UntilSuccess && m.order == nil && !m.isWaitedFor()
-}
+// isPatient reports whether neither a sender nor an operator waits for the result of the message.
+func (m *Message) isPatient() bool { return m.order == nil && !m.isWaitedFor() }
+
+// isPersistent reports whether the message is tried until it succeeds, unless its content is at fault. That is so if it is patient, and the
+// file has no on-error for it.
+func (m *Message) isPersistent() bool { return m.policy.Errors.UntilSuccess && m.isPatient() }
 
 // splits reports whether a failed part becomes a message of its own.
 func (m *Message) splits() bool { return m.tracksParts() && !m.policy.Errors.Whole }

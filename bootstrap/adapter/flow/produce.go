@@ -187,7 +187,7 @@ func (m *Message) sent(t *target, e Event, try int) {
 		t.refused(&Failure{Step: t.step, Err: errNobodyToAnswer})
 	case e.Result == OK && t.onError.Original:
 		m.produced(t)
-	case e.Result == OK, !t.onError.Original && m.owned && errors.Is(e.Err, ports.ErrNobodyWaits):
+	case e.Result == OK, !t.onError.Original && m.owned && e.Result == NobodyWaits:
 		if e.Result != OK {
 			m.emit(Note{Kind: NoteNobodyWaits, Step: t.step})
 		}
@@ -197,9 +197,9 @@ func (m *Message) sent(t *target, e Event, try int) {
 			m.count(PartProduced, len(m.numbers))
 		}
 		m.batchDone(t)
-	case errors.Is(e.Err, ports.ErrFenced):
+	case e.Result == Fenced:
 		m.emit(Note{Kind: NoteFenced, Step: t.step, Err: e.Err})
-		m.conclude(Outcome{Kind: Left, Err: Halt(e.Err)})
+		m.conclude(Outcome{Kind: Left, Err: &HaltError{Cause: e.Err, fenced: true}})
 	case !t.isOnError() && m.tracksParts():
 		m.sortParts(t, &Failure{Step: t.step, Err: e.Err}, try)
 	default:

@@ -18,12 +18,17 @@ type (
 	insert struct{}
 	// call is a call of a component or the store, or a pause.
 	call struct{}
+	// write is a call of a producer.
+	write struct{}
 )
 
 func (local) allows(r Result) bool  { return r == OK || r == Failed }
 func (commit) allows(r Result) bool { return r == OK || r == Halted }
-func (insert) allows(r Result) bool { return r != DropOrdered }
-func (call) allows(r Result) bool   { return r != Refused && r != Repeat }
+func (insert) allows(r Result) bool {
+	return r == OK || r == Failed || r == Refused || r == Repeat || r == Halted
+}
+func (call) allows(r Result) bool  { return r == OK || r == Failed || r == Halted || r == DropOrdered }
+func (write) allows(r Result) bool { return call{}.allows(r) || r == Fenced || r == NobodyWaits }
 
 type start struct{ local }
 
@@ -120,7 +125,7 @@ type (
 	}
 	// Produce gives a batch to the producer of the open SpanProduce. It fills Attempted.
 	Produce struct {
-		call
+		write
 		// Cause is why the batch goes to an on-error; nil for the workflow's producer.
 		Cause *Failure
 		Batch int
@@ -188,7 +193,7 @@ const (
 	BeforeRetry PauseKind = iota
 	// BeforeAttempt: a message that no on-error has taken goes through its steps again.
 	BeforeAttempt
-	// BeforeOffer: a split-off part is offered to the on-errors again. Operators are served meanwhile: their retries make room in the store.
+	// BeforeOffer: a failed part or message is offered to the on-errors again. Operators are served meanwhile: their retries make room in the store.
 	BeforeOffer
 	// BeforeReturn: the message goes back to a source that may deliver it again at once. A stop shortens this pause without halting.
 	BeforeReturn

@@ -130,7 +130,7 @@ func (m *Message) newPart(id string, f *Failure) *Message {
 	part := newMessage(m.policy, id, nil)
 	part.owned, part.parts, part.sizes = true, 1, []int{1}
 	part.step, part.next, part.forms = m.step, m.next, m.forms
-	part.separation = &separation{patient: m.order == nil && !m.isWaitedFor()}
+	part.separation = &separation{patient: m.isPatient()}
 	if m.exposure == MaybeSent || ports.IsPartlyDelivered(f.Err) {
 		part.expose(MaybeSent)
 	}
@@ -156,18 +156,12 @@ func (m *Message) inserted(e Event, f *Failure) {
 	m.separation.recorded = true
 	m.emit(RecordSplit{})
 	m.noteFailure(f)
-	m.offerPart(f, 0)
-}
-
-// offerPart offers a part to the on-errors until one takes it. It is not finished here: see finishParts.
-func (m *Message) offerPart(f *Failure, try int) {
-	m.divert(f, m.end, func(err error) {
-		if !m.separation.patient {
-			m.conclude(Outcome{Kind: Returned, Err: err})
-			return
-		}
-		m.await(Pause{Kind: BeforeOffer, Err: err, Try: try}, func(Event) { m.offerPart(f, try+1) })
-	})
+	// A part that an on-error takes is not finished here: see finishParts.
+	if m.separation.patient {
+		m.offerUntilTaken(f, m.end, 0)
+		return
+	}
+	m.divert(f, m.end, func(err error) { m.conclude(Outcome{Kind: Returned, Err: err}) })
 }
 
 // concludePart ends a part. One that nothing keeps returns into its parent, and so does one whose parent is dropped.

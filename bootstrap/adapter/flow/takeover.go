@@ -71,6 +71,20 @@ func RepairPart(part *Record, id PartID, parent *ports.Entry) (whole bool) {
 	return id.Step <= 1
 }
 
+// InsertionMark returns the mark that is in the mirror while a message from the failed-message store is written to it. That takes several
+// changes, and without the last one the entry looks like that of a message to replay. The mark is that of a trial, with the reason of the
+// failure as its text, so a master of an earlier version holds the message.
+func InsertionMark(failed *ports.Entry) ports.Entry {
+	return ports.Entry{Entry: cluster.Entry{MessageID: ports.TrialPrefix + failed.MessageID, State: cluster.EntryReceived, Payload: []byte(failed.Reason)}}
+}
+
+// IsHalfInserted reports whether a crash has interrupted the insertion of an entry. mark is the text of its trial mark, if it has one. Such
+// an entry may lack its step, and has to be released: the store that it came from still has the message.
+func IsHalfInserted(e *ports.Entry, mark string) bool {
+	_, inserting := ParseReason(mark)
+	return inserting && e.State != cluster.EntryHeld && !e.FinishedElsewhere
+}
+
 func noSuchStep(step string) string {
 	return fmt.Sprintf("the workflow has no service %q, which was the last to finish", step)
 }

@@ -25,12 +25,8 @@ func (w *world) excuseUnmirrored() {
 	w.crashed = false
 }
 
-// mayRepeat reports whether delivered parts of a message may be sent again by now: after a takeover, a stop or an operator's retry, and
-// after the store has refused the message of a workflow that cannot split off failed parts.
-func (w *world) mayRepeat(message string) bool {
-	failsWhole := w.original || strings.Contains(w.onError, "refuse")
-	return w.interrupted || w.operated[message] || failsWhole && w.failed[message]
-}
+// mayRepeat reports whether delivered parts of a message may be sent again by now: after a takeover, a stop or an operator's retry.
+func (w *world) mayRepeat(message string) bool { return w.interrupted || w.operated[message] }
 
 // check looks at a world that has settled.
 func (w *world) check() {

@@ -11,7 +11,6 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
-	"github.com/understudy-ha/understudy/cachesync/ledger"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
@@ -112,21 +111,22 @@ func (w *world) transferStranded(m *master) {
 	}
 }
 
-// addHeld commits a held entry in one batch, unless the mirror has the message or records it as done.
+// addHeld commits a held entry, unless the mirror has the message or records it as done.
 func (m *master) addHeld(e ports.Entry) (added bool) {
-	w := m.world
-	defer w.call(m, "adopt %s", e.MessageID)()
-	ops := []cluster.Op{{Kind: cluster.OpReceived, WorkflowID: e.WorkflowID, Payload: e.Payload, Receipt: e.Receipt}, {Kind: cluster.OpProducing}}
+	unlock := m.world.lock()
+	_, inFlight := m.world.mirror.table.Entry(e.MessageID)
+	if unlock(); inFlight {
+		return false
+	}
+	mark := flow.InsertionMark(&e)
+	m.SendReceived(m.ctx, mark)
+	e.State = cluster.EntryProducing
+	received := m.SendReceived(m.ctx, e)
 	if e.Step != "" {
-		ops = append(ops, cluster.Op{Kind: cluster.OpStepped, Step: e.Step})
+		m.send(cluster.Op{Kind: cluster.OpStepped, MessageID: e.MessageID, Step: e.Step})
 	}
-	for _, op := range append(ops, cluster.Op{Kind: cluster.OpHeld, Reason: e.Reason}) {
-		op.MessageID, op.Time = e.MessageID, time.Now().Truncate(time.Millisecond)
-		if verdict, _ := w.mirror.table.Decide(&op); verdict != ledger.Accept || m.dead {
-			return false
-		}
-		w.mirror.append(m.term, op)
-	}
-	w.mirror.committed = len(w.mirror.log)
-	return true
+	m.send(cluster.Op{Kind: cluster.OpHeld, MessageID: e.MessageID, Reason: e.Reason})
+	unmarked := m.Release(m.ctx, mark.MessageID)
+	done, err := received(m.ctx)
+	return !done && err == nil && unmarked == nil
 }

@@ -113,11 +113,6 @@ func (w *world) call(m *master, format string, args ...any) (unlock func()) {
 	}
 	w.calls++
 	if event := w.events[w.calls]; event != "" && !w.calm {
-		// After a blackout the master writes stored messages to the mirror, each as several changes that the real mirror sends in one
-		// batch. This model would cut them apart, and the next master would replay such a message from its first service.
-		if event == "crash" && len(w.mirror.lost) > 0 {
-			event = "handover"
-		}
 		w.logf(m, "EVENT %s", event)
 		if event == "crash" {
 			m.dead, w.crashed = true, true

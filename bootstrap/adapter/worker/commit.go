@@ -114,7 +114,16 @@ func (t *task) insert(e ports.Entry) flow.Event {
 	}
 	ctx, cancel := outlasting(l.ctx, l.term.Grace/4) // a write that was cut off could leave an entry that this node does not know of
 	defer cancel()
-	result := inserted(l.term.Writer(l.Workflow.Log).Insert(ctx, e, t.parent == nil))
+	writer := l.term.Writer(l.Workflow.Log)
+	var done bool
+	var err error
+	if t.retry != nil && t.retry.Was.StoreOnly && !l.term.Unmirrored { // a crash must not leave the entry without its step or its exposure
+		done, _, err = writer.InsertFailed(ctx, e)
+	}
+	if err == nil && !done {
+		done, err = writer.Insert(ctx, e, t.parent == nil)
+	}
+	result := inserted(done, err)
 	if result.Result == flow.Halted {
 		result.Err = cmp.Or(l.halted(), result.Err)
 	}

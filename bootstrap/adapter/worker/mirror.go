@@ -149,27 +149,18 @@ func (w Writer) Insert(ctx context.Context, e ports.Entry, replace bool) (done b
 	return done, err
 }
 
-// InsertFailed is Insert and HoldFailed for a message that only the store has. The hold travels with the entry: a takeover between them
-// would replay the message although no operator has asked for that.
+// InsertFailed is Insert and HoldFailed for a message that only the store has. After an error other than a refusal, the entry may be
+// incomplete, and its mark stays for the next master.
 func (w Writer) InsertFailed(ctx context.Context, e ports.Entry) (done, mirrored bool, err error) {
-	if introducer, able := w.mirror.(ports.Introducer); able && w.halted() == nil {
-		first := e
-		if first.State, first.Step = cluster.EntryReceived, ""; e.PossibleDuplicate {
-			first.State = cluster.EntryProducing
-		}
-		answer := introducer.Introduce(ctx, first)
-		var stepped error
-		if e.Step != "" {
-			stepped = w.mirror.Step(ctx, e.MessageID, e.Step, nil, false)
-		}
-		held := w.mirror.Hold(ctx, e.MessageID, e.Reason)
-		if done, err = answer(ctx); err == nil && (done || stepped == nil && held == nil) {
-			return done, !done, nil
-		}
+	mark := flow.InsertionMark(&e)
+	if _, err := w.Insert(ctx, mark, false); err != nil {
+		return false, false, err
 	}
-	if done, err = w.Insert(ctx, e, false); err != nil || done {
-		return done, false, err
+	if done, err = w.Insert(ctx, e, false); err == nil && !done {
+		mirrored, err = w.HoldFailed(ctx, e.MessageID, e.Reason)
 	}
-	mirrored, err = w.HoldFailed(ctx, e.MessageID, e.Reason)
-	return false, mirrored, err
+	if err == nil || errors.Is(err, ports.ErrRefused) {
+		err = cmp.Or(w.Release(ctx, mark.MessageID), err)
+	}
+	return done, mirrored, err
 }

@@ -25,7 +25,7 @@ func (t *task) pause(r flow.Pause) flow.Event {
 		completed = t.sleep(pause, l.receiving.Done(), nil)
 	case flow.BeforeOffer:
 		pause := outagePauses.After(r.Try)
-		l.Workflow.Log.Warn("no on-error takes a failed part; its message waits", "message-id", t.id, "error", r.Err, "pause", pause)
+		l.Workflow.Log.Warn("no on-error takes the failed parts of a message; the message waits", "message-id", t.id, "error", r.Err, "pause", pause)
 		w.triesAgain(r.Err, pause)
 		completed = t.sleep(pause, l.receiving.Done(), l.queue.injected)
 	case flow.BeforeReturn:

@@ -37,10 +37,21 @@ func (t *task) produce(r *flow.Produce) flow.Event {
 		e = t.interruptionOr(halted(l.stopping()))
 	case err != nil:
 		t.producer.Counts.Failed(err)
-		e = t.interruptionOr(failed(err))
+		e = t.interruptionOr(produceFailure(err))
 	}
 	e.Attempted = true
 	return e
+}
+
+// produceFailure classifies the error of a producer.
+func produceFailure(err error) flow.Event {
+	switch {
+	case errors.Is(err, ports.ErrFenced):
+		return flow.Event{Result: flow.Fenced, Err: err}
+	case errors.Is(err, ports.ErrNobodyWaits):
+		return flow.Event{Result: flow.NobodyWaits, Err: err}
+	}
+	return failed(err)
 }
 
 // label returns the batch of a produce with the metadata that the engine sets.
