@@ -155,7 +155,7 @@ func (k *link) conclude(o *offering, position cluster.Position) error {
 	}
 	o.found.Unknown = len(o.unknown)
 	if o.any() {
-		k.r.log.Warn("mirror: a node has come back that had finished messages by itself", "peer", k.peer, "position", position.String(),
+		k.r.log.Warn("mirror: a node has come back that had finished messages as a separate master", "peer", k.peer, "position", position.String(),
 			"inflight", len(o.found.InFlight), "twice", o.found.TwiceCount, "unknown", o.found.Unknown)
 	}
 	k.r.mu.Lock()

@@ -428,7 +428,7 @@ func (r *Replicator) logWaitingLocked(g *masterState) {
 		r.log.Warn("mirror: too few standbys are in sync, nothing is committed until there are more (cachesync.alone=wait)",
 			"term", g.term.String(), "want", r.config.MinInSync)
 	} else {
-		r.log.Info("mirror: there are enough standbys in sync, the work goes on", "term", g.term.String())
+		r.log.Info("mirror: there are enough standbys in sync, the work continues", "term", g.term.String())
 	}
 	r.publishLocked()
 }

@@ -88,7 +88,7 @@ func (s *FileStore) Load() (Saved, error) {
 		return Saved{}, err
 	}
 	if err := s.loadJSON("boots", &saved.Boots, "delete it; recordings of the earlier lives of other nodes are then"+
-		" believed until the nodes themselves are heard"); err != nil {
+		" believed until the nodes themselves respond"); err != nil {
 		return Saved{}, err
 	}
 	if data, err := os.ReadFile(s.path("nodes")); err == nil {

@@ -191,7 +191,7 @@ func TestLateSkip(t *testing.T) {
 			t.Errorf("it answers again: %v, %v", m.meta, err)
 		}
 		for i, want := range []string{
-			"messages go on without it (late: skip): agent talker did not answer within 100ms ahead of service s",
+			"messages continue without it (late: skip): agent talker did not answer within 100ms ahead of service s",
 			"left alone for 1s; 3 messages", "left alone for 1s; 51 messages", "it answers again; 100 messages went on without it",
 		} {
 			if i >= len(said) || !strings.Contains(said[i], want) {

@@ -51,7 +51,7 @@ func (t *trouble) another(err error) error {
 		t.until = time.Now().Add(leaveAlone)
 	}
 	if t.inARow == 1 {
-		return fmt.Errorf("messages go on without it (late: skip): %w", err)
+		return fmt.Errorf("messages continue without it (late: skip): %w", err)
 	}
 	if t.inARow >= patienceWithAgent {
 		return fmt.Errorf("it is left alone for %s; %d messages went on without it so far: %w", leaveAlone, t.skipped, err)

@@ -240,7 +240,7 @@ func (a *Adapter) stopLocked(ctx context.Context) error {
 // logUnclosed logs the error of components that did not close properly. No work is under way in them any more.
 func (a *Adapter) logUnclosed(err error) {
 	if err != nil {
-		a.log.Warn("a component did not close properly; its work is at rest, and the stop goes on", "error", err)
+		a.log.Warn("a component did not close properly; its work has stopped, and the shutdown continues", "error", err)
 	}
 }
 

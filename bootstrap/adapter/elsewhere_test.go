@@ -55,7 +55,7 @@ func TestFinishedElsewhere(t *testing.T) {
 		if s := a.Status().Workflows[0]; s.Held != 0 || s.Stored != 0 || len(w.failed.items) != 0 || w.done[mark] {
 			t.Errorf("%+v, %v", s, w.failed.items)
 		}
-		if log := w.logged(); strings.Count(log, "another node had finished it by itself") != 5 || !strings.Contains(log, "finished-by=b") {
+		if log := w.logged(); strings.Count(log, "another node had finished it independently") != 5 || !strings.Contains(log, "finished-by=b") {
 			t.Error(log)
 		}
 		stop(t, a)

@@ -259,7 +259,7 @@ func TestReleaseRefuses(t *testing.T) {
 		if outcome, err := a.Release(t.Context(), "b", 0, "me"); err != nil || outcome.State != adapter.RetryUnderWay {
 			t.Errorf("%+v, %v", outcome, err)
 		}
-		refused("b", "not on hold: it goes on when a worker is free")
+		refused("b", "not on hold: it continues when a worker is free")
 		refused("a", "not on hold: working")
 		close(stile.open)
 		synctest.Wait()

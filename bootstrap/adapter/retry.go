@@ -15,7 +15,7 @@ import (
 )
 
 // ErrNotRunning is returned by operations that need running workflows.
-var ErrNotRunning = errors.New("the workflows do not run on this node: only the master's can be told what to do")
+var ErrNotRunning = errors.New("the workflows do not run on this node: run the command on the master")
 
 // RetryState is what has become of a message that was tried again.
 type RetryState string
@@ -223,7 +223,7 @@ func (r *run) prepareRetry(ctx context.Context, m reserved) (*worker.Loop, *work
 	// The mirror has the entry as held, so the next produce has to be recorded again.
 	record.State, record.PossibleDuplicate = cluster.EntryHeld, record.PossibleDuplicate || flow.MayBeSent(&m.Entry.Entry)
 	if _, known := l.Workflow.Policy.After(record.Step); !known {
-		return nil, nil, fmt.Errorf("workflow %s has no service %q, after which the message would go on: give the service its id back, "+
+		return nil, nil, fmt.Errorf("workflow %s has no service %q, after which the message would continue: give the service its id back, "+
 			"or drop the message", m.WorkflowID, record.Step)
 	}
 	return l, retry, nil
@@ -275,9 +275,9 @@ func (a *Adapter) notHeld(id string) error {
 	}
 	switch f.Activity {
 	case ActivityStopped:
-		return fmt.Errorf("message %s is not on hold: it goes on when workflow %s is started", id, f.Workflow)
+		return fmt.Errorf("message %s is not on hold: it continues when workflow %s is started", id, f.Workflow)
 	case ActivityQueued:
-		return fmt.Errorf("message %s is not on hold: it goes on when a worker is free", id)
+		return fmt.Errorf("message %s is not on hold: it continues when a worker is free", id)
 	}
 	return fmt.Errorf("message %s is not on hold: %s", id, f.Activity)
 }

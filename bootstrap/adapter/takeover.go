@@ -163,7 +163,7 @@ func (r *run) enact(ctx context.Context, d decision) error {
 	log := r.Log.With("workflow", record.WorkflowID)
 	switch d.verdict {
 	case flow.Conclude:
-		log.Warn("a message in flight is done: another node had finished it by itself", "message-id", id, "step", record.Step,
+		log.Warn("a message in flight is done: another node had finished it independently", "message-id", id, "step", record.Step,
 			"possible-duplicate", record.PossibleDuplicate)
 		_, err := r.Writer(log).Done(ctx, id)
 		return err

@@ -171,7 +171,7 @@ func fullStatus() *controlv1.StatusResponse {
 		},
 		Plugins: []*controlv1.PluginStatus{{
 			Name: "failover", Version: "1.2", State: "running", Pid: 9, Protocol: 1, Restarts: 1, Checksum: "0123456789abcdef",
-			LastError: "it ended by itself: killed\nthe last it wrote: {}",
+			LastError: "it exited unexpectedly: killed\nthe last it wrote: {}",
 		}},
 		Warnings: []string{"failover.key.file is not set"},
 	}
@@ -182,11 +182,11 @@ func TestStatusCommand(t *testing.T) {
 	ask := node.serve(t)
 	const top = `node  a  (cluster orders, pid 4711, up 1m0s, version 1.2)
 
-NODE  ROLE     HEALTH            MIRROR     VERSION  SINCE
-a     master   works             leads      1.2      TIME
-b     standby  ready             in sync    -        -
-c     standby  CANNOT LEAD       connected  -        -
-w     witness  NOT HEARD for 9s  -          -        -
+NODE  ROLE     HEALTH              MIRROR     VERSION  SINCE
+a     master   works               leads      1.2      TIME
+b     standby  ready               in sync    -        -
+c     standby  CANNOT LEAD         connected  -        -
+w     witness  UNREACHABLE for 9s  -          -        -
 
 role     master, term 7:a, for 1.5s
 why      promoted
@@ -194,7 +194,7 @@ phase    running
 gate     open, valid for 4.2s
 stalls   2: this process did not run when it should have
 PAUSED   NOBODY IS PROMOTED, whatever happens; paused by c; bootstrap resume ends it
-         w HAS NOT CONFIRMED IT, and may promote itself: not heard for 9s
+         w HAS NOT CONFIRMED IT, and may promote itself: unreachable for 9s
 quorum   3 voters (a, b, w), 2 are needed
 lease    a majority has given it for another 3.9s
 vote     withheld: it is young
@@ -206,7 +206,7 @@ mirror   leads, standbys in sync: 1, all committed, index 0
          defaults are taken from config/ehcache.xml
 warning  failover.key.file is not set
 c cannot lead: adapter.yaml:3: no such component
-! one way: a hears c, but c does not hear a
+! one way: a receives from c, but c does not receive from a
 `
 	const details = `
 role      master, term 7:a, for 1.5s
@@ -215,7 +215,7 @@ phase     running
 gate      open, valid for 4.2s
 stalls    2: this process did not run when it should have
 PAUSED    NOBODY IS PROMOTED, whatever happens; paused by c; bootstrap resume ends it
-          w HAS NOT CONFIRMED IT, and may promote itself: not heard for 9s
+          w HAS NOT CONFIRMED IT, and may promote itself: unreachable for 9s
 quorum    3 voters (a, b, w), 2 are needed
 lease     a majority has given it for another 3.9s
 vote      withheld: it is young
@@ -231,21 +231,21 @@ mirror    leads, standbys in sync: 1, all committed, index 0
           defaults are taken from config/ehcache.xml
 warning   failover.key.file is not set
 
-PEER  ROLE                    HEARD      PRIORITY  MIRROR     ACKNOWLEDGED
-b     standby                 300ms ago  5         in sync    0s ago
-c     standby (cannot lead)   400ms ago  0         connected  -
-w     NOT HEARD, was witness  9s ago     0         -          -
+PEER  ROLE                      SEEN       PRIORITY  MIRROR     ACKNOWLEDGED
+b     standby                   300ms ago  5         in sync    0s ago
+c     standby (cannot lead)     400ms ago  0         connected  -
+w     UNREACHABLE, was witness  9s ago     0         -          -
 c cannot lead: adapter.yaml:3: no such component
 
-HEARS  a      b      c        w
+LINKS  a      b      c        w
 a      .      300ms  400ms !  -
 b      400ms  .      -        500ms
 c      -      -      .        -
 w      ?      ?      ?        .
-! one way: a hears c, but c does not hear a
+! one way: a receives from c, but c does not receive from a
 
 PLUGIN    VERSION  STATE    PID  PROTOCOL  RESTARTS  CHECKSUM      LAST ERROR
-failover  1.2      running  9    1         1         0123456789ab  it ended by itself: killed
+failover  1.2      running  9    1         1         0123456789ab  it exited unexpectedly: killed
 `
 	for want, args := range map[string][]string{top: {"status"}, details: {"status", "-v"}} {
 		code, out, errs := ask(args...)
@@ -279,12 +279,12 @@ func TestNodeRows(t *testing.T) {
 				Peers:  []*failoverv1.PeerStatus{{NodeId: "b", Role: master}, {NodeId: "d", Role: standby, Observer: true}, {NodeId: "e", Role: standby, Witness: true}},
 			},
 		}, []nodeRow{
-			{"a", "-", "NOT HEARD yet", "-", "-", "-"}, {"b", "master", "leads", "leads", "-", "-"}, {"c", "standby", "ready", "in sync", "2", clock(now.Add(-time.Minute))},
+			{"a", "-", "UNREACHABLE so far", "-", "-", "-"}, {"b", "master", "leads", "leads", "-", "-"}, {"c", "standby", "ready", "in sync", "2", clock(now.Add(-time.Minute))},
 			{"d", "standby", "observes", "-", "-", "-"}, {"e", "witness", "votes", "-", "-", "-"},
 		}},
 		{&controlv1.StatusResponse{NodeId: "a", Alone: true, GateOpen: true, PatienceNanos: 5_000 * ms, Election: &failoverv1.StatusResponse{
 			Peers: []*failoverv1.PeerStatus{{NodeId: "b", Role: master, AgeNanos: 9_000 * ms}},
-		}}, []nodeRow{{"a", "-", "works", "-", "-", "-"}, {"b", "was master", "NOT HEARD for 9s", "-", "-", "-"}}},
+		}}, []nodeRow{{"a", "-", "works", "-", "-", "-"}, {"b", "was master", "UNREACHABLE for 9s", "-", "-", "-"}}},
 		{&controlv1.StatusResponse{ // A master that is silent, and one that another node has replaced.
 			NodeId: "a", Role: standby, CanLead: true, DelayNanos: 1000 * ms, PatienceNanos: 5000 * ms, Election: &failoverv1.StatusResponse{Peers: []*failoverv1.PeerStatus{
 				{NodeId: "b", Role: master, AgeNanos: 2600 * ms}, {NodeId: "c", Role: master, AgeNanos: 800 * ms, Replaced: true},
@@ -413,7 +413,7 @@ func TestPauseCommands(t *testing.T) {
 	}
 	node.overruled = false
 	node.unconfirmed = []*failoverv1.HeardAge{{NodeId: "c", AgeNanos: 12_000 * ms}, {NodeId: "d", AgeNanos: 300 * ms}}
-	const missing = "bootstrap: c has not confirmed it: not heard for 12s\n  d has not confirmed it: last heard 300ms ago\n"
+	const missing = "bootstrap: c has not confirmed it: unreachable for 12s\n  d has not confirmed it: last seen 300ms ago\n"
 	for command, want := range map[string]string{"pause": "may still promote itself", "resume": "stays paused"} {
 		code, out, errs := ask(command, "-o", "json")
 		if code != exitError || !strings.HasPrefix(errs, missing) || !strings.Contains(errs, want) {
@@ -436,8 +436,8 @@ func TestMembersCommands(t *testing.T) {
 	node := &fakeNode{status: fullStatus(), voters: []string{"a", "b", "d"}}
 	ask := node.serve(t)
 	_, out, _ := ask("members", "list")
-	const want = "NODE  VOTES  ROLE                    HEARD\na     yes    master                  this node\nb     yes    standby                 300ms ago\n" +
-		"w     yes    NOT HEARD, was witness  9s ago\nc     no     standby (cannot lead)   400ms ago\n"
+	const want = "NODE  VOTES  ROLE                      SEEN\na     yes    master                    this node\nb     yes    standby                   300ms ago\n" +
+		"w     yes    UNREACHABLE, was witness  9s ago\nc     no     standby (cannot lead)     400ms ago\n"
 	if out != want {
 		t.Errorf("%s\nwant\n%s", out, want)
 	}

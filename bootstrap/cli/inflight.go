@@ -111,7 +111,7 @@ func inflightSource(list *controlv1.ListInflightResponse) string {
 	case list.MasterId == list.NodeId:
 		return fmt.Sprintf("node %s, which leads, and is just beginning or finishing its work; %s", list.NodeId, mirror)
 	case list.MasterId != "":
-		return fmt.Sprintf("node %s, which does not work: this is what its mirror has, %s knows more; %s", list.NodeId, list.MasterId, mirror)
+		return fmt.Sprintf("node %s, which does not work: this is what its mirror has, %s has the details; %s", list.NodeId, list.MasterId, mirror)
 	}
 	return fmt.Sprintf("node %s, which does not work: this is what its mirror has; %s", list.NodeId, mirror)
 }
@@ -339,7 +339,7 @@ func printDrop(w io.Writer, output outputFlag, id string, r *controlv1.DropInfli
 	}
 	switch {
 	case !r.Dropped:
-		return fmt.Errorf("message %s: its worker has not let go of it yet; it is dropped when it does, unless this node stops to lead before", shownID(id))
+		return fmt.Errorf("message %s: its worker has not released it yet; it is dropped when it does, unless this node steps down first", shownID(id))
 	case output.json():
 		return nil
 	case r.PossibleDuplicate:

@@ -83,7 +83,7 @@ func TestInflightList(t *testing.T) {
 		t.Errorf("%v: %s", err, out)
 	}
 	for want, list := range map[string]*controlv1.ListInflightResponse{
-		"node a, which does not work: this is what its mirror has, b knows more; its mirror is at index 0, NOT in sync\n" +
+		"node a, which does not work: this is what its mirror has, b has the details; its mirror is at index 0, NOT in sync\n" +
 			"its mirror has no message, but lacks what is new; the master has them, and that is b; run there: bootstrap inflight list\n": {NodeId: "a", MasterId: "b", Mirror: true},
 		"node a, which does not work: this is what its mirror has; its mirror is at index 0, in sync\n": {NodeId: "a", Mirror: true, InSync: true},
 		"node a, which leads, and is just beginning or finishing its work; its mirror is at index 0, in sync\nno message is in flight\n": {
@@ -175,7 +175,7 @@ func TestInflightReleaseAndDrop(t *testing.T) {
 		t.Error(out)
 	}
 	n.drop = &controlv1.DropInflightResponse{}
-	if code, _, errs = ask("inflight", "drop", "m1"); code != exitError || !strings.Contains(errs, "its worker has not let go of it yet") {
+	if code, _, errs = ask("inflight", "drop", "m1"); code != exitError || !strings.Contains(errs, "its worker has not released it yet") {
 		t.Errorf("exit code %d, %s", code, errs)
 	}
 

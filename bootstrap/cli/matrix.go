@@ -79,7 +79,7 @@ func printMatrix(w io.Writer, s *controlv1.StatusResponse, verbose bool) {
 		table = io.Discard
 	}
 	t := tabwriter.NewWriter(table, 0, 0, 2, ' ', 0)
-	fmt.Fprint(t, "\nHEARS")
+	fmt.Fprint(t, "\nLINKS")
 	for _, id := range ids {
 		fmt.Fprintf(t, "\t%s", id)
 	}
@@ -90,7 +90,7 @@ func printMatrix(w io.Writer, s *controlv1.StatusResponse, verbose bool) {
 		for _, b := range ids {
 			fmt.Fprintf(t, "\t%s", h.cell(a, b))
 			if a != b && h.oneWay(a, b) {
-				oneWay = append(oneWay, fmt.Sprintf("%s hears %s, but %s does not hear %s", a, b, b, a))
+				oneWay = append(oneWay, fmt.Sprintf("%s receives from %s, but %s does not receive from %s", a, b, b, a))
 			}
 		}
 		fmt.Fprintln(t)

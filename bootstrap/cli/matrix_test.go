@@ -12,9 +12,9 @@ import (
 // Elsewhere a node that says it hears nobody is.
 func TestMatrixOfSilentPeers(t *testing.T) {
 	for transport, want := range map[string]string{
-		"interlok, multicast 224.0.0.4:4446 on lo": "\nHEARS  a  b      c\na      .  300ms  400ms\nb      ?  .      ?\nc      ?  ?      .\n",
-		"multicast 230.0.0.1:2710 on lo": "\nHEARS  a  b        c\na      .  300ms !  400ms !\nb      -  .        -\nc      -  -        .\n" +
-			"! one way: a hears b, but b does not hear a\n! one way: a hears c, but c does not hear a\n",
+		"interlok, multicast 224.0.0.4:4446 on lo": "\nLINKS  a  b      c\na      .  300ms  400ms\nb      ?  .      ?\nc      ?  ?      .\n",
+		"multicast 230.0.0.1:2710 on lo": "\nLINKS  a  b        c\na      .  300ms !  400ms !\nb      -  .        -\nc      -  -        .\n" +
+			"! one way: a receives from b, but b does not receive from a\n! one way: a receives from c, but c does not receive from a\n",
 	} {
 		var out strings.Builder
 		printMatrix(&out, &controlv1.StatusResponse{NodeId: "a", PatienceNanos: 5000 * ms, Election: &failoverv1.StatusResponse{

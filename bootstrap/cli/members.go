@@ -126,7 +126,7 @@ func printMembers(w io.Writer, s *controlv1.StatusResponse) error {
 		ids = append(ids, s.NodeId)
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "NODE\tVOTES\tROLE\tHEARD")
+	fmt.Fprintln(t, "NODE\tVOTES\tROLE\tSEEN")
 	for _, id := range ids {
 		votes, role, heard := "no", "unknown", "never"
 		if slices.Contains(quorum.Voters, id) && quorum.Abstaining[id] == "" {

@@ -89,9 +89,9 @@ func unconfirmed(r *controlv1.PauseResponse, patience int64) error {
 
 func lastHeard(heard *failoverv1.HeardAge, patience int64) string {
 	if control.HeardLately(heard.AgeNanos, patience) {
-		return "last heard " + node.Age(heard.AgeNanos) + " ago"
+		return "last seen " + node.Age(heard.AgeNanos) + " ago"
 	}
-	return "not heard for " + node.Age(heard.AgeNanos)
+	return "unreachable for " + node.Age(heard.AgeNanos)
 }
 
 func printPause(w io.Writer, r *controlv1.PauseResponse) error {

@@ -80,7 +80,7 @@ func stillRestarting(ctx context.Context, dataDir func() (string, error), name s
 	}
 	for _, p := range s.Plugins {
 		if p.Name == name {
-			return fmt.Errorf("the restart of %s has not come to an end within %s, and goes on; it is %s for %s, pid %s; bootstrap plugins shows "+
+			return fmt.Errorf("the restart of %s has not finished within %s, and continues; it is %s for %s, pid %s; bootstrap plugins shows "+
 				"when that changes", name, late.after, p.State, node.Age(p.StateNanos), cell(number(int64(p.Pid))))
 		}
 	}
@@ -104,7 +104,7 @@ func printPluginTable(w io.Writer, s *controlv1.StatusResponse) error {
 	}
 	for _, p := range s.Plugins {
 		if p.Replaced {
-			fmt.Fprintf(w, "%s: the file in lib is another one than that which runs; bootstrap plugins restart %s\n", p.Name, p.Name)
+			fmt.Fprintf(w, "%s: the file in lib differs from the running plugin; bootstrap plugins restart %s\n", p.Name, p.Name)
 		}
 		if p.State == "given up" {
 			fmt.Fprintf(w, "%s: it is not started any more; bootstrap plugins restart %s\n", p.Name, p.Name)

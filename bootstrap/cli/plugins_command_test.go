@@ -35,7 +35,7 @@ func TestPluginsCommand(t *testing.T) {
 		},
 		{
 			Name: "slow", Version: "3", Protocol: 1, Services: []string{"agent"}, State: "running", StateNanos: 5 * ms, Restarts: 2, Pid: 4712,
-			RssBytes: 10<<20 + 1<<19, Replaced: true, LastError: "plugin slow ended by itself: exit status 3\nlast words",
+			RssBytes: 10<<20 + 1<<19, Replaced: true, LastError: "plugin slow exited unexpectedly: exit status 3\nlast words",
 		},
 		{Name: "gone", State: "given up"},
 		{Name: "audit", Services: []string{"agent"}, State: "not answering", StateNanos: 90_000 * ms, Pid: 7, Checksum: "d"},
@@ -49,9 +49,9 @@ slow       3        1         agent           -             running        5ms  
 gone       -        -         -               -             given up       0s     0         -     -
 audit      -        -         agent           d             not answering  1m30s  0         7     -
 cachesync  -        -         cachesync       e             not answering  7s     0         8     -
-slow: the file in lib is another one than that which runs; bootstrap plugins restart slow
+slow: the file in lib differs from the running plugin; bootstrap plugins restart slow
 slow: not verified (plugin.checksums, and lib/SHA256SUMS)
-slow: last error: plugin slow ended by itself: exit status 3
+slow: last error: plugin slow exited unexpectedly: exit status 3
   last words
 gone: it is not started any more; bootstrap plugins restart gone
 audit: it has not answered for 1m30s at least; if it stays like that: bootstrap plugins restart audit
@@ -72,7 +72,7 @@ cachesync: it has not answered for 7s at least; if it stays like that: bootstrap
 		t.Error(out)
 	}
 	code, _, errs = ask("plugins", "restart", "gone", "--force", "--timeout", "10ms")
-	if code != exitError || !strings.Contains(errs, "the restart of gone has not come to an end within 10ms, and goes on; it is given up for 0s, pid -;") {
+	if code != exitError || !strings.Contains(errs, "the restart of gone has not finished within 10ms, and continues; it is given up for 0s, pid -;") {
 		t.Errorf("exit code %d, %s", code, errs)
 	}
 	if code, _, errs = ask("plugins", "restart"); code != exitUsage {

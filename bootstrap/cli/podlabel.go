@@ -24,7 +24,7 @@ func (p Process) newPodLabelCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "pod-label ROLE", Short: "label this Kubernetes pod with the role of its node", Args: usageArgs(cobra.MinimumNArgs(1)),
 		Long: "Made for hooks.on.role=" + p.Name + " pod-label, which adds the role, the term and the master. A Service that selects the label\n" +
-			roleLabel + "=master follows the master. The pod of a master takes the label from the one before it, whose machine may be lost. The\n" +
+			roleLabel + "=master follows the master. The pod of a master removes the label from the previous master's pod, whose machine may be lost. The\n" +
 			"service account has to be allowed to get, list and patch pods. POD_NAME names the pod if its host name does not.",
 		ValidArgs: []string{"master", "standby", "stopped"},
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -33,7 +33,7 @@ func TestServersHoldTheRole(t *testing.T) {
 			t.Errorf("it does not say %q:\n%s", want, sound)
 		}
 	}
-	for _, never := range []string{"failover.", "one way", "HEARS", "CANNOT LEAD"} {
+	for _, never := range []string{"failover.", "one way", "LINKS", "CANNOT LEAD"} {
 		if strings.Contains(sound, never) {
 			t.Errorf("it says %q:\n%s", never, sound)
 		}

@@ -377,7 +377,7 @@ func printWorkflows(w io.Writer, workflows []*controlv1.WorkflowStatus) error {
 			fmt.Fprintf(w, "%s/%s WAITS: its %s has no connection since %s: %s\n", f.Channel, f.Id, u.Step, since(u.SinceUnixNano), u.Error)
 		}
 		if f.EndedUnixNano != 0 {
-			fmt.Fprintf(w, "%s/%s has ENDED at %s: its consumer will give no more; bootstrap workflow stop and start restart it\n",
+			fmt.Fprintf(w, "%s/%s has ENDED at %s: its consumer has no more input; bootstrap workflow stop and start restart it\n",
 				f.Channel, f.Id, since(f.EndedUnixNano))
 		}
 	}
@@ -414,7 +414,7 @@ func accountText(a *controlv1.Account) string {
 }
 
 // notHeard is put before the role of a peer that has been silent for too long.
-const notHeard = "NOT HEARD, was "
+const notHeard = "UNREACHABLE, was "
 
 // peerRole is a peer's role, with what keeps it from leading.
 func peerRole(p *failoverv1.PeerStatus) string {
@@ -481,7 +481,7 @@ func printPeerTable(w io.Writer, s *controlv1.StatusResponse) {
 	}
 	slices.Sort(ids)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "\nPEER\tROLE\tHEARD\tPRIORITY\tMIRROR\tACKNOWLEDGED")
+	fmt.Fprintln(t, "\nPEER\tROLE\tSEEN\tPRIORITY\tMIRROR\tACKNOWLEDGED")
 	for _, id := range slices.Compact(ids) {
 		role, ago, priority, acknowledged := "-", "-", "-", "-"
 		if p := heard[id]; p != nil {

@@ -55,7 +55,7 @@ func mirrorPart(m *cachesyncv1.StatusResponse) string {
 		}
 		return part
 	case m.MasterId == "":
-		return "follows nobody"
+		return "follows no master"
 	}
 	part := "follows " + m.MasterId
 	if m.BehindEntries != nil {
@@ -65,7 +65,7 @@ func mirrorPart(m *cachesyncv1.StatusResponse) string {
 		}
 	}
 	if m.HeardNanos != nil {
-		part += ", heard " + node.Age(m.GetHeardNanos()) + " ago"
+		part += ", seen " + node.Age(m.GetHeardNanos()) + " ago"
 	}
 	return part
 }

@@ -46,7 +46,7 @@ func TestMirrorStatus(t *testing.T) {
 	}
 	out := print(standbyStatus())
 	for _, want := range []string{
-		"mirror  follows b, 2 behind, heard 12ms ago, in sync, index 118 of term 7:b\n",
+		"mirror  follows b, 2 behind, seen 12ms ago, in sync, index 118 of term 7:b\n",
 		"4 in flight (4096 bytes), 9 ids remembered, at 127.0.0.1:1\n", "in-sync set a, b, c (version 3 of term 7:b)\n",
 		"leads", "in sync, 20 behind", "not connected",
 	} {
@@ -60,7 +60,7 @@ func TestMirrorStatus(t *testing.T) {
 		"leads, and WAITS: too few standbys are in sync, not all committed yet, index 0":   {Leading: true, Alone: true, Waiting: true},
 		"leads, standbys in sync: 1, FEWER than 2 (cachesync.min.insync), all committed":   {Leading: true, InSync: true, InSyncStandbys: 1, MinInSyncStandbys: 2},
 		"leads, standbys in sync: 1, not waited for (cachesync.mode=async), all committed": {Leading: true, InSync: true, InSyncStandbys: 1, MinInSyncStandbys: 1, Async: true},
-		"follows nobody, NOT in sync, index 0":                                             {},
+		"follows no master, NOT in sync, index 0":                                          {},
 	} {
 		if out := print(&controlv1.StatusResponse{Mirror: &cachesyncv1.StatusResponse{State: state}}); !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)

@@ -31,7 +31,7 @@ func nodeTone(title, value string) tone {
 	switch {
 	case title != "HEALTH" && title != "MIRROR":
 		return normal
-	case strings.Contains(value, "NOT") || value == "LEASE LAPSED":
+	case strings.Contains(value, "NOT") || strings.HasPrefix(value, "UNREACHABLE") || value == "LEASE LAPSED":
 		return bad
 	case strings.HasPrefix(value, silent):
 		return warn
@@ -61,7 +61,7 @@ func nodeRows(s *controlv1.StatusResponse, now time.Time) []nodeRow {
 	}
 	for _, voter := range s.GetElection().GetQuorum().GetVoters() {
 		if !slices.ContainsFunc(list, func(n nodeRow) bool { return n.id == voter }) {
-			list = append(list, nodeRow{voter, "-", "NOT HEARD yet", cell(mirrors[voter]), "-", "-"})
+			list = append(list, nodeRow{voter, "-", "UNREACHABLE so far", cell(mirrors[voter]), "-", "-"})
 		}
 	}
 	slices.SortFunc(list, func(a, b nodeRow) int { return cmp.Compare(a.id, b.id) })
@@ -127,7 +127,7 @@ func peerHealth(p *failoverv1.PeerStatus, s *controlv1.StatusResponse) string {
 	case p.Left:
 		return "stopped"
 	case !control.HeardLately(p.AgeNanos, s.PatienceNanos):
-		return "NOT HEARD for " + node.Age(p.AgeNanos)
+		return "UNREACHABLE for " + node.Age(p.AgeNanos)
 	case p.Replaced, p.Role == failoverv1.Role_ROLE_MASTER && s.PatienceNanos > 0 && p.AgeNanos > max(s.PatienceNanos/2, 2*s.DelayNanos):
 		return silent + node.Age(p.AgeNanos)
 	case p.Role == failoverv1.Role_ROLE_MASTER:

@@ -19,7 +19,7 @@ func newWorkflowCommand(dataDir func() (string, error)) *cobra.Command {
 	workflow := &cobra.Command{
 		Use:   "workflow",
 		Short: "list, start and stop workflows",
-		Long: "Lists the workflows, and starts and stops them on the running master, one or all of a channel. What is stopped stays so until\n" +
+		Long: "Lists the workflows, and starts and stops them on the running master, one or all of a channel. A workflow stays stopped until\n" +
 			"it is started, whichever node leads by then; without cachesync, until this term ends.",
 		Args: cobra.ArbitraryArgs, // no subcommand, or a misspelt one
 		RunE: func(*cobra.Command, []string) error {

@@ -26,7 +26,7 @@ func TestEndedWorkflow(t *testing.T) {
 	}}}).serve(t)
 	for _, command := range [][]string{{"status"}, {"workflow", "list"}} {
 		_, out, errs := ask(command...)
-		if want := "files/tail has ENDED at " + clock(ended) + ": its consumer will give no more; "; !strings.Contains(out, want) {
+		if want := "files/tail has ENDED at " + clock(ended) + ": its consumer has no more input; "; !strings.Contains(out, want) {
 			t.Errorf("%v does not say %q: %s%s", command, want, out, errs)
 		}
 	}

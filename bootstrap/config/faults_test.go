@@ -138,7 +138,7 @@ func TestFaults(t *testing.T) {
 			at + `failover.tcp.peers: "a:1,b:2" is not a peer; want host:port;host:port, and an IPv6 address in brackets, [fd00::7]:2710`,
 		}},
 		{"votes in an Interlok cluster", props("failover.wire=interlok", "failover.members=3"), config.Options{}, []string{
-			at + `failover.wire: an Interlok cluster knows no votes; leave failover.members out`,
+			at + `failover.wire: an Interlok cluster has no voting; leave failover.members out`,
 		}},
 		{"two positions", props("failover.slave.position=1", "failover.secondary.position=2"), config.Options{}, []string{
 			`bootstrap.properties:2: failover.secondary.position: "2" here, but failover.slave.position, which means the same, is "1" (bootstrap.properties:1); keep one of them`,

@@ -181,7 +181,7 @@ func (l *loader) checkInterlokTimes(times Interlok) {
 	switch {
 	case most < least:
 		l.faultTime(pingIntervalKey, instanceTimeoutKey, "a ping every %s is too seldom: a Java member that has just started leads when it has "+
-			"heard none for %s; want at most 5 on all members", times.Interval, interlokListen+interlokPoll)
+			"received none for %s; want at most 5 on all members", times.Interval, interlokListen+interlokPoll)
 	case times.Timeout < least:
 		l.faultTime(instanceTimeoutKey, pingIntervalKey, "a timeout of %s is too short for a ping every %s: one lost ping would make a second "+
 			"primary; want at least %s on all members, Java's too", times.Timeout, times.Interval, least)
@@ -227,14 +227,14 @@ func (l *loader) checkInterlokNames() {
 // checkPromises refuses settings whose promise an Interlok cluster cannot keep.
 func (l *loader) checkPromises() {
 	if l.config.FailoverMembers > 0 {
-		l.faultIn(l.config.settings[wireKey], wireKey, "an Interlok cluster knows no votes; leave failover.members out")
+		l.faultIn(l.config.settings[wireKey], wireKey, "an Interlok cluster has no voting; leave failover.members out")
 	}
 	if l.config.Witness {
 		at, key := l.config.settings[wireKey], wireKey
 		if s, given := l.given(witnessKey); given {
 			at, key = s, witnessKey
 		}
-		l.faultIn(at, key, "an Interlok cluster knows no votes, so this node cannot be its witness; give it an adapter, or leave it out")
+		l.faultIn(at, key, "an Interlok cluster has no voting, so this node cannot be its witness; give it an adapter, or leave it out")
 	}
 	if s, given := l.given(uncleanKey); given && s.value == string(ToggleOff) {
 		l.faultIn(s, uncleanKey, "cannot be promised: in an Interlok cluster the positions decide who leads, the mirror is not asked; leave it out")
@@ -246,14 +246,14 @@ func (l *loader) checkPromises() {
 func unheard() []struct{ key, nothing, reason string } {
 	const (
 		silence  = "nothing but silence counts in an Interlok cluster"
-		sticky   = "nobody can take the role from a healthy primary of an Interlok cluster"
-		noQuorum = "an Interlok cluster knows no votes"
+		sticky   = "no node can take the role from a healthy primary of an Interlok cluster"
+		noQuorum = "an Interlok cluster has no voting"
 	)
 	return []struct{ key, nothing, reason string }{
 		{"failover.retries", "", instanceTimeoutKey + " is how long a member may be silent; failover.delay is how often the host reports"},
 		{evidenceKey, string(ToggleOff), silence},
 		{"failover.liveness.listen", "", silence},
-		{priorityKey, "0", "an Interlok cluster knows positions only; " + positionKey + " counts"},
+		{priorityKey, "0", "an Interlok cluster uses only positions; " + positionKey + " counts"},
 		{"failover.preempt", string(ToggleOff), sticky},
 		{"failover.preempt.delay", "", sticky},
 		{witnessKey, "", noQuorum},

@@ -79,13 +79,13 @@ func TestInterlokFaults(t *testing.T) {
 		want    []string
 	}{
 		{"voters", []string{"", "failover.wire=interlok", "failover.members=3"}, config.Options{}, []string{
-			at + `failover.wire: an Interlok cluster knows no votes; leave failover.members out`,
+			at + `failover.wire: an Interlok cluster has no voting; leave failover.members out`,
 		}},
 		{"its witness", []string{"failover.wire=interlok", "failover.witness=w", "node.id=w"}, config.Options{}, []string{
-			at + `failover.witness: an Interlok cluster knows no votes, so this node cannot be its witness; give it an adapter, or leave it out`,
+			at + `failover.witness: an Interlok cluster has no voting, so this node cannot be its witness; give it an adapter, or leave it out`,
 		}},
 		{"started as a witness", []string{"", "failover.wire=interlok"}, config.Options{Witness: true}, []string{
-			at + `failover.wire: an Interlok cluster knows no votes, so this node cannot be its witness; give it an adapter, or leave it out`,
+			at + `failover.wire: an Interlok cluster has no voting, so this node cannot be its witness; give it an adapter, or leave it out`,
 		}},
 		{"the most complete mirror", []string{"failover.wire=interlok", "failover.unclean=false"}, config.Options{}, []string{
 			at + `failover.unclean: cannot be promised: in an Interlok cluster the positions decide who leads, the mirror is not asked; leave it out`,
@@ -116,7 +116,7 @@ func TestInterlokFaults(t *testing.T) {
 		}},
 		{"seldom pings", []string{"failover.wire=interlok", "failover.ping.interval.seconds=8"}, config.Options{}, []string{
 			at + `failover.ping.interval.seconds: a ping every 8s is too seldom: a Java member that has just started leads when it has ` +
-				`heard none for 10s; want at most 5 on all members`,
+				`received none for 10s; want at most 5 on all members`,
 		}},
 		{"a host that no ping has room for", []string{"failover.wire=interlok", "failover.tcp.host=" + strings.Repeat("x", 41)}, config.Options{}, []string{
 			at + `failover.tcp.host: "` + strings.Repeat("x", 41) + `" has 41 bytes, only 40 fit into a ping of an Interlok cluster; ` +
@@ -168,11 +168,11 @@ func TestInterlokWarnings(t *testing.T) {
 			"failover.delay is how often the host reports",
 		"bootstrap.properties:3: failover.evidence: " + nothing + "nothing but silence counts in an Interlok cluster",
 		"bootstrap.properties:4: failover.liveness.listen: " + nothing + "nothing but silence counts in an Interlok cluster",
-		"bootstrap.properties:5: failover.priority: " + nothing + "an Interlok cluster knows positions only; failover.secondary.position counts",
-		"bootstrap.properties:6: failover.preempt: " + nothing + "nobody can take the role from a healthy primary of an Interlok cluster",
-		"bootstrap.properties:7: failover.preempt.delay: " + nothing + "nobody can take the role from a healthy primary of an Interlok cluster",
-		"bootstrap.properties:8: failover.witness: " + nothing + "an Interlok cluster knows no votes",
-		"bootstrap.properties:9: failover.drift: " + nothing + "an Interlok cluster knows no votes",
+		"bootstrap.properties:5: failover.priority: " + nothing + "an Interlok cluster uses only positions; failover.secondary.position counts",
+		"bootstrap.properties:6: failover.preempt: " + nothing + "no node can take the role from a healthy primary of an Interlok cluster",
+		"bootstrap.properties:7: failover.preempt.delay: " + nothing + "no node can take the role from a healthy primary of an Interlok cluster",
+		"bootstrap.properties:8: failover.witness: " + nothing + "an Interlok cluster has no voting",
+		"bootstrap.properties:9: failover.drift: " + nothing + "an Interlok cluster has no voting",
 		"bootstrap.properties:10: failover.unclean: " + nothing + "in an Interlok cluster the positions decide who leads, the mirror is not asked",
 		"bootstrap.properties:11: failover.key.file: counts for the mirror only: PINGS OF AN INTERLOK CLUSTER ARE NOT AUTHENTICATED, " +
 			"whoever is on its network can forge them",

@@ -85,7 +85,7 @@ func (s *Service) inflight(ctx context.Context, id string) (*inflightView, error
 	case !v.master:
 		return nil, status.Errorf(codes.FailedPrecondition, "%s, and does not work, so it has no messages", err)
 	case !errors.Is(err, host.ErrNoMirror):
-		v.fault = "only what the engine knows: " + err.Error()
+		v.fault = "only the engine's view: " + err.Error()
 	}
 	// A master that is draining still has messages, and its engine has newer state than the mirror.
 	if a := s.engine.Adapter(); a != nil && (v.master || node.Status().Phase == host.PhaseStopping) {

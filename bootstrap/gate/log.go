@@ -53,10 +53,10 @@ func (l *EventLog) Run(ctx context.Context) {
 			l.log.Warn("this process did not run for a while: nothing passes the gate before the election has been asked", "for", e.For.String())
 		case Lapsed:
 			lapsed = l.clock()
-			l.log.Warn("the lease has lapsed: the gate is shut and the work waits; it goes on if the lease comes back in this term",
+			l.log.Warn("the lease has lapsed: the gate is shut and the work waits; it continues if the lease is renewed in this term",
 				"gate_term", e.Term.String())
 		case Reopened:
-			l.log.Info("the lease came back: the gate is open again in the same term, and the work goes on",
+			l.log.Info("the lease came back: the gate is open again in the same term, and the work continues",
 				"gate_term", e.Term.String(), "shut_for", (l.clock() - lapsed).String())
 		}
 	}

@@ -66,7 +66,7 @@ func (n *Node) finishedElsewhere(ctx context.Context, concluder Concluder, term 
 			"count", r.TwiceCount, "message_ids", r.Twice)
 	}
 	r.Dropped = firstOf(r.Dropped)
-	c := n.change(Returned, term, "node "+found.NodeID+" has come back, and had finished messages by itself")
+	c := n.change(Returned, term, "node "+found.NodeID+" has come back, and had finished messages as a separate master")
 	c.Returned = r
 	n.report(c)
 }

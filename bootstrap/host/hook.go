@@ -192,7 +192,7 @@ func (h *hooks) exec(ctx context.Context, e HookEvent) {
 			err = context.Cause(ctx)
 		}
 		if !errors.Is(err, errSuperseded) {
-			h.log.Warn("the role hook failed; the node goes on", "event", e.Number, "hook_role", string(e.Role), "error", err)
+			h.log.Warn("the role hook failed; the node continues", "event", e.Number, "hook_role", string(e.Role), "error", err)
 		}
 		return
 	}

@@ -315,7 +315,7 @@ func (n *Node) drain(ctx context.Context, m *masterState, d departure) (*EndRepo
 	}
 	end.Fate = "they are in the mirror: the next master resumes each after its last mirrored step"
 	if m.sealed != nil && !shared {
-		end.Fate = "no other node is known to have them: this one goes on with them if its mirror is on a disk (cachesync.store=disk), else they are lost, " +
+		end.Fate = "no other node is known to have them: this node resumes them if its mirror is on a disk (cachesync.store=disk), else they are lost, " +
 			"but for those that a source delivers again"
 	}
 	if !n.opt.Mirror {

@@ -43,7 +43,7 @@ func (n *Node) watchElection(ctx context.Context) {
 		}
 		silent += electionLook
 		if silent >= mute && n.election.setMute(true) {
-			n.log.Error("the election plugin does not answer; this node cannot lead until it does, and the plugin is restarted if it goes on like that",
+			n.log.Error("the election plugin does not answer; this node cannot lead until it does, and the plugin is restarted if it stays silent",
 				"silent_for", silent.String())
 		}
 		// Do not kill a master's plugin while its lease can still be renewed.

@@ -134,7 +134,7 @@ func (p *Plugin) ExitError() error {
 	if why := p.killed.Load(); why != nil {
 		return fmt.Errorf("plugin %s (%s, pid %d) was killed: %s%s", p.Name, p.Path, p.PID, *why, p.process.output.lastLines())
 	}
-	return fmt.Errorf("plugin %s (%s, pid %d) ended by itself: %s%s",
+	return fmt.Errorf("plugin %s (%s, pid %d) exited unexpectedly: %s%s",
 		p.Name, p.Path, p.PID, p.process.ending(), p.process.output.lastLines())
 }
 

@@ -48,7 +48,7 @@ func (s *Supervisor) Restart(ctx context.Context) error {
 			return fmt.Errorf("plugin %s: the node was stopped meanwhile", s.name)
 		}
 	case <-ctx.Done():
-		return fmt.Errorf("plugin %s: the restart has begun, and goes on: %w", s.name, context.Cause(ctx))
+		return fmt.Errorf("plugin %s: the restart has begun, and continues: %w", s.name, context.Cause(ctx))
 	}
 }
 
@@ -64,7 +64,7 @@ func (s *Supervisor) replace(ctx context.Context, order request, old *Plugin) er
 		}
 	}
 	if err != nil {
-		order.answer(fmt.Errorf("%w\nthe plugin that runs goes on", err))
+		order.answer(fmt.Errorf("%w\nthe running plugin continues", err))
 		return nil
 	}
 	s.down(nil)

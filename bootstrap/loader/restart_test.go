@@ -90,7 +90,7 @@ func TestRestartWithABadFile(t *testing.T) {
 	refused := func(want string) {
 		t.Helper()
 		err := w.supervisor.Restart(t.Context())
-		if err == nil || !strings.Contains(err.Error(), want) || !strings.HasSuffix(err.Error(), "\nthe plugin that runs goes on") {
+		if err == nil || !strings.Contains(err.Error(), want) || !strings.HasSuffix(err.Error(), "\nthe running plugin continues") {
 			t.Errorf("want %q in %v", want, err)
 		}
 		if state := w.supervisor.State(); state.Running != first || state.Restarts != 0 {
@@ -126,7 +126,7 @@ func TestRestartWithAnotherKind(t *testing.T) {
 	if err := os.Rename(script, filepath.Join(dir, "good")); err != nil {
 		t.Fatal(err)
 	}
-	if err := w.supervisor.Restart(t.Context()); !errors.Is(err, contract.ErrNotServed) || !strings.HasSuffix(err.Error(), "\nthe plugin that runs goes on") {
+	if err := w.supervisor.Restart(t.Context()); !errors.Is(err, contract.ErrNotServed) || !strings.HasSuffix(err.Error(), "\nthe running plugin continues") {
 		t.Errorf("%v", err)
 	}
 	if now := w.supervisor.State().Running; now != first {

@@ -71,7 +71,7 @@ func TestSupervisorStartsAgain(t *testing.T) {
 		go func() { ended <- supervisor.Run(ctx) }()
 		s.die()
 		synctest.Wait()
-		if len(s.downs) != 1 || !strings.Contains(s.downs[0].Error(), "ended by itself") || supervisor.State().Running != nil {
+		if len(s.downs) != 1 || !strings.Contains(s.downs[0].Error(), "exited unexpectedly") || supervisor.State().Running != nil {
 			t.Errorf("right after the death: down %v, state %+v", s.downs, supervisor.State())
 		}
 		time.Sleep(time.Second)

@@ -123,7 +123,7 @@ func (r *runner) restartRefusal(p *pluginProcess) string {
 		return fmt.Sprintf("this node is the master, and its workflows may be using the components of %s: a restart would interrupt their calls "+
 			"as a crash does%s", p.name, way)
 	case p.mirrors:
-		return fmt.Sprintf("this node is the master, and %s is its mirror: a new process of it cannot go on with the old one's term, so the "+
+		return fmt.Sprintf("this node is the master, and %s is its mirror: a new process of it cannot continue the old one's term, so the "+
 			"gate would close, and another node would take over as after a crash%s", p.name, way)
 	}
 	return ""

@@ -426,7 +426,7 @@ func (p *pluginProcess) configure(ctx context.Context, process *loader.Plugin, p
 
 func (p *pluginProcess) detach(err error, node *host.Node) {
 	if !p.election && !p.mirrors && !errors.Is(err, loader.ErrReplaced) {
-		p.log.Warn("an agent has ended; the node goes on, and it is started again", "plugin", p.name, "error", err)
+		p.log.Warn("an agent has exited; the node continues, and restarts it", "plugin", p.name, "error", err)
 	}
 	if p.election {
 		node.FailoverDown(err)

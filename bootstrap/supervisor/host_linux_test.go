@@ -202,7 +202,7 @@ func TestNewLifeWaitsForTheOld(t *testing.T) {
 	if left := tagged(h.tag); len(left) > 0 {
 		t.Errorf("both at one time: %v", left)
 	}
-	if strings.Contains(r.log.String(), "killing what a former life of this node has left") {
+	if strings.Contains(r.log.String(), "killing what a previous process of this node has left") {
 		t.Error("it has not waited for the old one, but killed it")
 	}
 }
@@ -235,7 +235,7 @@ func TestNewLifeEndsOrphans(t *testing.T) {
 	if left := tagged(h.tag); len(left) > 0 {
 		t.Errorf("orphans: %v", left)
 	}
-	r.log.await(t, "killing what a former life of this node has left", 1)
+	r.log.await(t, "killing what a previous process of this node has left", 1)
 }
 
 // The same with one that shows nothing of its environment: it is known by the lock that it has inherited.

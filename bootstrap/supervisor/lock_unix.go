@@ -54,7 +54,7 @@ func waitForLock(ctx context.Context, f *os.File, prefix string, timeout time.Du
 		shims := marked(trace{name: shimName, mark: prefix})
 		if !logged {
 			logged = true
-			log.Info("a former life of this node is still stopping its program; waiting for it", "shim", shims)
+			log.Info("a previous process of this node is still stopping its program; waiting for it", "shim", shims)
 		}
 		if late := boottime.Now() >= deadline; len(shims) == 0 || late {
 			if err := killLeftovers(f, prefix, log); err != nil {
@@ -85,7 +85,7 @@ func killLeftovers(lock *os.File, prefix string, log *slog.Logger) error {
 	var faults []error
 	for _, t := range []trace{{name: shimName, mark: prefix}, {name: markName, mark: prefix, lock: openPath(lock)}} {
 		if old := marked(t); len(old) > 0 {
-			log.Warn("killing what a former life of this node has left of its program", "pids", old)
+			log.Warn("killing what a previous process of this node has left of its program", "pids", old)
 			faults = append(faults, killMarked(t, cgroup{}, destroyTimeout))
 		}
 	}

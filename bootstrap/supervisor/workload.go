@@ -42,7 +42,7 @@ const (
 	StateIdle       State = "standing by"
 	StateRunning    State = "running"
 	StateRestarting State = "waiting to be started again"
-	StateLease      State = "stopped until the mastership is renewed"
+	StateLease      State = "stopped until the lease is renewed"
 	StateFinished   State = "finished"
 	StateStopping   State = "stopping"
 	StateFailed     State = "failed"

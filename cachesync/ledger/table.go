@@ -107,7 +107,7 @@ func (t *Table) Entries() []cluster.Entry {
 // Invalid, and nil otherwise.
 func (t *Table) Decide(op *cluster.Op) (Verdict, error) {
 	if op.Kind == cluster.OpTermBegun {
-		return Invalid, invalid(op, "only the beginning of a mastership writes this")
+		return Invalid, invalid(op, "only the beginning of a term writes this")
 	}
 	if err := t.check(op); err != nil {
 		return Invalid, err

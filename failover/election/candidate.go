@@ -225,7 +225,7 @@ func (m *Machine) pursue(own *claim) {
 	case own.asked > 0 && len(own.waiting) == 0 && m.now >= own.notBefore:
 		m.becomeMaster(own, "all other nodes agreed")
 	case m.now >= own.until:
-		m.becomeMaster(own, "nobody objected")
+		m.becomeMaster(own, "no node objected")
 	case m.now >= own.repeatAt:
 		own.repeatAt = m.now + m.cfg.Window()/3
 		m.send(own.body)

@@ -154,7 +154,7 @@ func (m *Machine) receiveFromOwnID(at time.Duration, msg *Message) {
 	switch m.self.originOf(msg.Boot, m.now) {
 	case thisProcess:
 	case previousLife:
-		m.report(OldBoot, m.cfg.ID, "a message of this node's last life was dropped")
+		m.report(OldBoot, m.cfg.ID, "a message of this node's previous process was dropped")
 	case laterProcess:
 		if m.keepID(msg.Boot, at, msg.About.Uptime) {
 			return

@@ -59,7 +59,7 @@ func (m *Machine) observe(at time.Duration, term cluster.Term, sequence uint64, 
 			return
 		}
 		m.report(Conflict, term.Node, "it leads in term %v, this node in the lower %v: this node stands down", term, master.term)
-		m.becomeStandby("a master of the higher term " + term.String() + " was heard")
+		m.becomeStandby("a master of the higher term " + term.String() + " was found")
 	}
 	current := m.leader
 	if !m.newer(&next, &current) {
@@ -86,7 +86,7 @@ func (m *Machine) observe(at time.Duration, term cluster.Term, sequence uint64, 
 	}
 	if term == m.masterHost.gone.term {
 		m.masterHost.gone = evidence{}
-		m.report(Contradicted, term.Node, "its host's port refused a connection, and it is heard all the same in term %v: does a firewall reset connections?", term)
+		m.report(Contradicted, term.Node, "its host's port refused a connection, but it still sends heartbeats in term %v: does a firewall reset connections?", term)
 	}
 	// The next number is saved in advance, so that a claim does not wait for the disk.
 	m.save(min(m.highest+1, math.MaxInt64))
@@ -94,7 +94,7 @@ func (m *Machine) observe(at time.Duration, term cluster.Term, sequence uint64, 
 	m.turn.from = never
 	m.turn.forgetFailures()
 	if m.role.is(Candidate) && !direct {
-		m.report(Objected, term.Node, "a claim was withdrawn: others hear that it leads in term %v, this node did not", term)
+		m.report(Objected, term.Node, "a claim was withdrawn: others receive its heartbeats in term %v, this node did not", term)
 	}
 	if m.role.is(Starting) || m.role.is(Candidate) {
 		m.becomeStandby(leads(term))
@@ -122,7 +122,7 @@ func (m *Machine) noteSecondHand() {
 	l := &m.leader
 	followsByHostOnly := l.term.Node != m.cfg.ID && m.now-max(l.direct, m.cfg.Start) >= m.patience(l.term.Node)
 	if followsByHostOnly && !l.secondHand {
-		m.report(SecondHand, l.term.Node, "the master is heard only through other nodes: its datagrams do not arrive here")
+		m.report(SecondHand, l.term.Node, "only other nodes report the master: its datagrams do not arrive here")
 	}
 	l.secondHand = followsByHostOnly
 }
@@ -172,7 +172,7 @@ func (c Cause) announced() bool { return c == Resigned || c == Crashed }
 func (c Cause) String() string {
 	switch c {
 	case Nobody:
-		return "no master was heard"
+		return "no master was found"
 	case Silence:
 		return "the master is silent"
 	case Resigned:

@@ -116,11 +116,11 @@ func (c Config) checkTimes() error {
 			" primary; set it to at least %v on all members, Java's too", "failover.instance.timeout.seconds", c.Timeout, c.Interval, "failover.ping.interval.seconds", least))
 	} else if most := c.longestTimeout(); most >= least && c.Timeout > most {
 		faults = append(faults, fmt.Errorf("%s: %v is too long for a ping every %v (%s): a Java member that has just started becomes primary"+
-			" when it has heard none for %v, and clocks may differ by a twentieth of the timeout; set it to at most %v on all members",
+			" when it has received none for %v, and clocks may differ by a twentieth of the timeout; set it to at most %v on all members",
 			"failover.instance.timeout.seconds", c.Timeout, c.Interval, "failover.ping.interval.seconds", c.Listen+c.Poll, most))
 	} else if !c.rules().Steady() {
 		faults = append(faults, fmt.Errorf("%s: %v is too long: a Java member that has just started becomes primary when it has"+
-			" heard none for %v; set it to at most 5 on all members", "failover.ping.interval.seconds", c.Interval, c.Listen+c.Poll))
+			" received none for %v; set it to at most 5 on all members", "failover.ping.interval.seconds", c.Interval, c.Listen+c.Poll))
 	}
 	return errors.Join(faults...)
 }

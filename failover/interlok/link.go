@@ -106,7 +106,7 @@ func place(cfg Config) (host, listen, why string, err error) {
 			}
 		}
 	}
-	return "", "", "", errors.New("failover.tcp.host: this machine has no address that other members could be told; set it")
+	return "", "", "", errors.New("failover.tcp.host: this machine has no address that other members could reach; set it")
 }
 
 // amongPeers finds this machine in the list of peers, which may be the same on all members.

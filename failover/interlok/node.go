@@ -19,7 +19,7 @@ import (
 )
 
 // ErrNotSpoken is returned for what an Interlok cluster has no word for.
-var ErrNotSpoken = errors.New("an Interlok cluster has no word for that (failover.wire=interlok)")
+var ErrNotSpoken = errors.New("an Interlok cluster does not support that (failover.wire=interlok)")
 
 // Node is one member of an Interlok cluster. All methods but Run may be called from any goroutine.
 type Node struct {
@@ -209,7 +209,7 @@ func (n *Node) send(s rules.Send) {
 	}
 	n.dropped["send-failed"]++
 	if n.quiet.First("send", n.clock()) {
-		n.log.Warn("pings cannot be sent, other members do not hear this one", "error", err)
+		n.log.Warn("pings cannot be sent, other members do not receive from this one", "error", err)
 	}
 }
 
@@ -246,7 +246,7 @@ func (n *Node) HostLost(ctx context.Context) error {
 func (n *Node) Resign(ctx context.Context, term cluster.Term, successor string) error {
 	return n.front.Do(ctx, func() {
 		if successor != "" {
-			n.log.Warn("an Interlok cluster cannot be told who shall lead: the positions decide", "successor", successor)
+			n.log.Warn("an Interlok cluster has no named successor: the positions decide", "successor", successor)
 		}
 		n.step(rules.Resign{At: n.clock(), Term: term})
 	})
@@ -262,7 +262,7 @@ func (n *Node) Pause(_ context.Context, on bool) error {
 
 // ChangeMembers cannot be done: there are no voters.
 func (n *Node) ChangeMembers(context.Context, string, string) ([]string, error) {
-	return nil, fmt.Errorf("change the voters: %w: it knows no votes", ErrNotSpoken)
+	return nil, fmt.Errorf("change the voters: %w: it has no voting", ErrNotSpoken)
 }
 
 // Status returns what is known at this moment. The others are known by the ids of their instances, which are new at each

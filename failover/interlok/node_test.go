@@ -373,7 +373,7 @@ func TestNodeResigns(t *testing.T) {
 		if primary, _, _ := java.state(); !primary {
 			t.Error("Java does not lead")
 		}
-		if !strings.Contains(node.log.String(), "cannot be told who shall lead") {
+		if !strings.Contains(node.log.String(), "has no named successor") {
 			t.Error("the successor was taken without a word")
 		}
 		node.end()

@@ -46,10 +46,10 @@ func fromValues(v property.Values) Config {
 func checkPromises(v property.Values, node string) error {
 	var faults []error
 	if v.Int("failover.members") > 0 {
-		faults = append(faults, errors.New("failover.members: an Interlok cluster knows no votes; leave it out, or use failover.wire=understudy"))
+		faults = append(faults, errors.New("failover.members: an Interlok cluster has no voting; leave it out, or use failover.wire=understudy"))
 	}
 	if v.IsSet("failover.witness") && v.String("failover.witness") == node {
-		faults = append(faults, errors.New("failover.witness: an Interlok cluster knows no votes, so it has no use for a witness"))
+		faults = append(faults, errors.New("failover.witness: an Interlok cluster has no voting, so it has no use for a witness"))
 	}
 	return errors.Join(faults...)
 }
@@ -58,10 +58,10 @@ func checkPromises(v property.Values, node string) error {
 func unheard(v property.Values) (warnings []string) {
 	warn := func(key, reason string) { warnings = append(warnings, fmt.Sprintf("%s: %s", key, reason)) }
 	if v.Bool("failover.preempt") {
-		warn("failover.preempt", "nobody can take the role from a healthy primary of an Interlok cluster; this has no effect")
+		warn("failover.preempt", "no node can take the role from a healthy primary of an Interlok cluster; this has no effect")
 	}
 	if v.Int("failover.priority") != 0 {
-		warn("failover.priority", "an Interlok cluster knows positions only; failover.secondary.position counts")
+		warn("failover.priority", "an Interlok cluster uses only positions; failover.secondary.position counts")
 	}
 	if v.IsSet("failover.key.file") {
 		warn("failover.key.file", "pings of an Interlok cluster are not authenticated, any sender on its network can forge them; this has no effect")

@@ -62,7 +62,7 @@ func (r *Replay) Boot(node string) uint64 {
 var (
 	errReplayed = &Error{Cause: Replayed, Detail: "it was received before, or is older than the last 1024 of its sender"}
 	errOldBoot  = &Error{Cause: OldBoot, Detail: "its sender has been started since"}
-	errCrowded  = &Error{Cause: Crowded, Detail: "64 nodes were heard since this one was started, and no more can be remembered"}
+	errCrowded  = &Error{Cause: Crowded, Detail: "64 nodes were seen since this one was started, and no more can be remembered"}
 )
 
 // Admit notes a datagram that is authentic. A node's later life makes the earlier ones old; within a life each sequence number counts once,

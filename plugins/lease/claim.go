@@ -56,7 +56,7 @@ func (m *Machine) describeTakeover(now time.Duration) Takeover {
 	t := Takeover{After: m.key.term(), AfterNode: last.Node, Detection: now - m.key.renewedAt}
 	switch {
 	case t.After == 0:
-		t.Cause = "nobody held the role"
+		t.Cause = "no node held the role"
 	case last.Released && last.Crashed:
 		t.Cause = "the process of " + last.Node + " is gone"
 	case last.Released && last.Node == m.node:

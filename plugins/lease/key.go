@@ -104,7 +104,7 @@ func (m *Machine) observe(now time.Duration, revision uint64, r Record) {
 	m.masterState.resigning = false
 	switch {
 	case r.Session == "":
-		m.endTerm(fmt.Sprintf("nobody holds the role; a node takes it when that has been so for %s", m.timing.TTL))
+		m.endTerm(fmt.Sprintf("no node holds the role; a node takes it when that has been so for %s", m.timing.TTL))
 	case r.Released:
 		m.endTerm("the role is free")
 	default:

@@ -249,7 +249,7 @@ func TestUpgradeAgentUnderLoad(t *testing.T) {
 		t.Errorf("%v", old)
 	}
 	replaceFile(t, binaries.Lib, "example")
-	if out, err := master.Command(within(t), "plugins"); err != nil || !strings.Contains(out, "example: the file in lib is another one than that which runs") {
+	if out, err := master.Command(within(t), "plugins"); err != nil || !strings.Contains(out, "example: the file in lib differs from the running plugin") {
 		t.Errorf("%s, %v", out, err)
 	}
 	if out, err := master.Command(within(t), "plugins", "restart", "example"); err != nil || !strings.HasPrefix(out, "example was restarted, after ") {
@@ -381,7 +381,7 @@ func TestUpgradeToABadFile(t *testing.T) {
 	refused := func(wants ...string) {
 		t.Helper()
 		_, err := node.Command(within(t), "plugins", "restart", "example")
-		for _, want := range append(wants, "the plugin that runs goes on") {
+		for _, want := range append(wants, "the running plugin continues") {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("want %q in %v", want, err)
 			}

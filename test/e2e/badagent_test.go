@@ -79,11 +79,11 @@ func TestBadAgentWorks(t *testing.T) {
 		{"at=after,does=fail", "out of cheese"},
 		{"at=steps,does=hang", ""},
 		{"at=steps,does=fail", "step events were dropped so far: plugin badagent: steps: badagent: out of cheese"},
-		{"at=steps,does=crash,kind=producer", "an agent has ended; the node goes on, and it is started again"},
+		{"at=steps,does=crash,kind=producer", "an agent has exited; the node continues, and restarts it"},
 		{"at=steps,does=flood", "flood flood"},
-		{"at=message,does=hang", "messages go on without it (late: skip): agent badagent did not answer within 200ms"},
-		{"at=message,does=crash", "messages go on without it (late: skip)"},
-		{"at=message,does=fail", "messages go on without it (late: skip): plugin badagent: message: badagent: out of cheese"},
+		{"at=message,does=hang", "messages continue without it (late: skip): agent badagent did not answer within 200ms"},
+		{"at=message,does=crash", "messages continue without it (late: skip)"},
+		{"at=message,does=fail", "messages continue without it (late: skip): plugin badagent: message: badagent: out of cheese"},
 		{"at=message,does=rubbish", `metadata that is not its own, which is ignored, here and later: ["" "error" "message-id" "term"]`},
 	}
 	for _, test := range tests {

@@ -173,7 +173,7 @@ func TestInflight(t *testing.T) {
 		t.Errorf("%v", list)
 	}
 	if text, err := second.Command(within(t), "inflight", "list"); err != nil ||
-		!strings.Contains(text, "node "+second.ID+", which does not work: this is what its mirror has, "+first.ID+" knows more; its mirror is at index ") ||
+		!strings.Contains(text, "node "+second.ID+", which does not work: this is what its mirror has, "+first.ID+" has the details; its mirror is at index ") ||
 		!strings.Contains(text, "after step wrap") {
 		t.Errorf("%s, %v", text, err)
 	}

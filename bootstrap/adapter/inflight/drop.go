@@ -58,7 +58,7 @@ func (t *Table) OrderDrop(id string, order *Drop) (effective *Drop, at string) {
 func (o *DropOrder) Log(log *slog.Logger, id string, possibleDuplicate bool, attrs ...any) {
 	attrs = append([]any{"message-id", id, "possible-duplicate", possibleDuplicate}, attrs...)
 	if o.FinishedBy != "" {
-		log.Warn("a message in flight is done: another node had finished it by itself", append(attrs, "finished-by", o.FinishedBy)...)
+		log.Warn("a message in flight is done: another node had finished it independently", append(attrs, "finished-by", o.FinishedBy)...)
 		return
 	}
 	log.Warn("a message in flight was dropped at an operator's request", append(attrs, "by", o.Who, "why", o.Why)...)

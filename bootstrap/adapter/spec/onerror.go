@@ -59,7 +59,7 @@ func (r *reader) onError(v values, path, place string) *ErrorHandler {
 	}
 	if n.Kind != yaml.MappingNode {
 		r.fault(n, path+".on-error", "%s is not allowed; want store (the failed-message store), or a producer, such as {fs: {...}}; "+
-			"or source, which gets the message back, or pass, which lets it go on with its error on it", show(n))
+			"or source, which gets the message back, or pass, which lets it continue with its error attached", show(n))
 		return nil
 	}
 	for i := 0; i < len(n.Content); i += 2 {

@@ -241,7 +241,7 @@ func (p *publisher) fits(found jetstream.StreamConfig) error {
 	switch {
 	case found.Duplicates < p.config.DuplicateWindow:
 		return unfit("the stream recognises repeats for %s, and duplicate-window asks for %s: raise the one (nats stream edit %s --dupe-window=%s), or lower the other; "+
-			"with 0s nobody counts on it", found.Duplicates, p.config.DuplicateWindow, found.Name, p.config.DuplicateWindow)
+			"with 0s it is not relied on", found.Duplicates, p.config.DuplicateWindow, found.Name, p.config.DuplicateWindow)
 	case found.NoAck:
 		return unfit("the stream does not acknowledge what it is sent (no_ack)")
 	case p.config.Fence != "" && found.Metadata[metaVersion] == "":

@@ -195,7 +195,7 @@ func (p *pipeline) standard() (*yaml.Node, error) {
 	}
 	if len(ids) != 1 {
 		slices.Sort(ids)
-		return nil, fmt.Errorf("%s has %d workflows; say which with target_processors: %s", p.file, len(ids), strings.Join(ids, ", "))
+		return nil, fmt.Errorf("%s has %d workflows; select one with target_processors: %s", p.file, len(ids), strings.Join(ids, ", "))
 	}
 	return p.names[ids[0]][0], nil
 }

@@ -206,7 +206,7 @@ tests:
 `})
 	want := []string{
 		"the only workflow: ok", "a variable: ok",
-		"which: DIR/two/adapter.yaml has 2 workflows; say which with target_processors: in-to-out, other",
+		"which: DIR/two/adapter.yaml has 2 workflows; select one with target_processors: in-to-out, other",
 		"by workflow: ok",
 		`of several: DIR/two/adapter.yaml has "price" 2 times; name it by its place, such as /pipeline/processors/0, or WORKFLOW/SERVICE`,
 		"of one: ok",

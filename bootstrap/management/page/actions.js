@@ -12,7 +12,7 @@ import { duration, messageID, millis } from './text.js';
 const orders = {
   handover: ({ nodes }) => ({
     title: 'Hand over to another node?',
-    detail: paragraph('', 'The work under way is finished first.'),
+    detail: paragraph('', 'The work in progress is finished first.'),
     fields: element('label', null, 'Next master ', element('select', { name: 'to' }, element('option', { value: '' }, 'the best one'),
       nodes.split(' ').filter((id) => id).map((id) => element('option', { value: id }, id)))),
     label: 'Hand over',
@@ -49,9 +49,9 @@ const orders = {
   }),
   abort: ({ id }) => ({
     title: 'Discard this message permanently?', detail: message(id),
-    fields: element('label', null, element('input', { type: 'checkbox', name: 'force' }), ' also if a worker has it; a receiver may get it all the same'), label: 'Drop', destructive: true,
+    fields: element('label', null, element('input', { type: 'checkbox', name: 'force' }), ' also if a worker has it; a receiver may still get it'), label: 'Drop', destructive: true,
     run: ({ force }) => post('inflight/drop', { messageId: id, force: Boolean(force), waitNanos: '10000000000', reason: 'dropped on the page' }),
-    said: (r) => (r.dropped ? paragraph('good', r.possibleDuplicate ? 'dropped; a receiver may have it' : 'dropped') : paragraph('warn', 'Its worker has not let go of it yet; it is dropped when it does.')),
+    said: (r) => (r.dropped ? paragraph('good', r.possibleDuplicate ? 'dropped; a receiver may have it' : 'dropped') : paragraph('warn', 'Its worker has not released it yet; it is dropped when it does.')),
   }),
 };
 

@@ -178,7 +178,7 @@ func (t *Transport) addLocked(address string, learned bool) {
 		if count >= maxLearned {
 			return
 		}
-		t.options.Log.Info("another member was heard that is not among failover.tcp.peers; pings go to it too", "peer", address)
+		t.options.Log.Info("a ping came from a member that is not among failover.tcp.peers; pings go to it too", "peer", address)
 	}
 	p := &peer{transport: t, address: address, learned: learned, heard: time.Now(), waiting: make(chan []byte, 1)}
 	t.peers[address] = p

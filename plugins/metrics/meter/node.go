@@ -104,7 +104,7 @@ var (
 	termNumber   = desc("term", "Number of the term that the node leads or follows; 0 if there is none.")
 	gateOpen     = desc("gate_open", "Whether messages may pass.")
 	gateLapsed   = desc("gate_lapsed", "Whether the gate is closed until the lease is renewed in the same term.")
-	gateSeconds  = desc("gate_valid_seconds", "How long the gate stays open without a word of the election.")
+	gateSeconds  = desc("gate_valid_seconds", "How long the gate stays open without a renewal by the election.")
 	canLead      = desc("can_lead", "Whether this node stands for election.")
 	paused       = desc("paused", "Whether promotions are paused in the cluster.")
 	stalls       = desc("stalls_total", "How often the node's process was found to have stalled.")

@@ -98,7 +98,7 @@ func parseEndpoint(text, protocol string) (*url.URL, error) {
 	case u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.RawQuery != "" || u.Fragment != "":
 		return nil, fmt.Errorf("endpoint: %q is none; %s", redact.URL(text), want)
 	case protocol == protocolGRPC && strings.Trim(u.Path, "/") != "":
-		return nil, fmt.Errorf("endpoint: %q has a path, which gRPC knows nothing of; %s, or protocol=http", redact.URL(text), want)
+		return nil, fmt.Errorf("endpoint: %q has a path, which gRPC does not support; %s, or protocol=http", redact.URL(text), want)
 	}
 	if u.Port() == "" {
 		port := "4317"

@@ -371,7 +371,7 @@ func TestFaultsOfTheConfiguration(t *testing.T) {
 		"url=x":                                    `option "url" is not known; the known ones are endpoint, protocol, service, sample, ca.file, headers.file`,
 		"endpoint=127.0.0.1:4317":                  "is not a URL; want one such as http://127.0.0.1:4317",
 		"endpoint=ftp://h:1":                       "trace.endpoint: is not a URL",
-		"endpoint=http://h:1/v1/traces":            "has a path, which gRPC knows nothing of",
+		"endpoint=http://h:1/v1/traces":            "has a path, which gRPC does not support",
 		"protocol=udp":                             `trace.protocol: "udp" is not allowed; want grpc or http`,
 		"sample=2":                                 `trace.sample: "2" is not allowed; want a number from 0 to 1`,
 		"sample=NaN":                               `trace.sample: "NaN" is not allowed; want a number from 0 to 1`,
