@@ -2,6 +2,7 @@ package flow
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -132,10 +133,14 @@ func (f *Failure) Error() string { return f.Step + ": " + f.Reason() }
 // Unwrap returns Err.
 func (f *Failure) Unwrap() error { return f.Err }
 
-// Reason is the text of Err. It is bounded, because an error can quote the whole message. Components begin their errors with their path,
-// ADAPTER/CHANNEL/WORKFLOW/STEP; Reason omits the path of the failed step, because it is always shown together with Step.
-func (f *Failure) Reason() string {
-	text := redact.ErrorText(f.Err)
+// Reason is like Text, but bounded, because an error can quote the whole message.
+func (f *Failure) Reason() string { return f.withoutPath(redact.ErrorText(f.Err)) }
+
+// Text returns the text of Err without the path of the failed step, for output that shows Step beside it.
+func (f *Failure) Text() string { return f.withoutPath(fmt.Sprint(f.Err)) }
+
+// withoutPath removes the step's path, ADAPTER/CHANNEL/WORKFLOW/STEP, with which components begin their errors.
+func (f *Failure) withoutPath(text string) string {
 	path, rest, found := strings.Cut(text, ": ")
 	if found && strings.HasSuffix(path, "/"+f.Step) && strings.Count(path, "/") == 3 && path[0] != '/' && !strings.Contains(path, " ") {
 		return rest

@@ -90,7 +90,7 @@ func (g *gathering) Repeat(ctx context.Context, err error, tries int) error {
 	pause := w.retryPause(tries)
 	w.Stats.Failure(failure)
 	w.Producer.Counts.Failed(err)
-	w.Log.Warn("the produce of several messages failed, trying again", "step", failure.Step, "error", err, "pause", pause)
+	w.Log.Warn("the produce of several messages failed, trying again", "step", failure.Step, "error", failure.Text(), "pause", pause)
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
 	select {

@@ -52,7 +52,7 @@ func (t *task) announceRetry(r flow.Pause) time.Duration {
 	if t.producer != nil {
 		what, shown = "the produce failed, trying again", failure.Err // the status names the step already
 	}
-	w.Log.Warn(what, "message-id", t.id, "step", failure.Step, "error", failure.Err, "pause", pause)
+	w.Log.Warn(what, "message-id", t.id, "step", failure.Step, "error", failure.Text(), "pause", pause)
 	t.worker.triesAgain(shown, pause)
 	return pause
 }

@@ -159,7 +159,9 @@ func (t *task) recordStep(e *flow.Event) {
 	if e.Result == flow.DropOrdered {
 		event.Err = errDropped
 	} else if f, is := event.Err.(*flow.Failure); is { //nolint:errorlint // only the outermost repeats the step
-		event.Err = f.Err
+		event.Err = errors.New(f.Text())
+	} else if event.Err != nil {
+		event.Err = errors.New((&flow.Failure{Step: event.Step, Err: event.Err}).Text())
 	}
 	t.worker.answered.Store(nil)
 	t.trail.Add(event)
