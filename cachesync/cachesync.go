@@ -83,8 +83,7 @@ type Batch struct {
 type Stream interface {
 	SendChunk(*ledger.Chunk) error
 	SendBatch(*Batch) error
-	// ReceiveAck returns the standby's position after the next message. A *RefusedError says that the standby
-	// follows a higher term now.
+	// ReceiveAck returns the standby's position after the next message. A *RefusedError means that the standby follows a higher term now.
 	ReceiveAck() (cluster.Position, error)
 }
 

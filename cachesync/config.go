@@ -23,7 +23,7 @@ const (
 // AlonePolicy determines what a master does when too few standbys are in sync.
 type AlonePolicy string
 
-// Wait commits nothing until enough standbys are in sync. With the other policy, "go-on", the master logs a warning and goes on.
+// Wait commits nothing until enough standbys are in sync. With the other policy, "go-on", the master logs a warning and continues.
 const Wait AlonePolicy = "wait"
 
 // Config configures a Replicator.

@@ -8,7 +8,7 @@ const (
 )
 
 // largeStalls is the part of a link that detects a path which drops large packets, as one with a wrong MTU does. On such a path a stream
-// stalls at a large message, and the standby answers the small hello of the next stream all the same.
+// stalls at a large message, and the standby answers the small hello of the next stream normally.
 type largeStalls struct {
 	// pending is the size of what was unacknowledged when the last stream ended, if that was large; else 0.
 	pending int

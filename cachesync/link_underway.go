@@ -27,7 +27,7 @@ type underway struct {
 // message is the master's record of a batch or snapshot chunk that the standby has not acknowledged yet.
 type message struct {
 	bytes int
-	// setVersion is the version of the in-sync set that the message carries, or 0. leavesOut says that the standby is not in that set.
+	// setVersion is the version of the in-sync set that the message carries, or 0. leavesOut means that the standby is not in that set.
 	setVersion uint64
 	leavesOut  bool
 }

@@ -13,7 +13,7 @@ type Status struct {
 	State cluster.MirrorState
 	// Entries and Bytes are the messages in flight, DedupeIDs the ids in the dedupe window.
 	Entries, Bytes, DedupeIDs int
-	// Record is the last in-sync set that this node knows.
+	// Record is the last in-sync set that this node has recorded.
 	Record Record
 	// Store is the path of the store, or empty if the table is only in memory. Fault is why the store cannot write, if it cannot.
 	Store, Fault string

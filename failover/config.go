@@ -50,7 +50,7 @@ type Config struct {
 	TCPHost  string
 	TCPPort  int
 	TCPPeers string
-	// Group, Port, Interface and TTL say where the datagrams go. An empty Interface is the system's choice.
+	// Group, Port, Interface and TTL set the destination of the datagrams. An empty Interface is the system's choice.
 	Group     netip.Addr
 	Port      int
 	Interface string

@@ -67,7 +67,7 @@ type Packet struct {
 	// Source is the apparent sender, for logging only: anyone can forge it, and on a loopback interface it is the machine's external
 	// address.
 	Source string
-	// Interface is where it came in, if the transport knows.
+	// Interface is the network interface on which the packet arrived, if the transport reports it.
 	Interface string
 }
 

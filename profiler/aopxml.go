@@ -91,7 +91,7 @@ func (p *aopParser) parse() error {
 	}
 }
 
-// start handles an element by where it stands.
+// start handles a start element according to its parent.
 func (p *aopParser) start(e xml.StartElement) error {
 	p.open = append(p.open, e.Name.Local)
 	switch at := strings.Join(p.open, "/"); at {

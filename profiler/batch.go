@@ -6,13 +6,13 @@ const (
 	// batchSize is how many events go into a batch. Smaller ones cost calls, larger ones memory that is no longer in the
 	// processor's cache when it is used again.
 	batchSize = 256
-	// shut is what taken is of a batch that takes no more events. Who comes too late counts on from there.
+	// shut is the value of taken in a closed batch. Late writers increment it further, and get no slot.
 	shut = 1 << 32
 )
 
-// batch is where events are written to, by any number of goroutines at once, and then what the agents get: no event is moved.
-// Who counts taken up has a place; who counts written up to batchSize was the last, and all events are there. A batch is used
-// once, so that who comes late sees that it is full, whenever that is; its places are used again.
+// batch is a buffer that any number of goroutines write events into, and that the agents then read without copying. A writer reserves a
+// slot by incrementing taken, and increments written afterwards; the batch is complete when written reaches batchSize. A batch is never
+// reused, so a late writer always finds it full, but its slots are recycled.
 type batch struct {
 	taken   atomic.Uint64
 	written atomic.Uint32
@@ -20,7 +20,7 @@ type batch struct {
 	size int
 	next atomic.Pointer[batch]
 	*places
-	// holders are those who read the events. The last of them clears the places.
+	// holders counts the readers of the events. The last reader clears the slots.
 	holders atomic.Int32
 }
 
@@ -42,7 +42,7 @@ func (b *batch) shutIt() (complete bool) {
 	return b.written.Add(batchSize-uint32(n)) == batchSize
 }
 
-// waits reports whether there are events in the batch that wait for more.
+// waits reports whether the batch has events and is not yet full.
 func (b *batch) waits() bool {
 	n := b.taken.Load()
 	return n > 0 && n < batchSize

@@ -8,10 +8,9 @@ import (
 
 // hookChain runs the hooks of several agents around one change.
 //
-// Before an init or a start the first veto ends it: the agents ahead of it, which have agreed and now wait for
-// an After, get one that reports the veto; those behind it are not called; and the chain's After is not called, because
-// there was no change. A stop or a close cannot be prevented, so that everybody is asked, the vetoes are
-// joined for the log, and After comes for all.
+// Before an init or a start, the first veto ends the chain: earlier agents get an After that reports the veto; later agents are not called;
+// and the chain's After is not called, because there was no change. A stop or a close cannot be prevented, so all agents are called, their
+// vetoes are joined for the log, and all get After.
 type hookChain []Hook
 
 func (c hookChain) Before(ctx context.Context, at Joinpoint) error {
@@ -36,7 +35,7 @@ func (c hookChain) After(ctx context.Context, at Joinpoint, failure error) {
 	}
 }
 
-// hook is the chain as short as it can be; nil if it is empty.
+// hook returns the chain as a Hook: nil if it is empty, and its only element if it has one.
 func (c hookChain) hook() Hook {
 	switch len(c) {
 	case 0:

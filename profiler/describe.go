@@ -2,7 +2,7 @@ package profiler
 
 // At describes which agents hook the joinpoints of one component.
 type At struct {
-	// Bare is why it has none: empty if an agent hooks it.
+	// Bare is the reason why no agent hooks the component; it is empty if one does.
 	Bare string
 	// Lifecycle, Steps and Messages are the names of the agents that hook its changes of state, that receive its finished steps or their
 	// totals, and that are asked ahead of them; each in their order.
@@ -47,7 +47,7 @@ func (w *Weaver) At(kind Kind, path, typ string) At {
 // HasSteps reports whether components of the kind do something for each message.
 func (k Kind) HasSteps() bool { return k == KindWorkflow || k == KindService || k == KindProducer }
 
-// LogContext returns where the workers say which message they work on; nil if the LoggingContextAspect is not woven.
+// LogContext returns the record of the message that each worker is processing; nil if the LoggingContextAspect is not woven.
 func (w *Weaver) LogContext() *LogContext {
 	if !w.weave.logging {
 		return nil

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// linger is how long an event waits for others, at most.
+	// linger is the longest time that an event waits for its batch to fill.
 	linger = 50 * time.Millisecond
 	// flushTimeout is how long the exports at the end may take together.
 	flushTimeout = 2 * time.Second
@@ -19,28 +19,28 @@ const (
 	maxOutlets = 32
 )
 
-// Hub carries step events to agents without ever holding a message up. A message pays for one event once, however many agents want it: it
-// writes it into a batch, and who writes the last one gives the batch to the agents. Each has its own queue, so that one which is slow or
-// hangs loses only its own events. All losses are counted, by agent.
+// Hub delivers step events to agents without blocking a message. An event is written once into a shared batch, however many agents want it,
+// and the writer that completes the batch passes it to the agents. Each agent has its own queue, so a slow agent loses only its own events.
+// Losses are counted per agent.
 type Hub struct {
 	outlets []*Outlet
 	spare   chan *places
 
 	_ [64]byte // read by every Record, and written once in a batch: a cache line of its own
-	// open is the batch that takes events. Behind over nothing is taken.
+	// open is the batch that accepts events. After the end marker, over, no events are accepted.
 	open atomic.Pointer[batch]
 	over *batch
 	_    [48]byte
 
-	// handing counts those who want batches to be given to the agents: the first does it for all. What follows is his.
+	// handing counts the goroutines that have requested delivery of batches. The first one delivers for all, and owns the following fields.
 	handing atomic.Int32
-	// oldest is the first batch that has not been given yet, or, if given, the last that has.
+	// oldest is the first undelivered batch or, if given is set, the last delivered one.
 	oldest *batch
 	given  bool
-	// ended is closed when oldest is over.
+	// ended is closed when oldest reaches the end marker, over.
 	ended chan struct{}
 
-	// idle: Run waits for first, which is sent once for that.
+	// idle is set while Run waits on the channel first; the next event sends on it once.
 	idle  atomic.Bool
 	first chan struct{}
 }
@@ -111,7 +111,7 @@ func (h *Hub) follow(full *batch) {
 	}
 }
 
-// link puts next behind a batch that takes no more, or lets it be if there is one already, and opens that which is there.
+// link appends next to a closed batch, unless it already has a successor, and makes the successor the open batch.
 func (h *Hub) link(full, next *batch) *batch {
 	full.next.CompareAndSwap(nil, next)
 	next = full.next.Load()
@@ -126,8 +126,8 @@ func (h *Hub) keep(p *places) {
 	}
 }
 
-// hand gives the agents all batches that are complete, in their order: events of one goroutine stay in theirs. If another goroutine is
-// already doing so, it is left to that one.
+// hand delivers all complete batches to the agents, in order, which preserves the order of each goroutine's events. If another goroutine is
+// already delivering, hand leaves the work to it.
 func (h *Hub) hand() {
 	calls := h.handing.Add(1)
 	if calls > 1 {
@@ -161,7 +161,7 @@ func (h *Hub) handNext() bool {
 	return true
 }
 
-// distribute puts a batch into the queues of those whom it concerns.
+// distribute adds a batch to the queue of each agent that has events in it.
 func (h *Hub) distribute(b *batch) {
 	all, some := ^uint32(0), uint32(0)
 	for _, agents := range b.agents[:b.size] {
@@ -210,9 +210,9 @@ func (h *Hub) Pending() bool {
 	return false
 }
 
-// Run carries events until ctx ends: a batch as soon as it is full, or 50 ms after its first event; of those that fill up one after
-// the other several together, every 10 ms. Then nothing is taken any
-// more, what there is is exported for at most two seconds, and Run returns. It is called once.
+// Run delivers events until ctx ends. A batch is sent when it is full, or 50 ms after its first event; under load, full batches are sent
+// together every 10 ms. When ctx ends, Run stops accepting events, exports the rest for at most two seconds, and returns. It is called
+// once.
 func (h *Hub) Run(ctx context.Context) {
 	// Exports outlive ctx by the time of the flush.
 	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -236,7 +236,7 @@ func (h *Hub) shutInTime(ctx context.Context) {
 	timer := time.NewTimer(linger)
 	defer timer.Stop()
 	for {
-		// First the wish, then the look: who writes after the look sees the wish. A wish that was seen is answered.
+		// Set idle before checking for events, so that a writer after the check sees the flag and wakes this goroutine.
 		h.idle.Store(true)
 		if !h.open.Load().waits() || !h.idle.CompareAndSwap(true, false) {
 			select {
@@ -257,7 +257,7 @@ func (h *Hub) shutInTime(ctx context.Context) {
 	}
 }
 
-// end takes nothing any more, and returns when the agents have been given everything. Who has a place in a batch is waited for.
+// end stops accepting events, waits for writers that have reserved a slot, and returns when all batches are queued for the agents.
 func (h *Hub) end() {
 	for b := h.open.Load(); b != h.over; {
 		b.shutIt()

@@ -14,9 +14,9 @@ const (
 	LogParentID  = "parent-message-id"
 )
 
-// LogContext records which message a goroutine works on, so that each log line which is written there can carry its id,
-// whichever code writes it: a component knows nothing of messages' ids. It is what the LoggingContextAspect weaves; in Interlok that
-// is the thread's diagnostic context. Lines that a component writes in a goroutine of its own carry nothing.
+// LogContext records which message a goroutine works on, so that each log line which is written there can carry its id, whichever code
+// writes it: components do not have the message id. It is what the LoggingContextAspect weaves; in Interlok that is the thread's diagnostic
+// context. Lines that a component writes in a goroutine of its own carry nothing.
 //
 // A nil LogContext is one that is not woven: it gives scopes that do nothing. Its methods may be called from any goroutine.
 type LogContext struct {
@@ -61,7 +61,7 @@ type LogScope struct {
 	message, parent string
 }
 
-// Set names the message, and the one that it came out of; both may be empty.
+// Set records the ids of the current message and its parent; both may be empty.
 func (s *LogScope) Set(message, parent string) {
 	if s != nil {
 		s.message, s.parent = message, parent

@@ -12,12 +12,12 @@ import (
 // DefaultMessageTimeout is how long a message waits for an agent that has not declared a timeout.
 const DefaultMessageTimeout = time.Second
 
-// LatePolicy says what becomes of a message when the answer of an agent is late, or the agent fails or is down.
+// LatePolicy determines what happens to a message when the answer of an agent is late, or the agent fails or is down.
 type LatePolicy uint8
 
 // The policies. The zero value is LateSkip.
 const (
-	// LateSkip lets the message go on as it is.
+	// LateSkip lets the message continue unchanged.
 	LateSkip LatePolicy = iota + 1
 	// LateFail makes its step fail: the workflow's retry and on-error take it from there.
 	LateFail
@@ -31,9 +31,9 @@ func (p LatePolicy) String() string {
 	return "skip"
 }
 
-// MessageInterest says how an agent wants to be asked about messages: it sees each of them ahead of each step of the kind.
+// MessageInterest configures an agent that is called with each message before each step of the chosen kind.
 type MessageInterest struct {
-	// Payload: it sees the content, too, and not only metadata.
+	// Payload is set if the agent gets the content as well as the metadata.
 	Payload bool
 	// Timeout is how long a message waits; DefaultMessageTimeout if 0.
 	Timeout time.Duration
@@ -50,7 +50,7 @@ type MessagePoint struct {
 // Message is a message as an agent sees it. Maps and slices belong to the agent.
 type Message struct {
 	MessagePoint
-	// Metadata is that of the first part.
+	// Metadata is the metadata of the first part.
 	Metadata map[string]string
 	// Parts is the content of each part; nil if the agent has not asked for it.
 	Parts [][]byte
@@ -69,19 +69,18 @@ func (e *RefusedError) Error() string {
 	return "agent " + e.Agent + " refuses the message: " + e.Reason
 }
 
-// MessageAgent is an agent that is asked. A RefusedError makes the step fail, whatever the policy; any other error
-// means that the agent could not be asked. It must give up when ctx ends, and may be called from several goroutines.
+// MessageAgent is an agent that is called before each step of a message. A RefusedError makes the step fail, whatever the policy; any other
+// error means that the agent could not be asked. It must give up when ctx ends, and may be called from several goroutines.
 type MessageAgent interface {
 	Message(ctx context.Context, m Message) (MessageChange, error)
 }
 
-// PatientAgent is a MessageAgent that may be away for a moment. Messages that must not go on without its answer (LateFail) wait for
-// it, within their timeout.
+// PatientAgent is a MessageAgent that can be briefly unavailable. With LateFail, messages wait for it until their timeout.
 type PatientAgent interface {
 	MessagePatiently(ctx context.Context, m Message) (MessageChange, error)
 }
 
-// MessageView is how a hook reaches the message that is on its way.
+// MessageView gives a hook access to the message in progress.
 type MessageView interface {
 	// Metadata returns a copy.
 	Metadata() map[string]string
@@ -130,12 +129,12 @@ func (c messageChain) Ahead(ctx context.Context, at MessagePoint, view MessageVi
 	return nil
 }
 
-// messageAsker asks one agent, and does what its policy says when no answer comes.
+// messageAsker calls one agent, and applies its late policy if it does not respond.
 type messageAsker struct {
 	agent    *WovenAgent
 	interest MessageInterest
 	trouble  trouble
-	// refusalLogged: the log already says that the agent tries to change metadata that is not its own.
+	// refusalLogged is set once the agent's attempt to change protected metadata has been logged.
 	refusalLogged atomic.Bool
 }
 
@@ -191,7 +190,7 @@ func (a *messageAsker) ask(ctx context.Context, at MessagePoint, view MessageVie
 	bounded, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	change, err = a.call(bounded, m)
-	// The clock of a plugin, which counts the same deadline, may be a moment ahead of ours.
+	// The plugin enforces the same deadline, and may reach it slightly earlier than the host.
 	late := bounded.Err() != nil || errors.Is(err, context.DeadlineExceeded)
 	if err != nil && late && ctx.Err() == nil {
 		err = fmt.Errorf("agent %s did not answer within %s ahead of %s %s: %w", a.agent.Name, timeout, at.Kind, at.ID, err)

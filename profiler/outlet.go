@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// queueSize is how many batches wait for one agent while it takes another: 262 144 events, of a quarter of a second at a million
-// a second, for as long as a busy machine may leave the two processes waiting. They take memory only while they wait, 30 MB at most.
+// queueSize is how many batches may wait for one agent: 262 144 events. At a million events a second that covers a quarter of a second, for
+// which a busy machine may stall either process. Only waiting batches use memory, at most 30 MB.
 const queueSize = 1024
 
 const (
-	// eager is how many batches in a row an agent gets as soon as they are there.
+	// eager is how many consecutive batches are sent to an agent without delay.
 	eager = 4
-	// rest is how long those gather that come after them: to wake an agent costs as much as hundreds of events, and a busy
-	// workflow fills a batch each millisecond.
+	// rest is how long batches are collected after the eager ones. Waking an agent costs as much as hundreds of events, and a busy workflow
+	// fills a batch every millisecond.
 	rest = 10 * time.Millisecond
 )
 
@@ -25,7 +25,7 @@ const (
 // their outcome, each once, then or later, from any goroutine.
 type Export func(ctx context.Context, events []StepEvent, dropped uint64, settle Settle) error
 
-// Settle says that an agent has taken so many events, or that so many were lost on the way to it, and why.
+// Settle reports how many events an agent has acknowledged, or how many were lost in transit and why.
 type Settle func(taken, lost uint64, why error)
 
 // Outlet is one agent of a Hub, and the Sink of the events that are for it alone. A Weaver puts those that want the same event together.
@@ -39,11 +39,11 @@ type Outlet struct {
 	missedAt atomic.Int64
 	// owes is the time since which events have been waiting for the agent's acknowledgement, in nanoseconds since the epoch; 0 if none are.
 	owes atomic.Int64
-	// picked is where the events go that are for this agent, if a batch has others as well.
+	// picked is a buffer for this agent's events from a batch that also has events for other agents.
 	picked []StepEvent
 
-	// refused are the events that came after the end of the hub, taken those before; of these exported were taken by the agent,
-	// and givenUp were dropped: the queue was full, the export failed, or they were lost on the way.
+	// refused counts the events that arrived after the hub stopped, and taken those before. Of the taken events, exported were acknowledged
+	// by the agent, and givenUp were dropped because of a full queue, a failed export or a loss in transit.
 	refused, taken, givenUp, exported atomic.Uint64
 }
 
@@ -76,7 +76,7 @@ type OutletStats struct {
 // pending until it is settled. When Run has ended, and then the agent, Pending is 0.
 func (o *Outlet) Stats() OutletStats {
 	s := OutletStats{Exported: o.exported.Load(), Dropped: o.givenUp.Load()}
-	// Read later: an event is taken before it is exported or given up, so that Pending is never negative.
+	// Read taken last: it is incremented before the other counters, so Pending is never negative.
 	taken, refused := o.taken.Load(), o.refused.Load()
 	s.Pending = taken - s.Exported - s.Dropped
 	s.Recorded, s.Dropped = taken+refused, s.Dropped+refused
@@ -149,12 +149,12 @@ func (o *Outlet) run(ctx, hub context.Context) {
 
 // pace is how fast batches follow each other.
 type pace struct {
-	// last is when there were none left to export, row how often in a row that was so soon after the time before.
+	// last is when the queue last became empty, and row counts how often in a row that happened in quick succession.
 	last time.Time
 	row  int
 }
 
-// rest lets batches gather, if they come without a pause.
+// rest pauses under continuous load, so that several batches are exported together.
 func (p *pace) rest(ctx context.Context) {
 	if time.Since(p.last) > rest {
 		p.row = 0

@@ -1,7 +1,6 @@
-// Package profiler is the weaving of hooks into the adapter: which joinpoints exist (the weave file), who
-// wants to see them (the agents), and how finished steps travel to them without holding a message up. It
-// does what interlok-profiler does with AspectJ's load-time weaver, by wrapping at construction. It knows
-// nothing of processes or gRPC.
+// Package profiler weaves hooks into the adapter. The weave file defines the joinpoints, agents select the ones that they want, and
+// finished steps are delivered to the agents without delaying messages. It replaces interlok-profiler and AspectJ's load-time weaver by
+// wrapping components at construction. It does not depend on processes or gRPC.
 package profiler
 
 import "context"
@@ -38,7 +37,7 @@ func (k Kind) String() string {
 	return "unknown"
 }
 
-// Transition is a change in a component's life.
+// Transition is a change of a component's lifecycle state.
 type Transition uint8
 
 // The transitions, in the order in which a component goes through them.
@@ -64,7 +63,7 @@ func (t Transition) String() string {
 	return "unknown"
 }
 
-// Joinpoint is a place in the life of one component.
+// Joinpoint identifies one lifecycle transition of one component.
 type Joinpoint struct {
 	Kind Kind
 	ID   string

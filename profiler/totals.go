@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// recent is how many of the last steps of a component its average is made of, as in the MBeans of interlok-profiler. The clock says which
-// are the last; while one that was set back catches up, older steps may be among them.
+// recent is how many of the last steps of a component its average is made of, as in the MBeans of interlok-profiler. Steps are ordered by
+// the wall clock, so older steps may be included after the clock was set back.
 const recent = 100
 
 // bounds are the upper ends of the buckets of durations: from a mapping that costs microseconds to a produce that waits for a receiver.
@@ -19,7 +19,7 @@ var bounds = [...]time.Duration{
 	100 * time.Millisecond, 250 * time.Millisecond, 500 * time.Millisecond, time.Second, 2500 * time.Millisecond, 5 * time.Second, 10 * time.Second,
 }
 
-// StepTotals is what the finished steps of one component have come to since the weaver was made.
+// StepTotals holds the totals of one component's finished steps since the weaver was created.
 type StepTotals struct {
 	// The component, as its step events name it.
 	StepName, StepInstanceID, WorkflowID string
@@ -37,18 +37,18 @@ type StepBucket struct {
 	Count uint64
 }
 
-// totals adds up the steps of each component, for agents that want no more than that. It is all in this process: to send an agent the
-// events costs a message several times as much.
+// totals aggregates the steps of each component, for agents that need only totals. It runs in the host, because sending each event to an
+// agent costs several times as much.
 type totals struct {
 	mu         sync.Mutex // guards components
 	components map[stepKey]*component
 
-	// numbers has that of a lane ready for each processor, as a sync.Pool keeps what was put back near who did it.
+	// numbers caches a lane number for each processor: a sync.Pool returns an item to the processor that put it back.
 	numbers  sync.Pool
 	lastLane atomic.Uint32
 }
 
-// number returns that of this processor's lane, which is put back into numbers.
+// number returns the lane number of the current processor. The caller puts it back into numbers.
 func (t *totals) number() *uint32 {
 	if known, ok := t.numbers.Get().(*uint32); ok {
 		return known
@@ -92,14 +92,14 @@ func (t *totals) all() []StepTotals {
 	return all
 }
 
-// lanes is for how many processors the steps of a component are added up apart. More share them.
+// lanes is the number of separate counters per component. Further processors share them.
 const lanes = 8
 
 // component is what is known of the steps of one component.
 type component struct {
 	key stepKey
-	// lanes are made by the first who needs them. To change memory that another processor has just changed costs a step more than all the
-	// rest that is done for it here.
+	// lanes are allocated on first use. Each processor has its own, because contention for a cache line would cost more than all other work
+	// here.
 	lanes [lanes]atomic.Pointer[lane]
 }
 
@@ -142,12 +142,12 @@ func (c *component) totals() StepTotals {
 	return out
 }
 
-// lane has the steps that one processor has seen, or a few.
+// lane holds the totals of the steps that ran on one processor, or on a few.
 type lane struct {
 	mu            sync.Mutex // guards what follows, for a microsecond at most
 	count, failed uint64
-	// last are the last steps, a ring. They are added to sums when it is full, all at once: memory that a step touches is most of
-	// what it costs, since the processor's cache has seen a whole message since the step before.
+	// last is a ring buffer of the latest steps. They are added to sums in one go when it is full, because cache misses dominate the cost
+	// of recording a step.
 	last [recent]finished
 	sums durations
 }
@@ -171,7 +171,7 @@ func (l *lane) add(step finished, failed bool) {
 	l.mu.Unlock()
 }
 
-// addTo adds the steps to those of the lanes before.
+// addTo adds this lane's steps to the totals of the previous lanes.
 func (l *lane) addTo(out *StepTotals, all *durations, latest []finished) []finished {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -185,7 +185,7 @@ func (l *lane) addTo(out *StepTotals, all *durations, latest []finished) []finis
 	return append(latest, l.last[:min(l.count, recent)]...)
 }
 
-// durations are added up: their sum, and how many are up to each bound, and not up to the one below.
+// durations is a histogram: the sum of all durations, and a non-cumulative count for each bucket.
 type durations struct {
 	sum     time.Duration
 	buckets [len(bounds)]uint64
@@ -203,7 +203,7 @@ func (d *durations) add(steps []finished) {
 // adder is the Sink of a component whose steps are added up.
 type adder struct {
 	totals *totals
-	// last is whom the last step was added to. It is nearly always the same: only the on-error of a channel works for several workflows.
+	// last caches the component of the previous step. It rarely changes: only a channel's on-error serves several workflows.
 	last atomic.Pointer[component]
 }
 

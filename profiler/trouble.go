@@ -8,23 +8,23 @@ import (
 )
 
 const (
-	// patienceWithAgent is how many messages in a row wait in vain before the agent is left alone for a while.
+	// patienceWithAgent is the number of consecutive missed responses after which the agent is skipped for a while.
 	patienceWithAgent = 3
 	// leaveAlone is how long.
 	leaveAlone = time.Second
 )
 
-// trouble is how an agent with LateSkip is doing. Every message that waits in vain costs its timeout, so after a few of
-// them the messages do not wait at all for a second; then one asks again. It may be used from several goroutines.
+// trouble is a circuit breaker for an agent with LateSkip. Each missed response costs a timeout, so after a few of them the agent is
+// skipped for a second, and then one message tries again. It is safe for concurrent use.
 type trouble struct {
 	mu sync.Mutex // guards what follows
-	// inARow counts the answers that did not come, skipped the messages that went on without one since the last answer.
+	// inARow counts consecutive missed responses, and skipped counts the messages that have skipped the agent since its last response.
 	inARow  int
 	skipped uint64
 	until   time.Time
 }
 
-// pausing reports whether the agent is left alone now, and counts the message.
+// pausing reports whether the agent is being skipped, and counts the message.
 func (t *trouble) pausing() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -35,13 +35,12 @@ func (t *trouble) pausing() bool {
 		t.skipped++
 		return true
 	}
-	// This message asks; those beside it do not wait for its luck.
+	// This message probes the agent; concurrent messages keep skipping it.
 	t.until = time.Now().Add(leaveAlone)
 	return false
 }
 
-// another notes that an answer did not come, and returns what is worth a line in the log: the first time, and each time
-// that a pause begins.
+// another records a missed response. It returns an error to log for the first miss, and whenever a pause begins.
 func (t *trouble) another(err error) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -59,7 +58,7 @@ func (t *trouble) another(err error) error {
 	return nil
 }
 
-// over notes that an answer has come, and returns what is worth a line in the log: nil if there was no trouble.
+// over records a response. It returns a message to log if responses had been missed, and otherwise nil.
 func (t *trouble) over() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Weave says which joinpoints exist: the aspects of the weave file, and how far they have been narrowed. The
-// zero value weaves nothing. It does not change once made and may be used from any goroutine.
+// Weave defines which joinpoints exist: the aspects of the weave file, and how far they have been narrowed. The zero value weaves nothing.
+// It does not change once made and may be used from any goroutine.
 type Weave struct {
 	kinds    []Kind
 	included []string
@@ -21,8 +21,7 @@ type Weave struct {
 // DefaultWeave has every joinpoint. It stands for a weave file that is not there.
 func DefaultWeave() Weave { return Weave{kinds: allKinds(), logging: true} }
 
-// BuiltInWeave returns what the weave files stand for that Interlok's profiler brings in its jar, by the names that start
-// scripts have for them.
+// BuiltInWeave returns the equivalent of a weave file in the jar of Interlok's profiler, by the name that start scripts use.
 func BuiltInWeave(name string) (Weave, bool) {
 	switch name {
 	case "META-INF/profiler-aop.xml":
@@ -35,7 +34,7 @@ func BuiltInWeave(name string) (Weave, bool) {
 	return Weave{}, false
 }
 
-// With returns what two weave files say together.
+// With returns the combination of two weave files.
 func (w Weave) With(other Weave) Weave {
 	for _, kind := range other.kinds {
 		if !w.HasKind(kind) {
@@ -85,7 +84,7 @@ const (
 	loggingName   = "logging-context"
 )
 
-// isLogging recognises it as aspectKind does the others.
+// isLogging reports whether a name denotes the logging aspect; it accepts the same forms as aspectKind.
 func isLogging(name string) bool {
 	return name == loggingName || name[strings.LastIndexByte(name, '.')+1:] == loggingAspect
 }
@@ -137,8 +136,7 @@ func checkPattern(pattern string) error {
 	return nil
 }
 
-// isJavaPattern recognises patterns for Java packages. There are no such packages here, so they count for nothing: an Interlok file narrows
-// nothing until one of our patterns is added.
+// isJavaPattern recognises patterns for Java packages. They are ignored, so an unchanged Interlok weave file excludes no component.
 func isJavaPattern(pattern string) bool {
 	if strings.Contains(pattern, "..") {
 		return true

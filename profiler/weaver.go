@@ -10,9 +10,9 @@ import (
 // Interest is a kind of component that an agent wants to see.
 type Interest struct {
 	Kind Kind
-	// Lifecycle asks for Before and After, Steps for the finished steps of messages, Totals for what they come to; see Weaver.Totals.
+	// Lifecycle asks for Before and After, Steps for the finished steps of messages, Totals for their aggregates; see Weaver.Totals.
 	Lifecycle, Steps, Totals bool
-	// Messages asks to see messages ahead of their steps; nil: no.
+	// Messages, if not nil, requests a call with each message before its steps.
 	Messages *MessageInterest
 	// Observes: the agent never refuses a lifecycle change, so that its Hook need not wait for it.
 	Observes bool
@@ -25,13 +25,12 @@ type WovenAgent struct {
 	// Hook and Sink may be nil if no interest needs them.
 	Hook Hook
 	Sink Sink
-	// Messages may be nil as well.
+	// Messages may be nil if no interest needs it.
 	Messages MessageAgent
 	// OnLate is called when an agent with LateSkip does not answer about messages, and when it does again. It may be called from several
 	// goroutines; it may be nil.
 	OnLate func(err error)
-	// Gate makes a panic in Hook.Before a veto. Without it a panic is as good as a yes: an agent that only
-	// watches must not stop the work.
+	// Gate makes a panic in Hook.Before a veto. Without it a panic counts as consent: an agent that only watches must not stop the work.
 	Gate bool
 	// OnPanic is called for every panic in Hook and Sink, with its stack. It may be called from several goroutines; it may be nil.
 	OnPanic func(err error)
@@ -74,7 +73,7 @@ func NewWeaver(weave Weave, agents []WovenAgent) *Weaver {
 		agent := &w.agents[i]
 		w.hooks = append(w.hooks, &guardedHook{agent})
 		if _, ours := agent.Sink.(*Outlet); ours {
-			// It does not panic, and this is the hot path.
+			// This sink needs no guard: it does not panic, and this is the hot path.
 			w.sinks = append(w.sinks, agent.Sink)
 		} else {
 			w.sinks = append(w.sinks, &guardedSink{agent})
@@ -126,7 +125,7 @@ func (w *Weaver) Steps(kind Kind, path, typ string) Sink {
 	return chain
 }
 
-// Totals returns what the steps of each component have come to, if an agent asks for that, in the order of the components' names.
+// Totals returns the step totals of each component, if an agent asks for that, in the order of the components' names.
 func (w *Weaver) Totals() []StepTotals { return w.totals.all() }
 
 // guardedHook keeps an agent's panics away from the adapter.
@@ -142,7 +141,7 @@ func (g *guardedHook) After(ctx context.Context, at Joinpoint, failure error) {
 	g.agent.Hook.After(ctx, at, failure)
 }
 
-// guardedSink does the same for steps.
+// guardedSink recovers from panics in an agent's Sink.
 type guardedSink struct{ agent *WovenAgent }
 
 func (g *guardedSink) Record(event StepEvent) {

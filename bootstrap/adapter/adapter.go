@@ -23,8 +23,8 @@ import (
 type Options struct {
 	// AllNodes makes the adapter that each node runs regardless of its role; see allnodes.go.
 	AllNodes bool
-	// RedeliveryWait is how long messages in flight wait for a source that cannot tell when it has offered
-	// everything (Rescanner); 0 means 30 s.
+	// RedeliveryWait is how long messages in flight wait for a source that cannot report when it has delivered its backlog (Rescanner); 0
+	// means 30 s.
 	RedeliveryWait time.Duration
 	// RestartDrain is how long a workflow that is restarted may take to finish what is under way; 0 means 30 s.
 	RestartDrain time.Duration
@@ -61,8 +61,8 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Adapter runs the workflows of one adapter file for one mastership: New, Init, Start, Stop, Close. It cannot be started twice, because
-// closed components cannot be opened again: the next mastership builds another Adapter.
+// Adapter runs the workflows of one adapter file for one term: New, Init, Start, Stop, Close. It cannot be started twice, because closed
+// components cannot be opened again: the next term builds another Adapter.
 //
 // Init, Start, Stop and Close wait for each other; end Start's context to interrupt it. Status and Done may be called at any time.
 //
@@ -194,11 +194,10 @@ func (a *Adapter) forgetLoops(r *run) {
 	}
 }
 
-// Stop stops receiving, in all workflows at once, and finishes what is under way. When ctx ends, or the gate shuts, the rest is
-// cancelled: such messages stay in the mirror and their sources are told ErrStopping or ErrGateShut. Then everything that was started
-// is stopped in reverse order. An error means that work is still under way, because a component has not given up within Options.Grace:
-// the process has to end. A component that only fails to close, say because its server is away, is logged. Stop is safe without Start,
-// and twice.
+// Stop stops receiving, in all workflows at once, and finishes what is under way. When ctx ends, or the gate shuts, the rest is cancelled:
+// such messages stay in the mirror and their sources get ErrStopping or ErrGateShut. Then everything that was started is stopped in reverse
+// order. An error means that work is still under way, because a component has not given up within Options.Grace: the process has to end. A
+// component that only fails to close, for example because its server is down, is logged. Stop is safe without Start, and twice.
 func (a *Adapter) Stop(ctx context.Context) error {
 	a.interrupt()
 	a.lock()
@@ -206,7 +205,7 @@ func (a *Adapter) Stop(ctx context.Context) error {
 	return a.stopLocked(ctx)
 }
 
-// interrupt cancels an operation that has the lifecycle lock while the adapter runs, say the restart of a workflow.
+// interrupt cancels an operation that has the lifecycle lock while the adapter runs, such as the restart of a workflow.
 func (a *Adapter) interrupt() {
 	if r := a.current.Load(); r != nil {
 		r.StopReceiving()

@@ -16,9 +16,9 @@ type DropOrder = inflight.DropOrder
 // Dropped is the result of Drop.
 type Dropped = inflight.Dropped
 
-// Drop forgets a message in flight for good: it is done, for the mirror and for its source. If a worker has it, that is
-// refused with an ErrBusy, or, with force, the worker is interrupted and drops it; ctx bounds the wait for that. The error
-// is an ErrNoSuchInFlight if there is no such message, or it came to its end first.
+// Drop discards a message in flight permanently: it counts as done for the mirror and its source. If a worker has it, Drop fails with
+// ErrBusy, unless force is set: then the worker is interrupted and drops it, and ctx limits the wait. The error is ErrNoSuchInFlight if
+// there is no such message, or it finished first.
 func (a *Adapter) Drop(ctx context.Context, id string, with DropOrder) (Dropped, error) {
 	r := a.current.Load()
 	if r == nil {
@@ -98,7 +98,7 @@ func (r *run) forgetDropped(ctx context.Context, id string, w inflight.Waiting) 
 	return err
 }
 
-// DropFailed forgets a message for good. If its source delivers it again, it is taken for done.
+// DropFailed discards a failed message permanently. A redelivery of it counts as done.
 func (a *Adapter) DropFailed(ctx context.Context, id string) error {
 	r := a.current.Load()
 	if r == nil {

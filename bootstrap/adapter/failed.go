@@ -16,7 +16,7 @@ import (
 type FailedMessage struct {
 	// Failed may be shared with the store, and must not be changed.
 	*ports.Failed
-	// Held: it has not failed, but cannot go on; the mirror keeps it, not the store. Error says why.
+	// Held is set if the message has not failed but cannot continue; it is in the mirror, not in the store. Error is the reason.
 	Held bool
 	// Mirrored: the mirror has it, so it is not lost with this node.
 	Mirrored bool

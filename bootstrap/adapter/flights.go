@@ -23,11 +23,11 @@ type Activity string
 const (
 	// ActivityWorking: a worker has it.
 	ActivityWorking Activity = "working"
-	// ActivityQueued: it goes on when a worker is free.
+	// ActivityQueued: it continues when a worker is free.
 	ActivityQueued Activity = "queued"
-	// ActivityAwaited: it goes on when its source delivers it again.
+	// ActivityAwaited: it continues when its source delivers it again.
 	ActivityAwaited Activity = "awaited"
-	// ActivityStopped: it goes on when its workflow is started.
+	// ActivityStopped: it continues when its workflow is started.
 	ActivityStopped Activity = "stopped"
 	// ActivityHeld: an operator has to release or drop it.
 	ActivityHeld Activity = "held"

@@ -15,10 +15,10 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// LevelTrace is the level of the lines that say which component has changed its state.
+// LevelTrace is the level of the lines that report which component has changed its state.
 const LevelTrace = slog.Level(-8)
 
-// State is where a component stands in its life.
+// State is the lifecycle state of a component.
 type State uint32
 
 // The states. A component goes through them in this order, once; from Initialised it may go to Closed.
@@ -31,7 +31,7 @@ const (
 	// up its restarts and waits for an operator. Only a WorkflowStatus has them.
 	StateRestarting
 	StateFailed
-	// StateEnded is that of a started workflow whose input has come to its end by itself. Only a WorkflowStatus has it.
+	// StateEnded is the state of a started workflow whose input is exhausted. Only a WorkflowStatus has it.
 	StateEnded
 )
 
@@ -186,8 +186,8 @@ func (n *node) named(err error) error {
 	return fmt.Errorf("%s: %w", n.at.Path, err)
 }
 
-// disposeAll closes all open components of a kind at once. One by one, a server that is away would delay each of them in turn, and the
-// next master with them. The stop, which goes in order, then finds them closed, and returns their errors.
+// disposeAll closes all open components of a kind concurrently. In sequence, an unreachable server would delay each of them, and so the
+// next master. The ordered stop then finds them closed, and returns their errors.
 func (n *node) disposeAll(ctx context.Context, kind profiler.Kind) {
 	var closing sync.WaitGroup
 	var open []*node

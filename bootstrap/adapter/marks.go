@@ -31,7 +31,7 @@ func (r *run) mark(ctx context.Context, u *unit) error {
 		if err != nil {
 			return err
 		}
-		// The hold lets operators see the mark. A mirror that refuses it has the mark all the same, or keeps nothing.
+		// Hold the mark so that operators can see it. If the mirror refuses the hold, it either has the mark anyway or stores nothing.
 		err = r.Mirror.Hold(ctx, id, "an operator has stopped the workflow "+u.cfg.ID+"; bootstrap workflow start "+u.cfg.ID+" ends this")
 		if errors.Is(err, ports.ErrRefused) {
 			return nil

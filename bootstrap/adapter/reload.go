@@ -18,10 +18,10 @@ type Change struct {
 	Unchanged, Changed, Added, Removed []string
 }
 
-// None says whether no workflow differs.
+// None reports whether no workflow differs.
 func (c Change) None() bool { return len(c.Changed)+len(c.Added)+len(c.Removed) == 0 }
 
-// Compare says what Reload would do.
+// Compare returns the changes that Reload would make.
 func (a *Adapter) Compare(cfg *spec.Config, factory ports.Factory) Change {
 	a.lock()
 	defer a.unlock()
@@ -247,11 +247,11 @@ func (a *Adapter) plan(ctx context.Context, cfg *spec.Config, factory ports.Fact
 	return nil, fmt.Errorf("nothing was changed: %w", errors.Join(errs...))
 }
 
-// channel makes a channel anew, with what can stay of the old one.
+// channel rebuilds a channel, and reuses the unchanged parts of the old one.
 func (n *reloadPlan) channel(a *Adapter, cfg *spec.ChannelConfig, old *channel, stay map[string]*unit, counts map[string]*stats.Workflow) {
 	var c *channel
 	if old != nil && !n.rebuildAll && a.sameHandler(old.cfg.OnError, cfg.OnError, n.builder) {
-		// The node stays, and with it what is open.
+		// Keep the lifecycle node, and with it the open components.
 		c = &channel{id: old.id, cfg: cfg, node: old.node, errorNodes: old.errorNodes, onError: old.onError}
 	} else {
 		c = n.builder.channel(a.root, cfg, n.onError)

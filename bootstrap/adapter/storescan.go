@@ -36,8 +36,8 @@ func eachFailed[T any](ctx context.Context, limit int, items []T, do func(T)) {
 	working.Wait()
 }
 
-// storeScan is the state of the first reading of the failed-message store in a run, which goes on beside the workflows. It is safe for
-// concurrent use.
+// storeScan is the state of the first reading of the failed-message store in a run, which runs concurrently with the workflows. It is safe
+// for concurrent use.
 type storeScan struct {
 	// listed is closed when all messages of the store are idle messages of the run.
 	listed chan struct{}

@@ -299,7 +299,7 @@ func (b *Budget) fitsLocked(q request) bool {
 	if r := q.reservation; r.element == nil {
 		estimated += r.bytes - r.small
 	}
-	// What is measured may fill half of the memory: the garbage collector needs the rest.
+	// Measured memory may fill only half of the limit, because the garbage collector needs the rest.
 	return estimated < counted && estimated+q.bytes+2*max(b.heap(false), counted-estimated)/Overhead <= b.capacity
 }
 

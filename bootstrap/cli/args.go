@@ -20,7 +20,7 @@ import (
 const Usage = "usage: bootstrap [-Dkey=value] [-agent:NAME[=OPTIONS]] [-cp FOLDER[:FOLDER]] [-Xmx512m] " +
 	"[-witness] [-configcheck] [bootstrap.properties] [-- PROGRAM ARGS | COMMAND ...]"
 
-// ToolOptions is the environment variable whose options stand before those of the command line.
+// ToolOptions is the environment variable whose options are inserted before those of the command line.
 const ToolOptions = "BOOTSTRAP_TOOL_OPTIONS"
 
 // Args is a command line in the JVM's style, so that a start script for Interlok runs with bootstrap in place
@@ -44,12 +44,12 @@ type Args struct {
 	File string
 
 	Version, Help, ConfigCheck bool
-	// PluginDebug is the plugin of -plugin-debug: the program says how to debug it, and starts nothing.
+	// PluginDebug is the plugin named by -plugin-debug. The program then prints how to debug it, and starts nothing.
 	PluginDebug string
 	// Witness: the node only votes.
 	Witness bool
 
-	// Program is a program and its arguments that are the workload: what stands behind --.
+	// Program is the workload's command line: the arguments after --.
 	Program []string
 
 	// Warnings name the options that mean something to a JVM only.
@@ -81,7 +81,7 @@ type parser struct {
 	args   Args
 	words  []string
 	faults []error
-	// onlyOptions: words come from BOOTSTRAP_TOOL_OPTIONS, which has no place for a file or a command.
+	// onlyOptions is set while parsing BOOTSTRAP_TOOL_OPTIONS, which may not contain a file or a command.
 	onlyOptions bool
 }
 
@@ -116,8 +116,7 @@ func (p *parser) parse() {
 	}
 }
 
-// commandWord takes what follows a subcommand: everything is its own, but the options that say which node is
-// meant.
+// commandWord handles an argument after a subcommand. All belong to the subcommand, except the options that select the node.
 func (p *parser) commandWord(word string) {
 	if word == "-help" { // as without a command
 		word = "--help"
@@ -198,7 +197,7 @@ func (p *parser) switchOn(word string) {
 	case "-failover", "--failover":
 		p.failover()
 	case "-witness", "--witness":
-		// A witness is there for the election, so it needs no profiler's file to say so.
+		// A witness exists only for the election, so it loads that plugin without a profiler.properties.
 		p.args.Witness = true
 		p.failover()
 	default:
@@ -306,9 +305,9 @@ func isFileName(name string) bool {
 	return name != "" && name[0] != '.' && !strings.ContainsFunc(name, odd)
 }
 
-// classPath takes the folders of a class path, in place of those of an earlier one. Jars have no meaning here; plugins come from
-// the lib folder. An empty item is the working folder, but where nothing else is a folder none was meant: that is what
-// MYCLASSPATH=$MYCLASSPATH:$jar of a start script begins with.
+// classPath sets the search path to the folders of a class path, replacing an earlier one. Jars are ignored, because plugins come from the
+// lib folder. An empty item means the working folder, unless the path has no other folder: a start script with
+// MYCLASSPATH=$MYCLASSPATH:$jar produces such an item by accident.
 func (p *parser) classPath(path string) {
 	p.args.Search = nil
 	named := false
@@ -342,7 +341,7 @@ func (p *parser) memory(size string) {
 	p.args.MemoryLimit = n << shift
 }
 
-// onlyForJVM reports options that start scripts have, and that a program without a JVM can only pass over.
+// onlyForJVM reports whether an option applies only to a JVM, and is therefore ignored.
 func onlyForJVM(word string) bool {
 	flag := word
 	if end := strings.IndexAny(word, ":="); end >= 0 {
@@ -357,7 +356,7 @@ func onlyForJVM(word string) bool {
 	return strings.HasPrefix(word, "-X") || takesWord(flag)
 }
 
-// takesWord reports options of a JVM's modules, whose value is the next word unless it stands behind a =.
+// takesWord reports whether a JVM module option takes the next argument as its value, which it does unless it contains =.
 func takesWord(word string) bool {
 	switch word {
 	case "--add-opens", "--add-exports", "--add-modules", "--add-reads", "--limit-modules", "--patch-module", "--module-path", "-p",

@@ -20,7 +20,7 @@ import (
 // askTimeout bounds a question to a running node that it can answer at once.
 const askTimeout = 5 * time.Second
 
-// drainPatience is what an answer may take beyond the time for work to be finished, and the cluster's own times.
+// drainPatience is the extra time allowed for a response, on top of the drain timeout and the cluster's own timeouts.
 const drainPatience = 15 * time.Second
 
 // outputFlag is -o of a subcommand: text or json.
@@ -82,12 +82,12 @@ func (t *timeoutFlag) String() string {
 // Type implements pflag.Value.
 func (t *timeoutFlag) Type() string { return "duration" }
 
-// lateError is what a question is that was not answered in time.
+// lateError is the error of a request that timed out.
 type lateError struct{ after time.Duration }
 
 func (e lateError) Error() string { return fmt.Sprintf("the node did not answer within %s", e.after) }
 
-// show writes an answer as JSON, or as print does, which gets it with all its text visible.
+// show writes a response as JSON, or passes it to print with its control characters escaped.
 func show[T proto.Message](w io.Writer, output outputFlag, answer T, print func(io.Writer, T) error) error {
 	if output.json() {
 		return writeJSON(w, answer)
@@ -104,7 +104,7 @@ func writeJSON(w io.Writer, m proto.Message) error {
 	return err
 }
 
-// ask asks the node that runs with this data folder. What it refuses is an error with its words alone.
+// ask sends a request to the node that uses this data folder. A refusal is returned as a plain error, without gRPC's wrapping.
 func ask[T any](ctx context.Context, dataDir func() (string, error), timeout time.Duration,
 	question func(context.Context, controlv1.ControlServiceClient) (T, error),
 ) (T, error) {

@@ -73,5 +73,5 @@ func printComponents(w io.Writer, components []*controlv1.WovenComponent) error 
 	return t.Flush()
 }
 
-// names is a list in a column.
+// names formats a list for a table cell.
 func names(list []string) string { return cmp.Or(strings.Join(list, ", "), "-") }

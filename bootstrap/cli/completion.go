@@ -39,7 +39,7 @@ func (p Process) newCompletionCommand() *cobra.Command {
 	}
 }
 
-// isCompletion reports whether the script of a shell asks how a line could go on.
+// isCompletion reports whether the arguments are a completion request from a shell script.
 func isCompletion(word string) bool {
 	return word == cobra.ShellCompRequestCmd || word == cobra.ShellCompNoDescRequestCmd
 }
@@ -74,7 +74,7 @@ func takesValue(word string) bool {
 	return slices.ContainsFunc(startOptions, func(o startOption) bool { return o.name == word && strings.HasPrefix(o.value, " ") })
 }
 
-// completeStart completes what stands before a command: the options of a start, properties and their files.
+// completeStart completes the arguments before a command: the options of a start, properties and their files.
 func completeStart(_ *cobra.Command, before []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	if len(before) > 0 {
 		switch before[0] {

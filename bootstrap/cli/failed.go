@@ -40,7 +40,7 @@ func failedState(m *controlv1.FailedMessage) string {
 	return "failed"
 }
 
-// keptIn reports what would have to be lost for the message to be lost.
+// keptIn lists where copies of the message are stored.
 func keptIn(m *controlv1.FailedMessage) string {
 	switch {
 	case m.Folder == "":

@@ -207,7 +207,7 @@ func printCauses(w io.Writer, list *controlv1.ListFailedResponse) error {
 	return printFailedTable(w, list, &t, note)
 }
 
-// printFailedTable prints whose list it is, its table, and what it lacks.
+// printFailedTable prints which node the list comes from, the table, and how many messages are omitted.
 func printFailedTable(w io.Writer, list *controlv1.ListFailedResponse, t *table, note string) error {
 	switch {
 	case list.Master:

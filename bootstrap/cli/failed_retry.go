@@ -106,7 +106,7 @@ func (r retrier) inBatches(ids []string) error {
 // batch returns the results of the first of ids. supported is false if the node is older than 0.3.0.
 func (r retrier) batch(ids []string) (results []*controlv1.RetryFailedResult, supported bool, err error) {
 	supported = true
-	// The node waits once for a worker, and once for the ends.
+	// The node may use the timeout twice: waiting for a worker, and waiting for the results.
 	response, err := ask(r.cmd.Context(), r.dataDir, 2*r.timeout+drainPatience,
 		func(ctx context.Context, c controlv1.ControlServiceClient) (*controlv1.RetryFailedBatchResponse, error) {
 			response, err := c.RetryFailedBatch(ctx, &controlv1.RetryFailedBatchRequest{MessageIds: ids, TimeoutNanos: int64(r.timeout), Who: whoAmI()})
@@ -119,7 +119,7 @@ func (r retrier) batch(ids []string) (results []*controlv1.RetryFailedResult, su
 	return results, supported, err
 }
 
-// printRetry returns an error if the message has not come to its end.
+// printRetry returns an error if the message has not finished.
 func printRetry(w io.Writer, output outputFlag, id string, r *controlv1.RetryFailedResponse) error {
 	state := adapter.RetryState(r.Outcome)
 	if output.json() {

@@ -30,7 +30,7 @@ func newHandoverCommand(dataDir func() (string, error)) *cobra.Command {
 			if len(args) > 0 {
 				request.To = args[0]
 			}
-			// How long the node itself may take is known there only.
+			// Ask the node first, because the timeout depends on its configuration.
 			node, err := askWhenUp(cmd.Context(), dataDir)
 			if err != nil {
 				return err
@@ -75,12 +75,13 @@ func printHandover(w io.Writer, r *controlv1.HandoverResponse) error {
 	return err
 }
 
-// fine gives a duration in milliseconds, for figures that are compared.
+// fine formats a duration in milliseconds, so that measurements are easy to compare.
 func fine(nanos int64) string {
 	return fmt.Sprintf("%.1f ms", float64(nanos)/float64(time.Millisecond))
 }
 
-// argsAtMost and argsExactly are cobra's, with the exit code of a wrong command line; so are flags that exclude each other.
+// argsAtMost and argsExactly wrap cobra's checks, so that they exit with the code for a wrong command line. Mutually exclusive flags do the
+// same.
 func argsAtMost(n int) cobra.PositionalArgs { return usageArgs(cobra.MaximumNArgs(n)) }
 
 func argsExactly(n int) cobra.PositionalArgs { return usageArgs(cobra.ExactArgs(n)) }

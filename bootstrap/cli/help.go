@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// programName is what all texts call this program, and what it is called unless it comes from a package.
+// programName is the name that all texts use for this program. The packages install it under another name.
 const programName = "bootstrap"
 
 const (
@@ -72,11 +72,10 @@ func summary(c *cobra.Command) string {
 	return c.Short + " (" + strings.Join(names, ", ") + ")"
 }
 
-// nameInText is where a text names this program, and not a folder or a file.
+// nameInText matches the program's name in a text, but not in the name of a folder or a file.
 var nameInText = regexp.MustCompile("(^|[\\s'`(])" + programName + " ")
 
-// named puts the name that this program has here into a text: messages say "bootstrap status" wherever they come from, and in a package
-// the program is called understudy.
+// named replaces "bootstrap" in a text by the name under which the program is installed, such as understudy in a package.
 func (p Process) named(text string) string {
 	if p.Name == programName {
 		return text
@@ -84,7 +83,7 @@ func (p Process) named(text string) string {
 	return nameInText.ReplaceAllString(text, "${1}"+p.Name+" ")
 }
 
-// namedWriter does the same for all that is written.
+// namedWriter applies named to everything that is written.
 type namedWriter struct {
 	io.Writer
 	named func(text string) string
@@ -97,7 +96,7 @@ func (w namedWriter) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// unnamed is a command's output as it is: for programs, and to ask the terminal.
+// unnamed returns a command's output without the name replacement, for machine-readable output and for querying the terminal.
 func unnamed(w io.Writer) io.Writer {
 	if named, ok := w.(namedWriter); ok {
 		return named.Writer
@@ -105,8 +104,7 @@ func unnamed(w io.Writer) io.Writer {
 	return w
 }
 
-// nameCommands does the same for the texts of a command and of its subcommands, and for what they print. Those that print the content of
-// messages print it as it is.
+// nameCommands applies named to the help and the output of a command and its subcommands, except to message content.
 func (p Process) nameCommands(c *cobra.Command) {
 	c.Short, c.Long = p.named(c.Short), p.named(c.Long)
 	if showsContent := slices.Contains([]string{"failed", "inflight", "test"}, c.Name()); p.Name != programName && c.HasParent() && !showsContent && !c.Parent().HasParent() {

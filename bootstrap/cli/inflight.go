@@ -21,10 +21,10 @@ import (
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
-// dropTimeout is how long a worker is waited for by default, to let go of a message that is dropped.
+// dropTimeout is the default time to wait for a worker to release a dropped message.
 const dropTimeout = 10 * time.Second
 
-// listTimeout is for lists, and for messages as large as the mirror takes them.
+// listTimeout is the timeout for fetching a list, or a message of the mirror's maximum size.
 const listTimeout = 30 * time.Second
 
 func newInflightCommand(dataDir func() (string, error)) *cobra.Command {
@@ -91,7 +91,7 @@ func printInflight(w io.Writer, list *controlv1.ListInflightResponse) error {
 	return nil
 }
 
-// inflightSource says whose word a list is.
+// inflightSource describes which node a list comes from, and how reliable it is.
 func inflightSource(list *controlv1.ListInflightResponse) string {
 	mirror := "it has no mirror"
 	if list.Mirror {
@@ -116,7 +116,7 @@ func inflightSource(list *controlv1.ListInflightResponse) string {
 	return fmt.Sprintf("node %s, which does not work: this is what its mirror has; %s", list.NodeId, mirror)
 }
 
-// inflightState is where a message stands.
+// inflightState describes the state of a message.
 func inflightState(m *controlv1.InflightMessage) string {
 	switch {
 	case m.State != control.MessageReceived:
@@ -136,7 +136,7 @@ func dashed(text string) string {
 	return text
 }
 
-// ageOf is the time since another one, by the clock of the machine that noted it.
+// ageOf returns the age of a timestamp, by the clock of the machine that recorded it.
 func ageOf(now time.Time, unixNano int64) string {
 	if unixNano == 0 {
 		return "-"
@@ -248,7 +248,7 @@ func newInflightReleaseCommand(dataDir func() (string, error)) *cobra.Command {
 	return cmd
 }
 
-// heldIDs are the messages on hold. A mirror in sync knows them as its master does.
+// heldIDs returns the ids of the held messages. A mirror that is in sync has the same list as its master.
 func heldIDs(dataDir func() (string, error)) func(context.Context) ([]string, error) {
 	return func(ctx context.Context) ([]string, error) {
 		list, err := listInflight(ctx, dataDir, true)
@@ -268,7 +268,7 @@ func heldIDs(dataDir func() (string, error)) func(context.Context) ([]string, er
 	}
 }
 
-// printRelease returns an error if the message has come to a bad end, or to none of those that are waited for.
+// printRelease returns an error if the message has failed, or has not finished within the requested wait.
 func printRelease(w io.Writer, output outputFlag, id string, r *controlv1.ReleaseInflightResponse, waited bool) error {
 	if output.json() {
 		if err := writeJSON(w, r); err != nil {
@@ -350,7 +350,7 @@ func printDrop(w io.Writer, output outputFlag, id string, r *controlv1.DropInfli
 	return err
 }
 
-// whoAmI names the user for the node's log. It is the caller's own word; the socket lets only the node's user and root in.
+// whoAmI returns the user's name for the node's log. The node cannot verify it, but only its own user and root can open the socket.
 func whoAmI() string {
 	if u, err := user.Current(); err == nil {
 		return u.Username

@@ -90,7 +90,7 @@ func place() (dir, state, lib string) {
 // serviceUser is the user that an installed package runs the node as.
 const serviceUser = "understudy"
 
-// giveToService makes the key the service's: only its owner may read a key.
+// giveToService makes the service user the owner of the key file, because only its owner may read it.
 func giveToService(key string) error {
 	account, err := user.Lookup(serviceUser)
 	if err != nil {

@@ -60,7 +60,7 @@ func newKeygenCommand() *cobra.Command {
 	return cmd
 }
 
-// changeKeys changes a key file, and says what comes next.
+// changeKeys changes a key file, and prints the next step.
 func changeKeys(say func(string, ...any) error, path string, change func(keyring.Ring) (keyring.Ring, error), next string) error {
 	ring, err := keyring.Load(path)
 	if err != nil {

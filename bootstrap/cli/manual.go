@@ -121,7 +121,7 @@ func (p Process) propertiesPage() string {
 	return page.String()
 }
 
-// plain takes the marks of Markdown out of a text: code and the places of links.
+// plain removes Markdown's code marks and link targets from a text.
 func plain(text string) string {
 	text = strings.ReplaceAll(text, "`", "")
 	for {
@@ -165,7 +165,7 @@ func (r *roff) item(term, text string) {
 	r.line(escape(text))
 }
 
-// text writes paragraphs, which blank lines part. Lines that begin with a blank stay as they are.
+// text writes paragraphs that are separated by blank lines. Indented lines are written verbatim.
 func (r *roff) text(text string) {
 	verbatim := false
 	for line := range strings.SplitSeq(text, "\n") {

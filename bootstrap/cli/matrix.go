@@ -12,7 +12,7 @@ import (
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
-// interlokTransport is how the failover plugin begins the words for its transport with failover.wire=interlok.
+// interlokTransport is the prefix of the transport's description with failover.wire=interlok.
 const interlokTransport = "interlok, "
 
 // hearing is the connectivity matrix: for each node, the age of its last message from each other node, in nanoseconds. A row is nil if its

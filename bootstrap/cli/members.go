@@ -18,7 +18,7 @@ import (
 	failoverv1 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
 )
 
-// changeTimeout bounds a change of the voters, which a majority has to write down.
+// changeTimeout bounds a change of the voters, which a majority must write to disk.
 const changeTimeout = time.Minute
 
 func newMembersCommand(dataDir func() (string, error)) *cobra.Command {

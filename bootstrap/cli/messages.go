@@ -22,7 +22,7 @@ import (
 
 // This file is what the subcommands on messages share, those in flight and those that have failed.
 
-// messageIDs are the messages that are meant: those that are named, or with --all those that list gives.
+// messageIDs returns the ids from the arguments or, with --all, those that list returns.
 func messageIDs(cmd *cobra.Command, args []string, all bool, list func(context.Context) ([]string, error)) ([]string, error) {
 	switch {
 	case all && len(args) > 0:
@@ -43,7 +43,8 @@ func messageIDs(cmd *cobra.Command, args []string, all bool, list func(context.C
 	return ids, nil
 }
 
-// eachMessage changes messages, each of which may take so long. It goes on when the node refuses one, and ends when no node answers any more.
+// eachMessage applies a change to each message, with a timeout for each. It continues if the node refuses one, and stops if the node no
+// longer responds.
 func eachMessage(cmd *cobra.Command, ids []string, each time.Duration, do func(id string) error) error {
 	var done atomic.Int64
 	left := func(context.Context) string {
@@ -78,8 +79,7 @@ func printRows(w io.Writer, rows [][2]string) error {
 	return t.Flush()
 }
 
-// printParts prints metadata and content. noText says where content is found that is no text, cut where all of it is if it
-// has been truncated.
+// printParts prints metadata and content. noText is the hint for binary content, and cut is the hint for truncated content.
 func printParts(w io.Writer, parts []*controlv1.MessagePart, truncated bool, noText, cut string) error {
 	unit := "bytes"
 	if truncated {

@@ -2,12 +2,12 @@ package cli
 
 // startOption is an option for the start of a node, as the help, the manual page and the completions of shells show it. Parse reads them.
 type startOption struct {
-	// name is typed as it is. value follows it; where it begins with a blank it is the next word.
+	// name is the option as it is typed. value is its placeholder, which begins with a space if it is a separate argument.
 	name, value string
 	meaning     string
 }
 
-// startOptions are all options of a start, but for those that a JVM knows and Parse passes over.
+// startOptions are all options for starting a node, except the JVM options that Parse ignores.
 var startOptions = []startOption{
 	{"-D", "key=value", "overrides a property; any key"},
 	{"-agent:", "NAME[=OPTIONS]", "loads lib/NAME and attaches its hooks to the adapter; may be repeated"},

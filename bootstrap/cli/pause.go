@@ -62,7 +62,7 @@ func pauseCommand(dataDir func() (string, error), on bool, cmd *cobra.Command) *
 	return cmd
 }
 
-// overruled is the error for a pause or resume that came at the same time as the opposite: the last word counts.
+// overruled returns the error for a pause or resume that a concurrent, opposite command has overridden.
 func overruled(r *controlv1.PauseResponse) error {
 	if r.Paused {
 		return fmt.Errorf("bootstrap pause was run on %s meanwhile, and takes precedence", r.PausedBy)
@@ -70,7 +70,7 @@ func overruled(r *controlv1.PauseResponse) error {
 	return errors.New("bootstrap resume was run meanwhile, and takes precedence")
 }
 
-// unconfirmed names the nodes that may not know of a pause, or of its end, and says what that means.
+// unconfirmed lists the nodes that have not confirmed a pause or resume, and explains the consequence.
 func unconfirmed(r *controlv1.PauseResponse, patience int64) error {
 	if len(r.Unconfirmed) == 0 {
 		return nil

@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// pluginDebug reports how a node and a plugin that runs under a debugger come together. It starts nothing.
+// pluginDebug prints how to connect a node to a plugin that runs under a debugger. It starts nothing.
 func (p Process) pluginDebug(args Args) error {
 	cfg, _, err := config.Load(loadOptions(args))
 	if cfg.LibDir == "" {

@@ -72,7 +72,7 @@ func newPluginsRestartCommand(dataDir func() (string, error)) *cobra.Command {
 	return cmd
 }
 
-// stillRestarting reports how a plugin is whose restart has not come to an end in time.
+// stillRestarting reports the state of a plugin whose restart has timed out.
 func stillRestarting(ctx context.Context, dataDir func() (string, error), name string, late lateError) error {
 	s, err := askStatus(ctx, dataDir)
 	if err != nil {
@@ -122,7 +122,7 @@ func printPluginTable(w io.Writer, s *controlv1.StatusResponse) error {
 	return nil
 }
 
-// wakeUp is what ends the silence of a plugin.
+// wakeUp returns the remedy for a plugin that does not respond.
 func wakeUp(p *controlv1.PluginStatus) string {
 	switch {
 	case slices.Contains(p.Services, contract.ServiceFailover):
@@ -140,7 +140,7 @@ func printRestarted(w io.Writer, r *controlv1.RestartPluginResponse) error {
 	return err
 }
 
-// number is empty for 0.
+// number formats a number, and returns "" for 0.
 func number(n int64) string {
 	if n == 0 {
 		return ""

@@ -16,7 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/kubeapi"
 )
 
-// roleLabel is the label of a pod that says the role of its node.
+// roleLabel is the label of a pod that holds the role of its node.
 const roleLabel = "understudy/role"
 
 // newPodLabelCommand is for hooks.on.role in Kubernetes: with the label a Service can send everything to the master's pod.
@@ -66,13 +66,13 @@ func (p Process) thisPod(account string) (pod, error) {
 // labelPatience is how long a label is tried again; hooks.timeout ends it earlier, if that is shorter.
 const labelPatience = 25 * time.Second
 
-// label sets the role of a pod.
+// label sets the role label of a pod.
 func (p pod) label(ctx context.Context, name, role string) error {
 	patch := map[string]any{"metadata": map[string]any{"labels": map[string]string{roleLabel: role}}}
 	return p.ask(ctx, http.MethodPatch, "/"+url.PathEscape(name), patch, new(any))
 }
 
-// podObject is what counts here of a pod: the StatefulSet that it belongs to is its owner.
+// podObject has the fields of a pod that are used here. Its owner is its StatefulSet.
 type podObject struct {
 	Metadata struct {
 		Name            string

@@ -8,7 +8,7 @@ import (
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
-// printProgram is the program of a status.
+// printProgram prints the state of the workload's program.
 func printProgram(t *rows, p *controlv1.ProgramStatus) {
 	words := make([]string, len(p.Command))
 	for i, word := range p.Command {

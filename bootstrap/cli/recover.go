@@ -53,7 +53,7 @@ func newRecoverCommand(dataDir func() (string, error)) *cobra.Command {
 	return cmd
 }
 
-// recoveryRisk reports what an operator has to know before.
+// recoveryRisk describes the risks of a recovery, for the operator to read first.
 func recoveryRisk(r failover.Recovery, lost []string) string {
 	names := strings.Join(lost, ", ")
 	text := fmt.Sprintf("members recover: NOTHING HAS BEEN CHANGED YET. The voters would be %s, in place of %s.\n"+

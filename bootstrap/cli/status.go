@@ -41,7 +41,7 @@ func newStatusCommand(dataDir func() (string, error)) *cobra.Command {
 	return cmd
 }
 
-// rows are what a node says of itself.
+// rows are the name and value lines of a status.
 type rows struct {
 	facts
 	verbose bool
@@ -103,7 +103,7 @@ func printStatus(w io.Writer, s *controlv1.StatusResponse, verbose bool) error {
 	return nil
 }
 
-// printNode is what the host knows of itself.
+// printNode prints the host's own state.
 func printNode(t *rows, s *controlv1.StatusResponse) {
 	if s.MasterId != "" && s.MasterId != s.NodeId {
 		t.row("master", "%s", s.MasterId)
@@ -130,7 +130,7 @@ func printNode(t *rows, s *controlv1.StatusResponse) {
 	}
 }
 
-// printElection is what the election knows.
+// printElection prints the election's state.
 func printElection(t *rows, s *controlv1.StatusResponse) {
 	e := s.Election
 	if e.Paused {
@@ -194,7 +194,7 @@ func printElection(t *rows, s *controlv1.StatusResponse) {
 	}
 }
 
-// linkLine reports how the connection to another node is.
+// linkLine describes the connection to another node.
 func linkLine(l *failoverv1.Link) string {
 	var line string
 	switch {
@@ -264,7 +264,7 @@ func dropLine(dropped map[string]uint64) string {
 	return strings.Join(parts, ", ")
 }
 
-// printWorkload is the workload and its mirror.
+// printWorkload prints the state of the workload and its mirror.
 func printWorkload(t *rows, s *controlv1.StatusResponse) {
 	if s.Program != nil {
 		printProgram(t, s.Program)
@@ -281,7 +281,7 @@ func printWorkload(t *rows, s *controlv1.StatusResponse) {
 	}
 }
 
-// printMirrorSettings prints where the mirror's table is, how it finds its peers, and which file or property says so.
+// printMirrorSettings prints where the mirror's table is, how it finds its peers, and which file or property sets that.
 func printMirrorSettings(t *rows, m *cachesyncv1.StatusResponse) {
 	row := t.detail
 	store := "in memory"
@@ -394,7 +394,7 @@ func workflowTone(title, value string) tone {
 	return normal
 }
 
-// accountText is an account as a sum, "" if the table above says as much.
+// accountText formats a workflow's account of parts as an equation. It returns "" if that adds nothing to the workflow table.
 func accountText(a *controlv1.Account) string {
 	if a.GetReceived()+a.GetAdded() == a.GetProduced()+a.GetInFlight() && a.GetAdded() == 0 {
 		return ""
@@ -435,7 +435,7 @@ func cannotLead(p *failoverv1.PeerStatus) bool {
 	return !p.CanLead && p.Role != failoverv1.Role_ROLE_MASTER && !p.Witness && !p.Observer
 }
 
-// peerMirrors is how far the mirrors of the other nodes are, as far as that is known.
+// peerMirrors describes the progress of the other nodes' mirrors, where it is known.
 func peerMirrors(s *controlv1.StatusResponse) map[string]string {
 	mirrors := map[string]string{}
 	for _, p := range s.GetElection().GetPeers() {

@@ -35,7 +35,7 @@ func printMirror(t *rows, m *cachesyncv1.StatusResponse) {
 	}
 }
 
-// mirrorPart is what the mirror of this node does.
+// mirrorPart describes the role of this node's mirror.
 func mirrorPart(m *cachesyncv1.StatusResponse) string {
 	state := m.GetState()
 	switch {
@@ -70,7 +70,7 @@ func mirrorPart(m *cachesyncv1.StatusResponse) string {
 	return part
 }
 
-// peerMirror is how far another node's mirror is.
+// peerMirror describes the progress of another node's mirror.
 func peerMirror(p *cachesyncv1.PeerStatus) string {
 	switch {
 	case p.InSync:

@@ -14,7 +14,7 @@ import (
 	failoverv1 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
 )
 
-// nodeRow is a node at a glance. What the node that answers does not know of another one is "-".
+// nodeRow is one row of the table of nodes. Unknown values are "-".
 type nodeRow struct{ id, role, health, mirror, version, since string }
 
 // printNodes prints a row for each node of the cluster that this one knows.
@@ -52,7 +52,8 @@ func nodeRows(s *controlv1.StatusResponse, now time.Time) []nodeRow {
 		row := nodeRow{p.NodeId, rowRole(p, s.PatienceNanos), peerHealth(p, s), cell(mirrors[p.NodeId]), "-", "-"}
 		if said := own[p.NodeId]; said != nil {
 			row = ownRow(said, now)
-			// The master knows how far each standby is behind. A standby has only hearsay of the others, so their own word counts.
+			// The master measures each standby's lag itself. A standby has only second-hand data about the others, so their own reports
+			// take precedence.
 			if view := mirrors[p.NodeId]; s.GetMirror().GetState().GetLeading() || row.mirror == "-" || strings.HasPrefix(view, row.mirror) {
 				row.mirror = cell(view)
 			}
@@ -68,7 +69,7 @@ func nodeRows(s *controlv1.StatusResponse, now time.Time) []nodeRow {
 	return list
 }
 
-// ownRow is what a node says of itself.
+// ownRow builds a node's row from its own status.
 func ownRow(s *controlv1.StatusResponse, now time.Time) nodeRow {
 	row := nodeRow{id: s.NodeId, role: "-", health: ownHealth(s), mirror: ownMirror(s), version: cell(s.Version), since: "-"}
 	if s.Worker {
@@ -79,7 +80,7 @@ func ownRow(s *controlv1.StatusResponse, now time.Time) nodeRow {
 	return row
 }
 
-// rowRole is the role of another node. That of a silent one is over: another node may lead by now.
+// rowRole returns the role to show for another node. A silent node's role is shown as past, because another node may lead by now.
 func rowRole(p *failoverv1.PeerStatus, patience int64) string {
 	role := glanceRole(p.Role, p.Witness)
 	if p.Replaced || !p.Witness && !control.HeardLately(p.AgeNanos, patience) {
@@ -152,7 +153,7 @@ func ownMirror(s *controlv1.StatusResponse) string {
 	case state.GetInSync():
 		return "in sync"
 	case s.Mirror.HeardNanos != nil && slices.Contains(state.GetSetMembers(), s.NodeId):
-		// It is in the last in-sync set that it knows. The master may be dead, or may have gone on without it.
+		// The standby is in its last known in-sync set, but the master may have crashed or continued without it.
 		return "NOT SURE, master silent"
 	}
 	return "NOT in sync"

@@ -7,11 +7,11 @@ import (
 	"unicode/utf8"
 )
 
-// table has a line for each row where the terminal is wide enough; its last value may go on below. Elsewhere all values of a row stand below
-// each other.
+// table prints one line per row if the terminal is wide enough, wrapping the last column if needed. Otherwise it prints each value of a row
+// on a separate line.
 type table struct {
 	titles []string
-	// heads is how many values begin a row that is broken up; they need no titles.
+	// heads is how many leading values form the heading of a row that is printed vertically. They have no titles.
 	heads int
 	// tone is the colour of a value; nil for none.
 	tone func(title, value string) tone
@@ -20,7 +20,7 @@ type table struct {
 
 const (
 	gap = 2 // between two columns
-	// leastRoom is what the last column needs, if its values do not fit.
+	// leastRoom is the minimum width of the last column when its values are wrapped.
 	leastRoom = 32
 )
 
@@ -73,7 +73,7 @@ func (t *table) toneOf(column int, value string) tone {
 	return t.tone(t.titles[column], value)
 }
 
-// printBelow leaves out what says nothing.
+// printBelow prints the values of each row vertically, and omits empty ones.
 func (t *table) printBelow(w io.Writer, s screen) error {
 	var out strings.Builder
 	for _, row := range t.rows {
@@ -123,7 +123,7 @@ func (f *facts) write(w io.Writer) {
 	}
 }
 
-// broken breaks a text that begins behind a margin. A word that is longer than a line stays whole, so that it can be copied.
+// broken wraps a text that starts after a margin. A word that is longer than a line is not split, so that it can be copied.
 func broken(text string, margin, width int) string {
 	if width <= 0 || margin+utf8.RuneCountInString(text) <= width {
 		return text

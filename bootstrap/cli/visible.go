@@ -16,7 +16,7 @@ import (
 // Senders choose much of what a command shows: ids, names of files, headers, and what an error quotes of them. On a terminal such text
 // must stay text: it moves no cursor, changes no colour and begins no line of its own.
 
-// visible writes signs that are not printable as Go writes them in a text, \n or \x1b, except those in keep.
+// visible escapes unprintable characters in Go's syntax, as \n or \x1b, except those in keep.
 func visible(text, keep string) string {
 	if !strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return text
@@ -39,13 +39,13 @@ func visible(text, keep string) string {
 	return out.String()
 }
 
-// The fields of answers that are not simply text of one line.
+// The response fields that need other treatment than single-line text.
 var (
 	idFields   = map[protoreflect.Name]bool{"message_id": true, "unfinished": true}
 	lineFields = map[protoreflect.FullName]bool{"understudy.control.v1.PluginStatus.last_error": true} // with what the plugin wrote last
 )
 
-// forPeople returns an answer with all its text visible, and ids of messages as commands take them.
+// forPeople returns a response with its control characters escaped, and its message ids in the form that commands accept.
 func forPeople[T proto.Message](answer T) T {
 	answer = proto.CloneOf(answer)
 	showText(answer.ProtoReflect())
@@ -87,7 +87,7 @@ func showMap(field protoreflect.FieldDescriptor, m protoreflect.Map) {
 	}
 }
 
-// shownValue returns the value to show, and whether it has to be set: what is within a message is changed there.
+// shownValue returns the value to show, and whether the caller must set it. A nested protobuf message is changed in place instead.
 func shownValue(field protoreflect.FieldDescriptor, value protoreflect.Value) (protoreflect.Value, bool) {
 	switch {
 	case field.Message() != nil:

@@ -115,7 +115,7 @@ func controlCommand(dataDir func() (string, error), stop bool, cmd *cobra.Comman
 	var timeout timeoutFlag
 	cmd.Args = argsExactly(1)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		// How long the node itself may take is known there only.
+		// Ask the node first, because the timeout depends on its configuration.
 		node, err := askWhenUp(cmd.Context(), dataDir)
 		if err != nil {
 			return err

@@ -9,8 +9,8 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/secrets"
 )
 
-// The errors of these have no secret of the adapter file in them. Whatever else a component can do, by an interface that the engine
-// looks for, they have to pass on.
+// These wrappers remove the adapter file's secrets from a component's errors. They must also forward every optional interface that the
+// engine checks for.
 
 type discreetConsumer struct {
 	ports.Consumer

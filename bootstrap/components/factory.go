@@ -56,7 +56,7 @@ type Options struct {
 	Launcher child.Launcher
 	// Secrets are hidden in errors and logs, in addition to those that the factory finds.
 	Secrets []string
-	// After is the factory of the file before, if this one is for a reload: what both files have alike goes on.
+	// After is the factory of the previous file in a reload. Resources that both files define identically are kept.
 	After *Factory
 	// Memory is the memory budget of the node, for consumers that reserve a message before they read it. nil means no limit.
 	Memory *budget.Budget
@@ -77,15 +77,15 @@ type Factory struct {
 	// process is shared with the factories of earlier and later files; scope is that of this file.
 	process *component.Scope
 	scope   component.Scope
-	// server is nil if nobody shares one, served its settings; mux has the paths of all.
+	// server is the shared HTTP server, or nil if there is none, and served holds its settings. mux has the paths of all workflows.
 	server *httpserver.Server
 	served string
 	mux    *httpserver.Mux
 	// clients is what the HTTP clients of this file and of the ones before have in common.
 	clients *httpclient.Shared
-	// broken is what is wrong with the resources.
+	// broken is the error of the file's resources, if any.
 	broken error
-	// secrets are those of this file and of the one before.
+	// secrets holds the secrets of this adapter file and of the previous one.
 	secrets *secrets.Secrets
 
 	mu sync.Mutex
@@ -154,8 +154,7 @@ func (f *Factory) source(file string) document.Source {
 	return document.Source{File: file, Lookup: f.options.LookupEnv}
 }
 
-// Check reports what is wrong with a component, and which paths of the shared HTTP server it wants that another one has, which
-// was checked before.
+// Check reports the errors in a component, including paths on the shared HTTP server that conflict with a component checked earlier.
 func (f *Factory) Check(spec ports.Spec) []error {
 	if isAll(spec) {
 		return f.checkAll(spec)
@@ -188,9 +187,9 @@ type part struct {
 	inside []*bridge.Service
 	// instance is a registered component.
 	instance *bridge.Instance
-	// served: it is, or has in it, an input on the shared server.
+	// served is set if the component is, or contains, an input on the shared server.
 	served bool
-	// identity names the messages of a Benthos input; nil: they have no names.
+	// identity gives the messages of a Benthos input their ids; nil if they have none.
 	identity *benthos.Identity
 }
 
@@ -232,7 +231,7 @@ func (f *Factory) readIdentity(source document.Source, spec ports.Spec) (*bentho
 	return benthos.ParseIdentity(source, spec.MessageID)
 }
 
-// Traits says what is known of a component from its configuration.
+// Traits returns the properties of a component that follow from its configuration.
 func (f *Factory) Traits(spec ports.Spec) ports.Traits {
 	if isAll(spec) {
 		return f.traitsOfAll(spec)
@@ -377,15 +376,15 @@ func (f *Factory) output(spec ports.Spec, node *yaml.Node, served bool) (ports.P
 // Figures are the values that metric processors keep, those of earlier files included.
 func (f *Factory) Figures() []benthos.Figure { return f.runtime.Figures() }
 
-// Codec gives batches their form in the mirror.
+// Codec returns the encoding of batches in the mirror.
 func (f *Factory) Codec() ports.Codec { return message.Codec{} }
 
-// ChangeOver makes the resources of this factory's file those that count, and its paths those that there are.
+// ChangeOver activates the resources and HTTP paths of this factory's file, in place of the previous file's.
 func (f *Factory) ChangeOver(ctx context.Context) error {
 	f.expectPaths()
 	return f.runtime.ChangeOver(ctx)
 }
 
-// Close closes the resources, when all components have been closed; with a factory After it, or before it, only those that the
-// other does not have.
+// Close closes the resources, after all components have been closed. Resources that are shared with the previous or next factory of a
+// reload stay open.
 func (f *Factory) Close(ctx context.Context) error { return f.runtime.Close(ctx) }

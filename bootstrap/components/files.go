@@ -16,16 +16,16 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 )
 
-// A component reads more than its options: certificates, schemas, mappings. What is in these files is a part of its configuration, so a
-// reload takes a workflow for changed if one of them is.
+// Components also read files, such as certificates, schemas and mappings. Their content is part of the configuration, so a reload treats a
+// workflow as changed if one of its files has changed.
 
-// mapped finds the files that a text of Bloblang takes in.
+// mapped matches the files that a Bloblang text imports.
 var mapped = regexp.MustCompile(`(?:^|[\s;{(=])(?:from|import|file|file_rel)[\s(]+(?:path:\s*)?"([^"\n]+)"`)
 
-// maxDepth is how deep mappings may take in each other.
+// maxDepth limits the nesting of imports in mappings.
 const maxDepth = 8
 
-// fileNames are the files that a node names, as it has them.
+// fileNames returns the file names in a node, as written.
 func fileNames(node *yaml.Node) (names []string) {
 	for key, value := range document.Pairs(node) {
 		name := strings.ReplaceAll(key.Value, "-", "_")
@@ -52,7 +52,7 @@ func fileNames(node *yaml.Node) (names []string) {
 	return names
 }
 
-// contents is the same text as long as nothing changes in the files that a node names.
+// contents returns a fingerprint of the files that a node names.
 func (f *Factory) contents(node *yaml.Node) string {
 	var all strings.Builder
 	for _, name := range fileNames(node) {
@@ -61,7 +61,7 @@ func (f *Factory) contents(node *yaml.Node) string {
 	return all.String()
 }
 
-// content is a digest of a file, as it was when this factory first looked at it: the components that it has made are of that time.
+// content returns the digest of a file from this factory's first read, because its components were built from that version.
 func (f *Factory) content(name string, depth int) string {
 	if name == "" || depth == 0 {
 		return ""
@@ -108,7 +108,7 @@ func (f *Factory) digest(name string, depth int) string {
 	return digest
 }
 
-// maxFile is how long a file may be that is looked at; no certificate, schema or mapping is longer.
+// maxFile is the size of the largest file that is hashed. No certificate, schema or mapping is larger.
 const maxFile = 16 << 20
 
 func (f *Factory) readFolder(name string, depth int) string {

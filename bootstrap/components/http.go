@@ -72,7 +72,7 @@ func renameOutputs(key string, node *yaml.Node) {
 	}
 }
 
-// extend puts components of ours in the place of Benthos's.
+// extend replaces some Benthos components with this project's.
 func (f *Factory) extend(environment *service.Environment, env component.Env) error {
 	return errors.Join(
 		processors.Register(environment, f.options.Launcher),
@@ -148,7 +148,7 @@ func (f *Factory) httpTests(spec ports.Spec, node *yaml.Node) (tests []func(cont
 	return tests
 }
 
-// unpack has a consumer take compressed content by default, which its name in Benthos leaves to the workflow.
+// unpack makes a consumer decompress requests by default, which Benthos's http_server does not.
 func unpack(options *yaml.Node) {
 	for key := range document.Pairs(options) {
 		if key.Value == "decompress" {

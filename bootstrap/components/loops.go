@@ -56,7 +56,7 @@ func (f *loopFinder) loops() (warnings []error) {
 	return warnings
 }
 
-// leads reports whether what a workflow takes may reach a producer. seen has the workflows that were visited.
+// leads reports whether a workflow's input can reach a given producer. seen has the workflows that were visited.
 func (f *loopFinder) leads(workflow string, to int, seen map[string]bool) bool {
 	if seen[workflow] {
 		return false

@@ -132,7 +132,8 @@ func (f *Factory) parse(definition component.Definition, spec ports.Spec, node *
 	return config
 }
 
-// instance builds a registered component from its resolved node. It returns nil or no faults, unless a key stands beside the type.
+// instance builds a registered component from its resolved node. It returns an instance together with errors only if the node has an extra
+// key beside the type.
 func (f *Factory) instance(definition component.Definition, spec ports.Spec, node *yaml.Node) (*bridge.Instance, []error) {
 	source := f.source(spec.File)
 	faults := keysBeside(source, spec, node)

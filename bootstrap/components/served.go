@@ -90,7 +90,7 @@ func (f *Factory) conflictLocked(key pathKey, wanted pathOwner) error {
 	return nil
 }
 
-// expectPaths lets the servers know the paths of this file.
+// expectPaths registers this file's paths with the HTTP servers.
 func (f *Factory) expectPaths() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

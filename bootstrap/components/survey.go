@@ -22,8 +22,8 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// Survey looks for what components without faults of their own will find on this machine, and changes nothing: folders that are
-// missing or closed to this user are faults. Warnings are about what may be meant.
+// Survey checks valid components against this machine, and changes nothing. A missing or inaccessible folder is an error. Settings that may
+// be intended get a warning.
 func (f *Factory) Survey(specs iter.Seq[ports.Spec]) (faults, warnings []error) {
 	defer func() { faults, warnings = f.secrets.Errors(faults), f.secrets.Errors(warnings) }()
 	var found loopFinder
@@ -74,7 +74,7 @@ func (f *Factory) Survey(specs iter.Seq[ports.Spec]) (faults, warnings []error) 
 	return faults, append(warnings, found.loops()...)
 }
 
-// Build makes the components as a start does, and closes them again, so that what cannot be made shows before a node leads.
+// Build builds the components as a start does, and closes them again, so that build errors appear before the node becomes master.
 func (f *Factory) Build(ctx context.Context, specs iter.Seq[ports.Spec]) (faults []error) {
 	for _, spec := range f.flatten(specs) {
 		var made interface{ Close(context.Context) error }
@@ -125,8 +125,8 @@ func (f *Factory) starves(consumer, producer ports.Spec) bool {
 const adviceOnDedupe = "dedupe takes a message that comes to it again, after a failure or a takeover, for its own repeat, and drops it: it is lost. " +
 	"A message-id of the workflow detects duplicates without that; fs supplies ids automatically, and jetstream with message-id: header"
 
-// inVain explains why a component gets none of the failed messages that it is there for. Benthos marks a message whose processor has failed, and
-// goes on with it; here its way through the workflow ends.
+// inVain explains why a component that handles failed messages never gets any. Benthos marks a failed message and passes it on, but here a
+// failure ends its way through the workflow.
 func (f *Factory) inVain(spec ports.Spec, node *yaml.Node) string {
 	switch {
 	case spec.Kind == profiler.KindService && spec.Type == "catch":
@@ -139,7 +139,7 @@ func (f *Factory) inVain(spec ports.Spec, node *yaml.Node) string {
 	return ""
 }
 
-// again reports what comes of it that a consumer begins at the top.
+// again warns of the consequences of a consumer that rereads its source at each start.
 func again(spec ports.Spec) string {
 	const remembered = "among the last cachesync.dedupe.count messages of all workflows (100000 by default), for cachesync.dedupe.time (24h), " +
 		"and with cachesync.store=memory until all nodes are down"
@@ -174,7 +174,7 @@ func (f *Factory) surveyRegistered(definition component.Definition, spec ports.S
 	return faults, warnings
 }
 
-// surveyFiles is about Benthos's file output, which makes folders that are missing.
+// surveyFiles checks the paths of Benthos's file output, which creates missing folders.
 func (f *Factory) surveyFiles(source document.Source, node *yaml.Node) (faults []error) {
 	for key, value := range document.Pairs(node) {
 		for option, path := range document.Pairs(value) {
@@ -245,8 +245,8 @@ func (f *Factory) listeners(http *yaml.Node, file string, specs iter.Seq[ports.S
 	return found
 }
 
-// SurveyReload looks for what would keep the workflows of cfg, this factory's file, from starting on a node that works by another one:
-// folders that are missing or closed, addresses that are taken. What both files have alike is not looked at.
+// SurveyReload checks whether the workflows of cfg, this factory's file, could start on a node that runs another file. It looks for missing
+// or inaccessible folders and addresses in use, and skips what both files share.
 func (f *Factory) SurveyReload(before, cfg *adapterfile.Config) []error {
 	known := map[string]string{}
 	for spec := range before.Specs {
@@ -259,7 +259,7 @@ func (f *Factory) SurveyReload(before, cfg *adapterfile.Config) []error {
 			}
 		}
 	})
-	// A port that this node has is free when it is needed, whatever the address before it.
+	// A port that this node already uses will be free after the reload, whatever its host address.
 	taken := map[string]bool{}
 	for _, l := range f.listeners(before.HTTP, before.File, before.Specs) {
 		_, port, _ := net.SplitHostPort(l.Address)
@@ -278,8 +278,8 @@ func (f *Factory) SurveyReload(before, cfg *adapterfile.Config) []error {
 	return faults
 }
 
-// Listenable tries a TCP address for a moment. An address that this user may not have is a fault; a taken address may belong to the
-// very node that is asked about, while it runs.
+// Listenable briefly listens on a TCP address. A missing permission is an error. An address in use may belong to the running node that is
+// being checked.
 func Listenable(address string) (fault, warning error) {
 	listener, err := net.Listen("tcp", address)
 	switch {

@@ -1,6 +1,5 @@
-// Package config turns bootstrap.properties, the profiler's properties file and -D options into one typed
-// Config. It reads, checks and explains; it starts and writes nothing. Every fault is reported at once, each
-// with file, line and key, because a start that fails five times for five typing errors is four too many.
+// Package config turns bootstrap.properties, the profiler's properties file and -D options into one typed Config. It reads, checks and
+// explains; it starts and writes nothing. All errors are reported at once, each with file, line and key.
 package config
 
 import (
@@ -53,7 +52,7 @@ const (
 // LevelTrace is below debug: the lifecycle lines of single components, as Interlok has them.
 const LevelTrace = slog.LevelDebug - 4
 
-// Checksums is what happens to a plugin that lib/SHA256SUMS does not vouch for.
+// Checksums determines what happens to a plugin that does not match lib/SHA256SUMS.
 type Checksums string
 
 // The ways to treat checksums; auto enforces them if there is a list.
@@ -64,7 +63,7 @@ const (
 	ChecksumsOff     Checksums = "off"
 )
 
-// Toggle is a switch that can be left to the host.
+// Toggle is a switch with a third value, auto, with which the host decides.
 type Toggle string
 
 // The positions of a Toggle.
@@ -126,7 +125,7 @@ type Config struct {
 	Management      Management
 	Health          Health
 	Notify          Notify
-	// FailoverMembers is how many voters are enrolled when the cluster is born; 0 for no quorum.
+	// FailoverMembers is how many voters are enrolled when the cluster first forms; 0 for no quorum.
 	FailoverMembers int
 	// FailoverKeyFile is an absolute path; empty if nothing is authenticated.
 	FailoverKeyFile string
@@ -189,11 +188,11 @@ func (c *Config) Origin(key string) string {
 	return s.from.String()
 }
 
-// Load reads and checks everything, in the order defaults, properties file, profiler's properties file, -D;
-// the later wins. The warnings and the error name their places; the error joins all faults.
+// Load reads and checks everything, in the order defaults, properties file, profiler's properties file, -D; the later wins. The warnings
+// and the error name their places; the error joins all errors.
 //
-// The Config is never nil. Beside an error it holds what could be read, with defaults for the rest, for
-// commands that need no more than, say, the data folder of a running node.
+// The Config is never nil. Beside an error it holds what could be read, with defaults for the rest, for commands that need only, for
+// example, the data folder of a running node.
 func Load(options Options) (*Config, []string, error) {
 	l, err := newLoader(options)
 	if err != nil {
@@ -216,13 +215,13 @@ func Load(options Options) (*Config, []string, error) {
 	return l.config, l.warningTexts(), l.fault()
 }
 
-// setting is the value that counts for a key, and where it stands.
+// setting is the effective value of a key, and where it was set.
 type setting struct {
 	value string
 	from  place
 	// spelled is the key as it was written there, which may be an alias; empty for a default.
 	spelled string
-	// path is that of entry.
+	// path is the same as entry.path.
 	path string
 }
 
@@ -241,7 +240,7 @@ type loader struct {
 	warnings []remark
 	// reported are the aliases that have been reported.
 	reported []string
-	// refused are the keys whose values were wrong. The default stands in for each, which must not be reported as a second fault.
+	// refused are the keys with invalid values. Each is replaced by its default, which must not cause a second error.
 	refused []string
 }
 
@@ -278,7 +277,7 @@ const (
 	SystemLib   = "/usr/lib/understudy"
 )
 
-// fault joins all faults, in the order of their places.
+// fault joins all errors, sorted by their location.
 func (l *loader) fault() error {
 	var errs []error
 	for _, text := range inOrder(l.faults) {
@@ -289,8 +288,7 @@ func (l *loader) fault() error {
 
 func (l *loader) warningTexts() []string { return inOrder(l.warnings) }
 
-// check gives every property its value, and the typed fields theirs. A wrong value is a fault, and the default stands in
-// for it.
+// check gives every property its value, and the typed fields theirs. An invalid value is reported, and replaced by its default.
 func (l *loader) check() {
 	properties := property.All()
 	if l.value(wireKey) == wireInterlok {
@@ -323,7 +321,7 @@ func (l *loader) check() {
 	}
 }
 
-// judge reports whether a value is allowed. It names what was probably meant, also by a value that is allowed.
+// judge reports whether a value is valid. It also suggests what was probably meant, even for a valid value.
 func (l *loader) judge(p property.Property, s setting) bool {
 	err := p.Check(s.value)
 	meant, why := hint(p, s.value)

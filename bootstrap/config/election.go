@@ -25,12 +25,12 @@ const (
 
 // Check is a node's own check of its health. It is off if there is neither a command nor a URL.
 type Check struct {
-	// Command is a program and its arguments, good if it ends with 0; URL is good if it answers with 2xx.
+	// Command is a program and its arguments, which passes if it exits with 0. URL passes if it responds with 2xx.
 	Command []string
 	URL     string
 	// Interval is the pause between two checks, Timeout how long one may take.
 	Interval, Timeout time.Duration
-	// Rise good ones in a row make a node healthy again, Fall bad ones unhealthy.
+	// Rise consecutive successes make a node healthy again, and Fall consecutive failures make it unhealthy.
 	Rise, Fall int
 	// Cooldown is how long a node does not stand for election after it has stepped down because its check failed.
 	Cooldown time.Duration
@@ -40,7 +40,7 @@ type Check struct {
 // Enabled reports whether there is a check.
 func (c Check) Enabled() bool { return c.URL != "" || len(c.Command) > 0 }
 
-// leastSilenceTCP is how long a master should be silent before it is missed where a lost packet holds up all that follow.
+// leastSilenceTCP is the recommended minimum detection time over TCP, where a lost packet delays all later ones.
 const leastSilenceTCP = time.Second
 
 // leased reports whether external servers (NATS, etcd, Kubernetes) hold the role. Each node finds its peers there and passes their
@@ -109,7 +109,7 @@ func (l *loader) keyFile() {
 	l.config.FailoverKeyFile = l.readable(keyFileKey, "; copy it from a node of the cluster; for a new cluster bootstrap keygen makes one", "; want a key file")
 }
 
-// electionFiles resolves the logins and certificates that an election on servers of others has.
+// electionFiles resolves the login and certificate files of an election on external servers.
 func (l *loader) electionFiles() {
 	for _, plugin := range l.config.Factories {
 		if !slices.Contains(property.LeasedElections, plugin) {
@@ -123,7 +123,7 @@ func (l *loader) electionFiles() {
 	}
 }
 
-// certificates resolves those that the mirror has in place of what the cluster's key makes.
+// certificates resolves the mirror's certificate files, which replace the credentials derived from the cluster's key.
 func (l *loader) certificates() {
 	if l.config.CacheSyncEnabled == ToggleOff {
 		return
@@ -144,8 +144,8 @@ func (l *loader) certificates() {
 	}
 }
 
-// readable resolves the file that a property names, if it is set, and sees that it can be read; else it returns nothing. absent
-// and wanted end the faults.
+// readable resolves the file that a property names, and returns "" if it is unset or unreadable. absent and wanted are appended to the
+// errors.
 func (l *loader) readable(key, absent, wanted string) string {
 	s, given := l.given(key)
 	if !given {

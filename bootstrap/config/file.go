@@ -31,7 +31,7 @@ type entry struct {
 	path string
 }
 
-// profilerFiles are the names of the profiler's properties file: ours, and those of Interlok 3.8 and before.
+// profilerFiles are the names of the profiler's properties file: Understudy's, and those of Interlok 3.8 and before.
 func profilerFiles() []string {
 	return []string{"profiler.properties", "interlok-profiler.properties", "adp-profiler.properties"}
 }
@@ -63,7 +63,7 @@ func (l *loader) readFiles() {
 	}
 }
 
-// readFile appends a file's entries. What is wrong with one line does not hide the others.
+// readFile appends a file's entries. An error in one line does not hide those in others.
 func (l *loader) readFile(path string, rank int) {
 	whole := place{source: fromFile, file: l.show(path), rank: rank}
 	text, err := readText(path)
@@ -93,7 +93,7 @@ func (l *loader) readFile(path string, rank int) {
 
 // readText returns the text of a file, or the one thing that keeps it from being read.
 func readText(path string) (string, error) {
-	// Asked before the file is opened: opening a named pipe would wait for its other end.
+	// Stat before opening, because opening a named pipe would block until it has a writer.
 	info, err := os.Stat(path)
 	if err != nil {
 		return "", fmt.Errorf("cannot be read: %w", withoutPath(err))
@@ -123,7 +123,7 @@ func readText(path string) (string, error) {
 	return string(text), err
 }
 
-// decoded is a line as UTF-8. What is not, is ISO-8859-1, which is what Java writes and reads.
+// decoded returns a line as UTF-8. A line that is not valid UTF-8 is read as ISO-8859-1, as Java does.
 func decoded(line string) string {
 	if utf8.ValidString(line) {
 		return line
@@ -209,7 +209,7 @@ func parseLine(line string) (key, value string, err error) {
 // surrogates are backslashes and two \uXXXX that Java writes for one character beyond the first 65536, such as an emoji.
 var surrogates = regexp.MustCompile(`(\\*)\\u([dD][89abAB][0-9a-fA-F]{2})\\u([dD][c-fC-F][0-9a-fA-F]{2})`)
 
-// joinSurrogates writes such characters as they are, because the properties library reads each half by itself.
+// joinSurrogates replaces escaped surrogate pairs by their characters, because the properties library decodes each half separately.
 func joinSurrogates(line string) string {
 	return surrogates.ReplaceAllStringFunc(line, func(found string) string {
 		m := surrogates.FindStringSubmatch(found)
@@ -239,7 +239,7 @@ func find(name string, folders []string) (path string, looked []string) {
 	for _, folder := range folders {
 		candidate := filepath.Join(folder, name)
 		if _, err := os.Stat(candidate); err == nil || errors.Is(err, fs.ErrPermission) {
-			// The file must not be read, but it exists, so its owner needs a warning.
+			// The file is not readable, but it exists, so return it and let the caller report that.
 			return candidate, looked
 		}
 		looked = appendNew(looked, candidate)

@@ -10,13 +10,13 @@ import (
 	"github.com/understudy-ha/understudy/internal/property"
 )
 
-// A value may be allowed and still mean something else than its author thinks. The functions below say what was probably meant. The value
-// counts as it is written: nodes that run with it must not change their behaviour by an upgrade.
+// A valid value may still mean something other than its author intends. The functions below suggest what was probably meant. The value
+// still applies as written, so that an upgrade does not change a node's behaviour.
 
 // trailingComment is a # behind a value, with blanks around it.
 var trailingComment = regexp.MustCompile(`^(.*?)\s+#(\s.*)?$`)
 
-// hint returns what was probably meant by a value, and why the value does not mean that; two empty texts if there is nothing to say.
+// hint returns what was probably meant by a value, and why the value does not mean that; two empty texts if there is no hint.
 func hint(p property.Property, value string) (meant, why string) {
 	if m := trailingComment.FindStringSubmatch(value); m != nil && m[1] != "" {
 		return m[1], "a comment needs a line of its own"
@@ -48,7 +48,7 @@ func unquoted(value string) string {
 	return ""
 }
 
-// hintPath is about what a shell would have replaced.
+// hintPath detects paths with syntax that only a shell would expand.
 func hintPath(value string) (meant, why string) {
 	home, err := os.UserHomeDir()
 	for _, prefix := range []string{"~/", `~\`, "$HOME/", `%USERPROFILE%\`} {
@@ -62,7 +62,7 @@ func hintPath(value string) (meant, why string) {
 // durationWords are units as people write them.
 var durationWords = regexp.MustCompile(`(?i)^([0-9.]+)\s*(ms|millis|milliseconds|s|secs?|seconds?|m|mins?|minutes?|h|hrs?|hours?|d|days?)$`)
 
-// hintDuration is about bare numbers, which are milliseconds, and about units in words.
+// hintDuration detects bare numbers, which mean milliseconds, and units that are spelled out.
 func hintDuration(p property.Property, value string) (meant, why string) {
 	if m := durationWords.FindStringSubmatch(value); m != nil {
 		meant = shortDuration(m[1], strings.ToLower(m[2]))

@@ -66,8 +66,8 @@ type Interlok struct {
 	Interval, Timeout time.Duration
 }
 
-// The times of Java that no property sets: how long a new member only listens, and how often all look whether they
-// should move up. The other numbers are those of failover/interlok/rules, which say why.
+// Java's fixed times, which have no property: how long a new member only listens, and how often members poll the positions. The other
+// numbers are explained in failover/interlok/rules.
 const (
 	interlokListen = 5 * time.Second
 	interlokPoll   = 5 * time.Second
@@ -75,18 +75,18 @@ const (
 	lostPings      = 2
 )
 
-// What a ping has room for, and how many peers a member takes: those of failover/interlok, which refuses more at the start.
+// The limits of a ping's fields and of a member's peers. They equal those of failover/interlok, which enforces them at startup.
 const (
 	longestInterlokHost = 40
 	mostInterlokPeers   = 64
 )
 
-// patience is how long it takes at most until a member in position 1 leads after the primary's last ping: the timeout,
-// the poll that finds it out, and the one before that for which it must have held its place.
+// patience is the longest time from the primary's last ping until the member in position 1 leads: the timeout, the poll that detects it,
+// and the previous poll, since which the member must have held its position.
 func (i Interlok) patience() time.Duration { return i.Timeout + 2*interlokPoll }
 
-// lease is how long a primary may work after a ping: as long as none of the others leads for lack of pings, also if the
-// last were lost, or if one of Java's has just been started.
+// lease is how long a primary may work after a ping. It ends before any other member can become primary, even if the last pings were lost
+// or a Java member has just started.
 func (i Interlok) lease() time.Duration {
 	lost := min(max(i.Timeout/i.Interval-2, 0), lostPings)
 	return min(i.Timeout-lost*i.Interval, interlokListen+interlokPoll) - i.Timeout/20
@@ -130,7 +130,7 @@ func (l *loader) interlokTimes(v property.Values) {
 		Timeout:  time.Duration(v.Int(instanceTimeoutKey)) * time.Second,
 	}
 	l.config.Interlok = &times
-	// A master that is cut off must not go on without its standbys sooner than one of them leads.
+	// An isolated master must not continue without its standbys before one of them can have taken over.
 	l.preset("cachesync.alone.after", min(times.patience(), 24*time.Hour).String())
 }
 
@@ -262,7 +262,7 @@ func unheard() []struct{ key, nothing, reason string } {
 	}
 }
 
-// warnUnheard names what has no effect, and what has less than it seems.
+// warnUnheard warns of settings that have no effect in an Interlok cluster, or less than they suggest.
 func (l *loader) warnUnheard() {
 	for _, u := range unheard() {
 		s, given := l.given(u.key)

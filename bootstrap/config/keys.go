@@ -44,8 +44,8 @@ const (
 // failoverFactoryClass is what every Interlok installation with failover has in its profiler's file.
 const failoverFactoryClass = "com.adaptris.failover.plugin.FailoverInterlokPluginFactory"
 
-// namespaces are ours: an unknown key in one of them is a typing error, or meant for another version. All other keys belong to other
-// software (a start script, a plugin, a JVM) and pass without a warning, unless they closely resemble one of ours.
+// namespaces are Understudy's key prefixes: an unknown key in one of them is a typing error, or meant for another version. All other keys
+// belong to other software (a start script, a plugin, a JVM) and pass without a warning, unless they closely resemble one of ours.
 func namespaces() []string {
 	ours := []string{
 		"node.", "cluster.", "adapter.", "data.", "lib.", "log.", "stop.", "plugin.", "plugins.", "profiler.",
@@ -130,7 +130,7 @@ func (l *loader) firstAdapter() {
 	l.config.settings[adapterKey] = first
 }
 
-// warnAlias reports an alias, once: the next place that has it says nothing new.
+// warnAlias reports an alias, but only at its first occurrence.
 func (l *loader) warnAlias(e entry, name string) {
 	if slices.Contains(l.reported, e.key) {
 		return

@@ -28,7 +28,7 @@ type Management struct {
 	Hosts []string
 }
 
-// management resolves the files of the HTTP endpoint. What is in them is its own matter; -configcheck asks it.
+// management resolves the paths of the HTTP endpoint's files. The endpoint validates their content, also for -configcheck.
 func (l *loader) management() {
 	m := &l.config.Management
 	m.Listen = l.value(listenKey)

@@ -58,7 +58,7 @@ type inflightView struct {
 	// mirrored reports whether there is a mirror that has answered with table.
 	mirrored bool
 	table    contract.EntryList
-	// fault says why the view is not complete.
+	// fault is the reason why the view is incomplete.
 	fault string
 }
 
@@ -72,8 +72,8 @@ func (s *Service) inflight(ctx context.Context, id string) (*inflightView, error
 	if role := node.Role(); role.Role != contract.RoleMaster {
 		v.masterID = role.MasterID
 	}
-	// The mirror is asked first. A message that ends between the two questions is listed once more than it should be; one that comes in between
-	// them is not missed, because the engine has it.
+	// Query the mirror before the engine. A message that finishes in between is then still listed, and one that arrives in between is not
+	// missed.
 	asking, cancel := context.WithTimeout(ctx, mirrorListTimeout)
 	defer cancel()
 	table, err := node.Mirror().InFlight(asking, id)

@@ -15,7 +15,7 @@ import (
 
 // CheckConfig configures the node's health check.
 type CheckConfig struct {
-	// Probe returns what is wrong, nil if nothing is. See CommandProbe and URLProbe.
+	// Probe returns nil if the node is healthy, and otherwise the reason. See CommandProbe and URLProbe.
 	Probe func(ctx context.Context) error
 	// Interval is the pause between two checks, and Timeout limits each check.
 	Interval, Timeout time.Duration
@@ -130,7 +130,7 @@ func (c *checker) rounds(ctx context.Context, first time.Duration) {
 	}
 }
 
-// once returns what is wrong, nil if nothing is.
+// once runs the check once, and returns nil if it passes.
 func (c *checker) once(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.cfg.Timeout, fmt.Errorf("no answer within %s", c.cfg.Timeout))
 	defer cancel()

@@ -20,7 +20,7 @@ type departure struct {
 	to string
 	// patience is the drain timeout: how long messages in flight may take to finish before this node gives up the master role.
 	patience time.Duration
-	// failure is why the workload cannot go on here; nil if it can.
+	// failure is why the workload cannot continue on this node; nil if it can.
 	failure error
 	// setback is set if this node steps down because its own workload or health check failed. It then does not stand for election for
 	// cooldown.

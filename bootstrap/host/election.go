@@ -53,7 +53,7 @@ type terms struct {
 	declined contract.Term
 	// heard is the highest term of any master that the election has seen directly.
 	heard contract.Term
-	// reported is the latest term that the election knows only from this host.
+	// reported is the latest term that the election has only from this host's reports, not from a master.
 	reported contract.Term
 }
 

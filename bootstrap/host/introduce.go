@@ -50,7 +50,8 @@ func (m *mirrorAddresses) get() ([]string, <-chan struct{}) {
 	return m.known, m.changed
 }
 
-// learn takes the addresses that the election knows. An election plugin that was just restarted knows none yet, so the earlier addresses stay.
+// learn records the peer addresses that the election reports. A restarted election plugin reports none at first, so the earlier addresses
+// are kept.
 func (m *mirrorAddresses) learn(addresses []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

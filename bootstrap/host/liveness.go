@@ -19,7 +19,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// LivenessConfig says where the liveness socket listens.
+// LivenessConfig sets where the liveness socket listens.
 type LivenessConfig struct {
 	// Listen is host:port, port 0 for a free one. Empty: a free port at the place of Own.
 	Listen string

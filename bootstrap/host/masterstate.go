@@ -33,7 +33,7 @@ type masterState struct {
 	end time.Duration
 	// runs is when the workload started; 0 before that.
 	runs time.Duration
-	// showing waits for the goroutine that runs the role hooks; it ends when the gate has been shut for good.
+	// showing waits for the goroutine that runs the role hooks; it ends when the gate has been closed permanently.
 	showing sync.WaitGroup
 }
 

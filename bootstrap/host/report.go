@@ -145,7 +145,7 @@ type EndReport struct {
 // maxUnfinishedNames bounds the names in a report.
 const maxUnfinishedNames = 100
 
-// promotionReport begins the report of a promotion with what the election knows.
+// promotionReport begins the report of a promotion from the election's data.
 func (n *Node) promotionReport(term contract.Term) Change {
 	c := n.change(Promotion, term, "")
 	p := &PromotionReport{}

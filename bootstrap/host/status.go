@@ -24,7 +24,7 @@ type Status struct {
 	GateValid  time.Duration
 	// Stalls counts how often this process was detected to have been paused.
 	Stalls uint64
-	// CanLead: this node stands for election; CannotLead says why not.
+	// CanLead is set if this node stands for election. Otherwise CannotLead is the reason.
 	CanLead    bool
 	CannotLead string
 	// CheckFault is why the health check fails; empty if it passes, or if there is none.

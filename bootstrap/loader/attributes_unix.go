@@ -4,8 +4,8 @@ package loader
 
 import "syscall"
 
-// processAttributes: a group of its own, so that a signal from the terminal does not reach it. That the host
-// is gone it learns from its standard input.
+// processAttributes gives the plugin a separate process group, so that terminal signals do not reach it. The plugin detects the host's exit
+// when its standard input closes.
 func processAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true}
 }

@@ -2,8 +2,8 @@ package loader
 
 import "syscall"
 
-// processAttributes: a group of its own, so that Ctrl-C does not reach it. That the host is gone it learns
-// from its standard input.
+// processAttributes gives the plugin a separate process group, so that Ctrl-C does not reach it. The plugin detects the host's exit when
+// its standard input closes.
 func processAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{CreationFlags: syscall.CREATE_NEW_PROCESS_GROUP}
 }

@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// guardScript waits for the end of its standard input, which is the end of the host, and kills its process group. Signals to a
-// whole group are not meant for it.
+// guardScript waits until its standard input closes, which happens when the host exits, and then kills its process group. It ignores
+// signals that are sent to the whole group.
 const guardScript = `trap '' HUP INT TERM; read _; kill -9 0`
 
 // startGuard creates the process group for a plugin and starts the guard in it: a shell that kills the group when the host exits. The

@@ -19,9 +19,8 @@ import (
 // errStartTimeout is the cause of a launch's context when the plugin took too long.
 var errStartTimeout = errors.New("start timeout")
 
-// Launch verifies and starts a plugin and shakes hands with it. ctx bounds the start only. An error says which
-// plugin, what was seen and what to do about it, and leaves no process behind. Several may be launched at the
-// same time.
+// Launch verifies and starts a plugin and performs the handshake. ctx bounds the start only. An error names the plugin, the cause and the
+// remedy, and leaves no process behind. Launch may be called concurrently.
 func (l *Library) Launch(ctx context.Context, name string) (*Plugin, error) {
 	if to, ok := l.reattachment(name); ok {
 		return l.attach(ctx, name, to)
@@ -30,7 +29,7 @@ func (l *Library) Launch(ctx context.Context, name string) (*Plugin, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Before the start, and before its checksum is computed: who replaces the file from now on is seen to have done so.
+	// Stat the file before computing its checksum and starting it, so that any later replacement is detected.
 	file, err := os.Stat(program.path)
 	if err != nil {
 		return nil, fmt.Errorf("plugin %s: %w", name, err)
@@ -52,7 +51,7 @@ func (l *Library) Launch(ctx context.Context, name string) (*Plugin, error) {
 	defer cancel()
 	stop := context.AfterFunc(ctx, process.kill)
 	p, err := shake(ctx, client, process)
-	// A context that ended a moment after the handshake has killed the plugin all the same.
+	// A context that was cancelled just after the handshake has still killed the plugin.
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
 	}
@@ -91,20 +90,20 @@ func (l *Library) clientConfig(process *process) (*plugin.ClientConfig, error) {
 		TLSConfig:        identity,
 		SkipHostEnv:      true,
 		UnixSocketConfig: &plugin.UnixSocketConfig{TempDir: l.sockets.path},
-		// Ours ends first, and for more than the handshake.
+		// The loader's own timeout must expire first; it covers more than the handshake.
 		StartTimeout: l.options.StartTimeout + time.Minute,
 		RunnerFunc: func(_ hclog.Logger, cmd *exec.Cmd, _ string) (runner.Runner, error) {
 			process.prepare(append(cmd.Env, contract.EnvHostCertificate+"="+certificate), l.level())
 			return process, nil
 		},
-		// What is worth saying the loader says itself.
+		// The loader logs the relevant events itself.
 		Logger:     hclog.NewNullLogger(),
 		SyncStdout: &lineLog{log: process.output.log, stream: "stdout"},
 		SyncStderr: &lineLog{log: process.output.log, stream: "stderr"},
 	}, nil
 }
 
-// shake starts the process and talks to it until it is known what it serves.
+// shake starts the process, performs the handshake and queries the plugin's services.
 func shake(ctx context.Context, client *plugin.Client, process *process) (*Plugin, error) {
 	protocol, err := client.Client()
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// Policy says what is done about checksums.
+// Policy determines how checksums are enforced.
 type Policy string
 
 // The policies.
@@ -24,7 +24,7 @@ const (
 	Auto Policy = "auto"
 	// Enforce refuses a plugin that SHA256SUMS does not list, or lists with another sum.
 	Enforce Policy = "enforce"
-	// Warn starts it all the same, and says so.
+	// Warn starts such a plugin anyway, and logs a warning.
 	Warn Policy = "warn"
 	// Off does not look.
 	Off Policy = "off"
@@ -32,9 +32,9 @@ const (
 
 // Options says where plugins are and how they are run.
 type Options struct {
-	// Dir is the lib folder. It need not be there if the host carries plugins.
+	// Dir is the lib folder. It may be missing if the host has built-in plugins.
 	Dir string
-	// BuiltIn names the plugins that the host's own program carries. It runs them if Dir has none of the name.
+	// BuiltIn names the plugins that are compiled into the host's binary. A file of the same name in Dir takes precedence.
 	BuiltIn []string
 	// Checksums is Auto if empty.
 	Checksums Policy
@@ -51,7 +51,7 @@ type Options struct {
 	Linger Linger
 }
 
-// Folder is a lib folder that is looked at. Its methods may be called concurrently.
+// Folder gives read-only access to a lib folder. Its methods may be called concurrently.
 type Folder struct{ options Options }
 
 // Library is a lib folder whose plugins can be run. Its methods may be called concurrently.
@@ -64,7 +64,7 @@ type Library struct {
 	closed  bool
 }
 
-// Open looks at the folder and makes a place for sockets. Nothing is started.
+// Open checks the lib folder and creates the folder for sockets. It starts no plugin.
 func Open(options Options) (_ *Library, err error) {
 	defer func() {
 		if err != nil {
@@ -82,7 +82,7 @@ func Open(options Options) (_ *Library, err error) {
 	return &Library{Folder: folder, sockets: sockets, plugins: map[*Plugin]struct{}{}}, nil
 }
 
-// Look checks that the folder is there, and makes nothing.
+// Look checks that the lib folder exists. It creates nothing.
 func Look(options Options) (*Folder, error) {
 	if options.Checksums == "" {
 		options.Checksums = Auto
@@ -123,13 +123,13 @@ func (f *Folder) Check(name string) error {
 	return err
 }
 
-// Has reports whether there is a file for a plugin. It need not be one that may run: Check and Launch say why not.
+// Has reports whether a plugin's file exists. Check and Launch determine whether it may run.
 func (f *Folder) Has(name string) bool {
 	_, err := os.Stat(filepath.Join(f.options.Dir, name+exeSuffix()))
 	return err == nil
 }
 
-// List names the plugins in the folder, in order. That a name is listed does not say that it may run.
+// List returns the sorted names of the plugins in the folder, including those that may not run.
 func (f *Folder) List() ([]string, error) {
 	entries, err := os.ReadDir(f.options.Dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -152,7 +152,7 @@ func (f *Folder) List() ([]string, error) {
 	return names, nil
 }
 
-// Close ends the plugins that still run, hard, and removes what Open made. Safe twice.
+// Close kills the plugins that are still running, and removes the folders that Open created. It may be called twice.
 func (l *Library) Close() error {
 	l.mu.Lock()
 	l.closed = true
@@ -188,7 +188,7 @@ func (l *Library) forget(p *Plugin) {
 	delete(l.plugins, p)
 }
 
-// logger is the one for what the plugin name says.
+// logger returns the logger for the output of the named plugin.
 func (f *Folder) logger(name string) *slog.Logger {
 	return f.options.Logger.With("plugin", name)
 }

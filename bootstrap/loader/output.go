@@ -13,8 +13,8 @@ import (
 const (
 	// longestLine is where a line is cut into pieces, in bytes.
 	longestLine = 64 << 10
-	// tailLines is how many of the last lines on standard error an error quotes, tailWidth how much of each. Of a panic it quotes
-	// the first, and runUp of those before it: what is wrong stands there, and not at the end of the stacks.
+	// An error quotes the last tailLines lines of standard error, each cut to tailWidth. For a panic it quotes the panic's first lines and
+	// the runUp lines before them, because those show the cause.
 	tailLines = 8
 	tailWidth = 400
 	runUp     = 2
@@ -42,8 +42,8 @@ func newOutput(log *ration) *output {
 // end signals to go-plugin that no handshake will come.
 func (o *output) end() { _ = o.helloWriter.Close() }
 
-// readStdout hands the first line to go-plugin. Whatever follows is not for us; it goes to the log, so that
-// the pipe never fills up. Without a first line its caller has to call end.
+// readStdout passes the first line to go-plugin, and logs the rest so that the pipe never fills up. If there is no first line, the caller
+// must call end.
 func (o *output) readStdout(r io.Reader) {
 	lines(r, func(line []byte) {
 		o.mu.Lock()
@@ -56,8 +56,8 @@ func (o *output) readStdout(r io.Reader) {
 			o.log.line(slog.LevelInfo, string(line), "stdout")
 			return
 		}
-		// An error means that go-plugin has given up. Of a line that is longer than this it would leave a rest unread, for which we
-		// would wait for ever.
+		// An error means that go-plugin has given up. The line is truncated, because go-plugin would not read the rest of a longer one, and
+		// this write would block forever.
 		_, _ = o.helloWriter.Write(append(line[:min(len(line), bufio.MaxScanTokenSize/2)], '\n'))
 		o.end()
 	})
@@ -92,7 +92,7 @@ func (o *output) readStderr(r io.Reader) {
 	})
 }
 
-// keep adds a line to the tail, after so many of those before it. A full tail takes no more.
+// keep appends a line to the tail, after trimming the tail to its last before lines. A full tail takes no more lines.
 func (o *output) keep(text string, before int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -119,8 +119,8 @@ func (o *output) lastLines() string {
 	return "\nthe last it wrote to standard error:\n    " + strings.Join(o.tail, "\n    ")
 }
 
-// lines calls each with every line, without its end; the slice is valid until each returns. A line that is
-// too long comes in pieces. It ends when the other side has closed, or we have.
+// lines calls each for every line, without its line ending; the slice is valid until each returns. An overlong line is passed in pieces.
+// lines returns when either end of the pipe is closed.
 func lines(r io.Reader, each func(line []byte)) {
 	reader := bufio.NewReaderSize(r, longestLine)
 	for {

@@ -17,9 +17,9 @@ import (
 // Plugin is a running plugin. Its methods may be called concurrently.
 type Plugin struct {
 	Name, Path string
-	// BuiltIn: Path is the host's own program.
+	// BuiltIn is set if Path is the host's own binary.
 	BuiltIn bool
-	// PID is for people: the process may have ended, and the number be another's.
+	// PID is for display only: the process may have exited, and its id may have been reused.
 	PID int
 	// Protocol is the negotiated version.
 	Protocol int
@@ -42,11 +42,11 @@ type Plugin struct {
 	stopping    atomic.Bool
 	// killed is why Kill was called, nil if it was not.
 	killed atomic.Pointer[string]
-	// released is closed when the process has ended and nothing of it is left in here.
+	// released is closed when the process has exited and its resources are freed.
 	released chan struct{}
 }
 
-// stopGrace is how long a plugin that has answered its Shutdown may take to end by itself.
+// stopGrace is how long a plugin that has answered its Shutdown may take to exit.
 const stopGrace = 2 * time.Second
 
 // Agent gives the plugin's agent; an error that wraps contract.ErrNotServed if it has none.
@@ -85,7 +85,7 @@ func (p *Plugin) notServed(service string) error {
 	return fmt.Errorf("plugin %s (%s) as %s: %w; it serves %v", p.Name, p.Path, service, contract.ErrNotServed, p.services())
 }
 
-// canReplace reports whether the plugin serves all that old did: another one may lie in the place of its file.
+// canReplace reports whether the plugin provides all services of old. The file may have been replaced by a different plugin.
 func (p *Plugin) canReplace(old *Plugin) error {
 	for _, service := range old.services() {
 		if !slices.Contains(p.services(), service) {
@@ -116,8 +116,8 @@ func (p *Plugin) services() []string {
 // Exited is closed as soon as the process has died, for whatever reason.
 func (p *Plugin) Exited() <-chan struct{} { return p.process.exited }
 
-// ExitError is nil while the plugin runs, and if it ended because of Stop. Else it says how the process ended,
-// with the last lines that it wrote to standard error, for which it may wait a moment.
+// ExitError is nil while the plugin runs, and after Stop. Otherwise it describes how the process exited, with its last lines of standard
+// error. It may block briefly to read them.
 func (p *Plugin) ExitError() error {
 	select {
 	case <-p.process.exited:
@@ -138,7 +138,7 @@ func (p *Plugin) ExitError() error {
 		p.Name, p.Path, p.PID, p.process.ending(), p.process.output.lastLines())
 }
 
-// Explain adds to the error of a call how the process ended, if it was that.
+// Explain adds the process's exit status to the error of a call, if the call failed because the process exited.
 func (p *Plugin) Explain(err error) error {
 	if errors.Is(err, contract.ErrGone) && p.process.dies() {
 		return errors.Join(err, p.ExitError())
@@ -155,13 +155,12 @@ func (p *Plugin) Kill(why string) {
 	p.process.kill()
 }
 
-// Stop asks the plugin to finish what it has under way, ends it, and returns when the process is gone. When
-// ctx ends, or the plugin does not end after its answer, it is killed; the error says that it had to be, or
-// that its Shutdown failed. Safe after the plugin has died, and twice.
+// Stop asks the plugin to finish its work, and returns when the process has exited. The plugin is killed if ctx ends, or if it does not
+// exit after responding. The error reports the kill or a failed Shutdown. Stop may be called twice, or after a crash.
 func (p *Plugin) Stop(ctx context.Context) error {
 	p.stopping.Store(true)
 	err := p.shutdown(ctx)
-	// go-plugin's way is polite, but has no end when a plugin hangs: killing the process is its end.
+	// go-plugin's graceful shutdown blocks if the plugin hangs, so kill the process when ctx ends.
 	late := context.AfterFunc(ctx, p.process.kill)
 	defer late()
 	grace := time.AfterFunc(stopGrace, p.process.kill)
@@ -202,7 +201,7 @@ func (p *Plugin) release(forget func()) {
 	forget()
 }
 
-// discard kills the plugin without a word and waits until it is gone.
+// discard kills the plugin without a shutdown call, and waits until it has exited.
 func (p *Plugin) discard() {
 	p.stopping.Store(true)
 	p.process.kill()

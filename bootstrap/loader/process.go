@@ -46,7 +46,7 @@ type process struct {
 	// exited is closed when the process has died, done when its output has been read as well. Both are closed
 	// if it could not be started.
 	exited, done chan struct{}
-	// abandon ends our part of a process that is not ours; nil for one that we start.
+	// abandon stops watching an attached process. It is nil for a process that the loader has started.
 	abandon func()
 }
 
@@ -59,7 +59,7 @@ func newProcess(name, path string, logger *slog.Logger) *process {
 	}
 }
 
-// prepare sets the command up. environment is what go-plugin wants the plugin to know.
+// prepare sets the command up. environment holds go-plugin's variables for the plugin.
 func (p *process) prepare(environment []string, level slog.Level) {
 	cmd := exec.Command(p.path, p.arguments...)
 	cmd.Env = append(inherited(), environment...)
@@ -73,8 +73,8 @@ func (p *process) prepare(environment []string, level slog.Level) {
 	p.cmd = cmd
 }
 
-// inherited is what a plugin gets of our own environment: what programs need to work, and Go's switches. The
-// rest, which may hold secrets, is none of its business.
+// inherited lists the host's environment variables that a plugin gets: the basic system variables, and those of the Go runtime. The others
+// may hold secrets.
 func inherited() []string {
 	var out []string
 	for _, entry := range os.Environ() {
@@ -82,7 +82,7 @@ func inherited() []string {
 		switch strings.ToUpper(key) {
 		case "PATH", "HOME", "USER", "LANG", "TZ", "TMPDIR", "TEMP", "TMP", "SYSTEMROOT", "WINDIR",
 			"SSL_CERT_FILE", "SSL_CERT_DIR",
-			// Where the API server of Kubernetes is; it is no secret.
+			// The address of the Kubernetes API server is not a secret.
 			"KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT",
 			"GODEBUG", "GOGC", "GOMAXPROCS", "GOMEMLIMIT", "GOTRACEBACK", "GOCOVERDIR":
 			out = append(out, entry)
@@ -101,11 +101,11 @@ func (p *process) Start(context.Context) error {
 	return <-started
 }
 
-// drainTime is how long we read on after the process has died: what it wrote last is in the pipes, but a
-// process that it started, and that has left its group, may hold them open.
+// drainTime limits how long the pipes are read after the process has exited. They hold its last output, but a child that has left its
+// process group may keep them open.
 const drainTime = 100 * time.Millisecond
 
-// dyingTime is how long a process may take to end after it has let its pipes or its connection go.
+// dyingTime is how long a process may take to exit after it has closed its pipes or its connection.
 const dyingTime = time.Second
 
 // dies reports whether a process that has closed its connection exits on its own. Killing it first would hide the cause of its exit.
@@ -118,11 +118,11 @@ func (p *process) dies() bool {
 	}
 }
 
-// run starts the process and stays with it until it has died.
+// run starts the process and waits until it has exited.
 func (p *process) run(started chan<- error) {
 	defer close(p.done)
-	// On Linux the parent-death signal comes when the thread that started the process ends, which may be long
-	// before we do: so this goroutine keeps its thread.
+	// Linux sends the parent-death signal when the thread that started the process exits, which may be long before the host does. So this
+	// goroutine keeps its thread.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 
@@ -205,9 +205,9 @@ func (p *process) kill() {
 	}
 }
 
-// reapLocked collects a process that has died. From then on its id is not to be used.
+// reapLocked reaps a process that has exited. Its id must not be used afterwards.
 func (p *process) reapLocked() {
-	// The error says no more than the state.
+	// The error only repeats the process state.
 	_ = p.cmd.Wait()
 	p.state, p.reaped = p.cmd.ProcessState, true
 }
@@ -228,7 +228,7 @@ func (p *process) Wait(context.Context) error {
 	return nil
 }
 
-// settled waits until there is nothing more to learn, and reports whether there was a start at all.
+// settled waits until the process has exited and its output is read, and reports whether it was started at all.
 func (p *process) settled() bool {
 	p.mu.Lock()
 	begun := p.begun
@@ -245,17 +245,16 @@ func (p *process) Kill(context.Context) error {
 	return nil
 }
 
-// ID implements runner.Runner. It is asked for a process that may have ended, but never acted on: go-plugin
-// comes back to Kill.
+// ID implements runner.Runner. The process may have exited, but go-plugin never signals this id: it calls Kill.
 func (p *process) ID() string { return strconv.Itoa(p.pid()) }
 
 // Name implements runner.Runner.
 func (p *process) Name() string { return p.path }
 
-// Stdout implements runner.Runner: the handshake, and then the end.
+// Stdout implements runner.Runner. It returns the handshake line, and then EOF.
 func (p *process) Stdout() io.ReadCloser { return p.output.hello }
 
-// Stderr implements runner.Runner: nothing, since we read it ourselves.
+// Stderr implements runner.Runner. It returns an empty reader, because the loader reads standard error itself.
 func (p *process) Stderr() io.ReadCloser { return io.NopCloser(strings.NewReader("")) }
 
 // Diagnose implements runner.Runner; see explain.
@@ -271,12 +270,12 @@ func (p *process) HostToPlugin(network, address string) (string, string, error) 
 	return network, address, nil
 }
 
-// streams are the ends of the three standard streams that one side holds. The plugin's standard input stays
-// open and empty as long as we live: that is how it knows that we do, on every system.
+// streams are the ends of the three standard streams that one side holds. The plugin's standard input stays open and empty while the host
+// runs, so the plugin can detect the host's exit on every system.
 type streams struct{ stdin, stdout, stderr *os.File }
 
 func (s streams) close() {
-	// A nil file only answers that it is one.
+	// Closing a nil file only returns an error.
 	_, _, _ = s.stdin.Close(), s.stdout.Close(), s.stderr.Close()
 }
 

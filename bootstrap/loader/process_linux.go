@@ -7,14 +7,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// processAttributes: a group of its own, so that a signal from the terminal does not reach it, and death when
-// the thread that started it ends.
+// processAttributes gives the plugin a separate process group, so that terminal signals do not reach it. The kernel kills the plugin when
+// the thread that started it exits.
 func processAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
 
-// reap waits for the end of the process. While it is dead and not collected its number stays taken, and so
-// does that of its group: this is the moment to end what it has left behind.
+// reap waits until the process has exited. The ids of the process and its group cannot be reused until it is reaped, so its remaining
+// children are killed first.
 func (p *process) reap() {
 	for {
 		err := unix.Waitid(unix.P_PID, p.cmd.Process.Pid, nil, unix.WEXITED|unix.WNOWAIT, nil)
@@ -28,8 +28,8 @@ func (p *process) reap() {
 	p.reapLocked()
 }
 
-// killLocked ends the process, its guard's group, and its own if it has made one. It is called only while neither the process nor its
-// guard has been collected, so that the numbers are theirs.
+// killLocked kills the process, its guard's process group, and its own group if it has created one. It is called only before the process
+// and its guard are reaped, so their ids cannot have been reused.
 func (p *process) killLocked() {
 	pid := p.cmd.Process.Pid
 	if group := p.cmd.SysProcAttr.Pgid; group != 0 {

@@ -10,13 +10,13 @@ import (
 // BuiltInArgument is the first argument of the host's own program when it is started as a plugin; the plugin's name is the second.
 const BuiltInArgument = "built-in-plugin"
 
-// program is what is started for a plugin: a file of the lib folder, or the host's own program, which carries some plugins.
+// program is what is started for a plugin: a file of the lib folder, or the host's own binary, which has some plugins built in.
 type program struct {
 	path    string
 	builtIn bool
 }
 
-// arguments are those that the program of the plugin name is started with.
+// arguments returns the command-line arguments for the named plugin.
 func (p program) arguments(name string) []string {
 	if p.builtIn {
 		return []string{BuiltInArgument, name}
@@ -35,7 +35,7 @@ func (f *Folder) program(name string) (program, error) {
 	return program{path: path}, err
 }
 
-// BuiltIn reports whether the host's own program runs the plugin name: it carries it, and the lib folder has none.
+// BuiltIn reports whether the named plugin runs from the host's binary: it is built in, and the lib folder has no file for it.
 func (f *Folder) BuiltIn(name string) bool {
 	if !slices.Contains(f.options.BuiltIn, name) {
 		return false
@@ -44,8 +44,8 @@ func (f *Folder) BuiltIn(name string) bool {
 	return os.IsNotExist(err)
 }
 
-// verify compares a program with the list of checksums and returns its checksum in hex, empty if nothing was checked. The host's own
-// program runs already.
+// verify compares a program with the list of checksums and returns its checksum in hex, empty if nothing was checked. The host's own binary
+// is not checked, because it is already running.
 func (f *Folder) verify(name string, program program, logger *slog.Logger) (string, error) {
 	if program.builtIn {
 		return "", nil

@@ -10,17 +10,17 @@ import (
 )
 
 const (
-	// A plugin may write so many lines at once, and then so many a second: 4 GB a day at most, where one that floods its output
-	// would fill a disk in minutes. A line counts once for each lineUnit bytes that it has begun.
+	// The rate limit of a plugin's log: a burst of lines, and then a number per second. It allows at most 4 GB a day; without it a plugin
+	// could fill a disk in minutes. A line counts once per lineUnit bytes, rounded up.
 	linesAtOnce    = 5000
 	linesPerSecond = 100
 	lineUnit       = 512
-	// leftOutEvery is how often the log says how many lines it lacks.
+	// leftOutEvery is how often the number of omitted lines is logged.
 	leftOutEvery = 10 * time.Second
 )
 
-// ration is the way from a plugin's output to the node's log, and bounds what takes it. Warnings and errors have a bound of their
-// own, so that chatter does not push them out. Safe for concurrent use.
+// ration copies a plugin's output to the node's log, with a rate limit. Warnings and errors have a separate limit, so that other lines
+// cannot displace them. It is safe for concurrent use.
 type ration struct {
 	logger *slog.Logger
 
@@ -37,14 +37,14 @@ func newRation(logger *slog.Logger) *ration {
 	}
 }
 
-// line logs what was no record, with the stream that it came from.
+// line logs a line that is not a structured record, with the name of its stream.
 func (r *ration) line(level slog.Level, text, stream string) {
 	if r.admit(level, len(text)) {
 		r.logger.Log(context.Background(), level, text, "stream", stream)
 	}
 }
 
-// record logs a record that took so many bytes.
+// record logs a structured record, and charges its size to the rate limit.
 func (r *ration) record(record slog.Record, size int) {
 	if r.admit(record.Level, size) {
 		emit(r.logger, record)

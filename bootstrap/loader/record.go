@@ -44,7 +44,7 @@ func parseRecord(line []byte) (slog.Record, bool) {
 		case name == "@timestamp" && isText && at.IsZero():
 			at, _ = contract.ParseLogTime(text)
 		case name == "@module":
-			// The attribute plugin says it, as long as the plugin has not split its log.
+			// The attribute plugin already names the logger, unless the plugin uses a sub-logger.
 			if strings.Contains(text, ".") {
 				attrs = append(attrs, slog.String("module", text))
 			}

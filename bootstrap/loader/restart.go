@@ -23,11 +23,10 @@ func (r request) answer(err error) {
 	}
 }
 
-// Restart has Run replace the plugin by a new process of what lies in the lib folder now: the upgrade of a plugin. The new
-// one is verified and started first, so that a file that cannot run leaves the old one at work. Then the old one is shut
-// down and Hooks.Down is called; then Hooks.Up gets the new one. A plugin that is down, or was given up, is started at
-// once, with a new budget. Restart returns when the plugin works, or with the reason why it does not; ctx bounds the
-// waiting, not what has begun.
+// Restart upgrades a plugin: Run replaces it with a new process of the file that is now in the lib folder. The new process is verified and
+// started first, so a file that cannot run leaves the old one running. Then the old one is shut down, and Hooks.Down and Hooks.Up are
+// called. A plugin that is down or suspended is started at once, with a new restart budget. Restart returns when the plugin works or has
+// failed to start. ctx limits only the wait, not the restart.
 func (s *Supervisor) Restart(ctx context.Context) error {
 	order := request{done: make(chan error, 1)}
 	select {
@@ -52,7 +51,7 @@ func (s *Supervisor) Restart(ctx context.Context) error {
 	}
 }
 
-// replace does what Restart says. Its error means that no plugin is running now.
+// replace implements Restart. An error means that no plugin is running now.
 func (s *Supervisor) replace(ctx context.Context, order request, old *Plugin) error {
 	next, err := s.launch(ctx)
 	if err == nil {

@@ -13,7 +13,7 @@ const (
 	// longestSocket is the longest path of a unix socket that works everywhere (macOS has 104 bytes with the
 	// final zero, Linux 108).
 	longestSocket = 103
-	// below is what go-plugin puts below the folder: /plugin-dir and /plugin, each with up to ten digits.
+	// below is the longest path that go-plugin adds to the folder: /plugin-dir and /plugin, each with up to ten digits.
 	below = len("/plugin-dir1234567890/plugin1234567890")
 )
 
@@ -65,7 +65,7 @@ func makePrivate(path string) error {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return err
 	}
-	// It may have been there, or have been made under an odd umask.
+	// The folder may have existed with other permissions, or the umask may have changed them.
 	return os.Chmod(path, 0o700)
 }
 

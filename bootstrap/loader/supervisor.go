@@ -17,7 +17,8 @@ type Restart struct {
 	// MinDelay is the wait before the first of them; it doubles, with some jitter, up to MaxDelay. It is reset for a plugin that has run
 	// for a whole Window.
 	MinDelay, MaxDelay time.Duration
-	// Rest is how long a plugin that was given up is left alone, if the host goes on without it. Then it has a new budget.
+	// Rest is how long restarts are suspended when the budget is used up and the host continues without the plugin. Then the budget is
+	// reset.
 	Rest time.Duration
 }
 
@@ -26,14 +27,13 @@ func DefaultRestart() Restart {
 	return Restart{Budget: 5, Window: time.Minute, MinDelay: 100 * time.Millisecond, MaxDelay: 10 * time.Second, Rest: 5 * time.Minute}
 }
 
-// Hooks is what the host does when a plugin goes and comes. They are called one at a time.
+// Hooks are the host's callbacks for the exit and the restart of a plugin. They are called one at a time.
 type Hooks struct {
 	// Accept, if set, may refuse the new process of Supervisor.Restart while the old one still runs.
 	Accept func(ctx context.Context, p *Plugin) error
-	// Down is called at once when the plugin has died, before anything else. err says how.
+	// Down is called at once when the plugin has died, before anything else. err describes the exit.
 	Down func(err error)
-	// Up gets the plugin that was started in place of the dead one, and makes it useful. An error ends the
-	// new one; it counts as a start that failed.
+	// Up initialises the restarted plugin. An error stops the new process, and counts as a failed start.
 	Up func(ctx context.Context, p *Plugin) error
 	// GivenUp, if set, is called when restarts are suspended until Restart.Rest has passed or Supervisor.Restart is called. Without it Run
 	// returns.
@@ -175,7 +175,7 @@ func (s *Supervisor) delays() *backoff.ExponentialBackOff {
 	return delays
 }
 
-// start launches the plugin and has the host take it.
+// start launches the plugin and passes it to Hooks.Up.
 func (s *Supervisor) start(ctx context.Context) (*Plugin, error) {
 	p, err := s.launch(ctx)
 	if err != nil {
@@ -195,7 +195,7 @@ type starts struct {
 	delays   *backoff.ExponentialBackOff
 }
 
-// exhausted leaves out the starts that are too long ago to count.
+// exhausted reports whether the restart budget is used up. It first discards the starts that are older than the window.
 func (s *starts) exhausted() bool {
 	for len(s.attempts) > 0 && time.Since(s.attempts[0]) > s.restart.Window {
 		s.attempts = s.attempts[1:]

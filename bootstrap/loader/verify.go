@@ -36,7 +36,7 @@ func (f *Folder) find(name string) (string, error) {
 	if !isExecutable(info) {
 		return "", fmt.Errorf("plugin %s: %s is not executable (%s); run: chmod +x %s", name, path, info.Mode(), path)
 	}
-	// A link may lead out of the folder: what it leads to is checked as well.
+	// A symbolic link may point outside the folder, so its target is checked too.
 	target, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return "", fmt.Errorf("plugin %s: %w", name, err)
@@ -83,7 +83,7 @@ func exeSuffix() string {
 	return ""
 }
 
-// Windows has access lists in place of mode bits; Go makes the bits up.
+// Windows has access lists in place of mode bits; the bits that Go reports are synthetic.
 
 func isExecutable(info fs.FileInfo) bool {
 	return runtime.GOOS == "windows" || info.Mode().Perm()&0o111 != 0

@@ -24,9 +24,9 @@ const (
 // answer is one path of the endpoint that reports the state of the node. ofCluster: the other nodes are asked as well.
 type answer func(ctx context.Context, ofCluster bool) (proto.Message, error)
 
-// serveAnswers adds what subcommands print with -o json. With ?of=cluster a node asks the others as well, and gives all who ask within a
-// second the same answer. changed is called when something has been changed that such an answer may contain. Only operators get the error
-// texts of messages; operators is nil on a node without a token file.
+// serveAnswers adds the paths that serve the subcommands' JSON. With ?of=cluster the node also queries the other nodes, and caches that
+// response for a second. changed must be called after any change that such a response could show. Only operators get the error texts of
+// messages; operators is nil without a token file.
 func serveAnswers(mux *http.ServeMux, source HTTPSource, operators *login) (changed func()) {
 	answers := map[string]answer{
 		"/status": func(ctx context.Context, ofCluster bool) (proto.Message, error) {
@@ -92,7 +92,8 @@ func render(result proto.Message, forOperator bool) ([]byte, error) {
 	return JSON(result)
 }
 
-// writeJSON writes an answer, which may quote what senders have chosen: no browser may take it for anything else, or give it to other pages.
+// writeJSON writes a response with headers that keep browsers from reinterpreting it or sharing it with other pages, because it may quote
+// senders' text.
 func writeJSON(w http.ResponseWriter, code int, text []byte) {
 	header := w.Header()
 	header.Set("Content-Type", "application/json")
@@ -110,7 +111,7 @@ const (
 	sharedPatience = 10 * time.Second
 )
 
-// shared is an answer for which other nodes are asked. However many ask this node, they are asked once a second at most.
+// shared caches a response that requires querying the other nodes, so that they are queried at most once a second.
 type shared struct {
 	mu     sync.Mutex // held while the nodes are asked; guards what follows
 	at     time.Time
@@ -122,7 +123,7 @@ func (s *shared) get(ctx context.Context, ask func(context.Context) (proto.Messa
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.at.IsZero() || time.Since(s.at) >= sharedFor {
-		// Others wait for it as well, so it does not end with the first one's connection.
+		// Other requests wait for the same result, so it must not be cancelled with the first request.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), sharedPatience)
 		defer cancel()
 		s.result, s.err = ask(ctx)

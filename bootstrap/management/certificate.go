@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 )
 
-// certificate is that of the endpoint. Its files are read for each connection, so that renewed ones count without a restart; while they are
-// being written the last one that was whole is used.
+// certificate is the endpoint's TLS certificate. Its files are read for each connection, so renewals need no restart. While they are being
+// rewritten, the last valid certificate is used.
 type certificate struct {
 	certFile, keyFile string
 	last              atomic.Pointer[tls.Certificate]

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// retryPatience is how long a retry is waited for if the request does not say; it goes on after that.
+	// retryPatience is the default time to wait for the result of a retry. The retry continues after that.
 	retryPatience = 30 * time.Second
 	// changePatience is how long any change is waited for.
 	changePatience = 10 * time.Minute
@@ -55,7 +55,7 @@ func serveChanges(c changes, source HTTPSource) {
 	})
 }
 
-// post serves a change. complete sets what the path says, and the operator.
+// post serves a change. complete fills in the fields that the path implies, and the operator.
 func post[Q, A proto.Message](c changes, path string, do func(context.Context, Q) (A, error), complete func(request Q, who string)) {
 	c.mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 		who, refused := c.login.identify(r, true)
@@ -74,7 +74,7 @@ func post[Q, A proto.Message](c changes, path string, do func(context.Context, Q
 			return
 		}
 		complete(request, who.name+" over HTTP from "+r.RemoteAddr)
-		// The times of the endpoint are for questions. A change takes as long as the work does.
+		// The server's timeouts are meant for queries. Extend them, because a change can take much longer.
 		control := http.NewResponseController(w)
 		_ = control.SetReadDeadline(time.Time{})
 		_ = control.SetWriteDeadline(time.Now().Add(changePatience + time.Minute))

@@ -14,7 +14,7 @@ import (
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
-// Times of the HTTP endpoint: a client that hangs holds nothing for long.
+// Timeouts of the HTTP endpoint, so that a hung client cannot hold resources for long.
 const (
 	httpReadTimeout  = 5 * time.Second
 	httpWriteTimeout = 30 * time.Second
@@ -32,7 +32,7 @@ type Probe struct {
 	Term string `json:"term"`
 	// Phase is what the node does now.
 	Phase string `json:"phase"`
-	// Active: it does the work. Ready: it does the work, or could at once, or is a witness that votes.
+	// Active is set if the node is doing the work. Ready is set if it is active, could take over at once, or is a voting witness.
 	Active bool `json:"active"`
 	Ready  bool `json:"ready"`
 	// Sharing: it runs the workflows with nodes: all.
@@ -53,7 +53,7 @@ type HTTPSource interface {
 	Takeovers(ctx context.Context, request *controlv1.TakeoversRequest) (*controlv1.TakeoversResponse, error)
 }
 
-// HTTPOptions say where the endpoint listens, and who may change something there. Paths are as the properties have them.
+// HTTPOptions set where the endpoint listens, and who may change something there. Paths are as the properties have them.
 type HTTPOptions struct {
 	// Listen is host:port.
 	Listen string

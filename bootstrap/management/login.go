@@ -18,8 +18,8 @@ import (
 // maxBody is the greatest size of a request's body.
 const maxBody = 64 << 10
 
-// login checks who may change something over HTTP: users with a token of the token file, in an Authorization header, or given to the
-// page, which has a session then.
+// login authenticates operators by a token from the token file. The token comes in an Authorization header, or is exchanged for a session
+// by the web page.
 type login struct {
 	// file is the token file. It is read for each request, so that a change of it counts at once.
 	file string
@@ -183,7 +183,7 @@ func (l *login) setCookie(w http.ResponseWriter, value string, maxAge int) {
 	})
 }
 
-// body reads that of a request, which is JSON and says so: a form of another page cannot send that.
+// body reads a request's body, which must have the content type JSON. A form on another site cannot send that.
 func body(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, *refusal) {
 	if kind, _, _ := strings.Cut(r.Header.Get("Content-Type"), ";"); strings.TrimSpace(kind) != "application/json" {
 		return nil, &refusal{code: http.StatusUnsupportedMediaType, text: "want Content-Type: application/json"}

@@ -95,7 +95,7 @@ func parseOperators(text []byte) (operators []operator, err error) {
 	return operators, nil
 }
 
-// byToken finds an operator. It takes as long whichever token is meant, and however much of it is right.
+// byToken finds the operator with a token, in constant time.
 func byToken(operators []operator, token fingerprint) (found operator, ok bool) {
 	for _, o := range operators {
 		if subtle.ConstantTimeCompare(o.token[:], token[:]) == 1 {

@@ -15,7 +15,7 @@ const PagePath = "/ui/"
 //go:embed page
 var pageFiles embed.FS
 
-// pageTypes says what a file of the page is, by its ending. The tables of the machine, which Go would ask, may say something else.
+// pageTypes maps file extensions to content types. Go's default would use the machine's tables, which may differ.
 var pageTypes = map[string]string{
 	".html": "text/html; charset=utf-8",
 	".css":  "text/css; charset=utf-8",
@@ -23,7 +23,8 @@ var pageTypes = map[string]string{
 	".svg":  "image/svg+xml",
 }
 
-// pagePolicy lets the page load its own files and ask its own node, and nothing else: text that was meant to be code does not run.
+// pagePolicy is the content security policy: the page may load only its own files and call only its own node, so injected scripts do not
+// run.
 const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 

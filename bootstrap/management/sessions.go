@@ -53,7 +53,8 @@ func (s *sessions) begin(who operator, now time.Time) (id string) {
 	return id
 }
 
-// find returns whose session it is. active: the operator does something, and does not only leave the page open.
+// find returns the operator of a session. active is set for an operator's action, as opposed to the page's polling, and extends the
+// session.
 func (s *sessions) find(id string, now time.Time, active bool) (who operator, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

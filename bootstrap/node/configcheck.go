@@ -41,8 +41,8 @@ func (s *setup) checkInterface() error {
 	return errors.Join(faults...)
 }
 
-// checkElection has the code that reads the cluster's key and the election's properties at the start check them. If something else is
-// wrong already (sound is false), only what cannot follow from it counts.
+// checkElection validates the cluster's key and the election's properties with the code that reads them at startup. If there are other
+// errors already (sound is false), it reports only errors that cannot result from those.
 func (s *setup) checkElection(sound bool) error {
 	if len(s.cfg.Factories) == 0 && !s.hasElection() {
 		return nil

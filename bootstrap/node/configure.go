@@ -25,7 +25,7 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// setup is everything that files and the command line say. Making it starts nothing.
+// setup is the complete configuration from the files and the command line. Building it starts nothing.
 type setup struct {
 	// floating are the addresses of failover.floating.address.
 	floating []floating.Address
@@ -318,7 +318,7 @@ func (s *setup) factory(cfg *spec.Config, log *slog.Logger, jobs supervisor.Laun
 }
 
 func (s *setup) checkComponents(ctx context.Context) error {
-	// A factory with broken resources can check the rest all the same.
+	// A factory with broken resources can still check the other components.
 	factory, err := s.factory(s.adapter, slog.New(slog.DiscardHandler), nil, nil) //nolint:contextcheck // a check in a plugin has a timeout of its own
 	if err = errors.Join(err, spec.Check(s.adapter, factory)); err == nil {
 		s.surveySources(s.adapter, factory)

@@ -24,7 +24,7 @@ import (
 // failedFolder is where, in the data folder, messages are kept that have failed.
 const failedFolder = "failed"
 
-// engine is the adapter of the current mastership, and what is kept from one mastership to the next.
+// engine holds the adapter of the current term, and the state that is kept from one term to the next.
 type engine struct {
 	setup  *setup
 	nodeID string
@@ -85,7 +85,7 @@ func (e *engine) FailedStore() (*failedstore.Store, error) {
 	return store, err
 }
 
-// buildAdapter makes the adapter of one mastership, with components of its own.
+// buildAdapter builds the adapter for one term, with new components.
 func (e *engine) buildAdapter(weaver *profiler.Weaver) (*workload, error) {
 	e.changing.Lock()
 	defer e.changing.Unlock()

@@ -36,13 +36,13 @@ func (p *pluginProcess) ownProperties(ctx context.Context, agent contract.Agent)
 	return values, nil
 }
 
-// hasToBeAsked: only the plugin itself knows what else there is to check. It has properties that are not in this host's table, it needs
-// servers, or it has rules and files that only it reads.
+// hasToBeAsked reports whether a plugin must be started to check its configuration: it has properties that the host's table lacks, needs
+// servers, or has rules and files that only it reads.
 func hasToBeAsked(plugin string) bool {
 	return len(property.For(plugin)) == 0 || slices.Contains(property.LeasedElections, plugin) || plugin == property.Trace
 }
 
-// askPlugins starts plugins to ask for their properties, and whether the servers that they need can do what is wanted of them.
+// askPlugins starts plugins to query their properties, and to check the servers that they need.
 func (s *setup) askPlugins(ctx context.Context, asked []*pluginProcess, log *slog.Logger) error {
 	if len(asked) == 0 {
 		return nil

@@ -91,7 +91,7 @@ func (r *runner) RestartPlugin(ctx context.Context, request *controlv1.RestartPl
 	}
 	began, before := time.Now(), p.status()
 	r.log.Info("plugin is restarted by an operator", "plugin", p.name, "force", request.Force)
-	// What has begun goes on when the caller has gone.
+	// A restart that has begun continues even if the caller disconnects.
 	patience := r.restartTimeout()
 	bounded, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), patience,
 		fmt.Errorf("%s have passed; bootstrap plugins shows how it stands", patience))

@@ -44,7 +44,7 @@ type pluginProcess struct {
 	supervisor    *loader.Supervisor
 	// patience is how long it may take to answer its first calls.
 	patience time.Duration
-	// version is what the current process says of itself.
+	// version is the version that the current process reports.
 	version atomic.Pointer[string]
 	// silent is since when it has not answered calls for the node's status, in nanoseconds since the epoch; 0 if it answers.
 	silent atomic.Int64
@@ -62,7 +62,7 @@ type pluginProcess struct {
 	components *componentrpc.Plugin
 }
 
-// hasMirror reports whether a node gets a mirror if cachesync.enabled does not say so. The built-in mirror is only used beside the built-in
+// hasMirror reports whether a node gets a mirror if cachesync.enabled is auto. The built-in mirror is only used beside the built-in
 // election: a lib folder with an election and without a mirror means that there is to be none.
 func hasMirror(folder *loader.Folder) bool {
 	return folder.Has(mirrorPlugin) || folder.BuiltIn(mirrorPlugin) && folder.BuiltIn(electionPlugin)
@@ -267,7 +267,7 @@ func within[T any](ctx context.Context, limit time.Duration, explanation string,
 	bounded, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	result, err := call(bounded)
-	// The plugin's own clock may say first that the time is over.
+	// The plugin may reach the same deadline slightly before the host.
 	if late := bounded.Err() != nil || errors.Is(err, context.DeadlineExceeded); err != nil && late && ctx.Err() == nil {
 		err = fmt.Errorf("%w; %s", err, explanation)
 	}
@@ -399,8 +399,8 @@ func (p *pluginProcess) connect(process *loader.Plugin, node *host.Node) error {
 	return nil
 }
 
-// recordsSets reports whether the election may record the in-sync sets of mirrors. Ours does with a quorum; for another one the host answers
-// the mirror itself if the election says in its role reports that it does not.
+// recordsSets reports whether the election may record the mirrors' in-sync sets. The built-in election does with a quorum. For any other
+// election, the host confirms the sets itself if the role reports show that the election does not record them.
 func (p *pluginProcess) recordsSets() bool {
 	return p.cfg.Interlok == nil && (p.cfg.FailoverMembers > 0 || !slices.Contains(p.cfg.Factories, electionPlugin))
 }
@@ -439,8 +439,8 @@ func (p *pluginProcess) detach(err error, node *host.Node) {
 	}
 }
 
-// watch runs the supervisors and the export of steps until ctx ends. failed is called when a plugin that the node needs has failed for good;
-// without an agent that only observes the node goes on.
+// watch runs the supervisors and the export of steps until ctx ends. failed is called when a plugin that the node needs has failed
+// permanently; the node continues without an agent that only observes.
 func (set *plugins) watch(ctx context.Context, failed func(error)) (wait func()) {
 	var wg sync.WaitGroup
 	if set.steps != nil {
@@ -457,7 +457,7 @@ func (set *plugins) watch(ctx context.Context, failed func(error)) (wait func())
 	return wg.Wait
 }
 
-// stop ends the processes in an orderly way, all at the same time, so that one that hangs takes nothing of the others' time.
+// stop shuts all plugins down concurrently, so that a hung one does not use up the others' time.
 func (set *plugins) stop(ctx context.Context) error {
 	if set.library == nil {
 		return nil

@@ -45,7 +45,7 @@ func (r *runner) Probe() management.Probe {
 	return p
 }
 
-// nodeStatus is what the node knows of itself. That an observer never leads only its election knows, and its properties.
+// nodeStatus returns the host's view of the node, and adds that an observer cannot lead, which only the election and the properties record.
 func (r *runner) nodeStatus() host.Status {
 	return observing(r.node.Load().Status(), r.gated && r.setup.cfg.Properties()[observeKey] == string(config.ToggleOn))
 }
@@ -60,7 +60,7 @@ func observing(s host.Status, observer bool) host.Status {
 	return s
 }
 
-// probe judges a node by what it knows itself.
+// probe evaluates a node's state from local information only.
 func probe(s host.Status, alone bool) management.Probe {
 	p := management.Probe{Node: s.NodeID, Cluster: s.Cluster, Phase: string(s.Phase), Active: s.GateOpen && s.Phase == host.PhaseRunning}
 	switch {

@@ -58,7 +58,7 @@ func (e *engine) Reload(ctx context.Context, request *controlv1.ReloadRequest) (
 		}
 		return out, fresh.Close(ctx)
 	}
-	// What has begun goes on when the caller has gone.
+	// A reload that has begun continues even if the caller disconnects.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), control.ReloadTimeout(workflowCount(old), e.setup.cfg.StopTimeout))
 	defer cancel()
 	var change adapter.Change
@@ -127,7 +127,7 @@ func (e *engine) surveyReload(dryRun bool, old, cfg *spec.Config, fresh *compone
 	return nil
 }
 
-// useConfig makes another file the one that counts, and says so to the others.
+// useConfig makes another adapter file the current one, and announces it to the other nodes.
 func (e *engine) useConfig(cfg *spec.Config, factory *components.Factory) {
 	e.setup.surveySources(cfg, factory)
 	e.config.Store(cfg)

@@ -90,7 +90,7 @@ type runner struct {
 	nodeID  string
 	started time.Time
 	log     *slog.Logger
-	// startup says what a node waits for that is not up yet. The fields below it are set when it has ended.
+	// startup describes what a starting node is waiting for. The fields below it are set when the startup has finished.
 	startup startup
 	plugins *plugins
 	weaver  *profiler.Weaver
@@ -258,7 +258,7 @@ func ignoreIfStopped(ctx context.Context, err error) error {
 	return nil
 }
 
-// live runs the host until ctx ends, or until a plugin that the node needs has failed for good.
+// live runs the host until ctx ends, or until a plugin that the node needs has failed permanently.
 func (r *runner) live(ctx context.Context, node *host.Node) error {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
@@ -283,7 +283,7 @@ func (r *runner) live(ctx context.Context, node *host.Node) error {
 	return err
 }
 
-// pluginGivenUp is the cause when a node ends because a plugin that it needs has failed for good.
+// pluginGivenUp is the cause when a node ends because a plugin that it needs has failed permanently.
 type pluginGivenUp struct{ error }
 
 func (r *runner) warn(text string) {

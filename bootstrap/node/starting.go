@@ -15,7 +15,7 @@ import (
 // startup tracks the progress of a node's start. A command to a node that is not up yet is answered with what the node is waiting for.
 type startup struct {
 	mu sync.Mutex // guards what follows
-	// plugins have yet to do what step says.
+	// plugins lists the plugins that have not finished the current step.
 	plugins []string
 	step    string
 	over    bool

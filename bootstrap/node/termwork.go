@@ -114,7 +114,7 @@ func (w *termWork) forwardFailure(ctx context.Context, failed <-chan error) {
 // Failed implements host.Failing.
 func (w *termWork) Failed() <-chan error { return w.failed }
 
-// PausesAtGate implements host.Pausable. Messages wait while the lease has lapsed, and each resource follows the lease by itself.
+// PausesAtGate implements host.Pausable. Messages wait while the lease has lapsed, and each resource tracks the lease itself.
 func (*termWork) PausesAtGate() bool { return true }
 
 // Stop implements host.Workload.

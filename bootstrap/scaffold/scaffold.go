@@ -24,7 +24,7 @@ const (
 	keyFile        = "cluster.key"
 )
 
-// Machine is what a configuration has to know of its machine.
+// Machine holds the facts about this machine that a configuration needs.
 type Machine struct {
 	// Hostname becomes the id of the node.
 	Hostname string

@@ -1,7 +1,7 @@
-// Package ehcache reads the file that Interlok's failover needs for Ehcache, for what it means to the mirror. Nothing in it can take
-// a promise of the mirror back: what cannot be honoured is a notice with its line.
+// Package ehcache derives the mirror's settings from the ehcache.xml of Interlok's failover. A setting that is unsupported, or would weaken
+// the mirror's guarantees, is ignored with a notice that names its line.
 //
-// It opens the file and nothing else, so that the host can say what is wrong before anything is started.
+// It only reads the file, so the host can report errors before it starts anything.
 package ehcache
 
 import (
@@ -31,27 +31,28 @@ const (
 	maxNotices = 50
 )
 
-// maxEntries is as much as cachesync.dedupe.count may be.
+// maxEntries is the upper limit of cachesync.dedupe.count.
 const maxEntries = 100_000_000
 
-// Settings are what a file may say. The caller gives the defaults.
+// Settings are the values that the file can set. The caller fills in the defaults.
 type Settings struct {
 	// Group, Port and TTL are those of the multicast by which the nodes find each other, Listen is host:port for the peers.
 	Group     netip.Addr
 	Port, TTL int
 	Listen    string
-	// Async: commits do not wait for the standbys. AsyncBySilence is the place of the element that has it so by saying nothing of it.
+	// Async is set if commits do not wait for the standbys. AsyncBySilence is the location of an element that selects this by omitting the
+	// attribute, as Ehcache's default is asynchronous.
 	Async          bool
 	AsyncBySilence string
 	// Entries bounds the window of finished ids.
 	Entries int
 	// Properties are what ${...} in the file stands for, as Ehcache takes it from the system properties.
 	Properties map[string]string
-	// Notices are what the file says and cannot be honoured as it is.
+	// Notices describe the settings in the file that cannot be applied as written.
 	Notices []string
 }
 
-// Read reads a file over the settings, which may be half read if it fails.
+// Read applies a file to the settings. After an error they may be partly changed.
 func (s *Settings) Read(path string) error {
 	file, err := os.Open(path)
 	if err != nil {
@@ -174,7 +175,7 @@ func (e *reader) skip() error {
 	return nil
 }
 
-// element reads what stands in <ehcache>.
+// element reads a child element of <ehcache>.
 func (e *reader) element(start xml.StartElement) error {
 	switch start.Name.Local {
 	case "cacheManagerPeerProviderFactory":
@@ -184,7 +185,7 @@ func (e *reader) element(start xml.StartElement) error {
 	case "cache":
 		return e.cache(start)
 	case "diskStore", "defaultCache", "sizeOfPolicy":
-		// They say nothing about the failover's cache.
+		// Other elements do not affect the failover's cache.
 	default:
 		e.notice("<%s> has no meaning for the mirror", start.Name.Local)
 	}
@@ -210,7 +211,7 @@ func written(start xml.StartElement, name string) string {
 // reference is how Ehcache writes a system property.
 var reference = regexp.MustCompile(`\$\{([^}]*)\}`)
 
-// expand replaces references to properties. A property that is not set is a fault, and ok is false.
+// expand replaces references to properties. A property that is not set is an error, and ok is false.
 func (e *reader) expand(text string) (expanded string, ok bool) {
 	ok = true
 	expanded = reference.ReplaceAllStringFunc(text, func(found string) string {
@@ -296,7 +297,7 @@ func (e *reader) listener(start xml.StartElement) {
 			set(e, key, value, new(int), between(0, 65535))
 			port = value
 		case "remoteObjectPort", "socketTimeoutMillis":
-			// RMI's own; how long a peer is waited for is cachesync.lag.timeout.
+			// The other properties are specific to RMI. The timeout for a peer is cachesync.lag.timeout.
 		default:
 			e.notice("%s=%s is not known", key, value)
 		}
@@ -322,7 +323,7 @@ func (e *reader) cache(start xml.StartElement) error {
 		case "cacheEventListenerFactory":
 			e.replicator(child)
 		case "bootstrapCacheLoaderFactory", "persistence":
-			// A node that comes gets all there is, always; what is kept on disk is cachesync.store.
+			// These elements have no effect: a joining node always gets the whole table, and cachesync.store controls persistence.
 		default:
 			e.notice("<%s> in <cache> has no meaning for the mirror", child.Name.Local)
 		}
@@ -392,7 +393,7 @@ func (e *reader) replicator(start xml.StartElement) {
 				e.notice("%s=false is not honoured: the mirror replicates everything", key)
 			}
 		case "asynchronousReplicationIntervalMillis", "asynchronousReplicationMaximumBatchSize":
-			// What waits is sent as soon as the line is free.
+			// The other properties have no effect: pending changes are sent as soon as the connection is free.
 		default:
 			e.notice("%s=%s is not known", key, value)
 		}

@@ -37,7 +37,7 @@ const (
 	dropSilent          dropCause = "too-many-connections" // too many unidentified connections
 )
 
-// dropError says why a datagram was dropped.
+// dropError is the reason why a datagram was dropped.
 type dropError struct {
 	cause dropCause
 	text  string

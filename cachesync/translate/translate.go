@@ -62,8 +62,8 @@ func FromSeals(s ledger.Seals) *mirrorv1.Seals {
 	return m
 }
 
-// ToSeals reads a message. A table at that position whose writer knew no seals is taken for one that has forgotten all
-// earlier terms.
+// ToSeals converts a protocol message to seals. If the table's writer did not record seals, the table at that position is treated as having
+// forgotten all earlier terms.
 func ToSeals(m *mirrorv1.Seals, position cluster.Position) ledger.Seals {
 	if m == nil {
 		return ledger.Seals{From: position.Term}

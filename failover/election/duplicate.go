@@ -34,7 +34,7 @@ func newIdentity(cfg Config) identity {
 	return identity{id: cfg.ID, delay: cfg.Delay, suspicion: cfg.Suspicion(), boot: cfg.Boot, since: cfg.Start, laterAt: never}
 }
 
-// origin says which process has sent a message that carries this node's own id.
+// origin identifies which process has sent a message that carries this node's own id.
 type origin uint8
 
 const (

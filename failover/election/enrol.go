@@ -43,9 +43,9 @@ func (m *Machine) agree(proposal quorum.Voters) {
 	m.settleFirstVoters()
 }
 
-// enrolWithoutQuorum lets a running cluster gain a quorum. When all other N-1 nodes have been restarted with failover.members=N, the master,
-// which lacks that setting, proposes the first voters, itself included. It goes on working, and does not vote until its own restart. The other
-// voters are a majority without it, so it can hand over to one of them.
+// enrolWithoutQuorum lets a running cluster gain a quorum. When all other N-1 nodes have been restarted with failover.members=N, the
+// master, which lacks that setting, proposes the first voters, itself included. It keeps working, and does not vote until its own restart.
+// The other voters are a majority without it, so it can hand over to one of them.
 func (m *Machine) enrolWithoutQuorum() {
 	switch {
 	case m.quorum() || m.now < m.voteFile.retryAt:

@@ -153,13 +153,13 @@ type Cause uint8
 const (
 	// trusting: there is a master.
 	trusting Cause = iota
-	// Nobody: no master was ever seen.
+	// Nobody means that this node has never seen a master.
 	Nobody
 	// Silence: the master's heartbeat has stopped.
 	Silence
 	// Resigned: the master has announced the end of its term.
 	Resigned
-	// Gone: there is evidence that the process of the master's host is gone.
+	// Gone means that there is evidence that the master's host process has exited.
 	Gone
 	// Crashed: the master's host process has exited, and its election plugin has resigned for it.
 	Crashed

@@ -15,7 +15,7 @@ import (
 //
 // Without a quorum, the lease lasts for the detection time from the last heartbeat.
 
-// leaseState says whether a master's host may work.
+// leaseState determines whether a master's host may work.
 type leaseState uint8
 
 const (

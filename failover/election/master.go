@@ -112,7 +112,7 @@ func (m *Machine) heartbeat(master *masterState) Heartbeat {
 	return beat
 }
 
-// announce sends a heartbeat to a node that seems not to know the master, but not more often than once per Stagger.
+// announce sends a heartbeat to a node that appears to have missed the master's heartbeats, but not more often than once per Stagger.
 func (m *Machine) announce(master *masterState) {
 	if m.now >= master.support.At+m.cfg.Stagger() {
 		m.sendHeartbeat(master)

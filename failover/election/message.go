@@ -110,7 +110,7 @@ type Unheard struct {
 // Claims holds the outcomes of a node's claims since its start. A voter that has granted a failed claim may follow another master.
 type Claims struct {
 	// Won is the number of the last term in which the node was elected, Withdrawn that of its last claim that failed. All its claims
-	// between the two have failed as well. An election counts even if the host has never worked: otherwise an earlier master could go on
+	// between the two have failed as well. An election counts even if the host has never worked: otherwise an earlier master could continue
 	// with the voters that have not learned of it.
 	Won, Withdrawn uint64
 }

@@ -180,7 +180,7 @@ func (m *Machine) followsAnother() bool {
 	return m.fresh(&m.leader) && m.leader.term.Node != m.cfg.ID
 }
 
-// explain says in words why the role is what it is, and what keeps a node that does not lead from leading.
+// explain returns the reason for the current role as text, including what prevents a standby from becoming master.
 func (m *Machine) explain() (text, obstacle string) {
 	switch master := m.role.master(); {
 	case master != nil && master.muted:

@@ -182,7 +182,7 @@ func (m *Machine) mayAcknowledge(term cluster.Term) bool {
 	return true
 }
 
-// claimFailed reports whether a granted claim has failed for good. Only the incarnation that made the claim can confirm that.
+// claimFailed reports whether a granted claim has failed permanently. Only the incarnation that made the claim can confirm that.
 func (m *Machine) claimFailed(g GrantedTerm) bool {
 	claims, boot := m.claims, m.self.boot
 	if g.Term.Node != m.cfg.ID {

@@ -16,7 +16,7 @@ import (
 // Mode is how the members reach each other.
 type Mode string
 
-// The modes. JGroups is the third in Java, and is not spoken here.
+// The modes. Interlok's third mode, JGroups, is not supported.
 const (
 	Multicast Mode = "multicast"
 	TCP       Mode = "tcp"
@@ -24,7 +24,7 @@ const (
 
 // Config is a node's part of the properties.
 type Config struct {
-	// NodeID and Cluster must be given. Neither is on the wire: all that use a group and port are one cluster.
+	// NodeID and Cluster must be given. Neither is sent: all members that use the same group and port form one cluster.
 	NodeID, Cluster string
 	Mode            Mode
 
@@ -49,11 +49,11 @@ type Config struct {
 	// Observer listens, takes no part and never leads.
 	Observer bool
 
-	// Listen and Poll are the times of Java that no property sets. Only tests have others.
+	// Listen and Poll are Java's fixed times, which have no property. Only tests change them.
 	Listen, Poll time.Duration
 }
 
-// The limits of what the table of properties cannot bound: tests have shorter times.
+// These limits are checked here and not in the table of properties, because tests use shorter times.
 const (
 	minInterval = 10 * time.Millisecond
 	maxTimeout  = 24 * time.Hour
@@ -63,7 +63,7 @@ const (
 // Lease is how long after a ping this node's host may work; see rules.Config.
 func (c Config) Lease() time.Duration { return c.rules().Lease() }
 
-// rules is what the machine needs, as far as the configuration has it.
+// rules returns the part of the state machine's configuration that comes from the properties.
 func (c Config) rules() rules.Config {
 	return rules.Config{
 		NodeID: c.NodeID, Interval: c.Interval, Timeout: c.Timeout, Listen: c.Listen, Poll: c.Poll,
@@ -71,7 +71,7 @@ func (c Config) rules() rules.Config {
 	}
 }
 
-// Validate reports all faults, each with its property key.
+// Validate reports all errors, each with its property key.
 func (c Config) Validate() error {
 	faults := []error{
 		fault("node.id", wire.ValidID(c.NodeID)),
@@ -125,7 +125,7 @@ func (c Config) checkTimes() error {
 	return errors.Join(faults...)
 }
 
-// longestTimeout is the longest with which a lease is steady, as far as that depends on Java's times; see rules.Config.
+// longestTimeout is the longest Timeout for which the lease still outlasts the next ping, given Java's fixed times; see rules.Config.
 func (c Config) longestTimeout() time.Duration {
 	return 20 * (c.Listen + c.Poll - c.Interval - c.Interval/4)
 }

@@ -15,10 +15,10 @@ import (
 	"github.com/understudy-ha/understudy/failover/multicast"
 )
 
-// Link is a transport, and what a member says of where it is.
+// Link is a transport, together with the address that this member advertises.
 type Link struct {
 	failover.Transport
-	// Host and Port are what the pings say.
+	// Host and Port are the address that is sent in pings.
 	Host string
 	Port int
 	// Description is for people.
@@ -45,7 +45,7 @@ func openMulticast(cfg Config, log *slog.Logger) (Link, error) {
 	}
 	link := Link{Transport: transport, Host: cfg.Host, Port: cfg.Port, Description: "interlok, " + transport.Description()}
 	if link.Host == "" {
-		// With multicast it appears only in logs.
+		// With multicast the advertised address is used only in logs.
 		if own, err := netip.ParseAddrPort(transport.Address()); err == nil {
 			link.Host = own.Addr().String()
 		}

@@ -61,15 +61,14 @@ func NewNode(cfg Config, link Link, store failover.Store, log *slog.Logger, cloc
 	}, nil
 }
 
-// Run takes part in the cluster until ctx ends, and returns nil then. The others miss a primary that just ends after the
-// timeout; resigning first spares those of this implementation the wait. The error says why the node could not go on.
-// Run is called once.
+// Run takes part in the cluster until ctx ends, and then returns nil. If a primary stops without resigning, all other members wait for the
+// timeout; a resignation spares Understudy nodes that wait. An error means that the node cannot continue. Run is called once.
 func (n *Node) Run(ctx context.Context) error {
 	if err := n.front.Begin(); err != nil {
 		return err
 	}
 	defer n.front.End()
-	// As failover.Node counts, so that the wire can be changed later.
+	// Compute the boot number as failover.Node does, so that the node can switch to the native protocol later.
 	n.saved.Boot = max(n.saved.Boot+1, uint64(max(time.Now().UnixNano(), 1)))
 	if err := n.store.SaveTerm(n.saved.Term, n.saved.Boot); err != nil {
 		n.front.PublishStopped("stopped: " + err.Error())
@@ -89,7 +88,7 @@ func (n *Node) Run(ctx context.Context) error {
 	return err
 }
 
-// greet logs what a Java member does at its start.
+// greet logs the same lines as a Java member at its start.
 func (n *Node) greet() {
 	n.log.Info("Starting Interlok instance in failover mode as a secondary.", "node", n.cfg.NodeID, "instance", n.id.String(),
 		"transport", n.link.Description)
@@ -153,7 +152,7 @@ func (n *Node) receive(p failover.Packet) {
 	n.step(rules.Received{At: n.clock() - max(time.Since(p.Received), 0), Ping: ping})
 }
 
-// step gives the machine an event and does what it says.
+// step passes an event to the state machine and executes the resulting actions.
 func (n *Node) step(event rules.Event) {
 	for _, action := range n.machine.Step(event) {
 		if err := n.execute(action); err != nil {
@@ -167,7 +166,7 @@ func (n *Node) step(event rules.Event) {
 	n.publishMachine()
 }
 
-// execute does one action. The error is that of SaveTerm: what follows it must not be done then.
+// execute performs one action. Only SaveTerm can fail, and the remaining actions must then be skipped.
 func (n *Node) execute(action rules.Action) error {
 	switch a := action.(type) {
 	case election.SaveTerm:
@@ -240,9 +239,8 @@ func (n *Node) HostLost(ctx context.Context) error {
 	return n.front.Do(ctx, func() { n.step(rules.HostLost{At: n.clock()}) })
 }
 
-// Resign gives up a term: the pings of a primary end. The host's gate must be shut and its work at rest. Members of this
-// implementation understand at once, Java waits for its timeout. Who leads next follows from the positions; a successor
-// cannot be named on this wire, and is ignored.
+// Resign gives up a term, and stops the primary's pings. The host's gate must be closed and its work stopped. Understudy nodes react at
+// once; Java members wait for their timeout. The positions determine the next primary, so a named successor is ignored.
 func (n *Node) Resign(ctx context.Context, term cluster.Term, successor string) error {
 	return n.front.Do(ctx, func() {
 		if successor != "" {
@@ -265,8 +263,8 @@ func (n *Node) ChangeMembers(context.Context, string, string) ([]string, error) 
 	return nil, fmt.Errorf("change the voters: %w: it has no voting", ErrNotSpoken)
 }
 
-// Status returns what is known at this moment. The others are known by the ids of their instances, which are new at each
-// start. Their priority is that of their position.
+// Status returns the current state. Other members are identified by their instance ids, which change at each start, and their priority is
+// derived from their position.
 func (n *Node) Status(ctx context.Context) (failover.Status, error) {
 	var status failover.Status
 	err := n.front.Do(ctx, func() {

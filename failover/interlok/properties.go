@@ -19,8 +19,8 @@ func properties() []property.Property {
 	return property.InInterlok(property.For(property.Failover))
 }
 
-// ConfigFromProperties reads a node's properties; what is missing has its default. The warnings are for people. The error
-// joins all faults, those of Validate included, each with its key.
+// ConfigFromProperties reads a node's properties; what is missing has its default. The warnings are for people. The error joins all errors,
+// those of Validate included, each with its key.
 func ConfigFromProperties(set map[string]string) (c Config, warnings []string, err error) {
 	values, err := property.Read(properties(), set)
 	c = fromValues(values)
@@ -42,7 +42,7 @@ func fromValues(v property.Values) Config {
 	}
 }
 
-// checkPromises refuses what an Interlok cluster cannot keep.
+// checkPromises refuses settings whose guarantees an Interlok cluster cannot provide.
 func checkPromises(v property.Values, node string) error {
 	var faults []error
 	if v.Int("failover.members") > 0 {

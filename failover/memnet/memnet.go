@@ -1,6 +1,5 @@
-// Package memnet is a network in memory for tests: it behaves like UDP multicast on a bad day. It copies what
-// is sent, drops, doubles, delays and reorders it by a seed, and never blocks a sender. Its delays are timers,
-// so it works under testing/synctest.
+// Package memnet is a network in memory for tests: it behaves like unreliable UDP multicast. It copies what is sent, drops, doubles, delays
+// and reorders it by a seed, and never blocks a sender. Its delays are timers, so it works under testing/synctest.
 package memnet
 
 import (
@@ -17,11 +16,11 @@ import (
 // queue is how many datagrams wait in front of a slow receiver before more are dropped.
 const queue = 256
 
-// Faults say how bad the network is. The zero value is a perfect one.
+// Faults configures the network's loss, duplication and delay. The zero value is a perfect network.
 type Faults struct {
 	// Loss and Duplicate are the chances, 0 to 1, that a datagram is lost or doubled on a link.
 	Loss, Duplicate float64
-	// Delay is what every datagram takes, Jitter the most that chance adds. Jitter reorders.
+	// Delay is the fixed delay of every datagram, and Jitter the maximum random addition. Jitter reorders datagrams.
 	Delay, Jitter time.Duration
 }
 
@@ -47,7 +46,7 @@ func New(seed uint64) *Network {
 	}
 }
 
-// SetFaults makes the network as bad as that from now on.
+// SetFaults applies the faults to all later datagrams.
 func (n *Network) SetFaults(faults Faults) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -159,7 +158,7 @@ func (n *Network) sendTo(from *Transport, address string, datagram []byte) error
 	return nil
 }
 
-// carryLocked takes one datagram over one link, as well or badly as that is.
+// carryLocked sends one datagram over one link, and applies the faults.
 func (n *Network) carryLocked(from, to *Transport, datagram []byte) {
 	if n.cut[[2]string{from.name, to.name}] {
 		return

@@ -23,5 +23,5 @@ func openChanges() (io.ReadCloser, error) {
 	return os.NewFile(uintptr(fd), "netlink"), nil
 }
 
-// missedChanges says that more changes came than the system could keep: there was one, at least.
+// missedChanges reports whether an error means that the kernel dropped notifications, so at least one change has occurred.
 func missedChanges(err error) bool { return errors.Is(err, unix.ENOBUFS) }

@@ -7,7 +7,7 @@ import (
 	"io"
 )
 
-// openChanges is not there: the interface is looked at each second.
+// openChanges is not supported on this platform, so the interface is polled every second.
 func openChanges() (io.ReadCloser, error) { return nil, errors.ErrUnsupported }
 
 func missedChanges(error) bool { return false }

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// onlyOwnGroups keeps a socket from hearing groups that only other sockets have joined, which is Linux's default.
+// onlyOwnGroups keeps a socket from receiving from groups that only other sockets have joined, which is Linux's default.
 func onlyOwnGroups(conn *net.UDPConn) error {
 	raw, err := conn.SyscallConn()
 	if err != nil {
@@ -21,8 +21,8 @@ func onlyOwnGroups(conn *net.UDPConn) error {
 	return errors.Join(err, failure)
 }
 
-// setReadBuffer requests a receive buffer size. Root gets it regardless of net.core.rmem_max, which is room for a flood of a few
-// milliseconds on most machines.
+// setReadBuffer requests a receive buffer size. Root gets it regardless of net.core.rmem_max, whose usual value buffers a flood for only a
+// few milliseconds.
 func setReadBuffer(conn *net.UDPConn) {
 	raw, err := conn.SyscallConn()
 	if err != nil {
@@ -35,7 +35,7 @@ func setReadBuffer(conn *net.UDPConn) {
 	})
 }
 
-// overflowed is how many datagrams the system had no room for, of a socket that is open.
+// overflowed returns how many datagrams the kernel has dropped because the buffer of an open socket was full.
 func overflowed(conn *net.UDPConn) uint64 {
 	raw, err := conn.SyscallConn()
 	if err != nil {

@@ -16,9 +16,9 @@ import (
 const (
 	// maxDatagram is the most that UDP can carry.
 	maxDatagram = 64 << 10
-	// A read that fails is tried again with pauses that grow, since some systems report the fate of earlier sends that
-	// way, or that the interface is down. The group's socket is given up after half a minute of nothing else; the other
-	// one never, because a node can live without it.
+	// A failed read is retried with growing pauses, because some systems report failed sends or a down interface as read errors. The
+	// group's socket is abandoned after half a minute of consecutive errors. Errors of the other socket are never fatal, because a node can
+	// work without it.
 	readRetries    = 40
 	firstReadPause = 10 * time.Millisecond
 	maxReadPause   = time.Second
@@ -26,12 +26,12 @@ const (
 	flags = ipv4.FlagDst | ipv4.FlagInterface
 )
 
-// reader reads one socket. It keeps what it found out about the last datagram, because the next one mostly comes the same
-// way: so a flood costs little more than the system's part of it.
+// reader reads one socket. It caches the source and interface of the last datagram, because the next one usually has the same. That keeps
+// the cost of a flood low.
 type reader struct {
 	t    *Transport
 	conn *net.UDPConn
-	// filter: only what was sent to the group counts.
+	// filter is set if only datagrams that were sent to the group are accepted.
 	filter bool
 
 	control []byte // what the system said of the last datagram's way, which led to nic and wanted

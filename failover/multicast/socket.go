@@ -76,7 +76,7 @@ func (t *Transport) attach(nic failover.NIC) error {
 	return nil
 }
 
-// detach gives a membership up. The system keeps that of an interface that is gone, and allows a few only.
+// detach leaves the multicast group. The kernel keeps the membership of a removed interface, and allows only a few memberships.
 func (t *Transport) detach(nic failover.NIC) {
 	_ = t.options.LeaveGroup(&net.Interface{Index: nic.Index, Name: nic.Name}, &net.UDPAddr{IP: t.group.Addr().AsSlice()})
 }

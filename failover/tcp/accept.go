@@ -12,8 +12,7 @@ import (
 	"github.com/cenkalti/backoff/v5"
 )
 
-// accept takes the connections that others dial, until the listener is closed. A system that has no more of something is
-// asked again later.
+// accept accepts connections until the listener is closed. It retries after a pause if the system is out of resources.
 func (t *Transport) accept(listener net.Listener) {
 	pause := backoff.NewExponentialBackOff()
 	pause.InitialInterval, pause.MaxInterval = 5*time.Millisecond, time.Second
@@ -129,7 +128,7 @@ func (t *Transport) delist(c *conn) {
 	t.accepted[c.remote.address] = claims
 }
 
-// abort closes a connection and leaves nothing of it to the system.
+// abort closes a connection and discards its unsent data.
 func abort(raw net.Conn) {
 	if tcp, ok := raw.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0)

@@ -60,7 +60,7 @@ func (t *Transport) greet(raw net.Conn, dialled bool) (*conn, error) {
 	return c, raw.SetDeadline(time.Time{})
 }
 
-// tune bounds what the system keeps for a connection, and sends each datagram at once.
+// tune limits the kernel's buffers for a connection, and disables delayed sending.
 func tune(raw net.Conn) {
 	if tcp, ok := raw.(*net.TCPConn); ok {
 		_ = tcp.SetNoDelay(true)
@@ -79,7 +79,7 @@ func hostOf(raw net.Conn) netip.Addr {
 	return address.Addr().Unmap().WithZone("")
 }
 
-// run moves datagrams until the connection ends, and says why it did.
+// run moves datagrams until the connection ends, and returns the cause.
 func (c *conn) run() error {
 	var writing sync.WaitGroup
 	writing.Go(func() {
@@ -118,7 +118,7 @@ func (c *conn) read() error {
 			continue
 		}
 		if c.reader.Buffered() < length {
-			// What has begun must be finished, however slowly it comes.
+			// A frame that has begun must be complete within one deadline, so a slow sender cannot hold the connection.
 			if err := c.net.SetReadDeadline(time.Now().Add(c.t.timing.silence)); err != nil {
 				return err
 			}
@@ -141,8 +141,8 @@ func (c *conn) read() error {
 	}
 }
 
-// write sends what is in the outbox, and signs of life when there is nothing, until the connection ends. When the
-// transport is closing it sends what is left, then says that there will be no more.
+// write sends the datagrams in the outbox, or keep-alive frames when it is empty, until the connection ends. When the transport is closing,
+// it sends the rest and closes its side of the connection.
 func (c *conn) write() error {
 	w := bufio.NewWriterSize(c.net, 4<<10)
 	idle := time.NewTimer(c.t.timing.idle)
@@ -205,7 +205,7 @@ func (c *conn) flush(w *bufio.Writer) error {
 	return overdue(w.Flush(), "it does not read what it is sent")
 }
 
-// closeWrite says that there will be no more; what the other side still sends is read.
+// closeWrite closes the sending side of the connection; reading continues.
 func closeWrite(raw net.Conn) error {
 	if half, ok := raw.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
@@ -213,7 +213,7 @@ func closeWrite(raw net.Conn) error {
 	return net.ErrClosed
 }
 
-// overdue gives a deadline that has passed its meaning.
+// overdue prefixes a timeout error with an explanation.
 func overdue(err error, meaning string) error {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return fmt.Errorf("%s: %w", meaning, err)

@@ -13,7 +13,7 @@ import (
 
 const (
 	magic = "USTC"
-	// version is what this build speaks, leastVersion the oldest that it still understands.
+	// version is this build's protocol version, and leastVersion the oldest that it supports.
 	version      = 1
 	leastVersion = 1
 	// maxAddress is the longest text of an address in a hello.
@@ -33,7 +33,7 @@ var (
 // instance is the random number of one start of a node.
 type instance [16]byte
 
-// hello is what each side says first.
+// hello is the first message that each side sends.
 type hello struct {
 	instance instance
 	// address is where the sender listens.
@@ -104,7 +104,7 @@ func writeLifeSign(w *bufio.Writer) error {
 	return err
 }
 
-// readLength reads how long the next datagram is. sign means that there is none, but the other side lives.
+// readLength reads the length of the next datagram. sign is true for a keep-alive frame, which has no datagram.
 func readLength(r *bufio.Reader) (length int, sign bool, err error) {
 	header, err := r.Peek(headerSize)
 	if err != nil {

@@ -29,7 +29,7 @@ func (o Options) Locate() (Place, error) {
 	return site{options: o, network: system{}, timing: defaultTiming()}.choosePlace()
 }
 
-// site is a machine as a node's options see it.
+// site is this machine's network, together with the node's options.
 type site struct {
 	options Options
 	network network
@@ -117,8 +117,8 @@ func (s site) defaultAddress() (ip netip.Addr, reason string, err error) {
 	return netip.Addr{}, "", fmt.Errorf("%s: this machine has no address that other nodes could use; set it", keyHost)
 }
 
-// chooseNIC takes, of the addresses that failover.interface means, the one at which the others look for this node. A node that listened on
-// IPv4 while its peers dial IPv6 would receive nothing, and lead alone.
+// chooseNIC selects the address of failover.interface that the other nodes will dial. A node that listened on IPv4 while its peers dial
+// IPv6 would receive nothing, and lead alone.
 func (s site) chooseNIC(nics []failover.NIC) (failover.NIC, error) {
 	found, err := failover.FindNICs(nics, s.options.Interface, false)
 	if err != nil {

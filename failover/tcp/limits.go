@@ -2,7 +2,7 @@ package tcp
 
 import "time"
 
-// What others can cost this node.
+// Limits on the resources that remote nodes can use.
 const (
 	// maxConfigured and maxLearned are how many peers there may be.
 	maxConfigured = 64
@@ -11,15 +11,15 @@ const (
 	// from one host.
 	maxAccepted = 256
 	maxPerHost  = 32
-	// maxClaims is how many of them are answered that say they come from the same node.
+	// maxClaims limits the accepted connections that claim to come from the same node and are used for replies.
 	maxClaims = 4
 	// outboxDatagrams and outboxBytes are how much waits for one node before the oldest is dropped.
 	outboxDatagrams = 256
 	outboxBytes     = 1 << 20
-	// maxSaid is how many lines a peer may cost in the log while it is not quiet.
+	// maxSaid is how many lines are logged about one peer within timing.quiet.
 	maxSaid = 4
-	// queue is how many datagrams wait for the receiver before the connections are not read any more. They take turns, so
-	// that one that floods does not push the others away.
+	// queue is how many datagrams may wait for the receiver before reading pauses. Connections take turns, so a flood on one cannot starve
+	// the others.
 	queue = 64
 	// socketBuffer is what the system is asked to keep for a connection, in each direction; Linux takes twice that.
 	socketBuffer = 64 << 10
@@ -31,17 +31,18 @@ type timing struct {
 	lookup, dial, hello time.Duration
 	// hint is how long a start may be kept waiting for the peers' names, if this node's place depends on them.
 	hint time.Duration
-	// idle is after how long a sign of life is sent, silence how long there may be none, write how long sending may take.
+	// A keep-alive frame is sent after idle. A connection is closed if it receives nothing for silence, or if a send takes longer than
+	// write.
 	idle, silence, write time.Duration
 	// firstPause to maxPause are between two attempts to connect; slowPause is the most for a node that never answered.
 	firstPause, maxPause, slowPause time.Duration
 	// stale is how old a datagram may be that still waits.
 	stale time.Duration
-	// quiet is how long a peer that comes and goes all the time is not logged, after maxSaid lines in that time.
+	// quiet is how long logging is suppressed for a flapping peer, once it has caused maxSaid lines within that time.
 	quiet time.Duration
 	// drain is how long Close waits for what is under way.
 	drain time.Duration
-	// unanswered and gone are after how long a learned node is forgotten that has never been met, or once was.
+	// A learned node is forgotten after unanswered if it was never connected, and otherwise after gone.
 	unanswered, gone time.Duration
 }
 

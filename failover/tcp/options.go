@@ -23,12 +23,12 @@ const (
 
 // Options say where this node listens and whom it connects to.
 type Options struct {
-	// Host (failover.tcp.host) is the address to listen on and to advertise. A name is looked up once; one that means nothing but loopback
-	// here is no choice. An address that this machine does not have is advertised, and all of the machine's are listened on: that is for
-	// address translation. An unspecified one (0.0.0.0, ::) listens on all and advertises the default. The default is the address of
-	// Interface that Peers has with Port, else its first of the peers' family, IPv4 before IPv6. Without Interface it is that of the
-	// machine's which Peers has with Port; else the one from which the others are reached; else the first. Loopback addresses count only if
-	// all Peers have them.
+	// Host (failover.tcp.host) is the address to listen on and to advertise. A name is looked up once; a name that resolves only to
+	// loopback addresses is ignored. An address that this machine does not have is advertised, and all of the machine's are listened on:
+	// that is for address translation. An unspecified one (0.0.0.0, ::) listens on all and advertises the default. The default is the
+	// address of Interface that Peers has with Port, else its first of the peers' family, IPv4 before IPv6. Without Interface it is that of
+	// the machine's which Peers has with Port; else the one from which the others are reached; else the first. Loopback addresses count
+	// only if all Peers have them.
 	Host string
 	// Port (failover.tcp.port) is the port to listen on; 0 is any free one, which cannot appear in a list of peers.
 	Port int
@@ -48,7 +48,7 @@ func OptionsFrom(cfg failover.Config) Options {
 	return Options{Host: cfg.TCPHost, Port: cfg.TCPPort, Peers: SplitPeers(cfg.TCPPeers), Interface: cfg.Interface}
 }
 
-// SplitPeers splits the value of failover.tcp.peers, h:p;h:p. Validate says what is wrong with the parts.
+// SplitPeers splits the value of failover.tcp.peers, h:p;h:p. Validate checks the parts.
 func SplitPeers(text string) []string {
 	var peers []string
 	for part := range strings.SplitSeq(text, ";") {
@@ -59,7 +59,7 @@ func SplitPeers(text string) []string {
 	return peers
 }
 
-// Validate reports all faults, each with its property key. It looks nothing up.
+// Validate reports all errors, each with its property key. It looks nothing up.
 func (o Options) Validate() error {
 	var faults []error
 	if o.Port < 0 || o.Port > 65535 {
@@ -108,8 +108,7 @@ func splitPeer(peer string) (host string, port uint16, err error) {
 	return host, uint16(number), nil
 }
 
-// isName reports whether a text may be a host's name. What the resolver makes of it is another matter. Digits and dots alone are a mistyped
-// address.
+// isName reports whether a text is syntactically a host name; it does not resolve it. A text of only digits and dots is a mistyped address.
 func isName(text string) bool {
 	allowed := func(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune("-._", r) }
 	return text != "" && len(text) <= 253 && strings.ContainsFunc(text, unicode.IsLetter) &&

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// outbox is what waits for one node. To put something in never blocks: the oldest makes room.
+// outbox is the queue of datagrams for one node. Adding never blocks: a full queue drops its oldest datagram.
 type outbox struct {
 	stale time.Duration
-	// ready holds a token when there is something, or has been.
+	// ready holds a token if a datagram has been added since the last wake-up.
 	ready chan struct{}
 
 	mu      sync.Mutex // guards the rest
@@ -26,7 +26,7 @@ func newOutbox(stale time.Duration) *outbox {
 	return &outbox{stale: stale, ready: make(chan struct{}, 1)}
 }
 
-// push puts a datagram in, and keeps it.
+// push adds a datagram, and takes ownership of it.
 func (o *outbox) push(datagram []byte) {
 	o.mu.Lock()
 	for len(o.waiting) > 0 && (len(o.waiting) >= outboxDatagrams || o.bytes+len(datagram) > outboxBytes) {
@@ -56,8 +56,8 @@ func (o *outbox) pop() (datagram []byte, ok bool) {
 	return nil, false
 }
 
-// removeLocked takes the oldest out. The slice moves through its array and is laid out again when that ends, so that a datagram costs no
-// allocation of its own in the long run.
+// removeLocked removes the oldest datagram. The backing array is reused when the slice reaches its end, so adding a datagram does not
+// allocate in steady state.
 func (o *outbox) removeLocked() entry {
 	first := o.waiting[0]
 	o.waiting[0] = entry{}

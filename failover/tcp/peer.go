@@ -21,7 +21,7 @@ type peer struct {
 	port       uint16
 	configured bool
 	out        *outbox
-	// kick asks for an attempt now.
+	// kick triggers an immediate connection attempt.
 	kick   chan struct{}
 	life   context.Context
 	cancel context.CancelFunc
@@ -186,8 +186,8 @@ func (t *Transport) isOwn(at netip.AddrPort) bool {
 	return at == t.own() || at.Port() == t.own().Port() && at.Addr().IsLoopback() && !t.own().Addr().IsLoopback()
 }
 
-// placeLocked notes one address of a peer. Of two peers with one address the configured one counts, and takes over what
-// waits for the learned one.
+// placeLocked records one address of a peer. If a configured and a learned peer have the same address, the configured one replaces the
+// learned one, and takes over its queued datagrams.
 func (t *Transport) placeLocked(p *peer, address netip.AddrPort) {
 	if !slices.Contains(p.addresses, address) {
 		p.addresses = append(p.addresses, address)
@@ -205,7 +205,7 @@ func (t *Transport) placeLocked(p *peer, address netip.AddrPort) {
 	t.byAddress[address] = p
 }
 
-// meet makes a connection a peer's link, unless it is not needed.
+// meet makes a connection the peer's outgoing link, unless it leads to this node or to a node that is already connected.
 func (t *Transport) meet(p *peer, c *conn) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -230,7 +230,7 @@ func (t *Transport) meet(p *peer, c *conn) error {
 	return nil
 }
 
-// part notes that a link has ended. Who is the same node under another name tries itself now.
+// part records that a link has ended. Peers that are the same node under another name then try to connect.
 func (t *Transport) part(p *peer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -287,7 +287,7 @@ func (t *Transport) rememberedLocked(p *peer) bool {
 	return slices.ContainsFunc(p.addresses, func(at netip.AddrPort) bool { return slices.Contains(t.remembered, at) })
 }
 
-// sayLocked logs the coming or going of a peer; of one that comes and goes all the time only at level debug.
+// sayLocked logs that a peer has connected or disconnected. A flapping peer is logged only at level debug.
 func (t *Transport) sayLocked(p *peer, level slog.Level, text string, about ...any) {
 	if now := time.Now(); now.Sub(p.saidSince) > t.timing.quiet {
 		p.said, p.saidSince = 0, now
@@ -305,7 +305,7 @@ func (t *Transport) unknown(p *peer) bool {
 	return !p.configured && p.met.IsZero() && !t.rememberedLocked(p) || p.self || p.twin != nil
 }
 
-// learn returns the peer at an address, a new one if need be; nil if that makes no sense, or there are too many.
+// learn returns the peer at an address, and adds it if necessary. It returns nil if the address is unusable, or there are too many peers.
 func (t *Transport) learn(at netip.AddrPort) *peer {
 	if at == t.own() || at.Addr().IsLoopback() && !t.own().Addr().IsLoopback() {
 		return nil

@@ -11,17 +11,17 @@ type Peer struct {
 	Name string
 	// Configured or else learned.
 	Configured bool
-	// Self: it is this node. Twin is the name under which the same node is connected already; empty if it is not.
+	// Self is set if the peer is this node. Twin is another name under which the same node is already connected, or empty.
 	Self bool
 	Twin string
-	// Connected: this node has a connection that it has dialled. For is how long it has been so, or not.
+	// Connected is set if this node has an outgoing connection to the peer. For is the time since Connected last changed.
 	Connected bool
 	For       time.Duration
-	// Answers is how many connections there are that say they come from this peer.
+	// Answers counts the incoming connections that claim to come from this peer.
 	Answers int
 	// Fault is why it is not connected.
 	Fault error
-	// Dropped counts datagrams that it was not sent, because it was away or slow.
+	// Dropped counts the datagrams that were not sent because the peer was unreachable or slow.
 	Dropped uint64
 }
 

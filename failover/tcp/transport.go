@@ -27,7 +27,7 @@ type Transport struct {
 
 	// draining is closed when Close begins: nothing new is begun, and what waits is sent.
 	draining chan struct{}
-	// life ends when everything has to end, dialling already when draining is closed.
+	// life is cancelled to abort all work; dialling is cancelled earlier, when draining is closed.
 	life          context.Context
 	dialling      context.Context
 	endLife       context.CancelFunc
@@ -121,7 +121,7 @@ func (t *Transport) own() netip.AddrPort { return *t.advertised.Load() }
 
 func (t *Transport) hello() hello { return hello{instance: t.instance, address: t.own()} }
 
-// Description says for people where this node listens, and why there.
+// Description returns the listen address and the reason for it, for display.
 func (t *Transport) Description() string {
 	return fmt.Sprintf("tcp %v (%s), %d peers", t.own(), t.place.Reason, len(t.options.Peers))
 }
@@ -151,7 +151,7 @@ func (t *Transport) Send(datagram []byte) error {
 	return nil
 }
 
-// SendTo implements failover.Unicaster. An address that is not known yet is learned. A node is not sent to by itself.
+// SendTo implements failover.Unicaster. An address that is not known yet is learned. Nothing is sent to this node's own address.
 func (t *Transport) SendTo(address string, datagram []byte) error {
 	to, err := failover.ParseAddress(address)
 	if err == nil {
@@ -185,9 +185,9 @@ func (t *Transport) SendTo(address string, datagram []byte) error {
 	return nil
 }
 
-// offerLocked hands a datagram to a peer's connections. The one that this node has dialled comes first. While there is
-// none those count that say they come from there, which anybody can say: so the datagram waits for the right one too,
-// unless the host is right. At least the reading lock is held.
+// offerLocked queues a datagram for a peer, on the outgoing connection if there is one. Otherwise it uses the incoming connections that
+// claim to be that peer. Such a claim is unauthenticated, so unless the remote host matches, the datagram also stays queued for the
+// outgoing connection. The caller holds at least the read lock.
 func (t *Transport) offerLocked(p *peer, datagram []byte) {
 	if p.link == nil {
 		right := false

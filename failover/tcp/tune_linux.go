@@ -8,7 +8,7 @@ import (
 )
 
 // tuneSystem sets what only Linux has: a connection is given up when what was sent is not acknowledged for so long. The system would
-// otherwise go on for minutes, even for a process that has died, whose last messages would then arrive much too late.
+// otherwise retransmit for minutes, even for a process that has died, whose last messages would then arrive much too late.
 func tuneSystem(conn *net.TCPConn, giveUp time.Duration) {
 	raw, err := conn.SyscallConn()
 	if err != nil {

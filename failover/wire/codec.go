@@ -15,8 +15,8 @@ const (
 	// KeySize is the length of a key in bytes.
 	KeySize = chacha20poly1305.KeySize
 
-	// sealedFlag in the version says that what follows the six plain bytes is sealed: the key's id, a nonce, and the
-	// protobuf, encrypted and authenticated together with the six bytes and the cluster's name.
+	// sealedFlag in the version indicates that what follows the six plain bytes is sealed: the key's id, a nonce, and the protobuf,
+	// encrypted and authenticated together with the six bytes and the cluster's name.
 	sealedFlag = 0x80
 	keyIDSize  = 4
 	overhead   = keyIDSize + chacha20poly1305.NonceSizeX + chacha20poly1305.Overhead
@@ -30,13 +30,13 @@ const (
 	Sealed Cause = "sealed"
 	// UnknownKey is sealed with a key that is not in the ring.
 	UnknownKey Cause = "unknown-key"
-	// Forged is one that the key that it names did not seal, or not for this cluster, or that was changed on its way.
+	// Forged is a datagram that fails authentication: it was altered, or sealed with another key or for another cluster.
 	Forged Cause = "forged"
-	// Replayed is one that was received before, or is too far behind the latest to check.
+	// Replayed is a datagram that was received before, or is too far behind the latest to check.
 	Replayed Cause = "replayed"
-	// OldBoot is one of an earlier life of its sender.
+	// OldBoot is a datagram from an earlier incarnation of its sender.
 	OldBoot Cause = "old-boot"
-	// Crowded is one of a node that there is no room to remember.
+	// Crowded is a datagram from a new node when the table of senders is full.
 	Crowded Cause = "crowded"
 )
 
@@ -92,7 +92,7 @@ func (c *Codec) Encode(datagram *failoverv1.Datagram) ([]byte, error) {
 	return key.aead.Seal(data, nonce, plain[headerSize:], c.bound), nil
 }
 
-// bind is what is authenticated beside the content.
+// bind returns the additional data that is authenticated together with the content.
 func (c *Codec) bind(header []byte) []byte {
 	if bytes.HasPrefix(c.bound, header) { // Nearly always: of this version, and nothing to allocate.
 		return c.bound
@@ -100,9 +100,8 @@ func (c *Codec) bind(header []byte) []byte {
 	return append(append(make([]byte, 0, headerSize+len(c.cluster)), header...), c.cluster...)
 }
 
-// Decode reads a datagram of the cluster. The error is always an *Error. Nothing of data is kept, and its content is
-// overwritten if it was sealed. What is not authentic is refused before anything of it is parsed, and what is cheap to
-// see is looked at first: README.md has the order.
+// Decode reads a datagram of the cluster. The error is always an *Error. Nothing of data is kept, and its content is overwritten if it was
+// sealed. Cheap checks come first, and nothing is parsed before it is authenticated: README.md has the order.
 func (c *Codec) Decode(data []byte) (*failoverv1.Datagram, error) {
 	version, least, err := readHeader(data)
 	if err != nil {

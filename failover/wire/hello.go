@@ -16,13 +16,12 @@ const (
 	helloVersion = "1"
 )
 
-// Hello is what the liveness listener of a host says on each connection, in one line; see Liveness in
-// proto/understudy/failover/v1/failover.proto.
+// Hello is the line that a host's liveness listener sends on each connection; see Liveness in proto/understudy/failover/v1/failover.proto.
 type Hello struct {
 	Process         uint64
 	NodeID, Cluster string
-	// Term is the number of the term in which the host's gate is open, and Open for how long it still is if nothing renews it. Both
-	// are zero if it is shut, or the host is of a build that does not say.
+	// Term is the number of the term in which the host's gate is open, and Open is the remaining time of its lease. Both are zero if the
+	// gate is closed, or if the host is too old to report them.
 	Term uint64
 	Open time.Duration
 }
@@ -48,7 +47,7 @@ func ParseHello(line string) (Hello, error) {
 	}
 	hello := Hello{Process: process, NodeID: fields[3], Cluster: fields[4]}
 	if len(fields) > 6 {
-		// Whatever else stands there says nothing of the gate.
+		// Fields that do not parse are ignored, and the gate counts as closed.
 		term, noTerm := strconv.ParseUint(fields[5], 10, 63)
 		open, noTime := strconv.ParseUint(fields[6], 10, 32)
 		if noTerm == nil && noTime == nil && term > 0 && open > 0 {

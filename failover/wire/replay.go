@@ -8,22 +8,22 @@ import (
 	"strings"
 )
 
-// replayWindow is how far datagrams of a node may overtake each other, in sequence numbers.
+// replayWindow is how far a node's datagrams may be reordered, in sequence numbers.
 const replayWindow = 1024
 
 // Replay remembers what was received, so that an attacker cannot replay it. It is not safe for concurrent use. It is for clusters with
 // keys; without them datagrams can be forged anyway. It holds at most MaxNodes nodes, of some 200 bytes each.
 type Replay struct{ nodes map[string]*window }
 
-// window is what was received of one life of a node: the highest sequence number, 0 if nothing yet, and which of the
-// last replayWindow ones up to it.
+// window records the sequence numbers received from one incarnation of a node: the highest (0 if none), and a bitmap of the last
+// replayWindow numbers.
 type window struct {
 	boot, highest uint64
 	seen          [replayWindow / 64]uint64
 }
 
-// NewReplay takes the boots that are known from the disk, by node id: datagrams of a node's earlier boots are refused. Of more than
-// MaxNodes the latest count.
+// NewReplay takes the boots that are known from the disk, by node id: datagrams of a node's earlier boots are refused. Only the latest
+// MaxNodes boots are kept.
 func NewReplay(boots map[string]uint64) *Replay {
 	nodes := slices.SortedFunc(maps.Keys(boots), func(a, b string) int {
 		return byLife(b, boots[b], a, boots[a])
@@ -35,13 +35,12 @@ func NewReplay(boots map[string]uint64) *Replay {
 	return r
 }
 
-// byLife orders nodes from the one to be forgotten first: by boot, and those of one boot by id, so that it is never left to
-// the order of a map which one that is.
+// byLife sorts nodes in eviction order: by boot number, and then by id, so that the order is deterministic.
 func byLife(a string, bootA uint64, b string, bootB uint64) int {
 	return cmp.Or(cmp.Compare(bootA, bootB), strings.Compare(b, a))
 }
 
-// Boots are the last known lives of the nodes by node id, to be kept on disk. The map is the caller's.
+// Boots returns the last known boot number of each node, to be saved on disk. The caller owns the map.
 func (r *Replay) Boots() map[string]uint64 {
 	boots := make(map[string]uint64, len(r.nodes))
 	for node, w := range r.nodes {
@@ -50,7 +49,7 @@ func (r *Replay) Boots() map[string]uint64 {
 	return boots
 }
 
-// Boot is the last known life of a node, 0 if none is known.
+// Boot returns the last known boot number of a node, or 0.
 func (r *Replay) Boot(node string) uint64 {
 	if w := r.nodes[node]; w != nil {
 		return w.boot
@@ -65,11 +64,11 @@ var (
 	errCrowded  = &Error{Cause: Crowded, Detail: "64 nodes were seen since this one was started, and no more can be remembered"}
 )
 
-// Admit notes a datagram that is authentic. A node's later life makes the earlier ones old; within a life each sequence number counts once,
-// and one that is before the first that was received, or behind the highest by 1024 or more, not at all: so what was recorded before this
-// node was started is of no use once the sender itself has sent a datagram. If MaxNodes are known, a new one takes the place of the one
-// with the oldest life that is known from the disk only, and is refused if there is none. fresh reports that a life was seen for the first
-// time, so that Boots has changed. The error is always an *Error.
+// Admit records an authenticated datagram, or refuses it as a replay. It refuses a boot number below the sender's latest. Within a boot it
+// refuses a sequence number that is repeated, precedes the first one received, or is 1024 or more behind the highest. So a recording from
+// before this node's start is useless once the sender has sent a datagram. If MaxNodes are known, a new node evicts the oldest one that is
+// known only from the disk, and is refused if there is none. fresh reports a new boot number, which changes Boots. The error is always an
+// *Error.
 func (r *Replay) Admit(node string, boot, sequence uint64) (fresh bool, err error) {
 	w := r.nodes[node]
 	if w == nil {
@@ -77,7 +76,7 @@ func (r *Replay) Admit(node string, boot, sequence uint64) (fresh bool, err erro
 			return false, errCrowded
 		}
 		w = &window{}
-		// A copy: the id that is given may be a piece of the whole datagram.
+		// Copy the id, because it may be a slice of the whole datagram.
 		r.nodes[strings.Clone(node)] = w
 	}
 	switch {
@@ -101,7 +100,7 @@ func (r *Replay) Admit(node string, boot, sequence uint64) (fresh bool, err erro
 	return fresh, nil
 }
 
-// makeRoom forgets a node that is not there any more, as far as can be known, if it has to.
+// makeRoom evicts a node from which nothing has been received since this start, if the table is full.
 func (r *Replay) makeRoom() bool {
 	if len(r.nodes) < MaxNodes {
 		return true
@@ -120,7 +119,7 @@ func (w *window) has(sequence uint64) bool {
 	return w.seen[sequence%replayWindow/64]&(1<<(sequence%64)) != 0
 }
 
-// begin takes all numbers before the first one for seen.
+// begin marks all sequence numbers before the first received one as seen.
 func (w *window) begin(sequence uint64) {
 	w.highest = sequence
 	for i := range w.seen {
@@ -128,7 +127,7 @@ func (w *window) begin(sequence uint64) {
 	}
 }
 
-// advance clears the places that the sequence numbers beyond the highest will use again.
+// advance clears the bits of the window that the new, higher sequence numbers will reuse.
 func (w *window) advance(sequence uint64) {
 	step := sequence - w.highest
 	if step >= replayWindow {

@@ -3,9 +3,8 @@
 // for each refusal as a Cause that can be counted. README.md
 // has the format to the byte, and the order of the checks.
 //
-// The protobuf is read and written by the code that vtprotobuf generates, in half the time of package proto, which would also make
-// its tables for each kind of message at the first one: for a claim that is in the middle of a takeover. The code does not look whether
-// text is UTF-8: check does, for every text that there is.
+// The protobuf is read and written by the code that vtprotobuf generates, in half the time of package proto, which would also build its
+// tables on first use, for a claim in the middle of a takeover. The generated code does not validate UTF-8, so check validates every text.
 package wire
 
 import (
@@ -37,11 +36,11 @@ const (
 	MaxNodes = 64
 	// MaxText is the greatest length of a text for people in bytes.
 	MaxText = 256
-	// MaxNumber bounds the number of a term, so that it can always be counted on.
+	// MaxNumber bounds the number of a term, so that incrementing it cannot overflow.
 	MaxNumber = math.MaxInt64
-	// MaxDelay bounds what a node may say of its settings: others wait as long as its delay times its retries.
+	// MaxDelay bounds the delay that a node may announce, because other nodes wait for its delay times its retries.
 	MaxDelay = time.Hour
-	// MaxRetries bounds the other factor.
+	// MaxRetries bounds the retries that a node may announce, for the same reason as MaxDelay.
 	MaxRetries = 1000
 
 	ellipsis   = "..."
@@ -153,7 +152,7 @@ func decode(version, least byte, content []byte, cluster string) (*failoverv1.Da
 	return datagram, nil
 }
 
-// check holds the limits of everything that the election relies on.
+// check validates every field that the election relies on.
 func check(d *failoverv1.Datagram) error {
 	about := d.GetAbout()
 	err := errors.Join(
@@ -239,7 +238,7 @@ func checkBody(d *failoverv1.Datagram) error {
 	return nil
 }
 
-// checkTerm allows the zero term only where there may be none.
+// checkTerm validates a term. The zero term is valid only where the term is optional.
 func checkTerm(field string, term *clusterv1.Term, optional bool) error {
 	switch {
 	case term.GetNumber() == 0 && term.GetNodeId() == "" && optional:
@@ -263,7 +262,7 @@ func Text(text string) string {
 	return strings.ToValidUTF8(text, "")
 }
 
-// SpeakableTerm reports whether a datagram may carry a term, or it is no term at all.
+// SpeakableTerm reports whether a term is zero, or within the limits of a datagram.
 func SpeakableTerm(number uint64, node string) bool {
 	return checkTerm("", &clusterv1.Term{Number: number, NodeId: node}, true) == nil
 }
@@ -296,7 +295,7 @@ func checkStamp(field string, s *failoverv1.Stamp) error {
 	return nil
 }
 
-// checkPause allows none. Its counter must leave room for as many more pauses as there can be.
+// checkPause validates an optional pause. Its counter must be far enough from overflowing.
 func checkPause(p *failoverv1.Pause) error {
 	switch {
 	case p == nil:
@@ -341,7 +340,7 @@ func checkOptionalID(field, id string) error {
 	return checkID(field, id)
 }
 
-// checkLiveness allows none. Whether the address makes sense shows when a node connects to it.
+// checkLiveness validates an optional liveness socket. An unusable address is detected only when a node connects to it.
 func checkLiveness(field string, l *failoverv1.Liveness) error {
 	if l == nil {
 		return nil
@@ -371,7 +370,7 @@ func checkDisks(v *failoverv1.Voters) error {
 	return nil
 }
 
-// checkID allows what can stand in a log line without disguise.
+// checkID accepts only ids that can be logged without escaping.
 func checkID(field, id string) error {
 	if err := ValidID(id); err != nil {
 		return fmt.Errorf("%s: %w", field, err)

@@ -1,7 +1,7 @@
 //go:build unix
 
-// Package boottime is the clock by which leases are measured. It goes on while the machine sleeps, which Go's own monotonic clock does not on
-// Linux, so that no lease outlives a suspend. People and NTP do not set it, and all processes of the machine share it.
+// Package boottime is the clock by which leases are measured. It keeps running while the machine sleeps, which Go's own monotonic clock
+// does not on Linux, so that no lease outlives a suspend. People and NTP do not set it, and all processes of the machine share it.
 package boottime
 
 import (

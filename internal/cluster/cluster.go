@@ -24,7 +24,7 @@ func (t Term) Compare(other Term) int {
 // Less reports whether t came before other.
 func (t Term) Less(other Term) bool { return t.Compare(other) < 0 }
 
-// IsZero reports whether t is no term at all.
+// IsZero reports whether t is the zero term.
 func (t Term) IsZero() bool { return t == Term{} }
 
 // String gives number:node, the form that log lines and produced messages carry; "none" for the zero term.
@@ -37,7 +37,7 @@ func (t Term) String() string {
 
 // Position is a position in the mirror's log. Each term has one writer, so two mirrors at the same position have the same content.
 type Position struct {
-	// Term is the one that wrote the last change.
+	// Term is the term in which the last change was written.
 	Term Term
 	// Index counts the changes of all terms from 1; 0 is the empty mirror.
 	Index uint64

@@ -7,7 +7,7 @@ import "time"
 // GateOpen and AtRest are never both true. Both are false while work is about to begin, and while it is being stopped after the gate has
 // closed. MirrorKnown is true whenever NoMirror is.
 type HostReport struct {
-	// Clock is the host's own clock; it comes back in the EchoClock of the election's answer.
+	// Clock is a reading of the host's clock. The election returns it as EchoClock.
 	Clock time.Duration
 	// GateOpen is set while work of Term may be in progress.
 	GateOpen bool

@@ -17,7 +17,7 @@ type InSyncSet struct {
 	Before []string
 }
 
-// IsZero reports whether it is no set at all.
+// IsZero reports whether s is the zero set.
 func (s InSyncSet) IsZero() bool { return s.Term.IsZero() }
 
 // Has reports whether a node is in it.
@@ -51,5 +51,5 @@ func (s SetStamp) Compare(other SetStamp) int {
 	return cmp.Or(s.Term.Compare(other.Term), cmp.Compare(s.Version, other.Version))
 }
 
-// IsZero reports whether it belongs to no set.
+// IsZero reports whether s is the stamp of the zero set.
 func (s SetStamp) IsZero() bool { return s.Term.IsZero() }

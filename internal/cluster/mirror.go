@@ -79,7 +79,7 @@ func (o *Op) Size() int {
 	return overhead + len(o.MessageID) + len(o.WorkflowID) + len(o.Step) + len(o.Payload) + len(o.Reason) + len(o.Receipt)
 }
 
-// EntryState is how far a message in flight has come.
+// EntryState is the progress of a message in flight.
 type EntryState uint8
 
 // The states of an entry, with the numbers that they have on the wire.
@@ -98,9 +98,9 @@ type Entry struct {
 	Payload []byte
 	// Received and Changed are the times of the first and of the last change.
 	Received, Changed time.Time
-	// Position is that of the last change.
+	// Position is the log position of the last change.
 	Position Position
-	// Reason says why it is held.
+	// Reason explains why the message is held.
 	Reason string
 	// PossibleDuplicate is set once OpProducing has been applied, so that a replay may be a duplicate.
 	PossibleDuplicate bool
@@ -110,7 +110,7 @@ type Entry struct {
 	FinishedElsewhere bool
 	// Arrival is the position of OpReceived. Plugins of the first release do not report it.
 	Arrival Position
-	// Receipt is a short text of the host that stays with the id when the message is finished. A mirror may drop it.
+	// Receipt is a short text from the host that is kept with the id after the message is finished. A mirror may drop it.
 	Receipt string
 }
 
@@ -120,7 +120,7 @@ func (e *Entry) Size() int {
 }
 
 // KeepReceipt is the Receipt of an OpDone whose writer has kept the entry's receipt up to date. Any other OpDone drops the receipt: a
-// master up to 0.2.0 may have delivered a message whose receipt still says that it was refused.
+// master up to 0.2.0 may have delivered a message whose receipt still records that it was refused.
 const KeepReceipt = "="
 
 // overhead stands for the fixed fields of an entry or a change.
@@ -173,7 +173,7 @@ type Lead struct {
 
 // MirrorState is what the host must know of the mirror at any time.
 //
-// Leading says which of the other flags can be set, and what InSync means:
+// Leading determines which of the other flags can be set, and what InSync means:
 //
 //	Leading  Alone  Waiting
 //	false    false  false    a standby, or a node that is about to lead; InSyncStandbys is 0 and SetBefore is empty
@@ -194,7 +194,7 @@ type MirrorState struct {
 	RefusedBy Term
 	// InSyncStandbys is the number of standbys that a commit waits for.
 	InSyncStandbys int
-	// SetTerm and SetVersion identify the last in-sync set that this node knows. Recorded says that this node is a member of it.
+	// SetTerm and SetVersion identify the last in-sync set that this node has received. Recorded is set if this node is a member of it.
 	SetTerm    Term
 	SetVersion uint64
 	Recorded   bool
@@ -202,9 +202,9 @@ type MirrorState struct {
 	SetMembers, SetBefore []string
 	// Address is where the other mirrors reach this one; empty if they discover each other. If it is set, the mirror is a PeerLearner.
 	Address string
-	// Alone says that no standby is in sync with this master. Waiting says that too few are, and that nothing is committed.
+	// Alone is set if no standby is in sync with this master. Waiting is set if too few are, so that nothing is committed.
 	Alone, Waiting bool
-	// Async says that commits wait for no standby, so this node may be the only one that has what is committed.
+	// Async is set if commits wait for no standby, so a committed change may exist only on this node.
 	Async bool
 	// MinInSyncStandbys is how many standbys should be in sync; 0 if the mirror does not report it.
 	MinInSyncStandbys int

@@ -1,6 +1,6 @@
-// Package clusterproto turns the words of package cluster into messages of the protocols and back, for all packages that send or keep them:
-// the contract with the plugins, the datagrams of the election, the streams of the mirror and its store. What is missing in a message becomes
-// a zero value.
+// Package clusterproto converts the types of package cluster to protobuf messages and back, for all packages that send or keep them: the
+// contract with the plugins, the datagrams of the election, the streams of the mirror and its store. What is missing in a message becomes a
+// zero value.
 package clusterproto
 
 import (
@@ -51,7 +51,7 @@ func ToTime(ms int64) time.Time {
 	return time.UnixMilli(ms).UTC()
 }
 
-// Enum reads an enumeration, which has the same numbers on both sides. A number that fits into none of ours becomes 0.
+// Enum converts a protobuf enum to the Go type with the same numbers. A number outside that type's range becomes 0.
 func Enum[To ~uint8, From ~int32](n From) To {
 	if n < 0 || n > math.MaxUint8 {
 		return 0
@@ -59,7 +59,7 @@ func Enum[To ~uint8, From ~int32](n From) To {
 	return To(n)
 }
 
-// FromOp fills a message, which may be used again and again.
+// FromOp fills a protobuf message, which the caller may reuse.
 func FromOp(op *cluster.Op, to *mirrorv1.Op) {
 	to.Kind = mirrorv1.OpKind(op.Kind)
 	to.MessageId, to.WorkflowId, to.StepId = op.MessageID, op.WorkflowID, op.Step

@@ -13,8 +13,7 @@ type Appended interface {
 	Truncate(size int64) error
 }
 
-// TakeBack cuts off the last bytes that were appended to a file, which are not all that was to be written, unless another writer has
-// appended after them.
+// TakeBack undoes a partial append by truncating the file, unless another writer has appended since.
 func TakeBack(file Appended, written int64) error {
 	if written == 0 {
 		return nil

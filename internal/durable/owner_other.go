@@ -2,5 +2,5 @@
 
 package durable
 
-// giveTo does nothing where files have no owner that counts here.
+// giveTo does nothing on platforms without Unix file ownership.
 func giveTo(string, string) error { return nil }

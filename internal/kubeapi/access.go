@@ -13,7 +13,7 @@ import (
 // ServiceAccount is the folder in which Kubernetes gives each container its identity.
 const ServiceAccount = "/var/run/secrets/kubernetes.io/serviceaccount"
 
-// Access says where an API server is, and how requests are authenticated.
+// Access holds the address of an API server, and the credentials for it.
 type Access struct {
 	// Server is the URL of the server. Proxy leads there, if it is not nil.
 	Server string
@@ -60,7 +60,7 @@ func InPod(env func(string) string, account string) (Access, error) {
 	return a, nil
 }
 
-// identity is what the files of an access have in them now.
+// identity is the current content of the credential files of an Access.
 type identity struct{ authority, token, certificate, key string }
 
 func (a Access) identity() (identity, error) {

@@ -43,20 +43,20 @@ type Client struct {
 // NewClient returns a client, which does not connect before it is asked something.
 func NewClient(access Access) *Client { return &Client{access: access} }
 
-// Refusal is an answer of the server in place of what was asked for.
+// Refusal is an error response of the server.
 type Refusal struct {
 	// Code is that of HTTP, Status the code with its name.
 	Code   int
 	Status string
 	// Message is the server's reason. For a missing right it names the user, the verb, the resource and the namespace.
 	Message string
-	// After is when the server wants to be asked again.
+	// After is how long the server asks the client to wait before a retry.
 	After time.Duration
 }
 
 func (r *Refusal) Error() string { return r.Status + ": " + r.Message }
 
-// Refused returns the HTTP code of a refusal; 0 if the error is none.
+// Refused returns the HTTP status of a Refusal, or 0 for any other error.
 func Refused(err error) int {
 	if refusal, ok := errors.AsType[*Refusal](err); ok {
 		return refusal.Code
@@ -64,8 +64,8 @@ func Refused(err error) int {
 	return 0
 }
 
-// Do sends a request, with a body if it is not nil, and reads the answer. A PATCH is a merge patch. A server that has too many requests is asked
-// again when it says so, if ctx lasts that long.
+// Do sends a request, with a body if it is not nil, and reads the answer. A PATCH is a merge patch. A throttled request is retried after
+// the delay that the server specifies, if ctx lasts that long.
 func (c *Client) Do(ctx context.Context, method, path string, body, answer any) error {
 	var text []byte
 	if body != nil {
@@ -86,7 +86,7 @@ func (c *Client) Do(ctx context.Context, method, path string, body, answer any) 
 	}
 }
 
-// pause waits, unless that is for nothing because ctx ends before.
+// pause waits before a retry, unless ctx would expire first.
 func pause(ctx context.Context, d time.Duration) bool {
 	if end, ends := ctx.Deadline(); d == 0 || ends && time.Until(end) < d {
 		return false
@@ -128,7 +128,7 @@ func (c *Client) Watch(ctx context.Context, path string, seen func(Event) error)
 	})
 }
 
-// request sends a request, and has the body of a good answer read.
+// request sends a request, and passes the body of a successful response to the reader function.
 func (c *Client) request(ctx context.Context, method, path string, body []byte, read func(io.Reader) error) error {
 	transport, token, err := c.connection()
 	if err != nil {
@@ -176,7 +176,7 @@ func refusal(code int, message string, after time.Duration) *Refusal {
 // connectTime is how long it may take to reach the server.
 const connectTime = 5 * time.Second
 
-// connection returns what carries a request, and the token for it, as the files of the access have them now.
+// connection returns the HTTP transport and the token for a request, from the current content of the credential files.
 func (c *Client) connection() (*http.Transport, string, error) {
 	now, err := c.access.identity()
 	if err != nil {
@@ -208,7 +208,7 @@ func (c *Client) connection() (*http.Transport, string, error) {
 		c.transport.CloseIdleConnections()
 	}
 	c.identity, c.transport = now, &http.Transport{
-		// A transport with settings of its own for TLS speaks HTTP/1.1.
+		// A transport with a custom TLS configuration uses HTTP/1.1.
 		TLSClientConfig: settings, TLSHandshakeTimeout: connectTime, DialContext: (&net.Dialer{Timeout: connectTime}).DialContext,
 		Proxy: http.ProxyURL(c.access.Proxy), MaxIdleConnsPerHost: 4, IdleConnTimeout: time.Minute,
 	}

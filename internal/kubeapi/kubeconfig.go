@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/redact"
 )
 
-// kubeconfig is what counts here of such a file.
+// kubeconfig holds the fields of a kubeconfig file that this package uses.
 type kubeconfig struct {
 	CurrentContext string `yaml:"current-context"`
 	Contexts       []struct {

@@ -9,13 +9,12 @@ import (
 
 const (
 	lookEvery = 100 * time.Millisecond
-	// patience bounds the wait for a late reader, and for a program that writes on.
+	// patience limits the wait for a slow reader, or for a program that keeps writing.
 	patience = 5 * time.Second
 )
 
-// AwaitRead returns when nothing is left in the pipes that their readers have not read yet, after 5 s at the latest. To close
-// them then loses nothing, even if a reader is late on a busy machine. The pipes may be read, and closed, meanwhile. On Windows
-// it is not known what is left, and nothing is waited for.
+// AwaitRead waits until the pipes' readers have drained them, for at most 5 s. Closing the pipes then loses no output, even if a reader is
+// slow. The pipes may be read and closed concurrently. On Windows the unread size is not available, so it returns at once.
 func AwaitRead(pipes ...*os.File) {
 	for waited := time.Duration(0); waited < patience && slices.ContainsFunc(pipes, unread); waited += lookEvery {
 		time.Sleep(lookEvery)

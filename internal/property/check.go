@@ -16,8 +16,8 @@ import (
 	"github.com/understudy-ha/understudy/internal/redact"
 )
 
-// Check reports what is wrong with a value. An empty one stands for the default. It is right where there is no default, where that is a
-// duration of zero, and where the value is text of any kind or a number with a fraction.
+// Check validates a value. An empty value is valid only if the property has no default, defaults to a zero duration, or is a text or a
+// fractional number.
 func (p Property) Check(value string) error {
 	if value == "" && p.optional() {
 		return nil
@@ -137,7 +137,7 @@ func (p Property) checkDuration(value string) error {
 	return nil
 }
 
-// bound reads a bound of a row; without one it is the given limit.
+// bound parses the minimum or maximum of a row, and returns the given limit if it is empty.
 func bound[T any](text string, limit T, parse func(string) (T, error)) T {
 	if text == "" {
 		return limit
@@ -209,7 +209,7 @@ func checkPeers(value string) error {
 	return nil
 }
 
-// checkURL does not show the value: it may have a password.
+// checkURL validates a URL. Its error omits the value, which may contain a password.
 func checkURL(value string) error {
 	u, err := url.Parse(value)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
@@ -218,7 +218,7 @@ func checkURL(value string) error {
 	return checkReference(value)
 }
 
-// checkServers does not show the value either.
+// checkServers validates a list of URLs. Its error omits the value, which may contain a password.
 func checkServers(value string) error {
 	for server := range strings.SplitSeq(value, ",") {
 		u, err := url.Parse(strings.TrimSpace(server))
@@ -298,7 +298,7 @@ func SplitWords(text string) ([]string, error) {
 	return words, nil
 }
 
-// nameBytes are what a Name may consist of: it stands in terms (7:orders-1), file names and metric labels.
+// nameBytes are the characters that a Name may contain. Names appear in terms (7:orders-1), file names and metric labels.
 const nameBytes = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
 
 func checkName(value string) error {
@@ -308,7 +308,7 @@ func checkName(value string) error {
 	return nil
 }
 
-// parsePlugins splits a list of plugins. A plugin is a file in lib.dir, never a way out of it.
+// parsePlugins splits a list of plugins. Each must be a file name in lib.dir, not a path.
 func parsePlugins(value string) ([]string, error) {
 	var names []string
 	for name := range strings.SplitSeq(value, ",") {
@@ -350,8 +350,8 @@ func checkPath(value string) error {
 	return checkReference(value)
 }
 
-// checkReference refuses ${...}: its author expects it to be replaced, and a folder of that name is worse than a fault. The
-// other types refuse it by themselves.
+// checkReference refuses ${...} in a value. Variables are not expanded, and an error is better than a folder of that name. Other types
+// reject it by their syntax.
 func checkReference(value string) error {
 	if strings.Contains(value, "${") {
 		return fmt.Errorf("%s: ${...} is not replaced here; write the value, or give it with -D", Quote(value))

@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// File is a file of the project that has the table in it.
+// File is a file of the project that is generated from the table of properties.
 type File struct {
 	// Path is relative to the root of the project.
 	Path string
-	// Text returns what the file has to be, from what it is.
+	// Text returns the file's up-to-date content, given its current content.
 	Text func(old string) (string, error)
 }
 

@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// LeasedElections are the plugins whose role is a key on servers of others, and a lease. They share what CheckLeased refuses.
+// LeasedElections are the election plugins that hold the role as a leased key on external servers. CheckLeased applies to all of them.
 var LeasedElections = []string{NATS, Etcd, Kubernetes}
 
-// CheckLeased names the settings whose promise an election by a lease cannot keep. plugin is its name. Each fault begins with its key.
+// CheckLeased refuses the settings that an election by lease cannot support. plugin is the election's name. Each error begins with its key.
 func CheckLeased(plugin string, properties map[string]string) error {
 	var faults []error
 	for _, other := range []struct{ key, value, why string }{

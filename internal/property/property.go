@@ -1,5 +1,5 @@
-// Package property owns the properties of a node: one table says for each key its type, default, range and use. The parser, the
-// check before a start, the settings of the host and of the plugins, the example file and the manual all come from that table.
+// Package property owns the properties of a node: one table defines each key's type, default, range and use. The parser, the check before a
+// start, the settings of the host and of the plugins, the example file and the manual all come from that table.
 //
 // To add a property, add a row in table*.go, run go generate ./internal/property, and read the value where it is used.
 package property
@@ -38,7 +38,7 @@ const (
 	Peers   Type = "peers"
 	// Servers is URLs of any scheme, separated by commas.
 	Servers Type = "servers"
-	// URL is http:// or https://. Command is a program and its arguments. Probe is one of both.
+	// URL is http:// or https://. Command is a program and its arguments. Probe is a URL or a Command.
 	URL     Type = "url"
 	Command Type = "command"
 	Probe   Type = "probe"
@@ -60,8 +60,8 @@ type Property struct {
 	// Unit is what an Integer counts. For a Duration it is "ms" if people write this one as a bare number of milliseconds.
 	Unit string
 
-	// Default counts if nothing is set. Interlok is the default in an Interlok cluster, and Quorum the default with failover.members,
-	// if they differ.
+	// Default applies if nothing is set. Interlok is the default in an Interlok cluster, and Quorum the default with failover.members, if
+	// they differ.
 	Default, Interlok, Quorum string
 	// Example is what the example file sets. Empty: it shows the default, commented out.
 	Example string
@@ -71,7 +71,7 @@ type Property struct {
 	// Shared: all nodes of a cluster need the same value.
 	Shared bool
 
-	// Help says in one sentence what the property does. Note has what else its user has to know.
+	// Help describes the property in one sentence. Note adds further details.
 	Help, Note string
 
 	// rule is a check beyond the type; only rows of this package have one.
@@ -125,7 +125,7 @@ func WithQuorum(properties []Property) []Property {
 	return changed
 }
 
-// none stands in Property.Interlok for a property that has a default in a cluster of ours only.
+// none is the value of Property.Interlok for a property that has no default in an Interlok cluster.
 const none = "none"
 
 // Find returns the row of a key of the table. A key that is not there is a mistake in the program.
@@ -146,7 +146,7 @@ func Check(key string, value any) error {
 	return nil
 }
 
-// Validate reports what is wrong with a row. Those of a plugin by another author come over the wire.
+// Validate checks a row. The rows of a third-party plugin arrive over gRPC, and may be invalid.
 func (p Property) Validate() error {
 	if err := checkName(p.Key); err != nil || !strings.Contains(p.Key, ".") {
 		return fmt.Errorf("%s is not a key; want words with dots between them", Quote(p.Key))

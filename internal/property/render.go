@@ -38,7 +38,7 @@ func Example() string {
 // exampleWidth is the length of a line of the example.
 const exampleWidth = 118
 
-// comment writes a text as comment lines. What is marked as code in the manual stands in quotes, or as it is, here.
+// comment writes a text as comment lines. Markdown code spans become quoted or plain text.
 func comment(b *strings.Builder, text string) {
 	line := "#"
 	for word := range strings.FieldsSeq(strings.ReplaceAll(text, "`", "")) {
@@ -93,7 +93,7 @@ func (p Property) defaults() string {
 	return text
 }
 
-// Form says for people how a value is written, and its range.
+// Form describes the syntax and range of a value, for the manual.
 func (p Property) Form() string {
 	switch p.Type {
 	case Choice, Bool:
@@ -142,7 +142,7 @@ func (p Property) unit() string {
 	return "of " + p.Unit
 }
 
-// inRange adds the range, without a bound that only says how large a number can be.
+// inRange appends the range. It omits a bound that is only the limit of the number type.
 func (p Property) inRange(form string) string {
 	least, most := p.Min, p.Max
 	if strings.TrimPrefix(least, "-") == "2147483648" {

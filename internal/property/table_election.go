@@ -165,7 +165,7 @@ func noSingleVoter(value string) error {
 	return nil
 }
 
-// noJGroups is about the third socket mode of Java.
+// noJGroups refuses Interlok's third socket mode, JGroups.
 func noJGroups(value string) error {
 	if value == "jgroups" {
 		return errors.New(`"jgroups" is not spoken here; set tcp or multicast on all members first, Java's too`)

@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// Values are the checked values of some properties. A getter panics for a key that is not among them, and for one of another
-// type: that is a mistake in the program, which every test finds that reads the settings.
+// Values are the checked values of some properties. A getter panics for a key that is not among them, and for one of another type: that is
+// a programming error, which any test that reads the settings detects.
 type Values struct {
 	rows map[string]Property
 	text map[string]string
 }
 
-// Read takes the values of properties from what was set. The error joins all faults, each with its key; the default stands in
-// for a wrong value, so that the Values can be used all the same.
+// Read parses the values of the given properties. The error joins all errors, each with its key. An invalid value is replaced by its
+// default, so the Values are still usable.
 func Read(properties []Property, set map[string]string) (Values, error) {
 	v := Values{rows: map[string]Property{}, text: map[string]string{}}
 	var faults []error
@@ -45,7 +45,7 @@ func Defaults(user string) Values {
 	return v
 }
 
-// IsSet reports whether a value was set: not empty, not wrong, and not the default by itself.
+// IsSet reports whether a valid, non-empty value was set explicitly.
 func (v Values) IsSet(key string) bool { return v.text[key] != "" }
 
 // String returns the value as it is written; the default if none was set.

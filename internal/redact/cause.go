@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// knownCause matches causes that say nothing about the content of a message.
+// knownCause matches causes that reveal nothing about the content of a message.
 var knownCause = regexp.MustCompile(`dial tcp (?:\d{1,3}(?:\.\d{1,3}){3}|\[[0-9a-f:]{2,39}\]):\d{1,5}|connection refused|connection reset|no such host|` +
 	`network is unreachable|no route to host|timeout|deadline exceeded|certificate|permission denied|no space left on device|` +
 	`no such file or directory|not connected|failed assignment|store is full|` +

@@ -13,11 +13,11 @@ var (
 		"password", "passwd", "pwd", "passphrase", "secret", "token", "apikey", "accesskey", "secretkey", "privatekey", "authorization", "cookie",
 		"signature", "sig",
 	}
-	// secretWords make a name that of a secret wherever they occur in it as a word.
+	// secretWords are the words that mark a name as that of a secret, wherever they occur in it.
 	secretWords = []string{"password", "passwd", "pass", "pw", "secret", "token", "credential", "credentials", "jwt", "bearer"}
 	// weakSuffixes end the names of secrets, but also those of other settings, such as sort_key. The value decides.
 	weakSuffixes = []string{"key", "auth", "code", "pat", "session", "hmac", "salt", "seed"}
-	// publicWords end the names of settings that say where or what something is.
+	// publicWords are name endings of settings that are not secret, because they only locate or identify something.
 	publicWords = []string{
 		"file", "dir", "directory", "folder", "path", "home", "url", "uri", "endpoint", "host", "hostname", "port", "address", "name", "user",
 		"username", "id", "type", "version", "timeout", "ttl",
@@ -116,7 +116,7 @@ func inText(text string, isToken func(string) bool) (found []string) {
 	return found
 }
 
-// InSetting returns the value of a setting if its name says that it is a secret.
+// InSetting returns the value of a setting if its name marks it as a secret.
 func InSetting(name, value string) []string {
 	if !isSecretName(name) {
 		return nil

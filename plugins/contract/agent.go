@@ -70,7 +70,7 @@ func (s *agentServer) Before(ctx context.Context, r *profilerv1.BeforeRequest) (
 	}
 	reason := err.Error()
 	if veto, ok := errors.AsType[*VetoError](err); ok {
-		// The client makes a VetoError of it again.
+		// The client converts the reason back to a VetoError.
 		reason = veto.Reason
 	}
 	if reason == "" {
@@ -126,7 +126,7 @@ func tellReceived(ctx context.Context, stream profilerv1.AgentService_StepsServe
 	}
 }
 
-// takeSteps gives the agent what comes, until the host has no more, and returns how many events that were.
+// takeSteps passes step events to the agent until the host closes the stream, and returns their number.
 func (s *agentServer) takeSteps(stream profilerv1.AgentService_StepsServer, tell func(received uint64)) (received uint64, err error) {
 	for {
 		r, err := stream.Recv()
@@ -155,7 +155,7 @@ func (s *agentServer) Shutdown(ctx context.Context, _ *profilerv1.ShutdownReques
 // AgentClient is the Agent that runs in a plugin's process. Before returns a *VetoError if the agent refused; any other error means that it
 // could not be asked.
 type AgentClient struct {
-	// life ends with the plugin; the stream of steps hangs on it.
+	// life is cancelled when the plugin exits. The stream of steps uses it as its context.
 	life   context.Context
 	plugin string
 	rpc    profilerv1.AgentServiceClient
@@ -169,8 +169,8 @@ func NewAgentClient(ctx context.Context, conn grpc.ClientConnInterface, plugin s
 	return &AgentClient{life: ctx, plugin: plugin, rpc: profilerv1.NewAgentServiceClient(conn)}
 }
 
-// Properties returns the properties that the agent brings; none if it was built before there was this call. Beside an error it
-// returns those that the host can use.
+// Properties returns the agent's property definitions; an agent that predates this call has none. With an error it still returns the valid
+// ones.
 func (c *AgentClient) Properties(ctx context.Context) ([]Property, error) {
 	r, err := c.rpc.Properties(ctx, &profilerv1.PropertiesRequest{})
 	if status.Code(err) == codes.Unimplemented {

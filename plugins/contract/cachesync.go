@@ -85,7 +85,7 @@ func sendEntries(entries []Entry, send func([]*mirrorv1.Entry) error) ([]*mirror
 	return chunk, nil
 }
 
-// Adopted ends with the first response that cannot be sent: what was in it is in the next Lead.
+// Adopted stops at the first response that cannot be sent. The next Lead returns the messages of that response.
 func (s *cacheSyncServer) Adopted(_ *cachesyncv1.AdoptedRequest, stream cachesyncv1.CacheSyncService_AdoptedServer) error {
 	adopter, ok := s.impl.(Adopter)
 	if !ok {
@@ -172,8 +172,7 @@ func NewCacheSyncClient(ctx context.Context, conn grpc.ClientConnInterface, plug
 	return &CacheSyncClient{plugin: plugin, rpc: rpc, commits: newCommits(ctx, rpc, plugin)}
 }
 
-// Close ends the stream of commits; what is open there is settled with an error that wraps ErrGone. Safe
-// twice.
+// Close ends the stream of commits, and settles pending changes with an error that wraps ErrGone. It may be called twice.
 func (c *CacheSyncClient) Close() { c.commits.close() }
 
 // Configure implements CacheSync.
@@ -231,13 +230,13 @@ func (c *CacheSyncClient) Recorded(ctx context.Context, term Term, version uint6
 	return fromStatus(ctx, c.plugin, "recorded", err)
 }
 
-// Commit implements CacheSync over one stream for all calls. It blocks while too much is unanswered. An error
-// given to settle means that the fate of the change is unknown, and that the stream is open anew.
+// Commit implements CacheSync over one stream for all calls. It blocks while too much is unanswered. An error given to settle means that
+// the outcome of the change is unknown, and that the stream is reopened.
 func (c *CacheSyncClient) Commit(ctx context.Context, term Term, op Op, quiet bool, settle func(CommitResult, error)) {
 	c.commits.commit(ctx, term, op, quiet, settle)
 }
 
-// Adopted implements Adopter. The error wraps ErrNotServed if the plugin takes nothing over.
+// Adopted implements Adopter. The error wraps ErrNotServed if the plugin does not support adoption.
 func (c *CacheSyncClient) Adopted(ctx context.Context, taken func([]Entry)) error {
 	const operation = "watch what returning nodes held"
 	stream, err := c.rpc.Adopted(ctx, &cachesyncv1.AdoptedRequest{})
@@ -255,7 +254,7 @@ func toEntries(received []*mirrorv1.Entry) []Entry {
 	return entries
 }
 
-// eachOf gives all that a stream brings to told, and returns how it ended.
+// eachOf calls told for each message of a stream, and returns the error that ended it.
 func eachOf[T any](stream interface{ Recv() (*T, error) }, handle func(*T)) error {
 	for {
 		r, err := stream.Recv()
@@ -288,8 +287,8 @@ func (c *CacheSyncClient) receiveStates(ctx context.Context, changed func(Mirror
 	}
 }
 
-// relay passes the states of a watch on, from its own goroutine. While pass is busy the watch goes on, and
-// pass is given the last one next. It returns what the watch returned, after the last state was passed on.
+// relay calls pass with the states of a watch, from a separate goroutine. If pass is slow, intermediate states are skipped. It returns the
+// watch's result after the last state has been passed.
 func relay(ctx context.Context, watch func(context.Context, func(MirrorState)) error, pass func(MirrorState) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -12,12 +12,12 @@ import (
 	profilerv1 "github.com/understudy-ha/understudy/proto/gen/understudy/profiler/v1"
 )
 
-// Checker is an agent that needs servers, and can ask them whether a node could work here: are they in reach, do they know the login, can they
-// do what is wanted of them, and may the node do it? bootstrap -configcheck calls it in place of Premain. Nothing may be left running.
+// Checker is an agent that can check its servers: whether they are reachable, accept the login, and provide the features and permissions
+// that the node needs. bootstrap -configcheck calls it instead of Premain. It must leave nothing running.
 type Checker interface {
-	// Check returns what an operator should know although the node could work, and an error that joins all that would keep it from its work.
-	// Each text says what to do, and begins with the key of the property that it is about, if there is one: the host puts file and line
-	// before it. The node's id is empty if it is yet to be drawn.
+	// Check returns warnings, and an error that joins all problems that would prevent the node from working. Each text gives a remedy, and
+	// begins with the key of its property, if there is one, so that the host can add file and line. The node id is empty if it has not been
+	// generated yet.
 	Check(ctx context.Context, premain Premain) (warnings []string, err error)
 }
 
@@ -39,8 +39,7 @@ func (s *agentServer) Check(ctx context.Context, r *profilerv1.CheckRequest) (*p
 	return out, nil
 }
 
-// Check asks the agent to check what it needs outside of the node; one that was built before there was this call needs nothing. The error
-// joins the faults.
+// Check asks the agent to check its external servers. An agent that predates this call passes. The error joins all problems.
 func (c *AgentClient) Check(ctx context.Context, premain Premain) (warnings []string, err error) {
 	r, err := c.rpc.Check(ctx, &profilerv1.CheckRequest{Premain: toPremain(premain)})
 	if status.Code(err) == codes.Unimplemented {

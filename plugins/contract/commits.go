@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// entryOverhead is what a change or an entry is counted for beside its payload, in bytes.
+	// entryOverhead is the size that is counted for a change or an entry in addition to its payload, in bytes.
 	entryOverhead = 512
 	// commitWindow is how much may be unanswered on the stream of commits, in bytes: payloads and overheads. A quiet change without a
 	// waiter does not count; gRPC's own flow control bounds those.
@@ -61,8 +61,7 @@ type commitStream struct {
 	open map[uint64]unanswered
 }
 
-// unanswered is a change whose fate is not known yet. The goroutine that takes it out of the map calls settle, so that
-// settle is called once.
+// unanswered is a change that has no result yet. The goroutine that takes it out of the map calls settle, so that settle is called once.
 type unanswered struct {
 	settle func(CommitResult, error)
 	cost   int64
@@ -149,7 +148,7 @@ func (c *commits) send(ctx context.Context, request *cachesyncv1.CommitRequest, 
 		stream.send(request)
 		return nil
 	}
-	// The plugin may take nothing for a while. The change keeps its turn, and the caller can return.
+	// The plugin may not be reading. Another goroutine keeps the turn and sends the change, so the caller can return.
 	handedOff = true
 	sent := make(chan struct{})
 	c.running.Go(func() {
@@ -257,7 +256,7 @@ func (s *commitStream) await(ctx context.Context, cost int64) bool {
 
 func (s *commitStream) send(request *cachesyncv1.CommitRequest) {
 	if s.rpc.Send(request) != nil {
-		// The receiver learns why, and settles this change with all others.
+		// The receiver gets the stream's error, and settles this change together with the others.
 		s.cancel()
 	}
 }
@@ -283,7 +282,7 @@ func (s *commitStream) answered(sequence uint64) (unanswered, bool) {
 	return change, ok
 }
 
-// fail settles all that is open, oldest first.
+// fail settles all pending changes with an error, oldest first.
 func (s *commitStream) fail(err error) {
 	s.cancel()
 	s.mu.Lock()

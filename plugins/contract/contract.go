@@ -1,6 +1,6 @@
-// Package contract is the border between the host and its plugins, and the SDK that a plugin's author
-// imports: the handshake, the versions, the Go interfaces, and their translation to gRPC
-// (github.com/hashicorp/go-plugin). Nothing else in the project speaks gRPC to a plugin.
+// Package contract is the interface between the host and its plugins, and the SDK that a plugin's author imports: the handshake, the
+// versions, the Go interfaces, and their translation to gRPC (github.com/hashicorp/go-plugin). Nothing else in the project speaks gRPC to a
+// plugin.
 package contract
 
 import (
@@ -11,13 +11,13 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// The words that host and plugins share with the parts behind them.
+// The types that the host and its plugins share with the domain packages.
 type (
 	// Term identifies one period of a node as master. Terms are ordered by number, then by node, and are never reused.
 	Term = cluster.Term
-	// Position is how far a mirror has come: the last applied index and the term that wrote it.
+	// Position is a position in the mirror's log: the last applied index and the term that wrote it.
 	Position = cluster.Position
-	// InSyncSet is the nodes whose mirrors hold all that is committed, as a master has made it.
+	// InSyncSet is the set of nodes whose mirrors have every committed change, as determined by a master.
 	InSyncSet = cluster.InSyncSet
 	// Liveness is a TCP listener that the host's process owns for as long as it may be working; see proto/understudy/failover/v1.
 	Liveness = cluster.Liveness
@@ -25,7 +25,7 @@ type (
 	HeardAge = cluster.HeardAge
 	// HostReport is the state of the host, as it reports it to the election.
 	HostReport = cluster.HostReport
-	// Handover is the election's request that the master make room for another node.
+	// Handover is the election's request that the master hand its role to another node.
 	Handover = cluster.Handover
 	// Difference is a setting that has another value on another node.
 	Difference = cluster.Difference
@@ -55,7 +55,7 @@ func (r Role) String() string {
 	return "unknown"
 }
 
-// Premain is what an agent learns before the adapter exists.
+// Premain is the information that an agent receives before the adapter is built.
 type Premain struct {
 	NodeID, Cluster string
 	// DataDir is the absolute path of a folder below which the agent may keep files.
@@ -71,10 +71,11 @@ type Premain struct {
 // Interest is a kind of component that an agent wants to see.
 type Interest struct {
 	Kind profiler.Kind
-	// Lifecycle asks for Before and After, Steps for the finished steps of messages. Totals has the host add them up: what they come to
-	// stands in the node's status (proto/understudy/control/v1, StatusResponse.steps), and costs a message much less.
+	// Lifecycle asks for Before and After, Steps for the finished steps of messages. Totals makes the host aggregate the steps, which costs
+	// much less; the result is in the node's status (proto/understudy/control/v1, StatusResponse.steps).
 	Lifecycle, Steps, Totals bool
-	// Messages asks to see messages ahead of their steps, and to change their metadata; nil: no. The agent is a MessageHook.
+	// Messages, if not nil, requests a call with each message before its steps, which may change its metadata. The agent must be a
+	// MessageHook.
 	Messages *profiler.MessageInterest
 	// Observes: the agent never refuses a lifecycle change. Before and After are called in their order, and nothing waits for them.
 	Observes bool
@@ -86,13 +87,11 @@ type Manifest struct {
 	Interests     []Interest
 }
 
-// Agent is a plugin that hangs hooks onto the adapter. The host may call all methods but Premain and
-// Shutdown concurrently.
+// Agent is a plugin that hooks into the adapter. The host may call all methods but Premain and Shutdown concurrently.
 type Agent interface {
 	Premain(ctx context.Context, premain Premain) (Manifest, error)
 	// Before may block until ctx ends. An error is a veto; its text reaches the log. The host's client returns a veto as *VetoError, so
-	// that it can be distinguished from a plugin that did not answer. About a start of the adapter it may be called more than once before
-	// that comes.
+	// that it can be distinguished from a plugin that did not answer. It may be called several times for one start of the adapter.
 	Before(ctx context.Context, at profiler.Joinpoint) error
 	After(ctx context.Context, at profiler.Joinpoint, failure error) error
 	// Steps takes a batch of finished steps; dropped counts those that the host has dropped since its start.
@@ -107,15 +106,15 @@ type VetoError struct{ Reason string }
 
 func (e *VetoError) Error() string { return "vetoed: " + e.Reason }
 
-// RoleReport is what the election says of this node.
+// RoleReport is the election's report of this node's role.
 type RoleReport struct {
 	Role Role
 	// Term is the one held while Role is RoleMaster.
 	Term Term
 	// EchoClock is the Clock of the report that this answers, or of the last one.
 	EchoClock time.Duration
-	// Valid is how long after EchoClock the gate may stay open; 0 when not master, or while a master has no lease: it keeps the role then,
-	// with its gate shut, as long as the election says so.
+	// Valid is how long after EchoClock the gate may stay open. It is 0 on a standby, and on a master without a lease, which keeps its role
+	// with a closed gate until the election demotes it.
 	Valid      time.Duration
 	MasterID   string
 	MasterTerm Term
@@ -127,20 +126,20 @@ type RoleReport struct {
 	Handover Handover
 	// ConflictsWon counts the other masters that have stood down for this one in its term.
 	ConflictsWon uint64
-	// Records: the voters record the in-sync sets of this master's mirror; Recorded is the version of the last one of Term
-	// that a majority of them has on disk.
+	// Records is set if the voters record the in-sync sets of this master's mirror. Recorded is the latest version in Term that a majority
+	// has on disk.
 	Records  bool
 	Recorded uint64
 	// Mirrors are the addresses of the other nodes' mirrors, as far as they advertise them.
 	Mirrors []string
-	// Forms is the least of all nodes' HostReport.Forms: the host writes no newer ones. An election that cannot determine it leaves it at
-	// 0.
+	// Forms is the lowest HostReport.Forms of all nodes; the host writes no newer format version. An election that cannot determine it
+	// leaves it at 0.
 	Forms uint32
 }
 
 // Takeover describes how a term began. All times are durations by the clock of the new master.
 type Takeover struct {
-	// Cause is why the last master was missed, for people.
+	// Cause describes how the loss of the previous master was detected.
 	Cause string
 	// After is the term of the last master; zero if none was ever seen.
 	After Term
@@ -160,18 +159,18 @@ type Failover interface {
 	// called unasked, from one goroutine at a time, whenever the role changes. Only one session is open at a
 	// time; a new one replaces the old.
 	Session(ctx context.Context, reports <-chan HostReport, send func(RoleReport) error) error
-	// Resign gives up a term; the host's gate is shut and its work at rest. successor is the node that shall lead next; empty
-	// if that is left to the order, which also counts when the named one does not claim at once.
+	// Resign gives up a term, after the host has closed its gate and stopped its work. successor names the next master. If it is empty, or
+	// that node does not claim at once, the normal ranking applies.
 	Resign(ctx context.Context, term Term, successor string) error
 	Status(ctx context.Context) (ElectionStatus, error)
 	// Pause suspends or resumes promotions in the whole cluster. A working master continues.
 	Pause(ctx context.Context, on bool) error
-	// ChangeMembers changes the list of voters, and returns it when it holds. Only the master of a cluster with a
-	// quorum can.
+	// ChangeMembers changes the list of voters, and returns the new list when it is in effect. Only the master of a cluster with a quorum
+	// can.
 	ChangeMembers(ctx context.Context, change MembersChange) (voters []string, err error)
 }
 
-// ElectionStatus is for people and metrics.
+// ElectionStatus is the election's state, for the status command and metrics.
 type ElectionStatus struct {
 	NodeID         string
 	Role           Role
@@ -201,15 +200,14 @@ type ElectionStatus struct {
 	Order []string
 	// Sealed: datagrams are authenticated.
 	Sealed bool
-	// Servers names the servers that hold the role, as "the NATS servers"; empty if the nodes elect the master among themselves. Sealed says
-	// then whether the servers ask for a login. ServersFault is why this node cannot use them, and can neither take nor keep the role; empty
-	// if it can.
+	// Servers names the servers that hold the role, as "the NATS servers"; empty if the nodes elect the master among themselves. Sealed
+	// then reports whether the servers require a login. ServersFault is why this node cannot use them, and can neither take nor keep the
+	// role; empty if it can.
 	Servers, ServersFault string
 	// Obstacle is why this node could not lead now; empty if it could, or leads.
 	Obstacle string
 	Priority int
-	// Links are the connections to the other nodes, where datagrams go over such. Refused counts those of others that were
-	// ended, by cause.
+	// Links are the connections to the other nodes, if the election uses TCP. Refused counts the rejected incoming connections by cause.
 	Links   []ElectionLink
 	Refused map[string]uint64
 }
@@ -219,7 +217,7 @@ type ElectionLink struct {
 	// Name is as it is configured, or the address of a node that was Learned of.
 	Name    string
 	Learned bool
-	// Connected: for how long it has been so, or not, is For; Fault is why not.
+	// Connected is the link's state, and For is the time since it changed. Fault is the reason why it is not connected.
 	Connected bool
 	For       time.Duration
 	Fault     string
@@ -227,29 +225,29 @@ type ElectionLink struct {
 	SameAs string
 	// Dials is set if the peer has connected to this node, and receives this node's messages over that connection.
 	Dials bool
-	// Dropped counts datagrams that it was not sent, because it was away or slow.
+	// Dropped counts the datagrams that were not sent because the peer was unreachable or slow.
 	Dropped uint64
 }
 
 // Quorum is the state of the voting.
 type Quorum struct {
-	// Members is how many nodes are enrolled when the cluster is born.
+	// Members is how many nodes are enrolled when the cluster first forms.
 	Members int
-	// Voters is who votes; empty before the cluster is born. Voter: this node is one of them.
+	// Voters lists the voters; it is empty before the cluster has formed. Voter is set if this node is one of them.
 	Voters []string
 	Voter  bool
-	// Lease is, as master, how long what a majority has given still lasts; 0 if it has lapsed.
+	// Lease is the remaining time of a master's lease; 0 if it has expired.
 	Lease time.Duration
-	// Withheld is why this node grants nothing at the moment; empty if it would.
+	// Withheld is the reason why this node would not grant a vote now; empty if it would.
 	Withheld string
 	// Abstaining are those of the voters that do not vote, and why.
 	Abstaining map[string]string
 }
 
-// Watched is a host whose life matters to a node.
+// Watched is another host process that this node monitors for a crash.
 type Watched struct {
 	NodeID, Address string
-	// Connected: its process has been met, so that its crash would be noticed at once.
+	// Connected is set if this node has a connection to that process, and so would detect its crash at once.
 	Connected bool
 }
 
@@ -262,7 +260,7 @@ type ElectionPeer struct {
 	Priority int
 	Mirror   Position
 	CanLead  bool
-	// Obstacle is why not, in its own words.
+	// Obstacle is the peer's own explanation of why it cannot lead.
 	Obstacle      string
 	MasterID      string
 	AdapterDigest string
@@ -275,7 +273,7 @@ type ElectionPeer struct {
 	Acknowledged *time.Duration
 	// Differences are the settings that should be the same on all nodes, and are not.
 	Differences []Difference
-	// Left: it has ended in order, and was not started again since.
+	// Left is set if the node has stopped cleanly, and has not been restarted.
 	Left bool
 	// Replaced: it led at its last message, and another node has led in a higher term since.
 	Replaced bool
@@ -283,7 +281,7 @@ type ElectionPeer struct {
 	ElectableIn time.Duration
 }
 
-// What the host and the mirror say about messages in flight.
+// The types that the host and the mirror exchange about messages in flight.
 type (
 	// Op is one change of the mirror. Payload nil means unchanged, empty means empty.
 	Op = cluster.Op
@@ -291,9 +289,9 @@ type (
 	OpKind = cluster.OpKind
 	// Entry is one message in flight.
 	Entry = cluster.Entry
-	// EntryState is how far a message in flight has come.
+	// EntryState is the progress of a message in flight.
 	EntryState = cluster.EntryState
-	// CommitResult is the fate of one change.
+	// CommitResult is the outcome of one change.
 	CommitResult = cluster.CommitResult
 	// Lead is the outcome of CacheSync.Lead.
 	Lead = cluster.Lead
@@ -309,7 +307,7 @@ const (
 	OpDone      = cluster.OpDone
 	OpReleased  = cluster.OpReleased
 	OpHeld      = cluster.OpHeld
-	// OpResumed lets a held message go on, with its progress. An older plugin answers Invalid.
+	// OpResumed resumes a held message, and keeps its progress. An older plugin answers Invalid.
 	OpResumed = cluster.OpResumed
 )
 
@@ -333,7 +331,7 @@ const (
 	NoRoom = cluster.NoRoom
 )
 
-// MirrorStatus is for people and metrics.
+// MirrorStatus is the mirror's state, for the status command and metrics.
 type MirrorStatus struct {
 	NodeID, Address           string
 	State                     MirrorState
@@ -345,12 +343,13 @@ type MirrorStatus struct {
 	InSyncSet []string
 	// Store is where the table is kept, empty for memory; Fault is why nothing can be written there.
 	Store, Fault string
-	// Group is by what it finds its peers: a multicast address:port, or "the election". Ehcache is the ehcache.xml that it has
+	// Group is how the mirror discovers its peers: a multicast address:port, or "the election". Ehcache is the ehcache.xml that it has
 	// read, empty if none.
 	Group, Ehcache string
 	// Heard is, on a standby, the time since the last confirmed contact with its master; nil if there was none, or if this node leads.
 	Heard *time.Duration
-	// Lag is, on a standby, since when it may lack something that is committed; nil if it never had all of it, or this node leads.
+	// Lag is how long a standby may have been missing a committed change. It is nil on the master, and on a standby that has never caught
+	// up.
 	Lag *time.Duration
 }
 
@@ -365,13 +364,13 @@ type MirrorPeer struct {
 	LargeMessagesStall bool
 }
 
-// MirrorConfig is what the cachesync plugin learns first.
+// MirrorConfig is the configuration that the cachesync plugin receives in its first call.
 type MirrorConfig struct {
 	NodeID, Cluster, DataDir string
 	Properties               map[string]string
 	// Defaults are the keys of Properties that were not set explicitly: their values are the host's defaults.
 	Defaults []string
-	// Records: the host has the in-sync sets of a leading mirror recorded, and calls Recorded. None takes effect before.
+	// Records is set if the host has the election record a master's in-sync sets. A set takes effect only after the host calls Recorded.
 	Records bool
 }
 
@@ -387,14 +386,13 @@ type CacheSync interface {
 	Configure(ctx context.Context, config MirrorConfig) (MirrorInfo, error)
 	// Lead makes this node the writer of term and returns what is in flight.
 	Lead(ctx context.Context, term Term) (Lead, error)
-	// Follow ends the writing; open commits end as NotLeading. refusedBy is the higher term, if any, because of which this node's
-	// own one was refused since the last Follow.
+	// Follow stops writing; pending commits end as NotLeading. refusedBy is the higher term, if any, that has caused a peer to refuse this
+	// node's term since the last Follow.
 	Follow(ctx context.Context) (refusedBy Term, err error)
-	// Commit queues one change of the term and returns at once, unless too much is unanswered: then it waits until ctx ends.
-	// Changes are applied in the order of the calls. settle is called once, from any goroutine, maybe before
-	// Commit returns, when the change is committed or refused; it must neither block nor call Commit. An error
-	// beside the result 0 means that the fate of the change is unknown. A quiet change needs no answer: settle
-	// may be nil, and is called only if the change is refused.
+	// Commit queues one change of the term and returns at once, unless too much is unanswered: then it waits until ctx ends. Changes are
+	// applied in the order of the calls. settle is called once, from any goroutine, maybe before Commit returns, when the change is
+	// committed or refused; it must neither block nor call Commit. An error beside the result 0 means that the outcome of the change is
+	// unknown. A quiet change needs no answer: settle may be nil, and is called only if the change is refused.
 	Commit(ctx context.Context, term Term, op Op, quiet bool, settle func(CommitResult, error))
 	// Watch calls changed with the state, at once and after changes, until ctx ends. Steps may be skipped,
 	// never the last.
@@ -405,14 +403,14 @@ type CacheSync interface {
 
 // SetRecorder is a CacheSync that was configured with Records.
 type SetRecorder interface {
-	// Recorded says that the in-sync sets of a term up to a version are recorded where the election looks.
+	// Recorded confirms that the election has stored the in-sync sets of a term, up to a version.
 	Recorded(ctx context.Context, term Term, version uint64) error
 }
 
 // Adopter is a CacheSync that takes over what only a returning node holds.
 type Adopter interface {
-	// Adopted calls taken with messages that were taken from returning nodes since Lead has returned, each once, until ctx
-	// ends. They are committed and in flight; the host has to take them up. Those that were never reported
-	// are in the next Lead. A message that was in flight before is reported if such a node was producing it: it is a possible duplicate.
+	// Adopted calls taken with messages that were taken from returning nodes since Lead has returned, each once, until ctx ends. They are
+	// committed and in flight; the host must resume them. Those that were never reported are in the next Lead. A message that was in flight
+	// before is reported if such a node was producing it: it is a possible duplicate.
 	Adopted(ctx context.Context, taken func([]Entry)) error
 }

@@ -11,10 +11,10 @@ import (
 	cachesyncv1 "github.com/understudy-ha/understudy/proto/gen/understudy/cachesync/v1"
 )
 
-// Reconciler is a CacheSync that learns from returning nodes what they had finished.
+// Reconciler is a CacheSync that reports which messages a returning former master had finished.
 type Reconciler interface {
-	// FinishedElsewhere calls report with what returning nodes had finished on a log that was given up, while this node leads, each once,
-	// until ctx ends. Whatever has not been reported when the term ends is discarded.
+	// FinishedElsewhere calls report, once each, with the messages that returning nodes had finished on a discarded log. It runs on the
+	// master until ctx ends. Messages that are unreported when the term ends are discarded.
 	FinishedElsewhere(ctx context.Context, report func(FinishedElsewhere)) error
 }
 
@@ -22,10 +22,10 @@ type Reconciler interface {
 type FinishedElsewhere struct {
 	// NodeID is that of the node.
 	NodeID string
-	// InFlight are in flight here: the host must not begin with them, or go on.
+	// InFlight lists those of the finished messages that are in flight on this node. The host must not start or continue them.
 	InFlight []FinishedMessage
-	// Twice were finished here, too: their receivers have perhaps got them twice. TwiceCount is the number of them all; not
-	// all are named.
+	// Twice lists messages that this node has finished too, so their receivers may have duplicates. The list may be truncated; TwiceCount
+	// is the total.
 	Twice      []FinishedMessage
 	TwiceCount uint64
 	// Unknown is the number of ids that were not known here.
@@ -62,7 +62,7 @@ func (s *cacheSyncServer) FinishedElsewhere(
 	}))
 }
 
-// FinishedElsewhere implements Reconciler. The error wraps ErrNotServed if the plugin does not ask.
+// FinishedElsewhere implements Reconciler. The error wraps ErrNotServed if the plugin does not support this call.
 func (c *CacheSyncClient) FinishedElsewhere(ctx context.Context, report func(FinishedElsewhere)) error {
 	const operation = "watch what returning nodes have finished"
 	stream, err := c.rpc.FinishedElsewhere(ctx, &cachesyncv1.FinishedElsewhereRequest{})

@@ -23,7 +23,7 @@ type Lister interface {
 type EntryList struct {
 	// Entries are in the order of their reception.
 	Entries []ListedEntry
-	// State is how the mirror was then, MasterID whose it is, empty if that is not known.
+	// State is the mirror's state at that moment. MasterID is its master, or empty if unknown.
 	State    MirrorState
 	MasterID string
 }

@@ -17,9 +17,9 @@ var (
 	ErrNotServed = errors.New("the plugin does not serve this")
 )
 
-// fromStatus turns the failure of a call to a plugin into an error that names the plugin and what was asked.
-// It is the only place where gRPC's codes are read. ctx is the call's: gRPC says "cancelled" for a caller that
-// gave up and for a connection that was closed because the process had died.
+// fromStatus turns the failure of a call to a plugin into an error that names the plugin and what was asked. It is the only place where
+// gRPC's codes are read. ctx is the call's: gRPC reports "cancelled" both for a caller that gave up and for a connection that was closed
+// because the process had died.
 func fromStatus(ctx context.Context, plugin, operation string, err error) error {
 	if err == nil {
 		return nil
@@ -75,7 +75,7 @@ func toStatus(err error) error {
 // other nodes.
 const maxText = 4 << 10
 
-// brief is text, cut to that if it is longer.
+// brief truncates a text to maxText bytes.
 func brief(text string) string {
 	if len(text) <= maxText {
 		return text

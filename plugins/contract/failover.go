@@ -102,8 +102,8 @@ func NewFailoverClient(conn grpc.ClientConnInterface, plugin string) *FailoverCl
 	return &FailoverClient{plugin: plugin, rpc: failoverv1.NewFailoverServiceClient(conn)}
 }
 
-// Session implements Failover. It returns nil when reports was closed and the plugin has ended the session,
-// the context's error when ctx ended, send's error when that failed, and else what became of the plugin.
+// Session implements Failover. It returns nil when reports was closed and the plugin has ended the session, the context's error when ctx
+// ended, send's error when that failed, and otherwise the plugin's failure.
 func (c *FailoverClient) Session(ctx context.Context, reports <-chan HostReport, send func(RoleReport) error) error {
 	life, cancel := context.WithCancel(ctx)
 	stream, err := c.rpc.Session(life)
@@ -129,7 +129,7 @@ func (c *FailoverClient) Session(ctx context.Context, reports <-chan HostReport,
 	}
 }
 
-// report passes reports on until ctx ends or they do. The receiving side reports a failed Send.
+// report forwards reports until ctx ends or their channel is closed. A failed Send is reported by the receiving goroutine.
 func report(ctx context.Context, reports <-chan HostReport, stream failoverv1.FailoverService_SessionClient) {
 	for {
 		select {

@@ -14,11 +14,11 @@ import (
 // HeldMessages are messages that waited for an operator when the mirror was at a position.
 type HeldMessages = cluster.HeldMessages
 
-// Finisher is a CacheSync that says which failed messages have come to their end, on a standby as on a master. The host keeps failed messages
-// on its own disk, too, and removes those.
+// Finisher is a CacheSync that reports which failed messages have been finished, on a standby as on a master. The host uses it to remove
+// its copies of them from its disk.
 type Finisher interface {
-	// Finished returns those of some messages that are done or were dropped, and those that wait for an operator now. before is what the last
-	// call returned as held, even if that was long ago; it makes the answer complete.
+	// Finished returns which of the given messages are done or dropped, and which messages are held now. before is the held list from the
+	// previous call, however old; the answer is complete only with it.
 	Finished(ctx context.Context, ids []string, before HeldMessages) (finished []string, held HeldMessages, err error)
 }
 
@@ -37,7 +37,7 @@ func (s *cacheSyncServer) Finished(ctx context.Context, r *cachesyncv1.FinishedR
 	return &cachesyncv1.FinishedResponse{Finished: finished, Held: toHeld(held)}, nil
 }
 
-// Finished implements Finisher. The error wraps ErrNotServed if the plugin does not know.
+// Finished implements Finisher. The error wraps ErrNotServed if the plugin does not support this call.
 func (c *CacheSyncClient) Finished(ctx context.Context, ids []string, before HeldMessages) ([]string, HeldMessages, error) {
 	r, err := c.rpc.Finished(ctx, &cachesyncv1.FinishedRequest{MessageIds: ids, Before: toHeld(before)})
 	if err != nil {

@@ -10,21 +10,20 @@ import (
 )
 
 const (
-	// ProtocolVersion is the newest set of methods that this build speaks. A new field in a message keeps it;
-	// a method whose meaning changes needs the next number, and both are served for a while.
+	// ProtocolVersion is the newest protocol version that this build supports. Adding a field to a message does not change it. Changing a
+	// method's meaning needs the next number, and both versions are then served for a while.
 	ProtocolVersion = 1
 
 	// MaxPayload is the largest payload of a message that the mirror carries, in bytes.
 	MaxPayload = 64 << 20
 
-	// maxMessage is the largest gRPC message: a payload and what stands around it.
+	// maxMessage is the largest gRPC message: the largest payload plus its envelope.
 	maxMessage = 80 << 20
 )
 
 // The environment variables that the host sets for a plugin's process, in addition to those of go-plugin.
 const (
-	// EnvParentWatch set to "stdin" says that standard input is a pipe that the host holds open as long as
-	// it lives.
+	// EnvParentWatch set to "stdin" means that standard input is a pipe that the host holds open as long as it lives.
 	EnvParentWatch = "UNDERSTUDY_PARENT_WATCH"
 	// EnvLogLevel is the level of the host's log: debug, info, warn or error.
 	EnvLogLevel = "UNDERSTUDY_LOG_LEVEL"
@@ -45,8 +44,8 @@ func Handshake() plugin.HandshakeConfig {
 	}
 }
 
-// VersionedPlugins is what a host asks go-plugin for: every protocol version that this build speaks. The
-// name is the plugin's and stands in every error.
+// VersionedPlugins returns go-plugin's plugin sets for every protocol version that this build supports. name is the plugin's name, for
+// error messages.
 func VersionedPlugins(name string) map[int]plugin.PluginSet {
 	return map[int]plugin.PluginSet{
 		ProtocolVersion: {
@@ -58,13 +57,13 @@ func VersionedPlugins(name string) map[int]plugin.PluginSet {
 	}
 }
 
-// Versions lists the protocol versions that this build speaks, lowest first.
+// Versions lists the protocol versions that this build supports, lowest first.
 func Versions() []int {
 	return slices.Sorted(maps.Keys(VersionedPlugins("")))
 }
 
-// windowBytes is what may be under way unread on a stream. A fixed value spares both processes the pings by which gRPC looks for
-// a better one: one for each message, where few come.
+// windowBytes is the flow-control window of a stream. A fixed size disables gRPC's pings for estimating it, which cost one ping per message
+// at low rates.
 const windowBytes = 4 << 20
 
 // NewGRPCServer makes the server of a plugin, with room for the largest payload (go-plugin's own stops at
@@ -81,7 +80,7 @@ func DialOptions() []grpc.DialOption {
 
 // Plugin is what a plugin's main hands to Serve. A service that is nil is not served; at least one is needed.
 type Plugin struct {
-	// Name is the one that people know it by, usually the file's; Version is the build's.
+	// Name is the plugin's display name, usually its file name. Version is its build version.
 	Name, Version string
 	Agent         Agent
 	Failover      Failover
@@ -89,7 +88,7 @@ type Plugin struct {
 	Components    ComponentsServer
 }
 
-// Set is what p serves, by protocol version; for tests that serve p in their own process.
+// Set returns p's services by protocol version, for tests that serve p in their own process.
 func (p Plugin) Set() (map[int]plugin.PluginSet, error) {
 	set := plugin.PluginSet{}
 	if p.Agent != nil {

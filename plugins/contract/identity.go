@@ -25,9 +25,8 @@ import (
 // EnvHostCertificate passes to a plugin the certificate that the host will show, in PEM. The name is go-plugin's.
 const EnvHostCertificate = "PLUGIN_CLIENT_CERT"
 
-// NewIdentity makes what go-plugin's AutoMTLS makes on either side: a certificate for one run of one plugin, here also in PEM, and a
-// configuration that shows it and trusts no peer yet. The key is one of P-256. For the first of P-521, which is what go-plugin makes, a
-// process computes tables for 7 ms.
+// NewIdentity creates what go-plugin's AutoMTLS would: a certificate for one run of a plugin, also as PEM, and a TLS configuration that
+// presents it and trusts no peer yet. The key uses P-256, because the first use of go-plugin's P-521 costs 7 ms.
 func NewIdentity() (config *tls.Config, certificate string, err error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -51,7 +50,7 @@ func NewIdentity() (config *tls.Config, certificate string, err error) {
 	}, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), nil
 }
 
-// identify gives a plugin an identity of its own and has it trust the host's alone. A host that has none talks without TLS.
+// identify creates the plugin's certificate, and trusts only the host's. If the host has no certificate, TLS is not used.
 func identify(config *plugin.ServeConfig) error {
 	host := os.Getenv(EnvHostCertificate)
 	if host == "" {
@@ -71,8 +70,8 @@ func identify(config *plugin.ServeConfig) error {
 	return tellCertificate(identity.Certificates[0].Certificate[0])
 }
 
-// keepOutput gives the process its own standard streams back when the host connects. go-plugin puts pipes in their place once it has
-// written the handshake, and passes on what comes there itself: the last words of a process that exits would be lost with it.
+// keepOutput restores the process's standard streams when the host connects. After the handshake go-plugin replaces them with pipes that it
+// forwards itself, which would lose the last output of an exiting process.
 func keepOutput(identity *tls.Config) {
 	stdout := os.Stdout
 	restore := sync.OnceFunc(func() { os.Stdout, os.Stderr = stdout, stderr })
@@ -82,7 +81,7 @@ func keepOutput(identity *tls.Config) {
 	}
 }
 
-// tellCertificate puts the certificate into the handshake, where go-plugin names only those that it has made itself.
+// tellCertificate adds the certificate to the handshake line. go-plugin adds only certificates that it has generated itself.
 func tellCertificate(der []byte) error {
 	reader, writer, err := os.Pipe()
 	if err != nil {

@@ -29,7 +29,7 @@ func (s *cacheSyncServer) Learn(ctx context.Context, r *cachesyncv1.LearnRequest
 	return &cachesyncv1.LearnResponse{}, nil
 }
 
-// Learn implements PeerLearner. The error wraps ErrNotServed if the plugin finds its peers by itself.
+// Learn implements PeerLearner. The error wraps ErrNotServed if the plugin discovers its peers automatically.
 func (c *CacheSyncClient) Learn(ctx context.Context, addresses []string) error {
 	_, err := c.rpc.Learn(ctx, &cachesyncv1.LearnRequest{Addresses: addresses})
 	return fromStatus(ctx, c.plugin, "learn", err)

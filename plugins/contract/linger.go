@@ -39,7 +39,7 @@ func lingerFromEnvironment() (l Linger, ok bool) {
 // exitPoll is how often the parent's process id is read while the host is exiting.
 const exitPoll = 200 * time.Microsecond
 
-// resign waits until nothing of the node can work any more, and then lets the election resign. After an error the lease expires as usual.
+// resign waits until the host and its programs have exited, and then lets the election resign. After an error the lease expires as usual.
 func (l Linger) resign(election Survivor) error {
 	ctx, cancel := context.WithTimeout(context.Background(), l.Timeout)
 	defer cancel()

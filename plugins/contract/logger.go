@@ -17,8 +17,8 @@ var stderr = os.Stderr
 // hclogTime is the form of @timestamp that go-plugin's host side reads.
 const hclogTime = "2006-01-02T15:04:05.000000Z07:00"
 
-// NewLogger makes the logger of a plugin: one JSON object a line on standard error, with the field names of
-// hclog, which the host takes apart again. A nil level means the level of the host's own log.
+// NewLogger makes the logger of a plugin: one JSON object a line on standard error, with the field names of hclog, which the host parses. A
+// nil level means the level of the host's own log.
 func NewLogger(name string, level slog.Leveler) *slog.Logger {
 	if level == nil {
 		level = ParseLevel(os.Getenv(EnvLogLevel))
@@ -27,8 +27,8 @@ func NewLogger(name string, level slog.Leveler) *slog.Logger {
 	return slog.New(handler).With("@module", name)
 }
 
-// toHclog renames what slog writes by itself. An attribute of a caller that has one of those names is told
-// apart by its type, except msg: the reader takes the first. A duration gets its unit: JSON would make bare nanoseconds of it.
+// toHclog renames slog's built-in attributes to hclog's names. A caller's attribute with such a name is distinguished by its type; for msg,
+// the reader takes the first. Durations are formatted with a unit, because JSON would show bare nanoseconds.
 func toHclog(groups []string, a slog.Attr) slog.Attr {
 	if a.Value.Kind() == slog.KindDuration {
 		return slog.String(a.Key, a.Value.Duration().String())

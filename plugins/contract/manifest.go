@@ -9,10 +9,10 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// longestTitle is far above any name and version; they stand in tables.
+// longestTitle limits a plugin's name and version, which are shown in tables.
 const longestTitle = 100
 
-// Sound returns what a host can make sense of. The error, which is joined, names the rest.
+// Sound returns the manifest without the parts that the host cannot use. The error joins the reasons for them.
 func (m Manifest) Sound() (Manifest, error) {
 	var faults []error
 	for _, text := range []*string{&m.Name, &m.Version} {

@@ -16,8 +16,8 @@ import (
 )
 
 // MessageHook is an agent that sees messages ahead of their steps, may change their metadata, and may refuse a step: with a *VetoError,
-// which makes the step fail. Any other error is a fault of the agent's own, and the policy of its interest (profiler.MessageInterest.Late)
-// says what becomes of the message. The same message may arrive again: after a retry, and after a takeover.
+// which makes the step fail. Any other error is a failure of the agent, and the policy of its interest (profiler.MessageInterest.Late)
+// determines what happens to the message. The same message may arrive again: after a retry, and after a takeover.
 type MessageHook interface {
 	Message(ctx context.Context, m profiler.Message) (profiler.MessageChange, error)
 }
@@ -94,7 +94,7 @@ func toMessageChange(c profiler.MessageChange) *profilerv1.MessageResponse {
 	return out
 }
 
-// textMap is m as the wire takes it: what is no UTF-8 would make the whole call fail. Mostly that is m itself.
+// textMap returns m with invalid UTF-8 replaced, which would otherwise fail the whole gRPC call. It returns m itself if that is valid.
 func textMap(m map[string]string) map[string]string {
 	copied := false
 	for key, value := range m {

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// ParseOptions reads what stood behind -agent:NAME= in the form key=value,key=value. Spaces around keys and values do not
-// count. A key that is not among known, one that is named twice, and a part without = are faults, which are joined.
+// ParseOptions parses the options of -agent:NAME=key=value,key=value. Spaces around keys and values are ignored. The error joins all
+// unknown keys, repeated keys and parts without =.
 func ParseOptions(options string, known ...string) (map[string]string, error) {
 	values := map[string]string{}
 	var faults []error

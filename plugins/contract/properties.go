@@ -23,8 +23,8 @@ type PropertyOwner interface {
 	Properties() []Property
 }
 
-// Settings returns an agent's own properties, checked. The options of -agent:NAME=key=value,key=value win over what the files say:
-// the option key is the property NAME.key. The error joins all faults; the default stands in for a wrong value.
+// Settings returns an agent's own properties, checked. The options of -agent:NAME=key=value,key=value override the property files: the
+// option key is the property NAME.key. The error joins all errors; an invalid value is replaced by its default.
 func (p Premain) Settings(name string, own []Property) (PropertyValues, error) {
 	var keys []string
 	for _, row := range own {

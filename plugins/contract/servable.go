@@ -12,14 +12,14 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// Servable is what Serve takes: a Plugin, or an agent alone. Premain is all that an agent must have. What else it can do
-// is found by its methods: Lifecycle, Steps, MessageHook, PropertyOwner, Checker, Ender. Name and version of an agent that is served alone are
-// those of its binary, unless its manifest says otherwise.
+// Servable is what Serve takes: a Plugin, or an agent alone. Premain is all that an agent must have. What else it can do is found by its
+// methods: Lifecycle, Steps, MessageHook, PropertyOwner, Checker, Ender. Name and version of an agent that is served alone are those of its
+// binary, unless its manifest sets them.
 type Servable interface {
 	Premain(ctx context.Context, premain Premain) (Manifest, error)
 }
 
-// Lifecycle is an agent that stands around lifecycle changes. See Agent for what the methods mean.
+// Lifecycle is an agent that is called before and after lifecycle changes. See Agent for the methods.
 type Lifecycle interface {
 	Before(ctx context.Context, at profiler.Joinpoint) error
 	After(ctx context.Context, at profiler.Joinpoint, failure error) error
@@ -30,19 +30,19 @@ type Steps interface {
 	Steps(ctx context.Context, events []profiler.StepEvent, dropped uint64) error
 }
 
-// Borrower is an agent that says whether it is done with a batch of steps when its method Steps returns.
+// Borrower is an agent that declares whether it is done with a batch of steps when its method Steps returns.
 //
-// Deprecated: every batch comes in memory of its own, whatever an agent says.
+// Deprecated: every batch is now newly allocated, so the declaration has no effect.
 type Borrower interface {
 	BorrowsSteps() bool
 }
 
-// Ender is an agent that has something to finish at the end.
+// Ender is an agent that has work to finish at shutdown.
 type Ender interface {
 	Shutdown(ctx context.Context) error
 }
 
-// AgentOf makes a whole Agent of what has Premain and some of the other methods: the missing ones say yes and do nothing.
+// AgentOf completes a value that has Premain and some optional methods to an Agent. The missing methods do nothing, and never veto.
 func AgentOf(s Servable) Agent {
 	if whole, ok := s.(Agent); ok {
 		return whole
@@ -54,7 +54,7 @@ func AgentOf(s Servable) Agent {
 	return adapted
 }
 
-// adaptedAgent is a whole Agent around a part of one.
+// adaptedAgent implements Agent for a value that has only some of its methods.
 type adaptedAgent struct{ Servable }
 
 func (a adaptedAgent) Before(ctx context.Context, at profiler.Joinpoint) error {
@@ -105,7 +105,7 @@ type askedAgent struct {
 	MessageHook
 }
 
-// Premain makes a Plugin something to Serve: it is that of its agent.
+// Premain makes Plugin a Servable. It calls the Premain of the plugin's agent.
 func (p Plugin) Premain(ctx context.Context, premain Premain) (Manifest, error) {
 	if p.Agent == nil {
 		return Manifest{}, fmt.Errorf("plugin %s as %s: %w", p.Name, ServiceAgent, ErrNotServed)
@@ -113,7 +113,7 @@ func (p Plugin) Premain(ctx context.Context, premain Premain) (Manifest, error) 
 	return p.Agent.Premain(ctx, premain)
 }
 
-// asPlugin is a Plugin as it is, and one around an agent that stands alone.
+// asPlugin returns a Plugin unchanged, and wraps a bare agent in one.
 func asPlugin(what Servable) Plugin {
 	if p, ok := what.(Plugin); ok {
 		return p
@@ -123,7 +123,7 @@ func asPlugin(what Servable) Plugin {
 	return p
 }
 
-// introduced fills in what an agent has not declared, and refuses an interest that it cannot keep.
+// introduced fills in the defaults of an agent's manifest, and refuses an interest whose method the agent lacks.
 func introduced(manifest Manifest, p *agentPlugin) (Manifest, error) {
 	if manifest.Name == "" {
 		manifest.Name = p.name

@@ -57,8 +57,8 @@ func Serve(what Servable) {
 	plugin.Serve(config)
 }
 
-// warmAfter is when a plugin that is served calls Warm: the host starts with it and wants the processors, and an election listens for
-// longer than that before it promotes anybody.
+// warmAfter is how long a plugin waits before it calls Warm. The host needs the processors at startup, and no election promotes a node
+// sooner.
 const warmAfter = 500 * time.Millisecond
 
 // byHand is printed when a plugin is started from a shell.
@@ -80,9 +80,9 @@ The bootstrap starts it, talks to it over gRPC and ends it.
 // parentPoll is how often the parent's process id is looked at when there is no pipe to wait on.
 const parentPoll = time.Second
 
-// exitWithParent ends this process when the host is gone, however it went. A host of ours holds the other
-// end of standard input open, which the kernel closes with it, on every system. Under any other host (a test,
-// a debugger) the parent's process id changes when it dies, except on Windows. An election that may linger resigns first.
+// exitWithParent exits this process when the host has exited or crashed. An Understudy host holds standard input open, so the kernel closes
+// it on any system. Under a test or a debugger, a changed parent process id signals the exit, except on Windows. An election that may
+// linger resigns first.
 func exitWithParent(p Plugin, logger *slog.Logger) {
 	election, survives := p.Failover.(Survivor)
 	linger, lingers := lingerFromEnvironment()

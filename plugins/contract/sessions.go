@@ -8,14 +8,14 @@ import (
 // Sessions is for the Session method of an election: each new session takes the place of the one before. The zero value is ready.
 type Sessions struct {
 	mu sync.Mutex // guards the fields below
-	// release ends the session that is open; count has its number.
+	// release ends the open session; count is that session's number.
 	release context.CancelFunc
 	count   int
 }
 
-// Open begins a session, whose context ends with ctx or when the next one begins. end has to be called when it is over. It calls lost if no
-// other has begun: the host has gone, or has broken with this process, and what it does is not known any more. The first report of a new
-// session cannot come before lost has returned.
+// Open begins a session, whose context ends with ctx or when the next session begins. The caller must call end afterwards. If no newer
+// session exists, end calls lost, because the host has exited or disconnected and its state is unknown. A new session cannot report before
+// lost has returned.
 func (s *Sessions) Open(ctx context.Context, lost func()) (session context.Context, end func()) {
 	session, release := context.WithCancel(ctx)
 	s.mu.Lock()

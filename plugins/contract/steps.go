@@ -32,7 +32,7 @@ type stepStream struct {
 	settle profiler.Settle
 	// sent counts the events, also those of a send that is under way.
 	sent atomic.Uint64
-	// over is closed when the plugin will say no more, and failure is why.
+	// over is closed when the plugin will send no more acknowledgements; failure is the reason.
 	over    chan struct{}
 	failure error
 }
@@ -48,7 +48,7 @@ func (c *AgentClient) Export(ctx context.Context, events []profiler.StepEvent, d
 		reused := s.open != nil
 		err := c.sendStepsLocked(ctx, part, dropped, settle)
 		if err != nil && reused && ctx.Err() == nil {
-			// The stream broke at some time since the last batch, which says nothing about this one.
+			// The stream broke at some time after the previous batch, so try this batch on a new stream.
 			err = c.sendStepsLocked(ctx, part, dropped, settle)
 		}
 		if err != nil {
@@ -77,7 +77,7 @@ func (c *AgentClient) sendStepsLocked(ctx context.Context, events []profiler.Ste
 		s.hearing.Go(func() { c.hearSteps(stream) })
 	}
 	stream, n := s.open, uint64(len(events))
-	// A plugin that does not read holds Send up; giving up means giving up the stream.
+	// Send blocks if the plugin does not read, and can be cancelled only by cancelling the stream.
 	stop := context.AfterFunc(ctx, stream.cancel)
 	stream.sent.Add(n)
 	err := stream.rpc.Send(&profilerv1.StepsRequest{Events: toSteps(events), Dropped: dropped})
@@ -97,7 +97,7 @@ func (c *AgentClient) sendStepsLocked(ctx context.Context, events []profiler.Ste
 	return stream.failure
 }
 
-// hearSteps settles what the plugin has taken, and when the stream is over the rest.
+// hearSteps settles events as the plugin acknowledges them, and the rest as lost when the stream ends.
 func (c *AgentClient) hearSteps(stream *stepStream) {
 	s := &c.steps
 	var taken uint64
@@ -118,7 +118,7 @@ func (c *AgentClient) hearSteps(stream *stepStream) {
 	}
 	stream.cancel()
 	close(stream.over)
-	// A send that is under way fails now, and takes back what it has counted.
+	// A send in progress now fails, and subtracts the events that it has counted.
 	s.mu.Lock()
 	if s.open == stream {
 		s.open = nil
@@ -130,10 +130,10 @@ func (c *AgentClient) hearSteps(stream *stepStream) {
 	}
 }
 
-// errStepsEnded is how a stream ends that nothing else was wrong with.
+// errStepsEnded is the error of a stream that ended without a failure.
 var errStepsEnded = errors.New("the plugin has ended the stream")
 
-// last gives the stream that is open, and no other will be.
+// last returns the open stream, and prevents new ones from being opened.
 func (s *stepSender) last() *stepStream {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -156,7 +156,7 @@ func (s *stepSender) flush(ctx context.Context) error {
 	return stream.failure
 }
 
-// Close is for a plugin that is gone: the steps that it has not taken are settled as lost.
+// Close settles all unacknowledged steps as lost. It is called after the plugin has exited.
 func (c *AgentClient) Close() {
 	if stream := c.steps.last(); stream != nil {
 		stream.cancel()

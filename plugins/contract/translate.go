@@ -14,8 +14,8 @@ import (
 	profilerv1 "github.com/understudy-ha/understudy/proto/gen/understudy/profiler/v1"
 )
 
-// The translations between the Go types of the border and the wire, but for those of package clusterproto, which others need, too. An int that
-// does not fit is clamped.
+// This file converts between the contract's Go types and protobuf messages. Conversions that other packages need too are in package
+// clusterproto. An int that does not fit is clamped.
 
 type number interface{ ~int | ~int32 | ~int64 }
 
@@ -158,7 +158,7 @@ func fromMirrorConfig(c *cachesyncv1.ConfigureRequest) MirrorConfig {
 	}
 }
 
-// toCommitRequest and fromCommitRequest carry what the host says of a change beside the change itself, too.
+// toCommitRequest and fromCommitRequest convert a change together with the host's flags for it.
 func toCommitRequest(o Op) *cachesyncv1.CommitRequest {
 	r := &cachesyncv1.CommitRequest{Op: &mirrorv1.Op{}, More: o.More}
 	clusterproto.FromOp(&o, r.Op)
@@ -226,5 +226,5 @@ func fromMirrorStatus(s *cachesyncv1.StatusResponse) MirrorStatus {
 	return out
 }
 
-// validText makes text of what a component may have made up, such as a message id.
+// validText replaces invalid UTF-8 in a text that a component has supplied, such as a message id.
 func validText(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }

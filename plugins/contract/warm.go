@@ -9,9 +9,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-// Warm makes the tables by which protobuf reads and writes each message of this contract. Protobuf itself makes them at the first
-// use of a message, 50 us and more for each, and many are used first when a node takes over. It takes some milliseconds, and lets
-// others go first in between. It may be called from any goroutine, and again.
+// Warm makes the tables by which protobuf reads and writes each message of this contract. Protobuf itself makes them at the first use of a
+// message, 50 us and more for each, and many are used first when a node takes over. It takes some milliseconds, and yields between
+// messages. It may be called from any goroutine, and again.
 //
 // It uses only the public API of protobuf. Without it the first file after a takeover came 3 to 40 % later (BenchmarkTakeoverToOutput).
 func Warm() {

@@ -15,13 +15,14 @@ import (
 // oldest is the first version of the servers that the plugin was tried with.
 const oldest = "3.4"
 
-// longHistory is how many revisions an etcd that compacts its history has long begun to forget: three nodes write as many in seven hours.
+// longHistory is a number of revisions after which an etcd with compaction has certainly compacted. Three nodes write that many in seven
+// hours.
 const longHistory = 100_000
 
 // checkTimeout is how long a server may take for its part of a check, so that all of it ends within plugin.start.timeout.
 const checkTimeout = 3 * time.Second
 
-// probeResult is what one of the servers is like, seen over a connection to it alone.
+// probeResult is the state of one server, queried over a connection to that server only.
 type probeResult struct {
 	url string
 	// cluster is the id of its cluster, and revision the number of its writes.
@@ -30,7 +31,7 @@ type probeResult struct {
 	// version and alarms are empty if the user may not ask for them.
 	version string
 	alarms  []string
-	// uncompacted: it has all of its history, which is long.
+	// uncompacted is set if the server has a long history and has never compacted it.
 	uncompacted bool
 	err         error
 }
@@ -100,7 +101,7 @@ func (s *store) probe(ctx context.Context, url string) probeResult {
 	}
 	defer c.close()
 	f := probeResult{url: url}
-	// Any key will do: the question is whether the servers still know the time before the first write.
+	// Read any key at the first revision, to find out whether the history has been compacted.
 	_, past := c.Get(c.requestContext(ctx), s.config.prefix, clientv3.WithRev(1))
 	if past != nil && !errors.Is(past, rpctypes.ErrCompacted) && !errors.Is(past, rpctypes.ErrPermissionDenied) {
 		f.err = s.explain(url, c.user, past)

@@ -25,13 +25,13 @@ import (
 
 // store is a bucket on etcd servers.
 //
-// It asks one server, and goes on to the next when that one fails. The client's library can spread the requests over all servers, but then
-// a frozen server swallows every third request for ten seconds and more, until it is found out. A lease does not last that long.
+// It uses one server, and switches to the next when that one fails. The client's library can spread the requests over all servers, but then
+// a frozen server blocks every third request for ten seconds or more, until it is detected. A lease does not last that long.
 type store struct {
 	config config
 	log    *slog.Logger
 	lost   func()
-	// connecting is held, by its one place, while a connection is made.
+	// connecting is a semaphore of size one, held while a connection is made.
 	connecting chan struct{}
 	// sent and received count requests, and answers and changes.
 	sent, received atomic.Uint64
@@ -40,7 +40,7 @@ type store struct {
 	// current is nil when there is no connection; member is the index of its server, or of the one to try next.
 	current *connection
 	member  int
-	// server is the URL of the last server that answered; unreachable: it does not any more.
+	// server is the URL of the last server that responded. unreachable is set if it no longer does.
 	server      string
 	unreachable bool
 	// refused is why the last login was refused, and until is when to try again.
@@ -211,7 +211,7 @@ func (s *store) request(ctx context.Context, do func(context.Context, *connectio
 	return join(faults)
 }
 
-// join makes one error of those of several servers. That one of them has not answered in time is not the reason for all.
+// join combines the errors of several servers. A timeout of one server is not reported as the cause for all.
 func join(faults []error) error {
 	if len(faults) == 1 {
 		return faults[0]
@@ -253,7 +253,7 @@ func (s *store) explain(url, user string, err error) error {
 	return fmt.Errorf("%s: %w%s", url, err, advice)
 }
 
-// reason takes away what gRPC puts around the reason of a connection that fails.
+// reason strips gRPC's wrapping from the error of a failed connection.
 func reason(text string) string {
 	if _, cause, found := strings.Cut(text, `desc = "transport: `); found {
 		return strings.TrimPrefix(strings.TrimSuffix(cause, `"`), "Error while dialing: ")

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/lease/elector"
 )
 
-// A key's revision is its modification revision: the number that the whole store had with that write. It only grows.
+// A key's revision is its modification revision: the store's revision at the key's last write. It only increases.
 
 func (s *store) Read(ctx context.Context, key string) (value []byte, revision uint64, err error) {
 	err = s.request(ctx, func(ctx context.Context, c *connection) error {

@@ -21,7 +21,7 @@ type config struct {
 // leaseName is what Kubernetes takes as the name of an object and as the value of a label.
 var leaseName = regexp.MustCompile(`^[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?$`)
 
-// configure reports all faults at once, each with its key.
+// configure reports all errors at once, each with its key.
 func configure(v contract.PropertyValues, env func(string) string, account string) (config, error) {
 	c := config{lease: v.String("kubernetes.lease")}
 	var faults []error

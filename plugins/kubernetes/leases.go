@@ -48,7 +48,7 @@ func (l *leases) entryOf(key string, o object) (elector.Entry, error) {
 	return o.entry()
 }
 
-// Read gets a Lease. Without a resourceVersion in the request the answer is what a majority of the server's store knows.
+// Read gets a Lease. Without a resourceVersion in the request the server makes a quorum read.
 func (l *leases) Read(ctx context.Context, key string) (value []byte, revision uint64, err error) {
 	var found object
 	name := nameOf(l.name, key)
@@ -105,7 +105,7 @@ func (l *leases) object(key string, value []byte) (object, error) {
 	o := object{Metadata: metadata{
 		Name: nameOf(l.name, key), Labels: map[string]string{clusterLabel: l.name}, Annotations: map[string]string{keyAnnotation: key, valueAnnotation: string(value)},
 	}}
-	// The Lease of a node says that the node is there, as that of a machine does in kube-node-lease. It is never taken from another one.
+	// A node's Lease only shows that the node is alive, like a machine's Lease in kube-node-lease. No other node ever acquires it.
 	r := lease.Record{Node: l.node.ID, Claim: 1, TTL: uint64(4 * l.node.Beat.Milliseconds())}
 	l.mu.Lock()
 	before := l.role
@@ -190,7 +190,8 @@ func (l *leases) Watch(ctx context.Context, prefix string, quiet time.Duration, 
 	if cause := context.Cause(ctx); cause != nil {
 		return cause
 	}
-	// A refusal is no lost connection. It recurs at each attempt, and a standby that lost the servers so often would never claim the role.
+	// A refusal does not count as a lost connection. It recurs at each attempt, and a standby that kept losing its connection would never
+	// claim the role.
 	if kubeapi.Refused(err) == 0 {
 		l.node.Lost()
 	}

@@ -64,13 +64,13 @@ func (o object) revision() (uint64, error) {
 	return revision, nil
 }
 
-// entry is the object as the election knows it.
+// entry converts the Lease to an entry of the election.
 func (o object) entry() (elector.Entry, error) {
 	revision, err := o.revision()
 	return elector.Entry{Key: o.Metadata.Annotations[keyAnnotation], Value: o.value(), Revision: revision}, err
 }
 
-// value is what the election has written, or what says the same of another program that holds the Lease.
+// value returns the value that the election has written, or an equivalent record if another program holds the Lease.
 func (o object) value() []byte {
 	value := []byte(o.Metadata.Annotations[valueAnnotation])
 	renewed, err := time.Parse(time.RFC3339, o.Metadata.Annotations[renewedAnnotation])

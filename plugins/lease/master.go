@@ -63,7 +63,7 @@ func (m *Machine) hold(now time.Duration) {
 	}
 }
 
-// endTerm ends this node's term for good, if it has one.
+// endTerm ends this node's term permanently, if it has one.
 func (m *Machine) endTerm(reason string) {
 	t := &m.masterState
 	t.ended, t.term, t.until, m.reason = max(t.ended, t.term), 0, 0, reason

@@ -1,6 +1,6 @@
 package lease
 
-// Pause says whether promotions are paused in the whole cluster.
+// Pause records whether promotions are paused in the whole cluster.
 type Pause struct {
 	On bool `json:"on"`
 	// Node is the node on which promotions were paused or resumed.

@@ -20,7 +20,7 @@ const oldest = "2.9"
 // checkTimeout is how long the servers may take for each part of a check, so that all of it ends within plugin.start.timeout.
 const checkTimeout = 3 * time.Second
 
-// probeResult is what one of the servers is like, seen over a connection to it alone.
+// probeResult is the state of one server, queried over a connection to that server only.
 type probeResult struct {
 	// url has no password in it.
 	url string
@@ -35,7 +35,7 @@ type probeResult struct {
 
 // Check implements elector.Checker.
 func (s *server) Check(ctx context.Context) (warnings []string, err error) {
-	// The bucket has to be there before the servers are compared by it.
+	// The bucket must exist before its creation time can be compared between the servers.
 	making, cancel := context.WithTimeout(ctx, checkTimeout)
 	_, _, fault := s.Read(making, "check")
 	cancel()
@@ -134,7 +134,7 @@ func (s *server) replicas(ctx context.Context) (warnings []string) {
 	return warnings
 }
 
-// remedy adds to an error of the servers what to do.
+// remedy adds advice for the operator to a server error.
 func remedy(fault error) error {
 	switch {
 	case errors.Is(fault, jetstream.ErrJetStreamNotEnabled), errors.Is(fault, nats.ErrNoResponders):

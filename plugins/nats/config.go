@@ -18,7 +18,7 @@ type config struct {
 
 var bucketName = regexp.MustCompile(`^[a-zA-Z0-9_-]+$`)
 
-// configure reports all faults at once, each with its key.
+// configure reports all errors at once, each with its key.
 func configure(v contract.PropertyValues) (config, error) {
 	servers, err := connection.Read(v)
 	c := config{connection: servers, bucket: v.String("nats.bucket"), replicas: v.Int("nats.replicas")}

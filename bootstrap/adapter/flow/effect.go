@@ -152,9 +152,9 @@ const (
 	NoteError
 	// NoteProducerFailed: the producer has not taken the message after all retries. Err.
 	NoteProducerFailed
-	// NoteNobodyWaits: the sender of a replayed request is gone. Step.
+	// NoteNobodyWaits reports that the sender of a replayed request is no longer waiting. It uses the field Step.
 	NoteNobodyWaits
-	// NoteFenced: the receiver knows a newer term. Step, Err.
+	// NoteFenced reports that the receiver has seen a newer term. It uses the fields Step and Err.
 	NoteFenced
 	// NoteOnError and NoteOnErrorFailed: an on-error, whose path is Text, has taken the message or has not. Step, Err.
 	NoteOnError

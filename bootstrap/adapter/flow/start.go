@@ -253,7 +253,7 @@ func (m *Message) answerRepeat() {
 	m.await(ReadReceipt{}, answer)
 }
 
-// refuse gives back a delivery that the mirror does not have.
+// refuse returns to its source a delivery that the mirror does not have.
 func (m *Message) refuse(why error) {
 	m.noteFailure(&Failure{Step: m.policy.Consumer, Err: why})
 	m.count(PartReturned, m.parts)

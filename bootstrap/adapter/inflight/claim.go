@@ -82,8 +82,8 @@ func (c *Claim) Release() {
 	})
 }
 
-// Carry says who has the message, and how a drop interrupts the work on it. owner is nil while the message waits for a worker. interrupt
-// may be nil; it is called at once if a drop has come first.
+// Carry records which worker has the message, and how a drop interrupts the work on it. owner is nil while the message waits for a worker.
+// interrupt may be nil; it is called at once if a drop has come first.
 func (c *Claim) Carry(owner Owner, interrupt func()) {
 	c.table.mu.Lock()
 	defer c.table.mu.Unlock()

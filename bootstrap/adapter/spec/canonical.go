@@ -7,7 +7,7 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// Canonical is the same text for nodes that say the same, whatever their lines, styles and comments are.
+// Canonical returns the same text for equivalent YAML nodes, regardless of their lines, styles and comments.
 func Canonical(n *yaml.Node) string {
 	if n == nil {
 		return ""

@@ -13,20 +13,20 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/health"
 )
 
-// Takeover says what becomes of a workflow's messages that were in flight when another node led.
+// Takeover determines what happens to a workflow's messages that were in flight when another node led.
 type Takeover uint8
 
 // The policies of on-takeover.
 const (
-	// TakeoverReplay goes on after the last mirrored step. It is the default.
+	// TakeoverReplay continues after the last mirrored step. It is the default.
 	TakeoverReplay Takeover = iota
-	// TakeoverHold keeps them for an operator.
+	// TakeoverHold holds the messages in flight for an operator.
 	TakeoverHold
 	// TakeoverDrop forgets them.
 	TakeoverDrop
 )
 
-// String gives the word of the adapter file.
+// String returns the value as it is written in the adapter file.
 func (t Takeover) String() string {
 	switch t {
 	case TakeoverReplay:
@@ -39,7 +39,7 @@ func (t Takeover) String() string {
 	return "unknown"
 }
 
-// Acknowledge says when a source is told that its message is safe.
+// Acknowledge determines when a source is acknowledged.
 type Acknowledge uint8
 
 // The words of acknowledge.
@@ -53,7 +53,7 @@ const (
 	AcknowledgeEarly
 )
 
-// String gives the word of the adapter file, "" for the default.
+// String returns the value as it is written in the adapter file, or "" for the default.
 func (a Acknowledge) String() string {
 	switch a {
 	case AcknowledgeLate:
@@ -65,7 +65,7 @@ func (a Acknowledge) String() string {
 	return ""
 }
 
-// Config is an adapter file that has been read and found sound. It does not change.
+// Config is a parsed and validated adapter file. It is immutable.
 type Config struct {
 	// File is the name that Load was given, Digest the SHA-256 of the file's bytes in hex.
 	File, Digest string
@@ -96,8 +96,7 @@ type FailedConfig struct {
 	DefaultBytes bool
 }
 
-// Restart says when a workflow is built anew because its consumer or producer fails, and what happens if that does not
-// help.
+// Restart determines when a workflow is rebuilt because its consumer or producer fails, and what happens if that does not help.
 type Restart struct {
 	// After is how many failures in a row are too many: of a consumer to receive, or of a producer to take a message
 	// that no on-error takes either, after all retries. 0: never.
@@ -108,8 +107,8 @@ type Restart struct {
 	// Max is how many restarts there may be within Window; 0 is any number.
 	Max    int
 	Window time.Duration
-	// GiveUp: a workflow that has used them up is a failure of the adapter (Adapter.Failed), which lets another node
-	// try. Else it stays stopped, and the others go on.
+	// GiveUp makes a workflow that has used up its restarts a failure of the adapter (Adapter.Failed), so that another node takes over.
+	// Otherwise it stays stopped, and the other workflows continue.
 	GiveUp bool
 }
 
@@ -130,13 +129,13 @@ type MetricsConfig struct {
 
 // Retry says how a failed step is tried again before an on-error gets the message.
 type Retry struct {
-	// Max is how often; 0 is never.
+	// Max is the maximum number of retries; 0 disables them.
 	Max int
 	// Explicit says that the file sets retry. Without that, and without an on-error, a step that can still succeed is tried until it
 	// does.
 	Explicit bool
-	// Delay is the first pause; each later one is Factor times as long, up to MaxDelay. Each is up to 50 % longer or shorter by chance,
-	// so that workers and nodes do not keep in step.
+	// Delay is the first pause; each later one is Factor times as long, up to MaxDelay. Each is up to 50 % longer or shorter at random, so
+	// that workers and nodes do not retry in lockstep.
 	Delay, MaxDelay time.Duration
 	Factor          float64
 	// Services: services are tried again, too, not only the producer.
@@ -166,7 +165,7 @@ type WorkflowConfig struct {
 	// MaxTakeovers is how many masters may crash while they have a message, without recording progress of it, before the message is put
 	// on trial. 0 is any number.
 	MaxTakeovers int
-	// Acknowledge says when the source is told that the message is safe.
+	// Acknowledge determines when the source is acknowledged.
 	Acknowledge Acknowledge
 	// History is what is recorded of each message. The business keys are in Consumer.Track.
 	History History
@@ -181,7 +180,7 @@ type WorkflowConfig struct {
 	Consumer ports.Spec
 	Services []ServiceConfig
 	Producer ports.Spec
-	// OnError is asked first, then the channel's, then the adapter's.
+	// OnError applies first; the channel's and then the adapter's are the fallbacks.
 	OnError *ErrorHandler
 }
 

@@ -10,8 +10,8 @@ import (
 // aliases would fill the memory otherwise.
 const maxNodes = 200_000
 
-// expand returns a copy of the tree without aliases, anchors and merge keys, so that any part of it stands
-// for itself, and reports keys that are set twice.
+// expand returns a copy of the tree without aliases, anchors and merge keys, so that every subtree is self-contained, and reports keys that
+// are set twice.
 func (r *reader) expand(root *yaml.Node) *yaml.Node {
 	out, problems := yamltree.Expand(root, maxNodes)
 	for _, p := range problems {

@@ -23,13 +23,13 @@ import (
 const (
 	// maxFileSize is far above what people write, and low enough that reading it takes no time.
 	maxFileSize = 4 << 20
-	// maxFaults is how many faults are listed: more would not be read.
+	// maxFaults limits how many errors are listed.
 	maxFaults = 50
 )
 
-// Load reads an adapter file. The error joins all its faults, each as "file:line: key: what, and what is allowed there". The settings
-// of components are left to Check. Load returns a Config beside an error, too, so that Check can add its faults and all are shown at
-// once. The Config is nil if the file is not YAML at all.
+// Load reads an adapter file. The error joins all its errors, each as "file:line: key: what, and what is allowed there". The settings of
+// components are left to Check. Load returns a Config beside an error, too, so that Check can add its errors and all are shown at once. The
+// Config is nil if the file is not YAML at all.
 func Load(file string) (*Config, error) {
 	f, err := os.Open(file)
 	if err != nil {
@@ -181,8 +181,8 @@ func parseDocument(file string, text []byte) (*yaml.Node, error) {
 	return nil, fmt.Errorf("%s: this is not YAML: %s%s", place, m[2], usualCause(string(text), m[1], m[2]))
 }
 
-// brokenAt returns the line at which the parser has to give up with this error. In the error itself it names the beginning of the block, which
-// may be many lines above. Without that line and those below it, the text has no such fault.
+// brokenAt returns the line that causes a parser error. The error itself names the start of the block, which may be many lines above. The
+// result is the first line whose inclusion makes the error appear.
 func brokenAt(text []byte, fault string) int {
 	lines := bytes.SplitAfter(text, []byte("\n"))
 	return 1 + sort.Search(len(lines)-1, func(i int) bool {

@@ -10,13 +10,13 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// ErrorHandler says what becomes of messages that have failed: one of its words, or the producer that Spec describes.
+// ErrorHandler determines what happens to failed messages: a keyword such as store, or the producer that Spec describes.
 type ErrorHandler struct {
 	// Store: the failed-message store takes them.
 	Store bool
 	// Source: they go back to where they came from, which delivers them again.
 	Source bool
-	// Pass: a part that a service has failed goes on to the next one with its error on it, as in Benthos.
+	// Pass lets a failed part continue to the next service with its error attached, as in Benthos.
 	Pass bool
 	Spec ports.Spec
 	// Services run before the producer. Original says that the first of them, or the producer, gets the message as it was received.
@@ -27,7 +27,7 @@ type ErrorHandler struct {
 // HasProducer reports whether failed messages go to a producer of their own.
 func (h *ErrorHandler) HasProducer() bool { return h != nil && !h.Store && !h.Source && !h.Pass }
 
-// Steps returns the services and the producer; nothing for a word or for nil.
+// Steps returns the services and the producer; nothing for a keyword or for nil.
 func (h *ErrorHandler) Steps() []ports.Spec {
 	if !h.HasProducer() {
 		return nil

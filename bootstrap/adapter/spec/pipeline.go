@@ -51,7 +51,7 @@ func (r *reader) pipeline(v values, at *yaml.Node, path string) (restoreFile fun
 	}
 	sum := sha256.Sum256(text)
 	r.included = append(r.included, hex.EncodeToString(sum[:]))
-	// Benthos replaces variables before it reads the YAML. What looks like one afterwards is meant so.
+	// Benthos replaces variables before it parses the YAML, so anything that still looks like a variable is literal text.
 	replaced, faults := ReplaceVariables(string(text), os.LookupEnv)
 	for _, fault := range faults {
 		r.fault(name, path+".benthos", "%s: %v", file, fault)

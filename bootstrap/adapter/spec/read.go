@@ -22,10 +22,10 @@ const (
 	maxIDLength = 200
 )
 
-// wholeFile is the path of what has no key.
+// wholeFile is the key path for errors that concern no particular key.
 const wholeFile = "the file"
 
-// adapterKeys are what the adapter itself has.
+// adapterKeys are the settings of the adapter itself.
 func adapterKeys() []string {
 	return []string{"id", "resources", "http", "on-error", "failed", "channels", "variables"}
 }
@@ -209,7 +209,7 @@ func (r *reader) component(n *yaml.Node, path string, kind profiler.Kind, place,
 	return spec, v
 }
 
-// stepKeys are settings of a workflow that hold components. No type of a component is called so.
+// stepKeys are settings of a workflow that hold components. No component type has such a name.
 var stepKeys = []string{"consumer", "services", "producer", "on-error"}
 
 // severalTypes reports a component with more than one key that could be its type. Mostly the others are settings that are not indented far
@@ -226,7 +226,7 @@ func (r *reader) severalTypes(types []*yaml.Node, path string, kind profiler.Kin
 	r.fault(types[1], path, "more than one type of %s: %s; want exactly one, beside %s%s", kind, list(names...), list(own...), hint)
 }
 
-// mapping reads a mapping whose keys are all known. nil means that n is none, which has been reported.
+// mapping reads a mapping, and reports unknown keys. If n is not a mapping, it reports that and returns nil.
 func (r *reader) mapping(n *yaml.Node, path string, allowed ...string) values {
 	if n.Kind != yaml.MappingNode {
 		r.fault(n, path, "%s is not allowed; want a mapping with %s", show(n), list(allowed...))
@@ -360,7 +360,7 @@ func (r *reader) word(v values, path, key string, allowed ...string) string {
 	return n.Value
 }
 
-// show names a value in a fault.
+// show formats a value for an error message.
 func show(n *yaml.Node) string {
 	switch {
 	case n.Kind == yaml.MappingNode:

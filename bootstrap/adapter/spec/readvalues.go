@@ -147,7 +147,7 @@ func (r *reader) decimal(v values, path, key string, standard, low, high float64
 	return f
 }
 
-// size reads what ParseSize does.
+// size reads a size in the syntax of ParseSize.
 func (r *reader) size(v values, path, key string, standard int64) int64 {
 	n, ok := v[key]
 	if !ok {

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// variablesSuffix tells a file of variables from an included YAML file, also in a kept version.
+	// variablesSuffix distinguishes a file of variables from an included YAML file, also in a kept version.
 	variablesSuffix = ".properties"
 	// maxVariableSize bounds a value, because variables that use each other twice grow exponentially.
 	maxVariableSize = 1 << 20

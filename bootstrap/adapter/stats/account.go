@@ -8,7 +8,7 @@ import "github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 type Account struct {
 	// Received parts came from the source, were taken over from the previous master, or were sent again from the store by an operator.
 	Received uint64 `json:"received"`
-	// Added parts were made by services, say of a file with many lines. Merged parts were put into other parts by services.
+	// Added parts were made by services, for example from a file with many lines. Merged parts were put into other parts by services.
 	Added  uint64 `json:"added"`
 	Merged uint64 `json:"merged"`
 	// Produced are with the receiver, Filtered were ended by a service.

@@ -105,7 +105,7 @@ func (w *Workflow) Begin() Work {
 	return work
 }
 
-// Observe counts what a note says about the message.
+// Observe updates the counters for a note about the message.
 func (w *Work) Observe(n *flow.Note) { w.failed = w.failed || n.Kind == flow.NoteFailed }
 
 // End is called once. bytes is the size of the message as it is mirrored.
@@ -116,7 +116,7 @@ func (w *Work) End(bytes int) {
 	w.workflow.working.Add(-1)
 }
 
-// Observe counts what a note says.
+// Observe updates the counters for a note.
 func (w *Workflow) Observe(n *flow.Note) {
 	switch n.Kind {
 	case flow.NoteResumed:

@@ -16,7 +16,8 @@ type Pauses struct {
 var (
 	// failurePauses follow a failed message or a failed change of the mirror.
 	failurePauses = Pauses{First: 100 * time.Millisecond, Longest: 30 * time.Second, Factor: 2}
-	// outagePauses are for what is tried until it works. They stay short, because work waits for a server that is back.
+	// outagePauses are the backoff for operations that are retried until they succeed. They stay short, so that work resumes soon after a
+	// server returns.
 	outagePauses = Pauses{First: 100 * time.Millisecond, Longest: 5 * time.Second, Factor: 2}
 )
 

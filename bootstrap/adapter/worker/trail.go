@@ -24,7 +24,7 @@ type trail struct {
 	running ports.Event
 	// given is the number of parts that the running service got.
 	given int
-	// What the outcome of the message does not say.
+	// These flags record facts that the message's outcome does not show.
 	split, reused, held bool
 }
 

@@ -81,7 +81,8 @@ func (t *task) beginTrial(step string) (end func()) {
 		Payload: fmt.Appendf(nil, "one master after the other has ended while it had this message, the last one in step %s: %s", step, flow.PoisonReason),
 	}}
 	marked := false
-	// Without the mark the message continues like any other. If the mirror may not be written any more, the gate says so next.
+	// Without the mark the message continues like any other. If the mirror may not be written any more, the next check of the gate detects
+	// that.
 	_ = l.writer.Write(l.ctx, t.id, "on trial", func(ctx context.Context) error {
 		marked = true
 		_, err := l.term.Mirror.Receive(ctx, mark)

@@ -69,7 +69,7 @@ func (w *worker) triesAgain(failure error, pause time.Duration) {
 	}
 }
 
-// serve is the life of a worker of the pool.
+// serve is the main loop of a worker of the pool.
 func (w *worker) serve() {
 	w.pooled = true
 	for {

@@ -20,14 +20,14 @@ import (
 // Kind is what Benthos calls a kind of component.
 type Kind string
 
-// The kinds that can stand in an adapter file.
+// The kinds that can be used in an adapter file.
 const (
 	KindInput     Kind = "input"
 	KindProcessor Kind = "processor"
 	KindOutput    Kind = "output"
 )
 
-// Names are the types of a kind that can stand in an adapter file.
+// Names are the types of a kind that can be used in an adapter file.
 func (r *Runtime) Names(kind Kind) []string {
 	var names []string
 	r.walk(kind, func(name string, view *service.ConfigView) {
@@ -91,8 +91,8 @@ func fieldNames(view *service.ConfigView) []string {
 	return slices.Compact(names)
 }
 
-// Check reports what is wrong with a resolved component. what names its kind in the faults. names are the types that are suggested when
-// its type is unknown.
+// Check reports what is wrong with a resolved component. what names its kind in the errors. names are the types that are suggested when its
+// type is unknown.
 func (r *Runtime) Check(
 	source document.Source, kind Kind, what, name string, node *yaml.Node, names []string,
 ) []error {
@@ -156,7 +156,7 @@ func (r *Runtime) lintResources() []error {
 	return []error{source.Fault(node.Line, "resources: %v", err)}
 }
 
-// lintFaults gives lints the lines of the file. Benthos reports some twice, and in no order. kind is "" for resources.
+// lintFaults converts lints to errors with the file's line numbers. Benthos reports some twice, and in no order. kind is "" for resources.
 func (r *Runtime) lintFaults(source document.Source, kind Kind, what string, lints []service.Lint, text *document.Text) []error {
 	var found []document.Fault
 	for _, lint := range lints {
@@ -229,8 +229,8 @@ func bloblangFault(text string) string {
 	return strings.TrimRight(first, ": ")
 }
 
-// trimmed returns a copy without spaces at the ends of lines in | blocks: they would be written in quotes, on
-// one line, and the lines of faults in them be lost.
+// trimmed returns a copy without trailing spaces in | blocks. With them, a block would be encoded as one quoted line, and errors in it
+// would lose their line numbers.
 func trimmed(node *yaml.Node) *yaml.Node {
 	result := *node
 	if node.Style&yaml.LiteralStyle != 0 {
@@ -265,13 +265,13 @@ func unserved(node *yaml.Node) (lines []int) {
 	return lines
 }
 
-// What is wrong with components that lose messages, as of Benthos v4.60.0.
+// Explanations for components that can lose messages, as of Benthos v4.60.0.
 const (
-	// Each output counts itself out before the failure of one is looked at, so the last to end may settle the whole with its
-	// own success first: fanOutOutputBroker.
+	// In fanOutOutputBroker each output decrements the pending count before failures are checked, so the last one to finish may acknowledge
+	// the whole message as a success.
 	adviceOnRacing = "fan_out_fail_fast can report success although an output failed, when two of them end at the same " +
 		"moment; use fan_out_sequential_fail_fast, or fan_out, which tries each output until it succeeds"
-	// An input that is closed while it hands a message on forgets it, without a word to the output, which waits for ever.
+	// An input that is closed while it passes a message on drops it without notifying the output, which then waits forever.
 	adviceOnPipes = "inproc can lose a message when one of its two workflows stops; let them have a folder (fs) or a stream " +
 		"(jetstream) between them, or make them one workflow"
 )
@@ -282,7 +282,7 @@ var durations = []string{
 	"max_retry_backoff", "period", "retry_period", "timeout",
 }
 
-// unusable returns the faults of components that can lose a message, or could not be built.
+// unusable returns errors for components that can lose a message, or could not be built.
 func unusable(source document.Source, what string, node *yaml.Node) (faults []error) {
 	for key, value := range within(node) {
 		if slices.Contains(durations, key.Value) && value.Kind == yaml.ScalarNode && value.Value != "" {

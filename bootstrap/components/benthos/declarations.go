@@ -13,11 +13,11 @@ const (
 	isPushed
 	// makesMessages: the input makes its messages, and may never make the same ones again.
 	makesMessages
-	// rereadsSource: the input begins at the top whenever it is opened.
+	// rereadsSource marks an input that starts from the beginning whenever it is opened.
 	rereadsSource
-	// failsOutside: the failures of the processor may lie outside of the message, in a server, a cache or a program.
+	// failsOutside marks a processor that can fail because of a server, a cache or a program, and not only because of the message.
 	failsOutside
-	// handlesFailures: the processor or the output does something with the failures that parts carry.
+	// handlesFailures marks a processor or an output that acts on the errors attached to parts.
 	handlesFailures
 	// answersSender: the processor or the output answers a request.
 	answersSender

@@ -28,7 +28,7 @@ type field struct {
 	Children         []field         `json:"children"`
 }
 
-// Describe returns the types of a kind that can stand in an adapter file. The Kind of the entries is not set.
+// Describe returns the types of a kind that can be used in an adapter file. The Kind of the entries is not set.
 func (r *Runtime) Describe(kind Kind) (entries []catalog.Entry, err error) {
 	originals := map[string]*service.ConfigView{}
 	walkEnvironment(service.GlobalEnvironment(), kind, func(name string, view *service.ConfigView) { originals[name] = view })

@@ -16,9 +16,10 @@ import (
 // An input that is asked to stop drops the message that it is reading or holding (AsyncReader.loop, v4.60.0). So it is stopped while it
 // waits for its source.
 const (
-	// sourceSilence is far longer than a message takes from the source to us, unless it passes processors.
+	// sourceSilence is the idle time after which a source counts as drained. It is far longer than a message takes to arrive, unless it
+	// passes processors.
 	sourceSilence = 20 * time.Millisecond
-	// maxSourceWait bounds the sum of the waits for a source that goes on sending.
+	// maxSourceWait bounds the sum of the waits for a source that keeps sending.
 	maxSourceWait = 250 * time.Millisecond
 	// maxDrain bounds the whole drain, including the time that the workflow takes for the messages.
 	maxDrain = 2 * time.Second

@@ -17,8 +17,8 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// The engine repeats a step only if that can help. Benthos does not say what a failure is about, so this file decides it from the type
-// of the component and from the type or the text of the error.
+// The engine retries a step only if that can help. Benthos does not classify its errors, so this file classifies them by the component's
+// type and the error's type or text.
 
 // declared returns the description of a native or a wrapped component, or the zero value for any other type.
 func (r *Runtime) declared(kind component.Kind, name string) component.Spec {
@@ -40,13 +40,13 @@ func (r *Runtime) isProducer(name string) bool {
 	return r.declared(component.KindProducer, name).Name != ""
 }
 
-// worksOutside reports whether the failures of a type of processor may lie outside of the message.
+// worksOutside reports whether a type of processor can fail for a reason other than the message.
 func (r *Runtime) worksOutside(name string) bool {
 	spec := r.declared(component.KindService, name)
 	return failsOutside.of(name) || spec.Name != "" && !spec.Capabilities.Pure
 }
 
-// reach says whether a failure of a component can lie outside of the message.
+// reach classifies whether a component can fail for a reason other than the message.
 type reach uint8
 
 const (
@@ -83,7 +83,7 @@ func (r *Runtime) outputReach(node *yaml.Node) reach {
 // contentErrorTexts occur in the errors of mappings and interpolations that fail before anything is sent.
 var contentErrorTexts = []string{"failed assignment", "interpolation error", "rejecting due to failed processing"}
 
-// classify marks a failure that lies in the content of the message.
+// classify marks a failure that the message's content has caused.
 func (r reach) classify(err error) error {
 	if err == nil || ports.IsContent(err) || !r.isContentFault(err) {
 		return err
@@ -113,7 +113,7 @@ func isExternal(err error) bool {
 		errors.Is(err, service.ErrKeyNotFound)
 }
 
-// partErrors returns which parts of a batch an output has refused, if the output says so. index was taken from the batch before the
+// partErrors returns which parts of a batch an output has refused, if the output reports that. index was taken from the batch before the
 // write.
 func partErrors(err error, index *service.Indexer, parts int, classify func(error) error) error {
 	batch, is := errors.AsType[*service.BatchError](err)

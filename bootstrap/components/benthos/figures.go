@@ -19,7 +19,7 @@ type Figure struct {
 	// Kind is counter, gauge or timer.
 	Kind   string
 	Labels map[string]string
-	// Value is that of the counter or gauge, or the sum of the timer in seconds; Count is how many times are in that.
+	// Value is that of the counter or gauge, or the sum of the timer in seconds; Count is the timer's number of samples.
 	Value float64
 	Count uint64
 }

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 )
 
-// Files are the files that components see whose relative paths begin at dir.
+// Files returns the file system for components, with relative paths resolved against dir.
 func Files(dir string) fs.FS { return files{dir: dir} }
 
 // files is the file system that Benthos components see: relative paths begin at dir. It has the methods that

@@ -18,14 +18,14 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
-// Gatherer puts the messages of a workflow into batches by the batching policy of its output, and gives the batches to a Producer
-// without that policy. Benthos's own batching cannot be used: it does not say when it has taken a message, and sends the rest only when
-// it closes.
+// Gatherer puts the messages of a workflow into batches by the batching policy of its output, and gives the batches to a Producer without
+// that policy. Benthos's own batching cannot be used: it does not report when it has taken a message, and sends the rest only when it
+// closes.
 type Gatherer struct {
 	ports.Producer
 	path string
-	// trigger says when a batch is full or due. It has no processors, so that it can be emptied when a message is taken out. batcher runs
-	// the policy's processors over a batch.
+	// trigger determines when a batch is full or due. It has no processors, so that it can be emptied when a message is taken out. batcher
+	// runs the policy's processors over a batch.
 	trigger, batcher *service.Batcher
 	release          func(context.Context) error
 	// most is how many messages the workflow lets wait. Without a period they are a full batch, since no more can come.
@@ -52,7 +52,7 @@ func (w *gathered) isGivenUp() bool { return w.ctx.Err() != nil }
 
 var _ ports.Connector = (*Gatherer)(nil)
 
-// maxGathered bounds how many messages wait for each other if the policy does not say.
+// maxGathered bounds how many messages wait for each other if the policy sets no count.
 const maxGathered = 1024
 
 // Batching returns the batching policy of an output, and the output without it. policy is nil if the output has none, or has other keys
@@ -268,8 +268,8 @@ func placesIn(made service.MessageBatch, given int) (places []int, kept bool) {
 	return places, !slices.Contains(places, -1)
 }
 
-// send produces a batch, and repeats the parts that the receiver lacks as the workflow says. It does so here, because messages that
-// came again by themselves would come in any order.
+// send produces a batch, and retries the undelivered parts by the workflow's policy. Retrying here keeps the order; messages that were
+// retried individually could arrive in any order.
 func (g *Gatherer) send(ctx context.Context, batch service.MessageBatch) error {
 	if g.left {
 		return ports.ErrNotSent

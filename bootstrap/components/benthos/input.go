@@ -54,7 +54,7 @@ func NewConsumer(runtime *Runtime, path string, node *yaml.Node) (*Consumer, err
 	return c, err
 }
 
-// Open builds the input, which goes on to connect by itself.
+// Open builds the input, which then connects in the background.
 func (c *Consumer) Open(context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -136,7 +136,7 @@ func (c *Consumer) reportLoss(givenBack int, cutOff bool) {
 	}
 }
 
-// stopDelay is far longer than an input takes to notice that it has to stop.
+// stopDelay is a generous bound on the time that an input needs to react to a stop.
 const stopDelay = 10 * time.Millisecond
 
 // giveBack returns to the source what an input has read ahead, until end is called, which returns the number of parts.

@@ -17,7 +17,7 @@ const componentsPath = sectionInput + "." + plugin + "." + componentsField
 // the adapter. It drops the lines of the rest of the stream.
 type logHandler struct {
 	next slog.Handler
-	// own is where the component stands in the stream; key and name are the field that it has in our log.
+	// own is the component's path in the stream. key and name are the field that identifies it in the node's log.
 	own, key, name string
 	path           string
 	recent         *recentLines // nil for the lines of a log component, which are the user's

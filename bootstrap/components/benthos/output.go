@@ -48,7 +48,7 @@ func NewProducer(runtime *Runtime, path string, node *yaml.Node) (*Producer, err
 	return &Producer{runtime: runtime, path: path, config: d, traits: runtime.outputTraits(node)}, err
 }
 
-// Construct builds the outputs with idleUntilWrite in a resolved node, and returns their faults. Otherwise these would show only when the
+// Construct builds the outputs with idleUntilWrite in a resolved node, and returns their errors. Otherwise these would show only when the
 // node leads.
 func (r *Runtime) Construct(path string, node *yaml.Node) (faults []error) {
 	for key, value := range document.Pairs(node) {
@@ -73,7 +73,7 @@ func (r *Runtime) Construct(path string, node *yaml.Node) (faults []error) {
 	return faults
 }
 
-// Open builds the output, which goes on to connect by itself.
+// Open builds the output, which then connects in the background.
 func (p *Producer) Open(context.Context) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -111,7 +111,7 @@ func (p *Producer) Produce(ctx context.Context, batch ports.Batch) error {
 	return fmt.Errorf("%s: produce: %w", p.path, err)
 }
 
-// write hands a batch to the output, unless an earlier attempt has done so, and says which parts of it have failed.
+// write hands a batch to the output, unless an earlier attempt has done so, and reports which parts have failed.
 func (p *Producer) write(ctx context.Context, output *stream, batch ports.Batch) error {
 	if p.traits.drops && batch.Parts() > dropSlice {
 		return dropInSlices(ctx, output, batch)
@@ -198,7 +198,7 @@ func (p *Producer) begin(ctx context.Context, output *stream, batch ports.Batch)
 	if p.traits.repacks {
 		messages = message.Repacked(messages) //nolint:contextcheck // parts have contexts of their own
 	}
-	// A switch, a split or a batching makes other batches, in which a part would get another number, and so another key.
+	// A switch, a split or a batching regroups the parts. Record each part's position, so that its idempotency key does not change.
 	messages = message.Placed(messages) //nolint:contextcheck // as above
 	if len(messages) > 1 {
 		w.index = messages.Index()

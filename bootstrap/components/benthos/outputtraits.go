@@ -9,14 +9,14 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
-// outputTraits are what the configuration of an output says about its writes.
+// outputTraits are the properties of an output's writes, derived from its configuration.
 type outputTraits struct {
 	writes message.Writes
 	reach  reach
 	// withdrawable says that nothing of a message has been sent as long as the output has no connection, see withdraw.go.
 	withdrawable bool
-	// failsWhole says that its errors for single parts say nothing of the other parts. Of outputs in turn, those after the failed one have
-	// no part; and the failure of an archive is reported for its first part only.
+	// failsWhole means that an error for one part does not imply that the other parts were delivered. In a sequential broker the outputs
+	// after the failed one get no parts, and an archive reports a failure only for its first part.
 	failsWhole bool
 	// stopsOnCancel says that it ends a write when the produce is cancelled, and reports which parts the receiver has.
 	stopsOnCancel bool
@@ -35,7 +35,7 @@ func (r *Runtime) outputTraits(node *yaml.Node) outputTraits {
 	}
 }
 
-// receiptUse returns the most that the outputs inside of an output may do with receipts.
+// receiptUse returns the highest ReceiptUse that is safe for the outputs nested in an output.
 func (r *Runtime) receiptUse(node *yaml.Node) message.ReceiptUse {
 	switch {
 	case !r.Has(node, "broker") && !r.Has(node, "switch") && !r.Has(node, "retry"):
@@ -97,7 +97,7 @@ func (r *Runtime) stopsOnCancel(node *yaml.Node) bool {
 // isSequential reports whether an output gives a message to several outputs, one after the other, and stops at the first failure.
 func isSequential(node *yaml.Node) bool { return hasValue(node, "fan_out_sequential_fail_fast") }
 
-// hasValue reports whether a text stands anywhere in a node.
+// hasValue reports whether a text occurs anywhere in a node.
 func hasValue(node *yaml.Node, text string) bool {
 	return node.Value == text || slices.ContainsFunc(node.Content, func(child *yaml.Node) bool { return hasValue(child, text) })
 }

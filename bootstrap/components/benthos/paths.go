@@ -17,7 +17,7 @@ type Path struct {
 	Address, TLS string
 }
 
-// defaultPaths are what http_server components are served at if they do not say.
+// defaultPaths are the default paths of http_server components.
 var defaultPaths = map[Kind]string{KindInput: "/post", KindOutput: "/get"}
 
 // Paths returns the paths of the http_server components in a resolved node, except those with a server of their own. The default paths

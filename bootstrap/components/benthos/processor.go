@@ -54,8 +54,7 @@ func NewService(runtime *Runtime, path string, node *yaml.Node) (*Service, error
 	}, nil
 }
 
-// Process runs the processor. An error means that ctx has ended; a failure of the processor itself sits on the
-// batches that come back.
+// Process runs the processor. An error means that ctx has ended; the processor's own failures are attached to the returned batches.
 func (s *Service) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch, error) {
 	own, err := message.Own(batch)
 	if err != nil {

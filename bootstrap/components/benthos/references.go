@@ -12,8 +12,8 @@ import (
 )
 
 // Benthos looks for the resources that a component names when it builds the component, which for inputs and outputs is when the node is
-// promoted. Resources that name each other in a circle overflow its stack, which ends the process. So both faults are looked for in the
-// file.
+// promoted. Resources that name each other in a circle overflow its stack, which ends the process. So this file checks the configuration
+// for both errors.
 
 // resourceKinds are the keys of the lists of resources.
 var resourceKinds = []string{kindCache, kindRateLimit, kindProcessor, kindInput, kindOutput}
@@ -28,7 +28,7 @@ const (
 	kindComponent = ""
 )
 
-// resource is a resource as it stands in the file.
+// resource is the definition of a resource in the file.
 type resource struct {
 	kind, label string
 	node        *yaml.Node
@@ -88,7 +88,7 @@ func (r *Runtime) withResources(node *yaml.Node) []*yaml.Node {
 	return nodes
 }
 
-// references finds the names of resources in a component. in is the key that node stands below.
+// references finds the names of resources in a component. in is the parent key of node.
 func references(node *yaml.Node, in string) []reference {
 	var found []reference
 	for key, value := range document.Pairs(node) {

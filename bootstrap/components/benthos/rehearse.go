@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 )
 
-// Benthos finds many faults of an input or an output only when it builds it: a scanner's pattern, the algorithm of a processor inside, a
+// Benthos finds many errors of an input or an output only when it builds it: a scanner's pattern, the algorithm of a processor inside, a
 // switch with one case. But what it has built reads or connects at once, which a check must not do. So a check runs an inert copy: the same
 // brokers, processors and scanners around inputs that have nothing and outputs that drop.
 
@@ -27,7 +27,7 @@ func (r *Runtime) Rehearse(ctx context.Context, kind Kind, path string, node *ya
 	return s.stop(ctx, closeTimeout)
 }
 
-// wrappers are the inputs and outputs that only have others inside, each with the key under which those stand; "" is directly.
+// wrappers are the inputs and outputs that only contain others, each with the key of its children; "" means that they are its direct value.
 var wrappers = map[Kind]map[string]string{
 	KindInput:  {"broker": "inputs", "sequence": "inputs", "read_until": "input", "batched": "child"},
 	KindOutput: {"broker": "outputs", "switch": "output", "retry": "output", "drop_on": "output", "fallback": "", "reject_errored": ""},
@@ -80,7 +80,7 @@ func (r *Runtime) inertBelow(kind Kind, key string, node *yaml.Node) *yaml.Node 
 	return &result
 }
 
-// inertLeaf returns type and options of what takes the place of a component without others inside.
+// inertLeaf returns the type and the options of the inert replacement for a component that has no children.
 func (r *Runtime) inertLeaf(kind Kind, name, options *yaml.Node) []*yaml.Node {
 	paths := func(names ...*yaml.Node) []*yaml.Node {
 		return []*yaml.Node{scalar("paths"), {Kind: yaml.SequenceNode, Content: names}}

@@ -45,17 +45,17 @@ type Config struct {
 	Logger *slog.Logger
 	// Dir is where relative paths begin; "" is the working directory.
 	Dir string
-	// Mux has the paths of inputs and outputs without an address of their own. Served says that the adapter has a shared server for
-	// them; without one such a component is a fault.
+	// Mux has the paths of inputs and outputs without an address of their own. Served means that the adapter has a shared server for them;
+	// without one such a component is an error.
 	Mux    *httpserver.Mux
 	Served bool
 	// Native are registered services that run as processors; see package native.
 	Native []component.Definition
 	// Wrapped describes the registered components that Extend adds, under their names in Benthos.
 	Wrapped []component.Spec
-	// Registry has the types that can stand only by themselves. It may be nil.
+	// Registry has the types that cannot be nested in Benthos components. It may be nil.
 	Registry *component.Registry
-	// Extend puts components of ours in the place of Benthos's, wherever a file has them; relative paths begin in files. nil: none.
+	// Extend, if not nil, replaces some Benthos components with this project's. Relative paths are resolved through files.
 	Extend func(environment *service.Environment, files fs.FS) error
 }
 
@@ -128,7 +128,7 @@ func (r *Runtime) Processor(path string, node *yaml.Node) (processor *service.Ow
 	return processor, r.useLocked(), nil
 }
 
-// construct builds an output as a check, and returns its fault.
+// construct builds an output as a check, and returns its error.
 func (r *Runtime) construct(path string, node *yaml.Node) error {
 	r.shared.mu.Lock()
 	defer r.shared.mu.Unlock()
@@ -142,7 +142,7 @@ func build[T any](r *Runtime, path string, node *yaml.Node, from func(*service.P
 	if err := r.hostLocked(); err != nil {
 		return component, err
 	}
-	// The field's value is the parsed configuration's own map, not a copy: a test holds Benthos to that.
+	// The field's value is the parsed configuration's own map, not a copy. A test verifies that Benthos keeps this behaviour.
 	field, err := r.host.parsed.FieldAny(componentsField)
 	if err != nil {
 		return component, err
@@ -155,8 +155,7 @@ func build[T any](r *Runtime, path string, node *yaml.Node, from func(*service.P
 	return component, nil
 }
 
-// prepareLocked makes the resources that a component needs. The first call also makes all eager resources, so that their faults show
-// early.
+// prepareLocked makes the resources that a component needs. The first call also makes all eager resources, so that their errors show early.
 func (r *Runtime) prepareLocked(needs []resource) error {
 	if r.shared.ended {
 		return errClosed
@@ -252,8 +251,8 @@ func (r *Runtime) open(path string, d *streamConfig) (*stream, error) {
 	return s, nil
 }
 
-// Close says that r makes no more components. Those that it has made must be closed, or belong to a file that has taken its place. The
-// resources are closed with the last Runtime. Safe twice, and without a component ever built.
+// Close stops r from building more components. Those that it has built must be closed, or belong to the file that has replaced it. The
+// resources are closed with the last Runtime. Close may be called twice, and before any component was built.
 func (r *Runtime) Close(ctx context.Context) error {
 	l := r.shared
 	l.mu.Lock()

@@ -35,12 +35,12 @@ type stream struct {
 	leave context.CancelFunc
 	// lastActivity is when a message of the user's input was last read or settled, in Unix nanoseconds.
 	lastActivity atomic.Int64
-	// forced is set if the stream did not end by itself when it was stopped.
+	// forced is set if the stream did not stop gracefully in time.
 	forced atomic.Bool
 	// ended is closed when the stream has ended.
 	ended chan struct{}
 
-	// started is closed when all components have been made; fault is what was wrong then.
+	// started is closed when all components have been made; fault is the error of building them, if any.
 	started chan struct{}
 	fault   error
 	mu      sync.Mutex
@@ -112,7 +112,7 @@ func instantiate(in *service.Resources, at resourceKey) error {
 	return nil
 }
 
-// readyPath is where a stream of Benthos says whether its components are connected. It registers that when all of them have been made.
+// readyPath is where a stream of Benthos reports whether its components are connected. It registers that when all of them have been made.
 const readyPath = "/ready"
 
 // HandleFunc registers a path while the components are being made, and ignores later calls. An http_server registers its path again
@@ -179,7 +179,8 @@ func (a *responseBuffer) Write(text []byte) (int, error) {
 // without a connection never closes by itself, and workflows close one after the other.
 const closeTimeout = 250 * time.Millisecond
 
-// stop lets the stream end by itself within timeout, and then ends it at once. An error says that it had not ended when ctx did.
+// stop waits up to timeout for the stream to finish gracefully, and then aborts it. An error means that it was still running when ctx
+// ended.
 func (s *stream) stop(ctx context.Context, timeout time.Duration) error {
 	s.awaitQuiet()
 	polite, done := context.WithTimeout(ctx, timeout)
@@ -287,5 +288,5 @@ func (e feed) ReadBatch(ctx context.Context) (service.MessageBatch, service.AckF
 	}
 }
 
-// Close has nothing to close.
+// Close does nothing.
 func (feed) Close(context.Context) error { return nil }

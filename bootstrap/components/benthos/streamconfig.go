@@ -34,7 +34,7 @@ type streamConfig struct {
 	servesReady bool
 }
 
-// streamConfig reads the configuration of a stream with a component in a section, say its input.
+// streamConfig reads the configuration of a stream with a component in a section, such as its input.
 func (r *Runtime) streamConfig(section string, node *yaml.Node, needs []resource, log *logHandler) (*streamConfig, error) {
 	d := &streamConfig{runtime: r, section: section, line: node.Line, needs: needs}
 	node = r.guarded(section, node)

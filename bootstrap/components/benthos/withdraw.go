@@ -13,7 +13,8 @@ import (
 // An output such as socket takes a message, and waits with it for its receiver. When the workflow stops, the next master can do that
 // waiting, provided that this output has not sent the message and never will.
 
-// isWithdrawable reports whether an output is known to do so, and is not inside of another output.
+// isWithdrawable reports whether an output is known to hold a message unsent while it has no connection, and is not nested in another
+// output.
 func isWithdrawable(node *yaml.Node) bool {
 	return node.Kind == yaml.MappingNode && len(node.Content) == 2 && holdsUntilConnected.of(node.Content[0].Value)
 }

@@ -25,7 +25,7 @@ type Entry struct {
 
 // Types of options beside those of the public API.
 const (
-	// TypeAny is that of the API. Here it also stands for what is not described further.
+	// TypeAny is the API's type of that name. Here it also stands for options without a more precise description.
 	TypeAny                   = component.TypeAny
 	TypeNumber component.Type = "number"
 	// TypeInput, TypeProcessor and TypeOutput are components inside one that runs in Benthos. With an "s" they are lists.

@@ -50,7 +50,7 @@ func lookUp(name string) (encoding.Encoding, error) {
 // Decoder turns texts into UTF-8. It is safe for concurrent use.
 type Decoder struct {
 	name string
-	// fixed is nil for Auto. fallback is what a text is in if it does not say, and is no UTF-8; nil: such a text is an error.
+	// fixed is nil for Auto. fallback is the encoding of a text that declares none and is not UTF-8; if it is nil, such a text is an error.
 	fixed, fallback encoding.Encoding
 	fallbackName    string
 }

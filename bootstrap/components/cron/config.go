@@ -20,7 +20,7 @@ import (
 type Config struct {
 	// Path is the component's place in the adapter.
 	Path string
-	// Schedule says when; Text is how it stands in the file, with the time zone.
+	// Schedule determines the ticks. Text is the schedule as written in the file, with the time zone.
 	Schedule cron.Schedule
 	Text     string
 	// Content is the content of each message; "" is a JSON text with the times.
@@ -68,7 +68,7 @@ func readConfig(options *component.Config, env component.Env) Config {
 // parser takes seconds as an optional first field.
 var parser = cron.NewParser(cron.SecondOptional | cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor)
 
-// year is the seventh field of Quartz, when it says nothing.
+// year matches Quartz's seventh field when it places no restriction.
 var year = regexp.MustCompile(`\s+\*$`)
 
 // numberedDay is a last field that has weekdays as numbers. What follows a / is a step.

@@ -17,7 +17,7 @@ const lateness = time.Second
 // longestSleep bounds the wait for a tick, after which the clock is looked at again: it may have been set.
 const longestSleep = time.Minute
 
-// errNotOpen is returned by what is used before Open or after Close.
+// errNotOpen is returned when a component is used before Open or after Close.
 var errNotOpen = errors.New("not open")
 
 // clock is the time of day alone. Without Round a clock that was set meanwhile would compare as if it had gone on.

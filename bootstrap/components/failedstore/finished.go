@@ -15,17 +15,17 @@ import (
 	"github.com/understudy-ha/understudy/internal/durable"
 )
 
-// A message that failed on this node can come to its end on another one: that node leads by now, and an operator has the message tried again or
-// drops it there. The copy in this store must go then, or an operator would find it here when this node leads again, and send it a second time.
+// A message that failed on this node can be finished on another one, where an operator retries or drops it. The copy in this store must
+// then be removed, or an operator would find it here when this node leads again, and send it a second time.
 //
-// The rule: a copy is removed only if the mirror proves that the message came to its end. A message that the mirror does not know stays: it may be
-// the only copy, because the mirror never took it, or because all nodes were restarted and the mirror is kept in memory.
+// The rule: a copy is removed only if the mirror proves that the message was finished. A message that the mirror does not know stays: it
+// may be the only copy, because the mirror never took it, or because all nodes were restarted and the mirror is kept in memory.
 //
-// The proof is good for messages that ended long ago, too, while this node was away. For that the store remembers, in heldFile, which of its
-// messages the mirror had and at which position of its log. If the log of today contains that position and the mirror does not have the
-// message any more, it was finished.
+// The proof also works for messages that were finished long ago, while this node was down. For that the store remembers, in heldFile, which
+// of its messages the mirror had and at which position of its log. If the log of today contains that position and the mirror does not have
+// the message any more, it was finished.
 
-// heldFile lies between the folders of the messages. No message has a name that begins with a dot.
+// heldFile is stored beside the folders of the messages. No message has a name that begins with a dot.
 const heldFile = ".held.json"
 
 // heldMessages is the content of heldFile.
@@ -38,10 +38,10 @@ type heldMessages struct {
 	Messages []string `json:"messages"`
 }
 
-// Mirror says which messages have come to their end and which are held now; before is what it returned as held the last time.
+// Mirror reports which messages are finished and which are held now. before is the held list from the previous call.
 type Mirror func(ctx context.Context, ids []string, before cluster.HeldMessages) (finished []string, held cluster.HeldMessages, err error)
 
-// RemoveFinished removes the messages that, as the mirror proves, have come to their end, and returns their ids.
+// RemoveFinished removes the messages that the mirror proves to be finished, and returns their ids.
 func (s *Store) RemoveFinished(ctx context.Context, mirror Mirror) (removed []string, err error) {
 	s.comparing.Lock()
 	defer s.comparing.Unlock()
@@ -101,8 +101,8 @@ func (s *Store) isPutSince(id string) bool {
 	return s.putSince[id]
 }
 
-// noteHeld remembers what the mirror holds now. The file is written when that has changed, and once in each term: an earlier position may lie on
-// a log that was given up. A mirror that holds nothing may just have been started, and not have met the others yet.
+// noteHeld saves which messages the mirror holds now. It writes the file when that has changed, and once per term, because an earlier
+// position may belong to a discarded log. An empty mirror may just have started, and not be synchronised yet.
 func (s *Store) noteHeld(held cluster.HeldMessages) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -128,8 +128,8 @@ func (s *Store) writeHeldLocked(held cluster.HeldMessages) error {
 	return nil
 }
 
-// notePutLocked is called before a message is written. A new one is another message than an earlier one with the same id, whose end proves
-// nothing.
+// notePutLocked is called before a message is written. The end of an earlier message with the same id must not count as proof that the new
+// one is finished.
 func (s *Store) notePutLocked(id string, isNew bool) error {
 	if s.putSince != nil {
 		s.putSince[id] = true

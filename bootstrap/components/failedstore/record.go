@@ -56,9 +56,9 @@ type record struct {
 	Receipt string `json:"receipt,omitempty"`
 	// Batches has the number of parts of each batch.
 	Batches []int `json:"batches"`
-	// Forms are those of the payload.
+	// Forms is the format version of the payload.
 	Forms uint32 `json:"forms,omitempty"`
-	// Parts has what of a part the properties file cannot hold.
+	// Parts has the data of each part that the properties file cannot hold.
 	Parts []partRecord `json:"parts"`
 }
 
@@ -68,7 +68,8 @@ type partRecord struct {
 	Meta   []metaRecord `json:"meta,omitempty"`
 	// Types are those of values in the content, see the payload.
 	Types []byte `json:"types,omitempty"`
-	// Text: the content was UTF-8 without a byte order mark, and is to be so again, whatever an editor saves it in.
+	// Text is set if the content was UTF-8 without a byte order mark. It is converted back to that, whatever encoding an editor saves it
+	// in.
 	Text bool `json:"text,omitempty"`
 	// Place and Places are those of the payload.
 	Place  uint32 `json:"place,omitempty"`
@@ -136,7 +137,7 @@ func (r *record) failed(size int64) ports.Failed {
 	}
 }
 
-// status gives the files that change when the message fails again.
+// status returns the files that change when the message fails again.
 func (r *record) status() ([]file, error) {
 	text, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
@@ -147,7 +148,7 @@ func (r *record) status() ([]file, error) {
 	return []file{{errorFile, []byte(reason)}, {recordFile, append(text, '\n')}}, nil
 }
 
-// files takes a message apart.
+// files converts a message to the files of its folder.
 func files(f ports.Failed) ([]file, error) {
 	var payload mirrorv1.Payload
 	if err := proto.Unmarshal(f.Payload, &payload); err != nil {
@@ -177,7 +178,7 @@ func files(f ports.Failed) ([]file, error) {
 	return append(out, status...), err
 }
 
-// sources are the metadata in which consumers of files say which file it was.
+// sources are the metadata keys in which file consumers record the source file.
 var sources = []string{"fs_path", "path"}
 
 func sourceOf(meta []*mirrorv1.PayloadMeta) string {
@@ -191,7 +192,7 @@ func sourceOf(meta []*mirrorv1.PayloadMeta) string {
 
 func isText(content []byte) bool { return utf8.Valid(content) && charset.Describe(content) == "" }
 
-// edited is a text that an operator may have saved in the encoding of an editor, as UTF-8.
+// edited converts a text to UTF-8 from whatever encoding an operator's editor has saved it in.
 func edited(content []byte) ([]byte, error) {
 	if isText(content) {
 		return content, nil
@@ -261,7 +262,7 @@ func parseProperties(text []byte) (map[string]string, error) {
 	return p.Map(), nil
 }
 
-// part puts a part together again.
+// part rebuilds a part from its stored files.
 func (p *partRecord) part(content, text []byte) (*mirrorv1.PayloadPart, error) {
 	values, err := parseProperties(text)
 	if err != nil {

@@ -24,7 +24,7 @@ func ForID(id string) string {
 	return Hash(id)
 }
 
-// drawn are ids that consumers and the engine make: hashes and UUIDs, with what is added for messages that were split.
+// drawn matches generated message ids: hashes and UUIDs, with the suffixes of split messages.
 var drawn = regexp.MustCompile(`^(?:[0-9a-f]{32}|[0-9a-f]{64}|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})(?:[#!][0-9.#!]*)?$`)
 
 // PartSeparator stands between the id of a message and the number of one of its parts. After an id that a sender has chosen it begins

@@ -124,7 +124,7 @@ func (d *Disposal) Finish(ctx context.Context, file Finished) error {
 	return nil
 }
 
-// moveToOwnName moves a file to a name with its id in it. What has that name already is left over from an interrupted move.
+// moveToOwnName moves a file to a name that contains its id. An existing file of that name is left over from an interrupted move.
 func (d *Disposal) moveToOwnName(ctx context.Context, file Entry, name string) error {
 	err := d.mover.move(ctx, file, name, false, true)
 	if !errors.Is(err, fs.ErrExist) {

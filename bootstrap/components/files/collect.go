@@ -179,7 +179,8 @@ func (c *collector) add(ctx context.Context, records []collected, own *ticket) e
 	return c.flushWhile(ctx, term, full)
 }
 
-// flushWhile retries as the workflow says. That happens here, because messages that came again by themselves would come in any order.
+// flushWhile retries by the workflow's policy. Retrying here keeps the order; messages that were retried individually could arrive in any
+// order.
 func (c *collector) flushWhile(ctx context.Context, term component.Term, due func() bool) error {
 	for tries := 0; due(); {
 		err := c.flush(ctx, term)

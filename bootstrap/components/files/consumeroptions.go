@@ -43,7 +43,7 @@ type ConsumerConfig struct {
 
 // Handling says how a file is read, and what happens to it afterwards. With the zero value it is one message, and is deleted.
 type Handling struct {
-	// Marker is the suffix of the file that says that a file is complete, or "".
+	// Marker is the suffix of the marker that signals a complete file, or "".
 	Marker string
 	// Keep leaves files where they are, and remembers them.
 	Keep    bool

@@ -31,12 +31,11 @@ var ErrFenced = fmt.Errorf("%w, which has written to this folder", component.Err
 
 // fence lets only the highest term that a folder has seen put files into it.
 //
-// Each producer writes its files in a staging folder of its own, whose name has the term, and renames them into
-// the output folder. A higher term makes its staging folder first, and then takes those of lower terms away: from
-// that instant the rename of an old master fails, even if it was asleep just before it, because the path that it
-// renames from is gone, and never comes back. So there is no lock that a sleeping process could hold. Two terms
-// that arrive at the same time both make their folder before they look for others, so at least one of them sees
-// both, and the lower gives way. The folders stay: they are how the folder remembers its highest term.
+// Each producer writes its files in a staging folder of its own, whose name has the term, and renames them into the output folder. A higher
+// term makes its staging folder first, and then takes those of lower terms away: from that instant the rename of an old master fails, even
+// if it was frozen just before it, because the path that it renames from is gone, and never comes back. So there is no lock that a frozen
+// process could hold. Two terms that arrive at the same time both make their folder before they look for others, so at least one of them
+// sees both, and the lower gives way. The folders stay: they are how the folder remembers its highest term.
 //
 // It is safe for concurrent use.
 type fence struct {

@@ -36,7 +36,7 @@ type Pattern struct {
 	glob   string
 	regexp *regexp.Regexp
 	path   bool
-	// instead is the text that this was understood from; "" if it says so itself.
+	// instead is the original text if this pattern was inferred from it; "" if the pattern was written as such.
 	instead string
 }
 
@@ -78,7 +78,7 @@ var quotes = strings.NewReplacer("“", "", "”", "", "„", "", "«", "", "»"
 // javaRegexp is in expressions that Interlok's file filters take, and in no sensible pattern for names.
 var javaRegexp = regexp.MustCompile(`^\.[*+]|^\^|\$$|\\[.dwsDWS]|\.\+`)
 
-// meantPatterns are what a text plainly means if it is not what it says: "*.xml, *.json", ".*\.xml", or a pattern in typographic quotes.
+// meantPatterns returns the patterns that a common mistake evidently means: "*.xml, *.json", ".*\.xml", or a pattern in typographic quotes.
 func meantPatterns(text string) []string {
 	plain := strings.TrimSpace(quotes.Replace(text))
 	if strings.HasPrefix(plain, regexpPrefix) {
@@ -104,7 +104,7 @@ func meantPatterns(text string) []string {
 	return nil
 }
 
-// Advice says how patterns that were not written as such were understood; "" if there are none.
+// Advice describes how mistyped patterns were interpreted; "" if there are none.
 func (f Filter) Advice() string {
 	for _, p := range slices.Concat(f.Include, f.Exclude) {
 		if p.instead != "" {

@@ -47,8 +47,8 @@ func (p *publisher) put(ctx context.Context, term component.Term, name string, c
 	})
 }
 
-// fenced calls use with the staging folder of a term. If that is gone, a higher term has taken it away, which the second attempt detects,
-// or an operator has, and it is made again.
+// fenced calls use with the staging folder of a term. If the folder is missing, a second attempt either detects that a higher term has
+// removed it, or recreates it after an operator has.
 func (p *publisher) fenced(ctx context.Context, term component.Term, use func(staging string) error) error {
 	for attempt := 0; ; attempt++ {
 		staging, err := p.fence.enter(ctx, term)

@@ -50,7 +50,7 @@ type Copier interface {
 	Copy(ctx context.Context, from Entry, to string) error
 }
 
-// Features says what a server can do.
+// Features describes a server's capabilities.
 type Features struct {
 	// Folders: folders exist on their own and must be created. In an object store they are only prefixes.
 	Folders bool

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// metaCharset says which encoding a text was in.
+// metaCharset is the metadata key for a text's original encoding.
 const metaCharset = "charset"
 
 // Components returns the definition of the service charset.

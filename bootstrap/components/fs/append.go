@@ -13,8 +13,8 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// appendTo writes to the end of a file. What could not be written whole is taken back, as long as this process lives. An old master is
-// kept out by a look at its staging folder just before; a master that is frozen between the look and the write is not.
+// appendTo appends to a file. A partial write is undone, unless the process crashes. Checking the staging folder just before the write
+// fences an old master, except one that freezes between the check and the write.
 func (p *Producer) appendTo(ctx context.Context, part *component.Message, name, staging string) error {
 	p.appending.Lock()
 	defer p.appending.Unlock()
@@ -55,8 +55,7 @@ func (p *Producer) appendTo(ctx context.Context, part *component.Message, name, 
 	return nil
 }
 
-// torn reports whether a file, which is open for appending, does not end with a separator. What it cannot find out it takes for
-// whole.
+// torn reports whether a file that is open for appending lacks a final separator. It returns false if it cannot tell.
 func torn(appending *os.File, path, separator string) bool {
 	info, err := appending.Stat()
 	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 || separator == "" {

@@ -22,7 +22,7 @@ func (s *scan) listWaiting(ctx context.Context, visit func(string, func() time.T
 		}
 		for _, entry := range entries {
 			name := originalName(entry)
-			// Of the claimed files, those count whose message has failed here.
+			// A claimed file counts as backlog only if its message has failed on this node.
 			if config.hides(name) || !config.Filter.Matches(name) || isClaimed(entry) && s.known(entry).state != paused {
 				continue
 			}

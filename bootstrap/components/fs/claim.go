@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// claimSuffix ends the names of claimed files: of those that are in work, or were when their node ended.
+// claimSuffix is the suffix of claimed files: those being processed, and those that a crashed node has left.
 const claimSuffix = files.ClaimSuffix
 
 // markSize is the length of the mark in the name of a claimed file.
@@ -33,9 +33,9 @@ func originalName(entry string) string {
 	return dir + base
 }
 
-// claimedName is the name that a file gets when it is claimed. number has 12 hexadecimal digits that no file had before. The mark goes
-// where the filter still takes the name, so that a node of an older build, which compares the name with the mark in it, takes the file
-// up. A name without room for a mark gets none; nor does a name that the filter leaves no place for, while such nodes are there.
+// claimedName returns the name of a file once it is claimed. number is a unique tag of 12 hexadecimal digits. It is placed so that the
+// filter still matches, because older versions apply the filter to the tagged name when they recover the file. A name that is too long gets
+// no tag. Nor does a name where no position matches the filter, while the cluster has such older nodes.
 func claimedName(name, number string, filter *files.Filter, forms component.Format) string {
 	dir, base := filepath.Split(name)
 	if len(base)+markSize+len(claimSuffix) > files.MaxName {

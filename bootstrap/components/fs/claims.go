@@ -2,8 +2,8 @@ package fs
 
 import "sync"
 
-// Claims are the claimed files that consumers of one process have, so that none of them takes a file of another for one of a
-// dead process. They know all open consumers, too. A nil Claims knows of none. It is safe for concurrent use.
+// Claims records the files that this process's consumers have claimed, so that none of them mistakes another's file for one left by a dead
+// process. It also lists the open consumers. A nil Claims is empty. It is safe for concurrent use.
 type Claims struct {
 	mu        sync.Mutex
 	owners    map[string]*scan   // guarded by mu; by the path of the claimed file
@@ -11,12 +11,12 @@ type Claims struct {
 	consumers map[*scan]struct{} // guarded by mu
 }
 
-// NewClaims returns an empty one.
+// NewClaims returns an empty Claims.
 func NewClaims() *Claims {
 	return &Claims{owners: map[string]*scan{}, released: map[string]*scan{}, consumers: map[*scan]struct{}{}}
 }
 
-// open notes a consumer, close forgets it and lets its files go.
+// open registers a consumer; close removes it and releases its files.
 func (c *Claims) open(consumer *scan) {
 	if c == nil {
 		return
@@ -45,7 +45,7 @@ func (c *Claims) close(consumer *scan) {
 	}
 }
 
-// take is false if another consumer has the file.
+// take assigns a file to a consumer, and returns false if another consumer has it.
 func (c *Claims) take(path string, consumer *scan) bool {
 	if c == nil {
 		return true
@@ -73,7 +73,7 @@ func (c *Claims) release(path string, consumer *scan) {
 	}
 }
 
-// forget is for a file that has gone.
+// forget removes a file that no longer exists.
 func (c *Claims) forget(path string, consumer *scan) {
 	if c == nil {
 		return

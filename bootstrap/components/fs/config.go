@@ -17,8 +17,7 @@ type ConsumerConfig struct {
 	MaxMirrored int64
 	// Directory is absolute.
 	Directory string
-	// Closed: where the system knows which files are open for writing, that counts in place of Quiet: a file is claimed when its writer
-	// has closed it.
+	// Closed replaces Quiet where the system can report open files: a file is claimed when its writer has closed it.
 	Closed bool
 	// TooLarge is where larger files are moved, an absolute path on the same file system; "" leaves them.
 	TooLarge string
@@ -93,7 +92,7 @@ type ProducerConfig struct {
 	Sync bool
 	// Separator is written after each message that is appended.
 	Separator string
-	// Permissions and FolderPermissions are those of what is made; 0 leaves them to the system (umask).
+	// Permissions and FolderPermissions are the modes of new files and folders; 0 leaves them to the umask.
 	Permissions, FolderPermissions fs.FileMode
 }
 

@@ -16,7 +16,7 @@ type Consumer struct {
 
 	mu   sync.Mutex
 	open *opened // guarded by mu; nil when not open
-	// rescanned is the last scan's, or a channel that is never closed.
+	// rescanned is the channel of the last scan, or one that is never closed.
 	rescanned <-chan struct{} // guarded by mu
 }
 
@@ -137,7 +137,7 @@ func (o *opened) close(ctx context.Context) error {
 	return scan.watch.close()
 }
 
-// Unconnected returns why the folder cannot be listed, nil if it can: its share may be away.
+// Unconnected returns why the folder cannot be listed, nil if it can: its network share may be unreachable.
 func (c *Consumer) Unconnected() error {
 	open := c.opened()
 	if open == nil {

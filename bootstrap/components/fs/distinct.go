@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// distinguish gives a claimed file a time of its own within the second in which it was last changed, and reports whether it has one. The message
-// id follows from that time, so that the file is a message of its own without a mark in its name. The owner of a file may do that, and
-// root. Not for a file with further links: they have the same time, and may be in work.
+// distinguish gives a claimed file a unique modification time within the same second, and reports whether it succeeded. The message id is
+// derived from that time, so the name needs no tag. Only the file's owner and root may set the time. It is not done for a file with other
+// hard links, which share the time and may be in flight.
 func distinguish(path string, found info) (distinct bool) {
 	stat, err := os.Lstat(path)
 	if err != nil || links(stat) != 1 {

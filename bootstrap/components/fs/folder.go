@@ -15,9 +15,9 @@
 //
 //	orders.csv  ->  orders_wip5f0c9a7d21be.csv.wip
 //
-// A build of 0.1.0 compares the name without .wip with its filter. That is why the number stands inside of the name, see claimedName:
-// such a build takes the file up under the same id. If the mirror does not have the message yet, its fs_name has the number in it.
-// Where the filter has room for no number, there is none as long as such a build is in the cluster.
+// A build of 0.1.0 compares the name without .wip with its filter. That is why the number stands inside of the name, see claimedName: such
+// a build recovers the file under the same id. If the mirror does not have the message yet, its fs_name has the number in it. Where the
+// filter has room for no number, there is none as long as such a build is in the cluster.
 //
 // A file stays claimed until its message is done or stored, also when it fails, and over a stop. The next consumer of the folder recovers
 // the claimed files first. Older builds claim orders.csv as orders.csv.wip, and give it its name back when they stop. So an unclaimed file is
@@ -49,7 +49,8 @@ func ensure(dir string, create bool) error {
 	return Usable(dir, false)
 }
 
-// Usable returns what keeps a folder from being worked in, and changes nothing. With create it may be missing, if it can be made.
+// Usable returns the reason why a folder cannot be used, or nil, and changes nothing. With create, a missing folder is fine if it can be
+// created.
 func Usable(dir string, create bool) error {
 	info, err := os.Stat(dir)
 	switch {
@@ -84,8 +85,8 @@ func absolute(base, path string) (string, error) {
 	return filepath.Abs(path)
 }
 
-// renameLinking is renameNew where the system has no such call. A hard link fails if the new name is taken; where there are no links
-// either, the look and the rename are two steps, and another process may come in between.
+// renameLinking implements renameNew without a system call for it, by a hard link, which fails if the new name exists. Without hard links
+// it checks and then renames, so another process can interfere.
 func renameLinking(from, to string) error {
 	err := os.Link(from, to)
 	if err == nil {

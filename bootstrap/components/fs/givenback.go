@@ -26,8 +26,8 @@ func (s *scan) inherit(entry string) {
 	}
 }
 
-// keepsID reports whether an unclaimed file has to be claimed under the id that it has as it lies there, because an earlier master has
-// begun or finished its message under that id.
+// keepsID reports whether an unclaimed file must keep its current id when it is claimed, because an earlier master has begun or finished
+// its message under that id.
 func (s *scan) keepsID(ctx context.Context, entry string, found info) (bool, error) {
 	id := s.config.MessageID(found.messageID(s.path(entry)), found.size)
 	if s.host.InFlight(id) {

@@ -15,7 +15,7 @@ type identity struct {
 	modified, born int64
 }
 
-// info is what a look at a file brings.
+// info is the result of a stat of a file.
 type info struct {
 	identity
 	mode fs.FileMode

@@ -25,7 +25,7 @@ func (l *leftovers) note(s *scan, entry string) {
 	}
 }
 
-// report is called at the end of a pass. It speaks once, and again when there are ten times as many.
+// report logs the files that no filter selects, at the end of a pass: once, and again when there are ten times as many.
 func (l *leftovers) report(s *scan) {
 	count, example := l.count, l.example
 	l.count, l.example = 0, ""

@@ -34,7 +34,7 @@ var consumerSpec = component.Spec{
 		{Name: "watch", Type: component.TypeBool, Default: "true", Doc: "Use the system's notifications, so that new files do not wait for the poll. Network file systems send none."},
 		{Name: "shared", Type: component.TypeBool, Default: "true", Doc: "The other nodes see the same folder. With `false` the next master does not look there for " +
 			"messages in flight, but continues them from the mirror at once."},
-		// The default is far above what a master that has lost its lease may still do.
+		// The default is far longer than a master can keep acting after it has lost its lease.
 		{Name: "orphan-after", Type: component.TypeDuration, Default: "1m", Doc: "A claimed file that appears later is recovered when it has been unchanged for this long; " +
 			"with `0` only when the folder is opened. If other programs consume the folder too, make it longer than any message takes."},
 		{Name: "fsync", Type: component.TypeBool, Default: "false", Doc: "Make each claim durable before the message is delivered; see [traps](#traps)."},

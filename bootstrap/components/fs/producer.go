@@ -76,8 +76,7 @@ func (p *Producer) Produce(ctx context.Context, parts []*component.Message) erro
 	return p.shared.Produce(ctx, parts)
 }
 
-// note writes the line of a file into the journal. The file is there; to fail the message would have it treated as if
-// it were not.
+// note writes a file's line to the journal. An error does not fail the message, because the file has already been written.
 func (p *Producer) note(part *component.Message, name string) {
 	path := filepath.FromSlash(name)
 	if err := p.journal.record(part, path); err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// state is what is the matter with a file that is not simply waiting to be claimed.
+// state is the reason why a file is not simply waiting to be claimed.
 type state uint8
 
 const (
@@ -30,7 +30,7 @@ const (
 // file is what the scan remembers of a file. It is forgotten when the file has gone.
 type file struct {
 	state state
-	// seen is how it looked when it was last found settling or refused, or was delivered; since when.
+	// seen is the file's identity when it was last found settling or refused, or was delivered; since is the time of that.
 	seen  info
 	since time.Time
 	// until is when a pause ends, or a settling file is looked at again, after pause; failures is how often it failed in a row.
@@ -41,7 +41,7 @@ type file struct {
 	finishing *files.Finished
 	// loggedReason is the reason for its waiting that was logged.
 	loggedReason string
-	// pass is the last one that it was in.
+	// pass is the last scan in which the file was seen.
 	pass uint64
 }
 
@@ -51,7 +51,7 @@ type file struct {
 type scan struct {
 	config    ConsumerConfig
 	rescanned chan struct{}
-	// watch is nil if nobody tells of new files.
+	// watch is nil if there are no file system notifications.
 	watch *watch
 	// disposal is nil for a scan that only lists.
 	disposal *files.Disposal
@@ -70,7 +70,7 @@ type scan struct {
 	queue  []string // entries of this pass that were not looked at
 	worked bool     // this pass had something to deliver
 	due    time.Time
-	// subTrouble is what the listing of sub-folders failed with; strangers are claimed files of nobody in this process.
+	// subTrouble is the error of listing the subfolders. strangers are claimed files that belong to no consumer of this process.
 	subTrouble map[string]string
 	strangers  map[string]stranger
 	leftovers  leftovers
@@ -116,7 +116,8 @@ func (s *scan) next(ctx context.Context) (*component.Delivery, error) {
 				s.report(s.readOn())
 				continue
 			}
-			// This process may have stood still since the engine asked. The next master would wait OrphanAfter for a file that is claimed now.
+			// This process may have been frozen since the engine checked the gate. A file that is claimed now would make the next master
+			// wait for OrphanAfter.
 			if err := component.HostFrom(ctx).Leads(); err != nil {
 				return nil, err
 			}
@@ -137,7 +138,7 @@ func (s *scan) next(ctx context.Context) (*component.Delivery, error) {
 	}
 }
 
-// report keeps how the last listing went, and logs what is new about that.
+// report records the result of the last listing, and logs it if it has changed.
 func (s *scan) report(err error) {
 	s.mu.Lock()
 	known := s.trouble
@@ -224,7 +225,7 @@ func (s *scan) readOn() error {
 	return nil
 }
 
-// sort tells claimed files that are ours from those that nobody has claimed.
+// sort separates this consumer's claimed files from unclaimed ones.
 func (s *scan) sort(entries []string) (claimed, free []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -273,9 +274,8 @@ func (s *scan) end() {
 	s.doneLocked("")
 }
 
-// takeUpLocked makes a claimed file ours if it was left by a process that is no more: every file that lies there when the consumer is
-// opened, and later a file that has not changed for long. It can still come then: from a master whose last step was to claim it, just
-// after the first pass of the next one.
+// takeUpLocked recovers a claimed file that a dead process has left. That applies to every claimed file present when the consumer opens,
+// and later to one that has long been unchanged: an old master may claim a file just after the next master's first scan.
 func (s *scan) takeUpLocked(entry string) bool {
 	path := s.path(entry)
 	switch _, first := s.waiting[""]; {
@@ -296,7 +296,7 @@ func (s *scan) takeUpLocked(entry string) bool {
 	return true
 }
 
-// abandonedLocked reports whether nobody has touched a claimed file for OrphanAfter.
+// abandonedLocked reports whether a claimed file has been unchanged for OrphanAfter.
 func (s *scan) abandonedLocked(entry string) bool {
 	found, err := look(s.path(entry))
 	if err != nil {
@@ -381,14 +381,14 @@ func (s *scan) pauseLocked(f *file) {
 	}
 }
 
-// ownLocked notes a claimed file of ours.
+// ownLocked records that this consumer has claimed a file.
 func (s *scan) ownLocked(entry string, f *file) {
 	f.pass = s.pass
 	s.files[entry] = f
 	s.claimed[originalName(entry)]++
 }
 
-// forget is for a file that has gone.
+// forget removes the state of a file that no longer exists.
 func (s *scan) forget(entry string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -407,7 +407,7 @@ func (s *scan) forgetLocked(entry string) {
 	s.doneLocked(entry)
 }
 
-// done notes that rescanned need not wait for a file, if it ever did.
+// done records that rescanned no longer has to wait for a file.
 func (s *scan) done(entry string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

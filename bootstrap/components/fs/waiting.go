@@ -39,7 +39,7 @@ func (b *Inbox) Stranded() []string {
 			stranded = append(stranded, entry)
 		}
 	}
-	// The consumer leaves a file alone while it is being written. One file that has been finished for long enough proves the point.
+	// The consumer skips files that are still being written, so at least one must have been complete for long enough.
 	if !slices.ContainsFunc(stranded, func(entry string) bool {
 		found, err := look(b.scan.path(entry))
 		return err == nil && time.Since(time.Unix(0, found.modified)).Abs() >= max(config.Quiet, config.MinAge)+config.Poll

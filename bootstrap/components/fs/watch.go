@@ -30,7 +30,7 @@ type Watcher struct {
 type watch struct {
 	log     *slog.Logger
 	watcher *Watcher
-	// changed has room for one: that something has changed.
+	// changed is a channel of capacity one that signals a change.
 	changed chan struct{}
 	// failed has the folders that cannot be watched, "" for those that are too many; only used by the goroutine that lists.
 	failed map[string]bool
@@ -38,7 +38,7 @@ type watch struct {
 	closed bool
 }
 
-// newWatch returns nil, and says why, if the system has no more watches to give: the poll is enough. watcher may be nil.
+// newWatch logs the reason and returns nil if the system is out of watches; polling is then used. watcher may be nil.
 func newWatch(watcher *Watcher, log *slog.Logger) *watch {
 	if watcher == nil {
 		watcher = &Watcher{}

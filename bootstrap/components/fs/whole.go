@@ -19,7 +19,7 @@ const (
 	// firstLook is when a file that is being written is looked at again; each later look comes after twice the time, up to lastLook.
 	firstLook = 5 * time.Millisecond
 	lastLook  = 200 * time.Millisecond
-	// restOfEmpty is how long an empty file that nobody writes to has to rest: it may just have been made, and be opened next.
+	// restOfEmpty is how long an empty file without a writer must be unchanged. It may just have been created, and be opened next.
 	restOfEmpty = 200 * time.Millisecond
 )
 
@@ -45,8 +45,8 @@ func (s *scan) complete(ctx context.Context, entry string, known file, found inf
 	return false
 }
 
-// whole reports whether the writer of a file has closed it, or, where nobody knows that, whether it has not changed for the quiet
-// interval, as far as this scan has seen.
+// whole reports whether the writer of a file has closed it, or, where the system cannot report that, whether it has not changed for the
+// quiet interval, as far as this scan has seen.
 func (s *scan) whole(entry string, known file, found info) bool {
 	if s.config.Quiet == 0 || known.state == paused && known.seen == found { // was whole before, and is as it was then
 		return true

@@ -21,7 +21,7 @@ func findWriter(path string) writer {
 	_, err = unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_RDLCK)
 	switch {
 	case err == nil:
-		// Not left to the close: a process that is just being started may have a copy.
+		// Release the lease explicitly: a child process that is being started may hold a copy of the descriptor.
 		_, _ = unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_UNLCK)
 		return writerGone
 	case errors.Is(err, unix.EAGAIN):

@@ -222,8 +222,8 @@ func (u *upload) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// verify compares the size after an upload: the server cannot tell a connection that something in between has closed from the end of the
-// file. A file that has been collected already, or that the account may not look at, passes.
+// verify compares the size after an upload: the server cannot distinguish a connection that something in between has closed from the end of
+// the file. A file that has been collected already, or that the account may not look at, passes.
 func (c *session) verify(name string, want int64) error {
 	got, found, err := c.size(name)
 	if found && got != want {

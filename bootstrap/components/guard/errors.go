@@ -14,7 +14,7 @@ func contentError(reason error) error { return &ports.ContentError{Err: reason} 
 // isAboutEncoding reports whether an error is about text that is not UTF-8. It reads the text, because Benthos does not always wrap errors.
 func isAboutEncoding(err error) bool { return strings.Contains(err.Error(), charset.Remedy) }
 
-// otherPartError is the failure of a sound part whose result would depend on a refused one.
+// otherPartError is the failure of a valid part whose result would depend on a refused one.
 type otherPartError struct {
 	number int
 	reason error

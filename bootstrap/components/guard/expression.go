@@ -15,7 +15,7 @@ import (
 // expression is a Bloblang mapping of a component.
 type expression struct {
 	text string
-	// reads says that "this" is the part. mutates says that "root" begins as the parsed part.
+	// reads is set if "this" is the part. mutates is set if "root" begins as the parsed part.
 	reads, mutates bool
 
 	once sync.Once

@@ -42,7 +42,7 @@ func NewRewriter(environment *service.Environment, files fs.FS) (*Rewriter, erro
 	return r, errors.Join(environment.RegisterBatchProcessor(pluginName, spec, r.newProcessor), registerScanners(environment))
 }
 
-// position is where a component stands; it becomes a part of the component's guard.
+// position is a component's position in the configuration, which its guard needs.
 type position struct{ afterInput, beforeOutput bool }
 
 // Processor guards the processors inside of a processor, but not that one: its caller uses ForProcessor.

@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
-// rounding says which numbers a processor converts to float64, including those that it only passes on.
+// rounding describes which numbers a processor converts to float64, including those that it only passes on.
 type rounding uint8
 
 const (

@@ -11,9 +11,9 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 )
 
-// traits say how a component treats content. They are read from its configuration, and do not include the processors inside of it.
+// traits describe how a component treats content. They are read from its configuration, and do not include the processors inside of it.
 type traits struct {
-	// readsText and readsJSON say that the component reads all content in that way.
+	// readsText and readsJSON are set if the component reads all content as text or as JSON, respectively.
 	readsText, readsJSON bool
 	// expressions may or may not parse the content.
 	expressions []*expression
@@ -161,11 +161,10 @@ func option(node *yaml.Node, name string) *yaml.Node {
 	return nil
 }
 
-// userKeyed are the options whose keys the user chooses, so that a key inside says nothing about its value.
+// userKeyed are the options whose keys the user chooses, so that a key inside does not identify its value.
 var userKeyed = []string{"headers", "fields", "metadata", "labels", "env", "tags", "extra_headers", "init_values", "pattern_definitions", "claims", "endpoint_params", "parameters"}
 
-// children yields the values inside of the value of a key, each with the key that says what it is. That of an element is the key of its
-// list.
+// children yields the values inside of the value of a key, each with its own key. A list element has the key of its list.
 func children(key string, node *yaml.Node) func(yield func(string, *yaml.Node) bool) {
 	return func(yield func(string, *yaml.Node) bool) {
 		for i, child := range node.Content {

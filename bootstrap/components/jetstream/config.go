@@ -10,11 +10,11 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// StreamConfig says which stream a component works with.
+// StreamConfig specifies which stream a component works with.
 type StreamConfig struct {
 	// Name is the stream's.
 	Name string
-	// Create makes the stream if it is missing, from the rest.
+	// Create creates the stream if it is missing, with the following settings.
 	Create bool
 	// Subjects, Storage, Retention and Replicas are what it is made with. Replicas 0 is one.
 	Subjects  []string
@@ -66,7 +66,7 @@ type ProducerConfig struct {
 	// DuplicateWindow is for how long the stream has to recognise a repeat. 0: it need not, and the producer is
 	// not idempotent.
 	DuplicateWindow time.Duration
-	// Fence is a subject of the stream that remembers the newest term; "" keeps no old master out.
+	// Fence is the subject that stores the newest term. If it is empty, old masters are not fenced.
 	Fence string
 	// Timeout bounds one produce, the waiting for a connection included.
 	Timeout time.Duration

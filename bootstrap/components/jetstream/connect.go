@@ -68,8 +68,7 @@ func readConnection(options *component.Config, env component.Env) ConnectionConf
 	return config
 }
 
-// checkConnection looks at everything that can be known without a server, so that a standby with a missing file
-// says so before it is needed.
+// checkConnection validates everything that needs no server, so that a standby reports a missing file before a takeover.
 func checkConnection(options *component.Config, config ConnectionConfig) {
 	ways := 0
 	for _, way := range []string{config.CredentialsFile, config.NKeyFile, config.Token, config.User} {
@@ -147,8 +146,8 @@ func urlFault(text string) string {
 	return ""
 }
 
-// connection is a connection to NATS that comes back by itself. What it was asked while it was away is not sent later:
-// an old master must not speak when it is reconnected.
+// connection is a NATS connection that reconnects automatically. Requests made while it is down are not buffered, so that an old master
+// does not send them after a reconnect.
 type connection struct {
 	config ConnectionConfig
 	// current is replaced when the library has closed it.
@@ -169,13 +168,13 @@ type connection struct {
 	last error
 }
 
-// errDisconnected is why a question was given up.
+// errDisconnected is the error of a request that was aborted because the connection was lost.
 var errDisconnected = errors.New("the connection was lost")
 
 // firstPatience is how long each component waits for its first connection: others start after it, and a server that is there answers sooner.
 const firstPatience = time.Second
 
-// dial begins to connect, and waits for a moment; no connection by then is no error, unless the server has turned us away.
+// dial starts connecting, and waits briefly. It is not an error if there is no connection by then, unless the server has refused it.
 func dial(ctx context.Context, config ConnectionConfig) (*connection, error) { //nolint:contextcheck // the connection outlives ctx
 	c := &connection{config: config, log: config.Logger, changed: make(chan struct{})}
 	c.up, c.drop = context.WithCancel(context.Background())
@@ -223,7 +222,7 @@ func (c *connection) firstAnswer(ctx context.Context) error {
 	}
 }
 
-// note takes down a change of the connection.
+// note records a change of the connection's state.
 func (c *connection) note(err error, connected bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -252,9 +251,9 @@ func (c *connection) options() ([]nats.Option, error) {
 			}
 			return wait.NextBackOff()
 		}),
-		// Credentials can be put right on the server while we wait.
+		// Keep retrying, because the credentials may be corrected on the server.
 		nats.IgnoreAuthErrorAbort(),
-		// Nothing is kept back for later.
+		// Disable the reconnect buffer, so that nothing is sent late.
 		nats.ReconnectBufSize(-1),
 		nats.PingInterval(10 * time.Second),
 		nats.ConnectHandler(func(*nats.Conn) { c.note(nil, true) }),
@@ -319,7 +318,7 @@ func (c *connection) where() string { return where(c.config.URLs) }
 
 func where(urls []string) string { return redact.URL(strings.Join(urls, ",")) }
 
-// wrap reports where an error comes from.
+// wrap adds the component's location to an error.
 func (c *connection) wrap(doing string, err error) error {
 	return fmt.Errorf("%s: %s: %s: %w", c.config.Path, c.where(), doing, err)
 }

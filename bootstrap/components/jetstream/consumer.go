@@ -29,8 +29,8 @@ func newConsumer(options *component.Config, env component.Env) (*Consumer, error
 	return &Consumer{config: config}, nil
 }
 
-// Open connects and begins to fetch. It fails if the servers say that it cannot work; if there are none to be reached,
-// it goes on trying.
+// Open connects and starts fetching. It fails if the servers reject the configuration. If they are unreachable, it keeps trying in the
+// background.
 func (c *Consumer) Open(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -57,7 +57,7 @@ func (c *Consumer) Open(ctx context.Context) error {
 	return nil
 }
 
-// Receive waits for the next message. An error says that there is none to be had just now, and why.
+// Receive waits for the next message. An error explains why none can be received at the moment.
 func (c *Consumer) Receive(ctx context.Context) (*component.Delivery, error) {
 	c.mu.Lock()
 	p := c.open
@@ -89,7 +89,7 @@ func (c *Consumer) Close(ctx context.Context) error {
 	return nil
 }
 
-// wrap reports where an error comes from.
+// wrap adds the component's location to an error.
 func (p *puller) wrap(doing string, err error) error {
 	if errors.Is(err, component.ErrEndOfInput) {
 		return err

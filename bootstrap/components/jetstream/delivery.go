@@ -13,14 +13,14 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// delivery hands a message over. From here on the engine bounds how many there are.
+// delivery converts a fetched message for the engine, which limits the number in flight from then on.
 func (p *puller) delivery(h *unsettled) *component.Delivery {
 	p.free(1)
 	part := component.NewMessage(h.msg.Data())
 	setMetadata(part, h.msg.Headers())
 	part.Metadata["jetstream_subject"] = h.msg.Subject()
 	id, redelivered := "", true
-	// A message of JetStream has these, or it would not have come here.
+	// Every JetStream message has this metadata.
 	if meta, err := h.msg.Metadata(); err == nil {
 		id = p.messageID(meta, h.msg.Headers().Get(jetstream.MsgIDHeader))
 		redelivered = meta.NumDelivered > 1
@@ -33,7 +33,7 @@ func (p *puller) delivery(h *unsettled) *component.Delivery {
 	return &component.Delivery{
 		ID:    id,
 		Parts: []*component.Message{part},
-		// On the master the mirror knows better whether a redelivered message was sent.
+		// On the master, the mirror records more precisely whether a redelivered message was sent, so only nodes: all uses this flag.
 		Redelivered: redelivered && p.config.AllNodes,
 		Settle: func(ctx context.Context, failure error) (err error) {
 			h.once.Do(func() { err = p.settle(ctx, h, failure) })

@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// dialer bounds what nats.go waits for a server that does not answer, and holds a lock meanwhile that everything else needs.
+// dialer limits how long nats.go waits for an unresponsive server, because nats.go holds its connection lock meanwhile.
 type dialer struct {
 	// first is for nats.Connect, which tries all servers in turn. life ends when the connection is to be closed.
 	first, life context.Context
 	timeout     time.Duration
-	// patient: nats.Connect has returned, and others do not wait any more.
+	// patient is set once nats.Connect has returned, so that no caller is blocked by a slow dial.
 	patient atomic.Bool
 	// waits: a server has not greeted yet.
 	waits atomic.Bool
@@ -41,7 +41,7 @@ func (d *dialer) Dial(network, address string) (net.Conn, error) {
 type greeting struct {
 	net.Conn
 	dialer *dialer
-	// until is when the server has to have greeted; zero: nats.go says it.
+	// until is the deadline for the server's greeting. If it is zero, nats.go's own deadline applies.
 	until time.Time
 	spare func() bool
 }

@@ -23,11 +23,10 @@ const codeSequencePending jetstream.ErrorCode = 10164
 
 // fence lets only the newest term that a stream has seen publish to it.
 //
-// The last message of the fence's subject is the newest term. A master puts its own there, on the condition that the
-// last message is still the one it has read (Nats-Expected-Last-Subject-Sequence), and then publishes each message on the
-// condition that its own term is still the last one there (and Nats-Expected-Last-Subject-Sequence-Subject). The
-// server checks the condition as it stores the message, so there is no instant between looking and writing in which
-// an old master could have slept. This is what NATS's key-value buckets call a compare with the revision.
+// The last message of the fence's subject is the newest term. A master puts its own there, on the condition that the last message is still
+// the one it has read (Nats-Expected-Last-Subject-Sequence), and then publishes each message on the condition that its own term is still
+// the last one there (and Nats-Expected-Last-Subject-Sequence-Subject). The server checks the condition as it stores the message, so an old
+// master cannot freeze between the check and the write. This is what NATS's key-value buckets call a compare with the revision.
 //
 // A stream with limits may have removed the newest term. So a node that has put a term there asks whether it still leads before it relies
 // on that: an older master that wakes up finds the fence empty, and is stopped by its own gate.
@@ -64,7 +63,7 @@ func evicts(found *jetstream.StreamConfig) string {
 	return strings.Join(limits, ", ")
 }
 
-// ages reports whether half of what the stream allows has passed since the term was put there, so that it is time to do so again.
+// ages reports whether the term's message is approaching a retention limit of the stream, so that the term must be published again.
 func (f *fence) ages(found *jetstream.StreamConfig) bool {
 	old := found.Discard == jetstream.DiscardOld
 	return found.MaxAge > 0 && time.Since(f.put) >= found.MaxAge/2 ||

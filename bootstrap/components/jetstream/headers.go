@@ -10,18 +10,18 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// The headers of a produced message that are ours.
+// The headers that Understudy adds to a produced message.
 const (
 	HeaderMessageID         = "Understudy-Message-Id"
 	HeaderTerm              = "Understudy-Term"
 	HeaderPossibleDuplicate = "Understudy-Possible-Duplicate"
 )
 
-// reserved are the beginnings of headers that metadata cannot set: some of NATS's are orders to the server (Nats-Rollup
-// deletes what came before), and ours must be true.
+// reserved are the header prefixes that metadata cannot set. Some NATS headers are commands to the server (Nats-Rollup deletes earlier
+// messages), and Understudy's must not be forged.
 var reserved = []string{"nats-", "understudy-"}
 
-// engine is the metadata that has headers of its own, or is none of the receiver's business.
+// engine lists the engine's metadata keys that are not copied to headers: they have dedicated headers, or are internal.
 var engine = map[string]bool{
 	component.MetaMessageID: true, component.MetaTerm: true, component.MetaPossibleDuplicate: true,
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// errNotOpen is returned by what is used before Open or after Close.
+// errNotOpen is returned when a component is used before Open or after Close.
 var errNotOpen = errors.New("not open")
 
 // errAlreadyOpen is returned by a second Open.
@@ -45,21 +45,20 @@ func (c *connection) bindStream(ctx context.Context, config StreamConfig, window
 	return stream, nil
 }
 
-// final reports whether an error is an answer that will be the same if the question is asked again: what it is about has to be put right
-// by an operator.
+// final reports whether an error is permanent, so that an operator has to fix its cause.
 func final(err error) bool {
 	if err == nil {
 		return false
 	}
 	var answer *jetstream.APIError
 	if errors.As(err, &answer) {
-		// 503 is a cluster without a leader just now, and the like.
+		// A status such as 503, for a cluster without a leader, is temporary.
 		return answer.Code >= 400 && answer.Code < 500
 	}
 	return errors.As(err, new(*unfitError)) || errors.Is(err, nats.ErrPermissionViolation)
 }
 
-// unfitError says that something is there, but not as it is needed.
+// unfitError means that a stream or consumer exists, but has an unsuitable configuration.
 type unfitError struct{ what string }
 
 // Error reports what.

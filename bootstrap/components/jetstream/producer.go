@@ -34,7 +34,7 @@ type Producer struct {
 
 var _ component.Producer = (*Producer)(nil)
 
-// maxWarnings bounds what is remembered of metadata that services can name as they like.
+// maxWarnings limits the metadata keys that are remembered for warnings, because services can create any number of keys.
 const maxWarnings = 100
 
 func newProducer(options *component.Config, env component.Env) (*Producer, error) {
@@ -43,7 +43,7 @@ func newProducer(options *component.Config, env component.Env) (*Producer, error
 	return &Producer{config: config}, nil
 }
 
-// Open connects. It fails if the servers say that it cannot work; if there are none to be reached, it goes on trying.
+// Open connects. It fails if the servers reject the configuration. If they are unreachable, it keeps trying in the background.
 func (p *Producer) Open(ctx context.Context) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -68,8 +68,8 @@ func (p *Producer) Open(ctx context.Context) error {
 	return nil
 }
 
-// Produce publishes the parts in their order, but for those that no stream takes. When it fails otherwise, the stream may have some; a
-// repeat within the duplicate window adds nothing to them.
+// Produce publishes the parts in order, except those that the stream permanently refuses. After any other failure the stream may have some
+// parts; a retry within the duplicate window does not duplicate them.
 func (p *Producer) Produce(ctx context.Context, messages []*component.Message) error {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -166,8 +166,8 @@ func (p *Producer) Restrict(declared component.Capabilities) component.Capabilit
 	return declared
 }
 
-// remembers reports whether a stream recognises repeats for as long as its duplicate window says. A server that starts knows the ids of the
-// messages that it has, and no others: a work queue has given them away, and a stream in memory has lost them.
+// remembers reports whether a stream detects duplicates for its whole duplicate window. A restarted server recovers only the ids of stored
+// messages, so a work queue forgets consumed ones, and a memory stream forgets all.
 func remembers(found *jetstream.StreamConfig, window time.Duration) bool {
 	return window > 0 && found.Retention == jetstream.LimitsPolicy && (found.Storage == jetstream.FileStorage || found.Replicas > 1) &&
 		(found.MaxAge == 0 || found.MaxAge >= window)
@@ -186,7 +186,7 @@ type publisher struct {
 	foundBy *client
 }
 
-// bind finds the stream on the server, or makes it, and holds it to what is promised of it.
+// bind finds or creates the stream, and checks that it supports the configured guarantees.
 func (p *publisher) bind(ctx context.Context) (jetstream.Stream, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -211,7 +211,7 @@ func (p *publisher) bind(ctx context.Context) (jetstream.Stream, error) {
 	return stream, nil
 }
 
-// say notes what the stream can do, and says what it cannot.
+// say records the stream's capabilities, and logs those that it lacks.
 func (p *publisher) say(found *jetstream.StreamConfig) {
 	known := remembers(found, p.config.DuplicateWindow)
 	p.remembers.Store(known)
@@ -234,7 +234,7 @@ func (p *publisher) forget(stream jetstream.Stream) {
 	}
 }
 
-// metaVersion is the metadata of a stream in which servers say of which version they are, from 2.11 on, as they are asked.
+// metaVersion is the key of the stream metadata in which servers from 2.11 on report their version.
 const metaVersion = "_nats.ver"
 
 func (p *publisher) fits(found jetstream.StreamConfig) error {
@@ -287,8 +287,8 @@ func (p *publisher) publish(ctx context.Context, msg *nats.Msg, part *component.
 	}
 }
 
-// pause waits before the next attempt, and for a connection. What another node may as well publish does not wait any more when the
-// workflow stops; harmful: it would do so twice.
+// pause waits for the next attempt and for a connection. When the workflow stops, it returns early so that another node can publish the
+// message, unless harmful is set, which means that this would duplicate it.
 func (p *publisher) pause(ctx context.Context, d time.Duration, harmful bool) error {
 	waiting, leave := context.WithCancel(ctx)
 	defer leave()
@@ -310,7 +310,7 @@ func (p *publisher) pause(ctx context.Context, d time.Duration, harmful bool) er
 
 func gaveUp(why, last error) error { return fmt.Errorf("%w, after: %w", why, last) }
 
-// again reports whether a publish that failed may be tried again at once.
+// again reports whether a failed publish may be retried at once.
 func (p *publisher) again(err error) bool {
 	var answer *jetstream.APIError
 	switch {
@@ -362,7 +362,7 @@ const (
 	codeHeaderTooLarge  jetstream.ErrorCode = 10097
 )
 
-// wrap reports where an error comes from.
+// wrap adds the component's location to an error.
 func (p *publisher) wrap(doing, subject string, err error) error {
 	if errors.Is(err, jetstream.ErrNoStreamResponse) {
 		err = fmt.Errorf("no stream takes this subject, or its servers have no leader just now: %w", err)

@@ -15,7 +15,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// fetchTime bounds one request for messages. Within it the server says every few seconds that it is still there.
+// fetchTime bounds one request for messages. Within it the server sends a heartbeat every few seconds.
 const fetchTime = 30 * time.Second
 
 // puller is a consumer between Open and Close. One goroutine fetches, another reports to the server that what was fetched is still being
@@ -39,11 +39,11 @@ type puller struct {
 	source jetstream.Consumer
 	// foundBy is the client with which source works.
 	foundBy *client
-	// reached is how far the consumer was when the server was last asked, and unseen how many messages were fetched since. Used
-	// as source is.
+	// reached is the consumer's progress at the last query, and unseen is how many messages were fetched since. Both have the same owner as
+	// source.
 	reached progress
 	unseen  int
-	// patience is for how long the server waits for a word about a message; 0 until that is known.
+	// patience is the server's acknowledgement timeout; 0 until it is known.
 	patience atomic.Int64
 
 	mu sync.Mutex
@@ -158,14 +158,14 @@ func (p *puller) create(ctx context.Context, stream jetstream.Stream) (jetstream
 	return source, nil
 }
 
-// goesOn reports whether a consumer that has to be made was there before, in this stream: then it was deleted. A work queue has nothing
-// any more that was acknowledged, and lets no consumer begin in its middle.
+// goesOn reports whether a missing consumer existed earlier in this stream, and so must resume where it was deleted. It is false for a work
+// queue, which keeps no acknowledged messages and does not allow a start position.
 func (p *puller) goesOn(stream *jetstream.StreamInfo) bool {
 	return p.reached.made.Equal(stream.Created) && p.reached.floor <= stream.State.LastSeq &&
 		stream.Config.Retention != jetstream.WorkQueuePolicy
 }
 
-// look asks how far the consumer is, after some messages, and when none have come for a while.
+// look queries the consumer's progress, after a number of messages or an idle period.
 func (p *puller) look(fetched int) {
 	p.unseen += fetched
 	if p.unseen == 0 || fetched > 0 && p.unseen < lookAfter {
@@ -211,7 +211,7 @@ func (p *puller) fits(found jetstream.ConsumerConfig) error {
 	return nil
 }
 
-// patience is the shortest time that the server may wait for a word.
+// patience returns the shortest acknowledgement timeout that the server may apply.
 func patience(config jetstream.ConsumerConfig) time.Duration {
 	shortest := config.AckWait
 	for _, wait := range config.BackOff {
@@ -272,7 +272,7 @@ func (p *puller) fetch() error {
 	}
 	ctx, cancel := context.WithTimeout(p.ended, fetchTime)
 	defer cancel()
-	// On a new connection the server knows nothing of the request.
+	// The request is lost with the connection, so cancel it then.
 	ctx, done := p.conn.while(ctx)
 	defer done()
 	batch, err := p.source.Fetch(room, jetstream.FetchContext(ctx))
@@ -292,8 +292,8 @@ func (p *puller) fetch() error {
 	return nil
 }
 
-// reserve waits until half of the room is free, so that a busy consumer does not ask for each message by itself, and
-// returns how much there is; 0 is the end.
+// reserve waits until half of the prefetch slots are free, so that a busy consumer fetches in batches. It returns the number of slots, or 0
+// when the puller stops.
 func (p *puller) reserve() int {
 	half := (cap(p.slots) + 1) / 2
 	for n := range half {
@@ -327,7 +327,7 @@ func (p *puller) enqueue(msg jetstream.Msg) {
 	p.queue <- h // there is room, it was reserved
 }
 
-// drop stops vouching for a message.
+// drop stops reporting a message as in progress.
 func (p *puller) drop(h *unsettled) {
 	p.mu.Lock()
 	delete(p.unsettled, h)

@@ -25,7 +25,8 @@ const (
 
 var errTopicReplaced = errors.New("the topic was deleted and created again; it is read from its beginning")
 
-// session is the life of one client. Whatever makes its positions uncertain ends it, and the next session begins at the committed offsets.
+// session is the lifetime of one client. It ends whenever the client's positions become uncertain, and the next session begins at the
+// committed offsets.
 type session struct {
 	*consumer
 	admin  admin

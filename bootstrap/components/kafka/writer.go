@@ -52,7 +52,7 @@ type writer struct {
 	ledger     *ledger.Ledger
 	limits     topicLimits
 	cluster    string
-	// warned is set once the log says that a source is in another cluster.
+	// warned is set once a warning has been logged that a source is in another cluster.
 	warned bool
 }
 

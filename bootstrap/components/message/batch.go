@@ -1,5 +1,4 @@
-// Package message is what travels through the adapter: batches of Benthos messages, and their form in the
-// mirror.
+// Package message has the engine's message type, a batch of Benthos messages, and its encoding in the mirror.
 package message
 
 import (
@@ -10,8 +9,8 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
-// Batch is an ports.Batch around Benthos messages: content that a service has parsed stays parsed for the
-// next one. It is used by one goroutine at a time.
+// Batch is a ports.Batch around Benthos messages: content that a service has parsed stays parsed for the next one. It is used by one
+// goroutine at a time.
 type Batch struct {
 	messages service.MessageBatch
 	// shared says that another batch has the same messages, so they are copied before any change. sharesParsed says that the messages
@@ -23,7 +22,7 @@ type Batch struct {
 
 var _ ports.Batch = (*Batch)(nil)
 
-// NewBatch takes the messages over.
+// NewBatch returns a batch that takes ownership of the messages.
 func NewBatch(messages service.MessageBatch) *Batch { return &Batch{messages: messages} }
 
 // Messages are the messages themselves, not copies. They may be changed.
@@ -121,7 +120,7 @@ func (b *Batch) SetMeta(key, value string) {
 	}
 }
 
-// Err joins the failures that services have left on the parts: Benthos marks a part and goes on.
+// Err joins the failures that services have left on the parts: Benthos marks a part and continues.
 func (b *Batch) Err() error {
 	var failures []error
 	for _, part := range b.messages {
@@ -160,7 +159,7 @@ func (b *Batch) Copy() ports.Batch {
 	return &Batch{messages: b.messages, shared: true}
 }
 
-// Own returns an ports.Batch as a *Batch, or an error if another package has made it.
+// Own returns a ports.Batch as a *Batch, or an error if another package has made it.
 func Own(batch ports.Batch) (*Batch, error) {
 	own, ok := batch.(*Batch)
 	if !ok {

@@ -15,7 +15,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 )
 
-// replacement stands in for a function or method of Bloblang that panics, or takes all memory, for some content of a message.
+// replacement replaces a function or method of Bloblang that panics, or takes all memory, for some content of a message.
 type replacement struct {
 	name string
 	// call is how the original is called, with the target, if it is a method, and the arguments in a list.
@@ -66,7 +66,7 @@ func init() {
 		{"decrypt_aes", "decrypt_aes(this.index(1), this.index(2), this.index(3))", aes(), nil},
 	} {
 		original := parse("this.index(0)." + r.call)
-		// The probe refuses wrong arguments. If they stand in the file, that shows before the first message.
+		// The probe rejects invalid arguments, so literal ones in the file fail before the first message.
 		probe := parse("this.index(0)." + strings.Replace(r.call, "decrypt", "encrypt", 1))
 		must(0, bloblang.RegisterMethodV2(r.name, r.spec, func(args *bloblang.ParsedParams) (bloblang.Method, error) {
 			if _, err := r.run(probe(), 0, append([]any{""}, args.AsSlice()...)); err != nil {

@@ -110,7 +110,7 @@ func unmarshalBatch(data []byte) (service.MessageBatch, error) {
 	return messages, err
 }
 
-// Forms returns the forms that the payload was written with. They stand at its end.
+// Forms returns the format version of a payload, which is stored at its end.
 func (Codec) Forms(data []byte) (forms ports.Forms) {
 	for len(data) > 0 {
 		number, kind, n := protowire.ConsumeTag(data)
@@ -130,7 +130,7 @@ func (Codec) Forms(data []byte) (forms ports.Forms) {
 	return forms
 }
 
-// Parts counts the parts of a payload without reading what is in them. It stops at the first fault.
+// Parts counts the parts of a payload without reading what is in them. It stops at the first error.
 func (Codec) Parts(data []byte) (n int) {
 	_ = fields(data, fieldBatches, func(batch []byte) error {
 		return fields(batch, fieldParts, func([]byte) error {

@@ -13,10 +13,10 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// PartID is the name under which a receiver gets a part of a message, the same each time that the part is produced, also when others
-// of its batch are done: the id of the message, the number of the part from the second one on, and "!error" if it goes to an on-error,
-// which may be the same receiver. It is empty if the message has no id. i counts from 0.
-// forms are those of the message for a receiver that version 0.1.0 can write to, and else the newest.
+// PartID returns the idempotency key of a part, which is the same in every attempt, even after other parts of its batch are done. It
+// consists of the message id, the part number from the second part on, and "!error" for an on-error, which may have the same receiver. It
+// is empty if the message has no id. i counts from 0. forms is the message's format version for a receiver that 0.1.0 can write to, and
+// otherwise the newest.
 func PartID(messages service.MessageBatch, i int, forms ports.Forms) string {
 	id := MetaText(messages[i], ports.MetaMessageID)
 	if id == "" {
@@ -43,7 +43,7 @@ type joinedKey struct{}
 // extensionKey is the key of what ExtendKeys adds to the PartID of a part.
 type extensionKey struct{}
 
-// ExtendKeys gives each part a PartID that also stands for a name.
+// ExtendKeys adds a name to the PartID of each part.
 func (b *Batch) ExtendKeys(name string) {
 	extension, messages := hashSuffix([]byte(name)), make(service.MessageBatch, len(b.messages))
 	for i, m := range b.messages {
@@ -55,8 +55,8 @@ func (b *Batch) ExtendKeys(name string) {
 // repackedKey is the key of the mark that Repacked sets.
 type repackedKey struct{}
 
-// Repacked marks the parts for an output with an archive or an unarchive inside. What these make has the id and the place of its first
-// source part, whatever else is in it.
+// Repacked marks the parts for an output with an archive or an unarchive inside. A part that these create inherits the id and position of
+// its first source part only.
 func Repacked(messages service.MessageBatch) service.MessageBatch {
 	out := make(service.MessageBatch, len(messages))
 	for i, m := range messages {
@@ -65,8 +65,8 @@ func Repacked(messages service.MessageBatch) service.MessageBatch {
 	return out
 }
 
-// Keys returns the PartID of each part, for a receiver behind processors. The key of a Repacked part also stands for its content, and
-// parts that would still have the same key are counted. A part without an id has no key.
+// Keys returns the PartID of each part, for a receiver behind processors. The key of a Repacked part includes a hash of its content, and
+// parts that would still have the same key are numbered. A part without an id has no key.
 func Keys(messages service.MessageBatch) []string {
 	keys, seen := make([]string, len(messages)), map[string]int{}
 	for i, m := range messages {

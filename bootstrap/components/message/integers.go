@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// firstLongInteger is where a float64 stops telling neighboring integers apart.
+	// firstLongInteger is the magnitude from which a float64 cannot distinguish adjacent integers.
 	firstLongInteger = 1 << 53
 	// firstExponent is where JSON begins to write a float64 with an exponent.
 	firstExponent = 1e21

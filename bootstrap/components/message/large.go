@@ -36,7 +36,7 @@ func shareMeta(messages service.MessageBatch, i int) {
 	}
 }
 
-// Compact leaves a part with only its bytes, if these say as much as its parsed content.
+// Compact drops a part's parsed content if its bytes hold the same information.
 func Compact(m *service.Message) {
 	if !m.HasStructured() {
 		return
@@ -48,7 +48,7 @@ func Compact(m *service.Message) {
 }
 
 // withContentOf returns a part with the metadata of model, and everything else of m. A part can be given bytes or parsed content, not both.
-// It gets the bytes if they say as much.
+// It gets the bytes if they hold the same information.
 //
 //nolint:contextcheck,nolintlint // a part has its own context; the finding would appear at each caller
 func withContentOf(model, m *service.Message) *service.Message {
@@ -70,7 +70,7 @@ func withContentOf(model, m *service.Message) *service.Message {
 // sameMeta reports whether two parts have the same metadata, and only strings and numbers in it.
 func sameMeta(a, b *service.Message) bool {
 	same, difference := true, 0
-	// Neither function returns an error.
+	// Neither walk can fail, because their callbacks return no error.
 	_ = a.MetaWalkMut(func(key string, value any) error {
 		switch other, _ := b.MetaGetMut(key); value.(type) {
 		case string, int, int64, float64, bool:

@@ -17,8 +17,8 @@ type originKey struct{}
 // placeKey is the key of the place that a part had in its batch before other parts were taken out.
 type placeKey struct{}
 
-// classifyKey is the key of the function that says what kind of failure a part has. The error on the part stays as Benthos has made it:
-// error_source_name() and its like see through no wrapper.
+// classifyKey is the context key of the function that classifies a part's failure. The error itself is not wrapped, because
+// error_source_name() and similar functions do not unwrap errors.
 type classifyKey struct{}
 
 // failureOf returns the error of a part as the engine gets it; nil if it has none.
@@ -53,8 +53,8 @@ func Numbered(messages service.MessageBatch) service.MessageBatch {
 	return out
 }
 
-// Trace notes on each failed part of results which input part it came from, and that Failures passes its error through classify. given
-// is how many Numbered parts there were.
+// Trace records, on each failed part of results, which input part it came from, and the classify function that Failures will apply to its
+// error. given is the number of Numbered input parts.
 func Trace(results []service.MessageBatch, given int, classify func(error) error) {
 	dropAmbiguousPlaces(results)
 	failed := false
@@ -197,8 +197,8 @@ func Placed(messages service.MessageBatch) service.MessageBatch {
 	return out
 }
 
-// PlaceOf returns which part of how many a message is. Receivers know the part by that, so it stays the same after other parts have
-// been produced.
+// PlaceOf returns a part's index and the original number of parts. Receivers identify the part by these, so they stay the same after other
+// parts have been produced.
 func PlaceOf(messages service.MessageBatch, i int) (index, of int) {
 	if p, ok := messages[i].Context().Value(placeKey{}).(place); ok {
 		return p.index, p.total

@@ -34,13 +34,13 @@ type write struct {
 	use      ReceiptUse
 }
 
-// ReceiptUse says what outputs may do with receipts. Each use includes those before it.
+// ReceiptUse specifies what outputs may do with receipts. Each use includes those before it.
 type ReceiptUse uint8
 
 const (
 	// NoReceipts is for an output that gives a part to one output, once.
 	NoReceipts ReceiptUse = iota
-	// MarkRepeats lets an output know a repeat.
+	// MarkRepeats lets an output detect that a write is a repeat.
 	MarkRepeats
 	// SkipWritten lets it skip a part that it has written. Each part has to reach it as one part, and by one way.
 	SkipWritten

@@ -29,8 +29,8 @@ func IsByReference(m *service.Message) bool {
 // ByReference reports whether the content of the batch has stayed in its source.
 func (b *Batch) ByReference() bool { return slices.ContainsFunc(b.messages, IsByReference) }
 
-// MetaUnreadable marks the only part of a message whose content is not a record, but what its consumer could not read, or nothing. A
-// Delivery.Fault does not survive the mirror and the store of failed messages; this does. Its value is from [UnreadableMark].
+// MetaUnreadable marks a single-part message that its consumer could not parse into a record; the content is the unparsed text, or empty.
+// Unlike a Delivery.Fault, this mark survives the mirror and the store of failed messages. Its value is from [UnreadableMark].
 const MetaUnreadable = "understudy-unreadable"
 
 // UnreadableMark returns a mark that applies until the content is changed.

@@ -98,7 +98,7 @@ func checkMemory(memory int64) error {
 	return nil
 }
 
-// JSONCounts says what a JSON text consists of.
+// JSONCounts counts the elements of a JSON text.
 type JSONCounts struct {
 	// Objects is the number of objects, Members the number of their keys, and Values about the number of all values.
 	Objects, Members, Values int64

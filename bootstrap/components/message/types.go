@@ -43,7 +43,7 @@ func typesOf(m *service.Message, forms ports.Forms) []byte {
 
 func typesOfMetadata(m *service.Message) *types {
 	var t *types
-	// The walk ends with the first error, and there is none.
+	// The walk cannot fail, because the callback returns no error.
 	_ = m.MetaWalkMut(func(key string, value any) error {
 		if _, plain := value.(string); plain {
 			return nil

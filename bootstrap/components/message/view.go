@@ -8,7 +8,7 @@ var _ ports.Readable = (*Batch)(nil)
 func (b *Batch) Metadata() map[string]string {
 	out := map[string]string{}
 	if len(b.messages) > 0 {
-		// The walk ends with the first error, and there is none.
+		// The walk cannot fail, because the callback returns no error.
 		_ = b.messages[0].MetaWalk(func(key, value string) error {
 			out[key] = value
 			return nil

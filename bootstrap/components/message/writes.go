@@ -6,8 +6,8 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 )
 
-// Writes says how a component may change parsed content that it should only read. Benthos's own copies of a message share that content,
-// but not every reader leaves it unchanged (v4.60.0).
+// Writes describes how a component may change parsed content that it should only read. Benthos's own copies of a message share that
+// content, but not every reader leaves it unchanged (v4.60.0).
 type Writes uint8
 
 const (
@@ -62,7 +62,7 @@ func isFlat(value any) bool {
 }
 
 func hasStructuredMeta(m *service.Message) (found bool) {
-	// The walk ends with the first error, and there is none.
+	// The walk cannot fail, because the callback returns no error.
 	_ = m.MetaWalkMut(func(_ string, value any) error {
 		switch value.(type) {
 		case map[string]any, []any:

@@ -45,7 +45,7 @@ type input struct {
 	Metadata    map[string]any `yaml:"metadata"`
 }
 
-// readCases reads the tests of a file. An option that there is not is a fault.
+// readCases reads the tests of a file. An unknown option is an error.
 func readCases(file string) ([]testCase, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -76,7 +76,7 @@ func plain(err error) string {
 		" in type pipelinetest.conditions", " in the conditions for an output message", "not found", "is not known").Replace(text)
 }
 
-// message is what the test begins with. Files are found from dir.
+// message builds the test's input message. File paths are relative to dir.
 func (i *input) message(dir string) (*service.Message, error) {
 	content := []byte(i.Content)
 	var err error

@@ -79,7 +79,7 @@ func (c *conditions) check(dir string, m *service.Message) (wrong []string) {
 	return wrong
 }
 
-// holds asks a mapping about a message; it has to say true.
+// holds evaluates a mapping on a message, and requires the result true.
 func holds(mapping string, m *service.Message) error {
 	executor, err := bloblang.Parse(mapping)
 	if err != nil {
@@ -122,7 +122,7 @@ func fits(content []byte, pattern string) error {
 	return nil
 }
 
-// compareJSON compares with what stands in the test, as YAML or as a text with JSON; nothing is wrong if there is nothing.
+// compareJSON compares a message with the expected value, given as YAML or as JSON text. An absent expectation passes.
 func (*conditions) compareJSON(content []byte, want *yaml.Node, contains bool) error {
 	if want.IsZero() {
 		return nil

@@ -19,7 +19,7 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// allProcessors is what is tested of a Benthos file if a test does not say.
+// allProcessors is the default test target in a Benthos file.
 const allProcessors = "/pipeline/processors"
 
 // pipeline is a file whose processors are tested: a configuration of Benthos, or an adapter file.
@@ -28,8 +28,7 @@ type pipeline struct {
 	root *yaml.Node
 	// isAdapter: the processors are the services of workflows.
 	isAdapter bool
-	// names has what a test can name: labels, and of an adapter file the ids of workflows and services. A name that several have is
-	// none of them.
+	// names maps labels, and the ids of workflows and services, to test targets. An ambiguous name matches nothing.
 	names map[string][]*yaml.Node
 	// workflows has those of an adapter file by their services, each with its channel and the adapter.
 	workflows map[*yaml.Node][]*yaml.Node
@@ -45,7 +44,7 @@ func readPipeline(file string, lookup func(string) (string, bool)) (*pipeline, e
 	}
 	var root yaml.Node
 	if err := yaml.Unmarshal(text, &root); err != nil || !isAdapterFile(&root) {
-		// Benthos replaces variables before it reads the YAML. What looks like a variable afterwards is meant so.
+		// Benthos replaces variables before it parses the YAML, so anything that still looks like a variable is literal text.
 		replaced, faults := adapterfile.ReplaceVariables(string(text), lookup)
 		if len(faults) > 0 {
 			return nil, fmt.Errorf("%s: %w", file, faults[0])
@@ -182,7 +181,7 @@ func (p *pipeline) find(name string) (*yaml.Node, error) {
 	return node, nil
 }
 
-// standard is what is tested if the test does not say.
+// standard returns the default target of a test.
 func (p *pipeline) standard() (*yaml.Node, error) {
 	if !p.isAdapter {
 		return p.find(allProcessors)
@@ -200,8 +199,8 @@ func (p *pipeline) standard() (*yaml.Node, error) {
 	return p.names[ids[0]][0], nil
 }
 
-// passesFailures reports whether a part that a service has failed goes on to the next one: it does in Benthos, and in a workflow that
-// does something with such parts.
+// passesFailures reports whether a failed part continues to the next service. It does in Benthos, and in a workflow that handles failed
+// parts itself.
 func (p *pipeline) passesFailures(services *yaml.Node, catches func(ports.Spec) bool) (bool, error) {
 	levels := p.workflows[services]
 	if levels == nil {

@@ -32,7 +32,7 @@ type Options struct {
 	Registry *component.Registry
 }
 
-// Result is what a test has come to.
+// Result is the outcome of a test.
 type Result struct {
 	// File and Line are where the test is defined.
 	File string `json:"file"`
@@ -60,7 +60,7 @@ func Run(ctx context.Context, target Target, options Options) ([]Result, error) 
 	return results, nil
 }
 
-// runCase returns what was wrong with the messages; its error is why there are none.
+// runCase runs a test and returns its failed conditions. An error means that the test could not run.
 func runCase(ctx context.Context, target Target, c *testCase, options Options) (failures []string, err error) {
 	restore, err := setEnvironment(c.Environment)
 	if err != nil {
@@ -144,12 +144,11 @@ func (c *testCase) compare(dir string, batches []ports.Batch) (failures []string
 type steps struct {
 	made     *components.Factory
 	services []ports.Service
-	// passes: a part that one has failed goes on to the next.
+	// passes is set if a failed part continues to the next processor.
 	passes bool
 }
 
-// run puts the batches through all processors. Parts that have failed and go no further come at the end, each by itself, as they leave a
-// workflow.
+// run puts the batches through all processors. Parts that stop at a failure are returned last, each in a separate batch, as in a workflow.
 func (s *steps) run(ctx context.Context, batches []ports.Batch) ([]ports.Batch, error) {
 	var failed []ports.Batch
 	for _, step := range s.services {
@@ -267,7 +266,7 @@ func forgetLines(node *yaml.Node) {
 	}
 }
 
-// setEnvironment sets variables, and returns what puts the old ones back.
+// setEnvironment sets variables, and returns a function that restores the old values.
 func setEnvironment(variables map[string]string) (restore func(), err error) {
 	var before []func()
 	restore = func() {

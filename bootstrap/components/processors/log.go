@@ -57,7 +57,7 @@ func newLogging(parsed *service.ParsedConfig, resources *service.Resources) (ser
 	return l, err
 }
 
-// ProcessBatch writes a line for each message, which goes on as it is.
+// ProcessBatch logs a line for each message, and passes the message on unchanged.
 func (l *logging) ProcessBatch(_ context.Context, messages service.MessageBatch) ([]service.MessageBatch, error) {
 	// Making an executor costs as much as the batch has parts.
 	batch := logBatch{message: messages.InterpolationExecutor(l.message), fields: map[string]*service.MessageBatchInterpolationExecutor{}}

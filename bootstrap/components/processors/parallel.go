@@ -1,5 +1,5 @@
-// Package processors has stand-ins for processors of Benthos that hang, write what is wrong, or can take all memory, and for
-// the scanners that can take all memory.
+// Package processors replaces the Benthos processors that can hang, produce wrong output or exhaust memory, and the scanners that can
+// exhaust memory.
 package processors
 
 import (

@@ -99,7 +99,7 @@ func (m *meter) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// limitedScanner turns an exceeded limit into an empty, failed message: an input would only log the error, and go on with its next file.
+// limitedScanner turns an exceeded limit into an empty, failed message: an input would only log the error, and continue with its next file.
 // The call after that returns the error, so the stream ends and is not acknowledged.
 type limitedScanner struct {
 	service.BatchScanner

@@ -67,7 +67,8 @@ func (s *Service) Process(ctx context.Context, parts []*component.Message) ([]*c
 	return parts, nil
 }
 
-// asMessage makes a whole message of a part. Its id is the part's key, so that the receiver can tell this step's write from any other.
+// asMessage makes a whole message of a part. Its id is the part's key, so that the receiver can distinguish this step's write from any
+// other.
 func (s *Service) asMessage(part *component.Message) *component.Message {
 	whole := *part
 	whole.ID, whole.Index, whole.Total = part.Key, 0, 1

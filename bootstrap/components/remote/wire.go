@@ -22,7 +22,7 @@ func newWire(timeout time.Duration) *Wire {
 	return &Wire{Watchdog: NewWatchdog(timeout, cut), life: life, cut: cut}
 }
 
-// Cut closes all connections for good. Only the first cause is kept.
+// Cut closes all connections permanently. Only the first cause is kept.
 func (w *Wire) Cut(cause error) { w.cut(cause) }
 
 // Err returns why the wire was cut, or nil.

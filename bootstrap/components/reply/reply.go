@@ -86,7 +86,7 @@ func (r *reply) Process(ctx context.Context, parts []*component.Message) ([]*com
 	return parts, r.Produce(ctx, parts)
 }
 
-// Produce responds with the first part. It makes the response also if nobody waits for it, so that a message fails in the same way on
+// Produce responds with the first part. It makes the response even if no sender is waiting, so that a message fails in the same way on
 // every master.
 func (r *reply) Produce(ctx context.Context, parts []*component.Message) error {
 	if len(parts) == 0 {

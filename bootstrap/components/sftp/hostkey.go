@@ -14,7 +14,7 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 )
 
-// knownHosts is what a known_hosts file says about one server.
+// knownHosts holds the entries of a known_hosts file for one server.
 type knownHosts struct {
 	file   string
 	verify ssh.HostKeyCallback

@@ -120,7 +120,7 @@ type (
 // mysqlSession sends a batch as one prepared statement, because the protocol has no pipelines: see mysqlStatement.
 type mysqlSession struct {
 	conn mysqlConn
-	// blocks says that the server runs compound statements outside of stored programs. readOnly says that the last transaction is.
+	// blocks is set if the server runs compound statements outside stored programs. readOnly is set if the last transaction was read-only.
 	mariaDB, blocks, readOnly bool
 	zones                     mysqlZones
 	rowsAffected              int64

@@ -20,8 +20,8 @@ type poller struct {
 	config *ConsumerConfig
 	namer  namer
 
-	// Only the receiving goroutine uses these. next are rows that were read and not yet delivered. all says that the table had no more when
-	// they were read, and wasAll that it has been so once. want is how many rows the next poll reads.
+	// Only the receiving goroutine uses these. next are rows that were read and not yet delivered. all is set if the last poll read all
+	// remaining rows, and wasAll if any poll has. want is how many rows the next poll reads.
 	next        []*row
 	all, wasAll bool
 	want        int

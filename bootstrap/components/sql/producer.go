@@ -27,7 +27,7 @@ func newProducer(options *component.Config, env component.Env) (*Producer, error
 	return &Producer{config: readProducerConfig(options, env)}, nil
 }
 
-// Open connects. It fails if the server says that it cannot work; if there is none to be reached, each produce tries again.
+// Open connects. It fails if the server rejects the configuration. If no server is reachable, each produce tries again.
 func (p *Producer) Open(ctx context.Context) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

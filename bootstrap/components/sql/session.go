@@ -37,7 +37,7 @@ type visitor func(i int, columns []column, cells [][]byte) error
 // literal is a value that is already in the server's text format, and is sent without conversion.
 type literal string
 
-// errorKind says what to do about an error of the server.
+// errorKind classifies a server error by how it is handled.
 type errorKind int
 
 const (

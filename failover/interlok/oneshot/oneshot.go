@@ -1,9 +1,9 @@
-// Package oneshot moves datagrams between nodes over TCP as Interlok's failover does: each in a connection of its own,
-// that ends with it. It knows nothing of what they mean, but their greatest size.
+// Package oneshot moves datagrams between nodes over TCP as Interlok's failover does: with one connection per datagram. It does not
+// interpret datagrams, and only limits their size.
 //
-// Java reads a connection with a single call, so a datagram is written with a single call. Java sends to one peer after
-// the other, and a peer whose machine is gone holds it up for ten seconds; here each peer has its own sender, and a
-// datagram that waits for a slow one is replaced by the next.
+// Java reads a connection with a single call, so a datagram is written with a single call. Java sends to one peer after the other, and an
+// unreachable peer delays it for ten seconds; here each peer has its own sender, and a datagram that waits for a slow one is replaced by
+// the next.
 package oneshot
 
 import (
@@ -44,7 +44,7 @@ type Options struct {
 	Own string
 	// Peers are the other nodes, each host:port. Names are looked up each time.
 	Peers []string
-	// Size is the most that a datagram has. A shorter one ends with its connection.
+	// Size is the maximum size of a datagram. A shorter datagram ends when its connection is closed.
 	Size int
 	// Log records when peers are connected and lost; it may be nil.
 	Log *slog.Logger
@@ -59,7 +59,7 @@ type Transport struct {
 	packets  chan failover.Packet
 	guests   chan struct{} // a place for each connection that others may have open
 	drain    time.Duration // drainTimeout, but in tests
-	// life ends when everything has to end at once, receiving when Close begins.
+	// life is cancelled to abort all work; receiving is cancelled earlier, when Close begins.
 	life         context.Context
 	end          context.CancelFunc
 	receiving    context.Context
@@ -153,7 +153,8 @@ func (t *Transport) Learn(address string) {
 	t.addLocked(at.String(), true)
 }
 
-// reached notes where a peer is. If that was learned too it is sent to once only: Java does not expect two pings at a time.
+// reached records a peer's resolved address. If a learned peer has the same address, only one of them is sent to, because Java does not
+// expect two simultaneous pings.
 func (t *Transport) reached(p *peer, remote string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -233,8 +234,8 @@ func (t *Transport) accept() {
 	}
 }
 
-// receive reads one datagram. One byte more than it may have is asked for, so that a longer one is noticed if it comes in one piece;
-// receive does not wait for that byte.
+// receive reads one datagram. Its buffer has one extra byte, to detect an oversized datagram that arrives in one piece; receive does not
+// wait for that byte.
 func (t *Transport) receive(conn net.Conn) {
 	defer conn.Close()
 	defer context.AfterFunc(t.receiving, func() { _ = conn.Close() })()
@@ -265,7 +266,7 @@ type peer struct {
 	waiting chan []byte
 }
 
-// offer replaces what waits. The transport's lock is held.
+// offer replaces the pending datagram. The transport's lock must be held.
 func (p *peer) offer(datagram []byte) {
 	select {
 	case <-p.waiting:

@@ -15,8 +15,8 @@ const (
 	variant    = 0x80
 )
 
-// NewID makes the id of an instance of ours from random bytes. Ours have another version than Java's, so that they
-// know each other.
+// NewID makes an Understudy instance id from random bytes. Its UUID version differs from Java's, so Understudy nodes can recognise each
+// other.
 func NewID(random [16]byte) ID {
 	id := ID(random)
 	id[versionAt] = id[versionAt]&0x0f | ownVersion
@@ -24,7 +24,7 @@ func NewID(random [16]byte) ID {
 	return id
 }
 
-// Ours reports whether an instance is one of this implementation. Anybody can pretend that.
+// Ours reports whether the id belongs to an Understudy node. This is not authenticated.
 func (id ID) Ours() bool { return id[versionAt]&0xf0 == ownVersion && id[variantAt]&0xc0 == variant }
 
 // Compare orders ids as Java orders their texts, in which letters come after digits, as they do in the bytes.

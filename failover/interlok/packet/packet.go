@@ -57,14 +57,13 @@ func (t Type) String() string {
 
 // Ping is the message that each instance sends to all others.
 type Ping struct {
-	// Host and Port are where the sender listens in TCP mode. Over multicast they mean nothing; Java says its address
-	// and port 0 there.
+	// Host and Port are where the sender listens in TCP mode. Over multicast they mean nothing; Java sends its address and port 0 there.
 	Host string
 	Port int
 	ID   ID
 	Type Type
-	// Position is the place of a secondary in the order of succession, from 1 on; 0 is none yet. A Java primary always
-	// has 0; see package rules for what ours put there.
+	// Position is the place of a secondary in the order of succession, from 1 on; 0 is none yet. A Java primary always has 0; see package
+	// rules for what Understudy puts there.
 	Position int
 }
 
@@ -78,11 +77,11 @@ type Cause string
 
 // The causes.
 const (
-	// Mixed is a ping of a Java member that the others do not understand.
+	// Mixed is a ping in the format of another Interlok release than the rest of the cluster uses.
 	Mixed Cause = "other-release"
-	// WrongSize has the size of no ping.
+	// WrongSize is a packet whose size matches neither ping format.
 	WrongSize Cause = "wrong-size"
-	// Malformed has the size of a ping, but no Java instance writes such.
+	// Malformed is a packet of the right size, with content that no Java member would send.
 	Malformed Cause = "malformed"
 )
 
@@ -126,7 +125,7 @@ func Encode(p Ping) ([]byte, error) {
 // Shorten gives the form that a ping has before 3.8. It has no host and no port: members of these releases learn no addresses from pings.
 func Shorten(data []byte) []byte { return data[Size-OldSize:] }
 
-// MixedError refuses a ping of a Java member that is of a release before 3.8 (old), or not, while the others are of the other kind.
+// MixedError returns the error for a ping whose format differs from the cluster's. old is set if the ping is from a release before 3.8.
 func MixedError(old bool) error {
 	this, others := "3.8 or later", "of releases before 3.8"
 	if old {
@@ -202,7 +201,7 @@ func check(p Ping) error {
 	return nil
 }
 
-// isHost lets through what can be shown to people in one piece. What a name is worth is the resolver's matter.
+// isHost accepts any text that is safe to display as one word. The resolver determines whether the name is valid.
 func isHost(host string) bool {
 	if !utf8.ValidString(host) {
 		return false

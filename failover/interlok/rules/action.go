@@ -44,10 +44,10 @@ type Kind uint8
 const (
 	// Progress is the normal course.
 	Progress Kind = iota + 1
-	// Assigned: this secondary has taken a position. Moved: it has moved up.
+	// Assigned reports that this secondary has taken a position, and Moved that it has moved up.
 	Assigned
 	Moved
-	// Promoting: no primary, so this one leads.
+	// Promoting reports that there is no primary, so this member becomes primary.
 	Promoting
 	// TimedOut: a secondary has been silent for the timeout.
 	TimedOut

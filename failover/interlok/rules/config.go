@@ -10,8 +10,8 @@ import (
 // MaxMembers is how many other instances a machine keeps track of, so that a flood of invented ids costs no memory.
 const MaxMembers = 64
 
-// Goodbye is the position in the last ping of a primary of this implementation that has stepped down in an orderly way.
-// To Java it is a secondary behind all others.
+// Goodbye is the position in the last ping of a primary of this implementation that has stepped down in an orderly way. Java treats it as
+// the last secondary.
 const Goodbye = math.MaxInt32
 
 // Java's times that no property sets.
@@ -20,19 +20,18 @@ const (
 	DefaultPoll   = 5 * time.Second
 )
 
-// LeastPings is how many pings the timeout must have room for: with fewer the loss of a single one would make a second
-// primary.
+// LeastPings is the minimum number of ping intervals in the timeout. With fewer, one lost ping would cause a second primary.
 const LeastPings = 3
 
 // Steady reports whether a lease lasts well beyond the next ping.
 func (c Config) Steady() bool { return c.Lease() >= c.Interval+c.Interval/4 }
 
-// Config is what a machine must know from the start. It is not checked here: package interlok does.
+// Config is the machine's fixed configuration. Package interlok validates it.
 type Config struct {
 	// NodeID is the node's name in its terms, ID that of this instance on the wire: a new one at each start.
 	NodeID string
 	ID     packet.ID
-	// Host and Port are what the pings say of this member.
+	// Host and Port are the address that this member sends in its pings.
 	Host string
 	Port int
 	// Start is the time of the start, by the same clock as the events.
@@ -53,13 +52,13 @@ type Config struct {
 
 // Lease is how long after a ping its sender may work. The others do not become primary before the timeout has passed since the last ping
 // that they received; that may be an earlier one, because pings are lost, and clocks differ a little. A Java member that has just started
-// and has received no ping waits for a shorter time than that: until its second look.
+// and has received no ping waits for a shorter time than that: until its second poll.
 func (c Config) Lease() time.Duration {
 	lost := min(max(c.Timeout/c.Interval-2, 0), 2)
 	return min(c.Timeout-lost*c.Interval, c.Listen+c.Poll) - c.Timeout/20
 }
 
-// HostSilence is how long the host may be silent before the machine stops to vouch for it.
+// HostSilence is how long the host may be silent before the machine stops its pings and lease renewals.
 func (c Config) HostSilence() time.Duration { return 2 * c.HostDelay }
 
 // turn is how long the others need at most to find a new primary once one has gone.

@@ -11,10 +11,10 @@ import (
 // from an origin of the node's choice by a clock that never goes back.
 type Event interface{ event() }
 
-// Tick says that time has passed. It is due whenever Machine.Next has come; more do no harm.
+// Tick advances the time. It is due at Machine.Next; additional ticks are harmless.
 type Tick struct{ At time.Duration }
 
-// Received is a ping as it came from the network. At is when it came, which may lie before the last event.
+// Received carries a ping from the network. At is its arrival time, which may be earlier than the previous event's.
 type Received struct {
 	At   time.Duration
 	Ping packet.Ping
@@ -26,17 +26,17 @@ type HostChanged struct {
 	Host cluster.HostReport
 }
 
-// HostLost says that the host has gone, or has broken with this process.
+// HostLost reports that the host has exited or disconnected.
 type HostLost struct{ At time.Duration }
 
-// Resign gives up a term. The host has shut its gate and its work is at rest. A term that is not held is ignored.
+// Resign gives up a term. The host has closed its gate and stopped its work. A term that is not held is ignored.
 type Resign struct {
 	At   time.Duration
 	Term cluster.Term
 }
 
-// SaveFailed says that a SaveTerm could not be executed. The actions that followed it must not be executed either; this
-// event is the next one.
+// SaveFailed reports that a SaveTerm could not be executed. The actions that followed it must not be executed either; this event is the
+// next one.
 type SaveFailed struct {
 	At     time.Duration
 	Reason string

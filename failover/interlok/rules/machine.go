@@ -20,11 +20,12 @@ type Machine struct {
 	since  time.Duration
 	reason string
 
-	// highest is the highest term number ever seen or saved, saved the one on disk; savedAt is when the last one that others had was saved.
+	// highest is the highest term number ever seen or saved, and saved is the one on disk. savedAt is when a peer's term number was last
+	// saved.
 	highest uint64
 	saved   uint64
 	savedAt time.Duration
-	// unsaved: the term that is led in was given to be saved in the last step.
+	// unsaved is set if the last step requested that this node's new term be saved.
 	unsaved bool
 
 	host   cluster.HostReport
@@ -38,7 +39,7 @@ type Machine struct {
 	mastership mastership
 }
 
-// standby is what counts while this member is a secondary.
+// standby holds the state of this member as a secondary.
 type standby struct {
 	position int
 	placedAt time.Duration // since when it has its position, as far as it is known to the others
@@ -46,7 +47,7 @@ type standby struct {
 	silent   bool          // it does not ping, since silentAt
 	silentAt time.Duration
 	nextPoll time.Duration
-	// notBefore is the earliest time of a promotion, heldUntil that of one after a resignation: the others come first.
+	// notBefore is the earliest time of a promotion. heldUntil delays it further after a resignation, so that another member takes over.
 	notBefore, heldUntil time.Duration
 	winner               packet.ID     // the primary for which this member has stepped down last, for the reason
 	brokenTill           time.Duration // its term could not be saved
@@ -98,7 +99,7 @@ func (m *Machine) Step(event Event) []Action {
 	case HostChanged:
 		m.advance(e.At)
 		m.host, m.hostAt = e.Host, m.now
-		// A mirror refuses terms lower than that which wrote it last.
+		// A mirror refuses terms lower than the last term that wrote to it.
 		m.highest = max(m.highest, e.Host.Mirror.Term.Number)
 	case HostLost:
 		m.advance(e.At)
@@ -151,8 +152,8 @@ func (m *Machine) Next() time.Duration {
 	return next
 }
 
-// advance moves the time on. Events come at least every half interval, see Next: after a longer gap this process was
-// stopped, and what it believes may be out of date while the truth waits unread in its socket.
+// advance moves the machine's clock forward. Events arrive at least every half interval (see Next). A longer gap means that this process
+// was frozen, so its state may be stale while newer pings wait in its socket.
 func (m *Machine) advance(at time.Duration) {
 	if at <= m.now {
 		return
@@ -171,8 +172,7 @@ func (m *Machine) advance(at time.Duration) {
 	}
 }
 
-// become changes the role. Starting becomes Standby, Standby and Master become each other; anything else is a fault of
-// this package.
+// become changes the role. Starting becomes Standby, Standby and Master become each other; anything else is a bug in this package.
 func (m *Machine) become(role election.Role, reason string) {
 	allowed := map[election.Role][]election.Role{
 		election.Starting: {election.Standby}, election.Standby: {election.Master}, election.Master: {election.Standby},
@@ -183,7 +183,7 @@ func (m *Machine) become(role election.Role, reason string) {
 	m.role, m.since, m.reason = role, m.now, reason
 }
 
-// save has a number kept on disk, if a lower one is there, so that no term is led in twice.
+// save requests that a term number be written to disk if it is higher than the saved one, so that no term is used twice.
 func (m *Machine) save(number uint64) {
 	if number > m.saved {
 		m.saved = number
@@ -211,7 +211,7 @@ func (m *Machine) saveFailed(reason string) {
 	m.standby.brokenTill = m.now + m.cfg.turn()
 }
 
-// hostSpeaks reports whether the host has spoken lately.
+// hostSpeaks reports whether the host has reported recently.
 func (m *Machine) hostSpeaks() bool { return m.now-m.hostAt <= m.cfg.HostSilence() }
 
 // obstacle explains why this member must not become primary; "" means that it may.
@@ -238,7 +238,7 @@ func (m *Machine) obstacle() string {
 	return ""
 }
 
-// ping is what this member says of itself.
+// ping returns this member's current ping.
 func (m *Machine) ping(kind packet.Type, position int) packet.Ping {
 	return packet.Ping{Host: m.cfg.Host, Port: m.cfg.Port, ID: m.cfg.ID, Type: kind, Position: position}
 }

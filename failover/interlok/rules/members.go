@@ -11,8 +11,8 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// member is another instance. It can be both for a while, as in Java: a secondary's last ping may overtake the first
-// that it sent as primary.
+// member is another instance. As in Java, it can briefly count as both primary and secondary, because its last ping as a secondary may
+// arrive after its first as the primary.
 type member struct {
 	id   packet.ID
 	host string
@@ -77,8 +77,8 @@ func (m *Machine) primaryPinged(at time.Duration, p *member, number int) {
 	m.standby.heldUntil = never
 }
 
-// termOf gives a primary's term a number. A Java primary sends none: each of our nodes counts its time as primary as one term, so that the
-// next of ours has a higher number than the last before it.
+// termOf returns the term number of a primary. A Java primary sends none, so its time as primary counts as one term. The next Understudy
+// primary therefore has a higher number than the previous one.
 func (m *Machine) termOf(id packet.ID, number int) cluster.Term {
 	if id.Ours() && number > 0 {
 		m.highest = max(m.highest, uint64(number))

@@ -14,7 +14,7 @@ import (
 // announceCopies is how often a ping is sent that should not be lost.
 const announceCopies = 3
 
-// lead is what a primary does while time passes: it pings, as long as it can vouch for its host.
+// lead sends the primary's periodic pings, as long as the host keeps reporting.
 func (m *Machine) lead() {
 	switch {
 	case m.hostSpeaks() && !m.host.CanLead && m.host.AtRest && !m.host.GateOpen:
@@ -48,7 +48,7 @@ func (m *Machine) mute(why string) {
 	m.report(Muted, "", "%s: no pings until it speaks", why)
 }
 
-// silence explains why the machine cannot vouch for its host.
+// silence explains why the host no longer counts as alive.
 func (m *Machine) silence() string {
 	if m.hostAt == never {
 		return "the host has gone, or has broken with this process"
@@ -70,19 +70,18 @@ func (m *Machine) termNumber() int {
 	return int(m.mastership.term.Number)
 }
 
-// leaseEnd is until when the host may work by the last ping.
+// leaseEnd returns the end of the lease that the last ping gives the host.
 func (m *Machine) leaseEnd() time.Duration { return m.mastership.beatAt + m.cfg.Lease() }
 
-// conflict decides between this primary and another one that it has detected. Exactly one has to go.
+// conflict decides between this primary and another one that it has detected. Exactly one must step down.
 //
-// A Java primary has one rule, which cannot be changed: it ends its process as soon as it receives another primary's ping.
-// If ours did the same both could go, because their pings may cross. So ours does what completes Java's rule to exactly
-// one loser: it stays, and pings at once, so that the other need not work on until the next ping. Only if the other is
-// still there two intervals after it was first seen can we conclude that it does not receive our pings, on a network that is cut in one direction;
-// then ours steps down, because it is the only one that can detect the conflict.
+// A Java primary has one rule, which cannot be changed: it ends its process as soon as it receives another primary's ping. If this node did
+// the same, both could step down when their pings cross. So it stays primary, and pings at once to stop the other early. Only if the other
+// is still there two intervals after it was first seen can we conclude that it does not receive our pings, on a network that is cut in one
+// direction; then this node steps down, because it is the only one that can detect the conflict.
 //
-// Between two of ours the lower term steps down, of equal numbers the lower id, and the higher stays by the rule above.
-// A primary whose own lease has run out, or that cannot vouch for its host, steps down first.
+// Between two Understudy nodes the lower term steps down, of equal numbers the lower id, and the higher stays by the rule above. A primary
+// whose own lease has run out, or whose host is silent, steps down first.
 func (m *Machine) conflict(p *member) {
 	switch {
 	case m.mastership.muted || m.now >= m.leaseEnd():
@@ -119,7 +118,7 @@ func (m *Machine) yield(p *member, why string) {
 // reasonResigned is the reason of a demotion that the host has asked for.
 const reasonResigned = "resigned"
 
-// resign gives up a term on the host's word that nothing is under way. While it leads in another one that word is late.
+// resign gives up a term after the host has reported that its work has stopped. It ignores a stale resignation for an earlier term.
 func (m *Machine) resign(term cluster.Term) {
 	if m.role == election.Master && term != m.mastership.term {
 		return

@@ -6,7 +6,7 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// wait is what a secondary does while time passes.
+// wait does the periodic work of a secondary.
 func (m *Machine) wait() {
 	if m.now < m.cfg.Start+m.cfg.Listen {
 		return
@@ -42,8 +42,8 @@ func (m *Machine) fallSilent(why string) {
 	m.report(Muted, "", "no pings, so that the others do not count on this node: %s", why)
 }
 
-// appear begins to ping, or begins again. A member that comes back after the others have forgotten it takes the last place, which
-// moves none of them.
+// appear starts or resumes the pings. A member that returns after the others have removed it takes the last position, so that no other
+// position changes.
 func (m *Machine) appear() {
 	if !m.standby.silent {
 		return
@@ -62,7 +62,7 @@ func (m *Machine) appear() {
 	m.standby.appeared = true
 }
 
-// lastPlace is the one behind all that are taken.
+// lastPlace returns the position after the last occupied one.
 func (m *Machine) lastPlace() int {
 	place := 0
 	for _, p := range m.members {
@@ -86,8 +86,8 @@ func (m *Machine) poll() {
 	}
 }
 
-// allocate takes the place of this member's id in the order of all secondaries' ids. All do the same when any has no
-// position, or one that is taken.
+// allocate sets this member's position to the rank of its id among all secondaries. Every member does this when a position is missing or
+// duplicated.
 func (m *Machine) allocate() {
 	place := 1
 	for id, p := range m.members {
@@ -102,8 +102,8 @@ func (m *Machine) allocate() {
 	m.report(Assigned, "", "Assigning myself secondary position %d", place)
 }
 
-// mayLead reports whether it is this secondary's turn. As in Java it has held place 1 for a poll by then, so that another one that believes
-// the same has had time to ping.
+// mayLead reports whether this secondary may become primary. As in Java, it must have held position 1 for a poll, so that another member
+// with that position has had time to ping.
 func (m *Machine) mayLead() bool {
 	return m.standby.position == 1 && m.now >= max(m.standby.notBefore, m.standby.placedAt+m.cfg.Poll) && !m.anyAt(1) && m.primary() == nil
 }

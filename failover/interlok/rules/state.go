@@ -13,11 +13,11 @@ import (
 // Member is another instance, as of its last ping.
 type Member struct {
 	ID string
-	// Ours: it runs this implementation, as its id says.
+	// Ours is set if the member's id identifies it as an Understudy node.
 	Ours bool
 	// Address is host:port, or only the host over multicast.
 	Address string
-	// Primary: it leads, in Term as far as this node knows. Else Position is its place.
+	// Primary is set if the member leads; Term is then its last known term. Otherwise Position is its position.
 	Primary  bool
 	Term     cluster.Term
 	Position int
@@ -60,7 +60,7 @@ func (m *Machine) Members() []Member {
 	return members
 }
 
-// Order lists the other secondaries as they would lead, the first first.
+// Order lists the other secondaries in their order of succession.
 func (m *Machine) Order() []string {
 	var order []string
 	for _, member := range m.Members() {
@@ -71,7 +71,7 @@ func (m *Machine) Order() []string {
 	return order
 }
 
-// explain says in words why the role is what it is.
+// explain returns the reason for the current role, as text.
 func (m *Machine) explain() (text, obstacle string) {
 	if m.role == election.Master {
 		if m.mastership.muted {

@@ -3,7 +3,7 @@
 //
 //	image -version 1.2 -time 1700000000 -o understudy-oci.tar amd64=FOLDER arm64=FOLDER
 //
-// A folder has the files as they lie in the image. What is around them, users, folders and certificates, is made here.
+// Each folder has the files at their paths in the image. This command adds the user, the folders and the CA certificates.
 package main
 
 import (
@@ -129,7 +129,7 @@ type file struct {
 	folder  bool
 }
 
-// surroundings are what a system has and a package does not bring: the user, folders to write to, and whom to trust.
+// surroundings returns the files that the image needs besides the package: the user, writable folders and CA certificates.
 func surroundings() []file {
 	var roots bytes.Buffer
 	for root := range bundle.Roots() {

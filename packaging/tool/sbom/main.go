@@ -1,4 +1,4 @@
-// Sbom writes what the programs of a package are made of: a list in the form of CycloneDX, which scanners for known faults read, and the
+// Sbom writes what the programs of a package are made of: a list in the form of CycloneDX, which vulnerability scanners read, and the
 // licences of all modules in full, as most of them ask for.
 //
 //	sbom -version 1.2 -time 1700000000 -o sbom.cdx.json -licenses licenses.txt BINARY...
@@ -138,7 +138,7 @@ func run(name string, args ...string) (string, error) {
 
 var licenseFile = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice)`)
 
-// licenses are the texts of a module's licences and notices. A module in the folder of a larger one may have those of that one.
+// licenses returns the texts of a module's licences and notices. A nested module may use those of the module that contains it.
 func (m module) licenses() ([]string, error) {
 	for dir := m.dir; ; dir = filepath.Dir(dir) {
 		files, err := os.ReadDir(dir)

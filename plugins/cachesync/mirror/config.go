@@ -19,7 +19,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract/keyring"
 )
 
-// Store says where the table is kept.
+// Store selects where the table is kept.
 type Store string
 
 // OnDisk keeps the table in the node's data folder. With the other store, "memory", it ends with the process.
@@ -38,22 +38,22 @@ type Config struct {
 	Port      int
 	Interface string
 	TTL       int
-	// Unicast is how the others reach the election where there is no multicast: then they are introduced by it, and the mirror is
-	// at the same place. Nil if there is multicast.
+	// Unicast holds the election's TCP options if there is no multicast. The mirror then listens on the same host, and gets its peers from
+	// the election. It is nil with multicast.
 	Unicast *tcp.Options
 	// Listen is host:port for the peers; empty is a free port on the first IPv4 address of the interface.
 	Listen string
 	// KeyFile is the file with the cluster's keys; empty if there are none.
 	KeyFile string
-	// Certificates are the node's own, in place of what the keys make; empty if there are none.
+	// Certificates replace the TLS credentials that are derived from the keys; empty if none are configured.
 	Certificates peer.Certificates
-	// Records: the host has in-sync sets recorded by the election's quorum.
+	// Records is set if the election's quorum records the in-sync sets, through the host.
 	Records bool
 	// Ehcache is the path of the ehcache.xml that was read; empty if none.
 	Ehcache string
 	// Election is the multicast group of the election, which cannot be the mirror's; the zero value if it has none.
 	Election netip.AddrPort
-	// Notices are what ehcache.xml says and cannot be honoured as it is.
+	// Notices describe the settings in ehcache.xml that cannot be applied as written.
 	Notices []string
 }
 
@@ -90,7 +90,7 @@ func fromValues(v property.Values) Config {
 	return c
 }
 
-// readEhcache reads an ehcache.xml for what no property has set. A default of the host's does not win over the file.
+// readEhcache takes from an ehcache.xml the settings that no property sets. The file overrides the host's defaults.
 func (c *Config) readEhcache(path string, from contract.MirrorConfig) error {
 	isSet := func(key string) bool { return from.Properties[key] != "" && !slices.Contains(from.Defaults, key) }
 	limits := &c.Mirror.Limits
@@ -129,14 +129,13 @@ func (c Config) unicast(v property.Values, set map[string]string) *tcp.Options {
 	return &options
 }
 
-// takeover is how long it takes until the standbys of a lost machine have elected another master, counted from the
-// last sign of life of its mirror. For so long a master does not go on alone, so that the next master has everything that
-// was committed.
+// takeover is how long it takes until the standbys of a lost machine have elected another master, counted from the last sign of life of its
+// mirror. A master waits that long before it continues alone, so that the next master has everything that was committed.
 func takeover(v property.Values) time.Duration {
 	return v.Duration("failover.delay")*time.Duration(v.Int("failover.retries")+1) + v.Duration("cachesync.lag.timeout")/4
 }
 
-// Validate reports every fault, by the key of the property that it comes from.
+// Validate reports every error, each with the key of its property.
 func (c Config) Validate() error {
 	var faults []error
 	fault := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
@@ -157,7 +156,7 @@ func (c Config) Validate() error {
 	return errors.Join(append(faults, c.Certificates.Validate(), c.Mirror.Validate())...)
 }
 
-// group is the multicast group and port; the port is one.
+// group returns the multicast group and port. The port must have been validated.
 func (c Config) group() netip.AddrPort { return netip.AddrPortFrom(c.Group, uint16(c.Port)) }
 
 func (c Config) orEhcache() string {
@@ -172,7 +171,7 @@ func (c Config) peerConfig(boot string) (peer.Config, error) {
 	p := peer.DefaultConfig()
 	p.NodeID, p.Cluster, p.BootID, p.Listen = c.Mirror.NodeID, c.Cluster, boot, c.Listen
 	p.Certificates = c.Certificates
-	// What the others say of their standing is asked for ten times in an interval, and true for a quarter of the lag timeout.
+	// The peers' status reports are requested ten times per interval, and each is valid for a quarter of the lag timeout.
 	p.Interval = min(p.Interval, c.Mirror.LagTimeout)
 	if c.KeyFile != "" {
 		ring, err := keyring.Load(c.KeyFile)

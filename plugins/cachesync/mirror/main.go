@@ -14,8 +14,8 @@ const name = "cachesync"
 // Main is the main function of the plugin's process.
 func Main(version string) {
 	if os.Getenv("GOMAXPROCS") == "" {
-		// The host needs processors, too, and a change passes through few hands here: with fewer to choose from, Go spends less time
-		// on waking threads for them.
+		// Leave half the processors to the host. A change passes through few goroutines here, and with fewer processors Go spends less time
+		// waking threads.
 		runtime.GOMAXPROCS(max(1, runtime.GOMAXPROCS(0)/2))
 	}
 	m := newMirror(contract.NewLogger(name, nil))

@@ -25,7 +25,7 @@ var (
 	errConfigured    = errors.New("the mirror has been configured before: Configure comes once")
 )
 
-// mirror is the contract's CacheSync over a Replicator and its line to the peers.
+// mirror implements contract.CacheSync with a Replicator and its connections to the peers.
 type mirror struct {
 	log *slog.Logger
 	// version is reported to the host.
@@ -113,13 +113,14 @@ func openStore(config Config, log *slog.Logger) (*store.Store, error) {
 	return nil, nil
 }
 
-// wallOfBoot is a clock that goes on while the machine is suspended, so that a standby can measure how long its master has been silent.
+// wallOfBoot is a clock that keeps running while the machine is suspended, so that a standby can measure how long its master has been
+// silent.
 func wallOfBoot() func() time.Time {
 	clock := failover.SystemClock()
 	return func() time.Time { return time.Unix(0, 0).Add(clock()) }
 }
 
-// start opens everything first, and then sets it going.
+// start opens all resources first, and then starts the goroutines.
 func start(config Config, log *slog.Logger) (_ *running, err error) {
 	if config.Ehcache != "" {
 		log.Info("mirror: the defaults are those of ehcache.xml", "path", config.Ehcache, "group", config.group().String(),
@@ -179,8 +180,7 @@ func start(config Config, log *slog.Logger) (_ *running, err error) {
 	return r, nil
 }
 
-// run sets everything going. What cannot go on ends the process: a new one is better than one that is cut off from
-// the others or from its disk.
+// run starts the goroutines. If one fails, the process exits: a restart is better than a mirror without its peers or its disk.
 func (r *running) run(config Config, advertised string, log *slog.Logger) {
 	var replicating, serving context.Context
 	replicating, r.endReplicator = context.WithCancel(context.Background())
@@ -318,8 +318,8 @@ func (m *mirror) Status(context.Context) (contract.MirrorStatus, error) {
 	return status, nil
 }
 
-// Shutdown implements contract.CacheSync. The writing ends before the line to the peers does, so that nothing
-// is committed that a standby was no longer asked for.
+// Shutdown implements contract.CacheSync. It stops writing before it closes the connections, so that no change is committed without being
+// sent to the standbys.
 func (m *mirror) Shutdown(context.Context) error {
 	m.mu.RLock()
 	r := m.running

@@ -8,7 +8,7 @@ import (
 	"github.com/understudy-ha/understudy/failover/multicast"
 )
 
-// datagrams is a multicast group as the peers' discovery wants it: the bytes alone.
+// datagrams adapts a multicast transport to peer discovery, which needs only the payloads.
 type datagrams struct {
 	*multicast.Transport
 	packets chan []byte

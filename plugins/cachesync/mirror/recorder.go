@@ -9,8 +9,8 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// recorder has in-sync sets recorded by the host: the host finds each in the state that it watches, has the voters of the
-// election keep it, and says so. It implements cachesync.Recorder.
+// recorder implements cachesync.Recorder through the host. The host sees each new in-sync set in the mirror's state, has the election's
+// voters store it, and confirms that.
 type recorder struct {
 	mu      sync.Mutex    // guards what follows
 	term    cluster.Term  // of the last set that is known to be recorded
@@ -20,7 +20,7 @@ type recorder struct {
 
 func newRecorder() *recorder { return &recorder{more: make(chan struct{})} }
 
-// Record waits until the host says that the record, or a later one of its term, is recorded.
+// Record waits until the host confirms that this set, or a later one of its term, is recorded.
 func (r *recorder) Record(ctx context.Context, record cachesync.Record) error {
 	for {
 		r.mu.Lock()
@@ -37,7 +37,7 @@ func (r *recorder) Record(ctx context.Context, record cachesync.Record) error {
 	}
 }
 
-// recorded notes what the host says. It may say it again, and late.
+// recorded handles a confirmation from the host. Confirmations may be repeated or late.
 func (r *recorder) recorded(term cluster.Term, version uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

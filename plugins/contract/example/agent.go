@@ -17,9 +17,8 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// Agent names slow steps in the log, holds the adapter's start back while a file is there, and stamps messages with the
-// node that has taken them up. Each is off until the options say otherwise. It is made empty: what it needs it learns in
-// Premain, which is called once and before everything else, so that nothing set there needs a lock.
+// Agent logs slow steps, vetoes the adapter's start while a file exists, and stamps messages with the node that processes them. Each
+// feature is off until an option enables it. Premain is called once before any other method, so the fields that it sets need no lock.
 type Agent struct {
 	options options
 	node    string
@@ -28,7 +27,7 @@ type Agent struct {
 	seen, slow atomic.Uint64
 }
 
-// Only Premain is needed. An agent that leaves out a group of methods loses just what stands beside it.
+// Only Premain is required. Each of these optional interfaces enables the feature that is named beside it.
 var (
 	_ contract.Lifecycle     = (*Agent)(nil) // Before and After: around changes in the life of components
 	_ contract.Steps         = (*Agent)(nil) // Steps: what has been done with messages, afterwards
@@ -45,7 +44,7 @@ func (a *Agent) Premain(_ context.Context, premain contract.Premain) (contract.M
 		return contract.Manifest{}, fmt.Errorf("-agent:example=%s: %w", premain.Options, err)
 	}
 	a.node = premain.NodeID
-	// Standard output belongs to the handshake. The host's log takes this one apart again: level and fields stay.
+	// Standard output is reserved for the handshake. The host parses this logger's lines, and keeps their level and fields.
 	a.log = contract.NewLogger("example", nil)
 	manifest := contract.Manifest{Name: "example", Version: "1.0.0"}
 	if a.options.hold != "" {
@@ -59,7 +58,7 @@ func (a *Agent) Premain(_ context.Context, premain contract.Premain) (contract.M
 	if a.options.stamp != "" {
 		manifest.Interests = append(manifest.Interests, contract.Interest{
 			Kind: profiler.KindWorkflow,
-			// A message waits for the answer: say how long it may, and what becomes of it then.
+			// A message waits for the agent's response, so set a timeout and a policy for when it expires.
 			Messages: &profiler.MessageInterest{Timeout: a.options.wait, Late: a.options.late},
 		})
 	}
@@ -91,8 +90,8 @@ func (a *Agent) After(_ context.Context, at profiler.Joinpoint, failure error) e
 	return nil
 }
 
-// Steps names the slowest step of a batch, if it was too slow: a line for each would be a flood just when things are bad.
-// No message waits for this call. dropped counts what the host could not deliver because we were too slow.
+// Steps logs the slowest step of a batch if it exceeds the limit; a line for each slow step would flood the log. No message waits for this
+// call. dropped counts the events that the host discarded because the agent was too slow.
 func (a *Agent) Steps(_ context.Context, events []profiler.StepEvent, _ uint64) error {
 	a.seen.Add(uint64(len(events)))
 	var slow uint64
@@ -111,9 +110,9 @@ func (a *Agent) Steps(_ context.Context, events []profiler.StepEvent, _ uint64) 
 	return nil
 }
 
-// Message stamps the message. A *contract.VetoError would make its step fail; any other error is a fault of ours, and the policy of the
-// interest (skip or fail) decides what becomes of the message. After a retry or a takeover the same message may be processed again, so a
-// change must be idempotent.
+// Message stamps the message. A *contract.VetoError would make its step fail; any other error is a failure of the agent, and the interest's
+// policy (skip or fail) then applies to the message. After a retry or a takeover the same message may be processed again, so a change must
+// be idempotent.
 func (a *Agent) Message(_ context.Context, m profiler.Message) (profiler.MessageChange, error) {
 	if _, stamped := m.Metadata[a.options.stamp]; stamped {
 		return profiler.MessageChange{}, nil
@@ -121,8 +120,8 @@ func (a *Agent) Message(_ context.Context, m profiler.Message) (profiler.Message
 	return profiler.MessageChange{Set: map[string]string{a.options.stamp: a.node}}, nil
 }
 
-// Shutdown finishes what is under way. The process is ended after it. It also comes without a Premain before it, when
-// another plugin of the node could not be started.
+// Shutdown finishes the work in progress, and the process exits afterwards. It is called even without Premain, if another plugin of the
+// node failed to start.
 func (a *Agent) Shutdown(context.Context) error {
 	if a.log != nil {
 		a.log.Info("steps seen", "count", a.seen.Load(), "slow", a.slow.Load())

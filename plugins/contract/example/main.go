@@ -1,5 +1,4 @@
-// Command example is an agent to copy: it does a little of everything that an agent can do. Its README says how to make
-// one's own of it.
+// Command example is an agent to copy: it does a little of everything that an agent can do. Its README explains how to adapt it.
 package main
 
 import (

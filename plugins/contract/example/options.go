@@ -7,11 +7,11 @@ import (
 	"github.com/understudy-ha/understudy/profiler"
 )
 
-// options are what stands behind -agent:example=, as in slow=250ms,stamp=node, or in properties such as example.slow.
+// options are the settings after -agent:example=, as in slow=250ms,stamp=node, or in properties such as example.slow.
 type options struct {
-	// slow is how long a step may take before it is named; 0: none is.
+	// slow is the duration above which a step is logged; 0 disables that.
 	slow time.Duration
-	// hold is a file that holds the adapter's start back; empty: nothing does.
+	// hold is the file whose existence vetoes the adapter's start; empty disables that.
 	hold string
 	// stamp is the metadata key for the id of the node; empty: no stamp.
 	stamp string

@@ -63,7 +63,7 @@ func (r Ring) Drop() (Ring, error) {
 // Len is the number of keys.
 func (r Ring) Len() int { return len(r.keys) }
 
-// Fingerprints name the keys without betraying them, in their order.
+// Fingerprints identifies the keys, in order, without revealing them.
 func (r Ring) Fingerprints() []string {
 	var names []string
 	for _, key := range r.Derive("fingerprint") {
@@ -72,13 +72,13 @@ func (r Ring) Fingerprints() []string {
 	return names
 }
 
-// String names the keys, so that a ring that comes into a log betrays nothing.
+// String returns only fingerprints, so that logging a ring reveals no key.
 func (r Ring) String() string { return "keys " + strings.Join(r.Fingerprints(), ", ") }
 
 // GoString is String.
 func (r Ring) GoString() string { return r.String() }
 
-// Derive returns a key for a purpose for each key of the ring, in its order.
+// Derive returns one purpose-specific key for each key of the ring, in order.
 func (r Ring) Derive(purpose string) [][KeySize]byte {
 	derived := make([][KeySize]byte, 0, len(r.keys))
 	for _, key := range r.keys {
@@ -100,7 +100,7 @@ func Parse(text []byte, name string) (Ring, error) {
 	}
 	var ring Ring
 	number := 0
-	// The line ends of old Macintoshs are a carriage return alone.
+	// Classic Mac OS ends lines with a carriage return alone.
 	for line := range strings.Lines(strings.ReplaceAll(strings.ReplaceAll(string(text), "\r\n", "\n"), "\r", "\n")) {
 		number++
 		line = strings.TrimSpace(line)

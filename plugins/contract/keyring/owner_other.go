@@ -4,5 +4,5 @@ package keyring
 
 import "io/fs"
 
-// giveTo does nothing where files have no owner that counts here.
+// giveTo does nothing on platforms without Unix file ownership.
 func giveTo(string, fs.FileInfo) error { return nil }

@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// giveTo makes a file belong to whom another one belongs to. Only root can, and needs to: a file that its owner
-// replaces is the owner's anyway.
+// giveTo gives a file the same owner as another file. Only root can do that, and only root needs to: a file that its owner replaces keeps
+// that owner.
 func giveTo(path string, old fs.FileInfo) error {
 	owner, ok := old.Sys().(*syscall.Stat_t)
 	if !ok || os.Geteuid() != 0 {

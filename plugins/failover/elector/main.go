@@ -13,8 +13,8 @@ const name = "failover"
 
 // Main is the main function of the plugin's process.
 func Main(version string) {
-	// A handful of datagrams and calls a second need no second processor, and with more than one the runtime wakes threads
-	// that find nothing to do: it is most of what a standby costs.
+	// One processor is enough for a few datagrams and calls a second. With more, the runtime wakes idle threads, which would be most of a
+	// standby's cost.
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(1)
 	}

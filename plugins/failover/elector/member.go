@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract/keyring"
 )
 
-// electionNode is what the plugin needs of a node, whichever wire it speaks.
+// electionNode is the plugin's interface to a node, for either wire protocol.
 type electionNode interface {
 	Run(ctx context.Context) error
 	State() (failover.State, <-chan struct{})
@@ -51,7 +51,7 @@ func (p *plugin) prepare(properties map[string]string, premain contract.Premain,
 	}
 }
 
-// prepareOwn makes a member of a cluster of ours.
+// prepareOwn makes a member of an Understudy cluster.
 func (p *plugin) prepareOwn(properties map[string]string, premain contract.Premain, store failover.Store) (member, error) {
 	cfg, err := failover.ConfigFromProperties(properties)
 	if err != nil {

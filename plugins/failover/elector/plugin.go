@@ -22,7 +22,7 @@ type plugin struct {
 	clock   failover.Clock
 	// dial reaches the hosts that are watched; nil, as outside of tests, is the network.
 	dial liveness.Dialer
-	// die ends the process of a plugin that can do nothing any more, so that the host starts another; nil in tests.
+	// die exits the process after a fatal error, so that the host restarts the plugin. It is nil in tests.
 	die func()
 	// sessions are those with the host.
 	sessions contract.Sessions
@@ -48,8 +48,7 @@ func newPlugin(log *slog.Logger, open opener, clock failover.Clock) *plugin {
 
 var errNotStarted = errors.New("the failover plugin has not been started: premain comes first")
 
-// Premain starts the node, which takes part in the election from then on; it cannot lead before the host says
-// in a session that it can.
+// Premain starts the node, which takes part in the election from then on; it cannot lead until the host reports in a session that it can.
 func (p *plugin) Premain(ctx context.Context, premain contract.Premain) (contract.Manifest, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -62,7 +61,7 @@ func (p *plugin) Premain(ctx context.Context, premain contract.Premain) (contrac
 	return contract.Manifest{Name: name, Version: p.version, Interests: interests()}, nil
 }
 
-// interests are the life of the adapter and of the components that Interlok's failover was woven into.
+// interests returns the lifecycle hooks of the adapter, and of the components that Interlok's failover was woven into.
 func interests() []contract.Interest {
 	return []contract.Interest{
 		{Kind: profiler.KindAdapter, Lifecycle: true, Observes: true},
@@ -144,7 +143,7 @@ func (p *plugin) HostExited(ctx context.Context) error {
 	return errors.Join(err, p.Shutdown(ctx))
 }
 
-// Shutdown ends the node. A master that has not resigned is missed by the others after delay × retries.
+// Shutdown ends the node. A master that has not resigned is detected as failed after delay × retries.
 func (p *plugin) Shutdown(context.Context) error {
 	p.mu.Lock()
 	end := p.end

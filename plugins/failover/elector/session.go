@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// Session answers each report of the host with the role, and speaks unasked when the role changes.
+// Session answers each report of the host with the role, and also sends the role whenever it changes.
 func (p *plugin) Session(ctx context.Context, reports <-chan contract.HostReport, send func(contract.RoleReport) error) error {
 	node, err := p.running()
 	if err != nil {
@@ -74,7 +74,7 @@ func (p *plugin) Pause(ctx context.Context, on bool) error {
 	return node.Pause(ctx, on)
 }
 
-// ChangeMembers returns when the new list of voters holds.
+// ChangeMembers returns when the new list of voters is in effect.
 func (p *plugin) ChangeMembers(ctx context.Context, change contract.MembersChange) ([]string, error) {
 	node, err := p.running()
 	if err != nil {

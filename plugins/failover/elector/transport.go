@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/contract"
 )
 
-// opener opens the transport that a configuration asks for, and says in words what it is.
+// opener opens the transport that a configuration asks for, and returns a description of it.
 type opener func(cfg failover.Config, log *slog.Logger) (failover.Transport, string, error)
 
 func openTransport(cfg failover.Config, log *slog.Logger) (failover.Transport, string, error) {
@@ -51,7 +51,7 @@ type linked interface {
 
 var _ linked = (*tcp.Transport)(nil)
 
-// toLinks leaves this node itself out.
+// toLinks converts the transport's peers to links, omitting this node.
 func toLinks(peers []tcp.Peer) []contract.ElectionLink {
 	var links []contract.ElectionLink
 	for _, p := range peers {

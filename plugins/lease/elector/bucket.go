@@ -40,10 +40,10 @@ type Entry struct {
 	Initial bool
 }
 
-// ErrConflict says that a key does not have the revision that was to be replaced.
+// ErrConflict means that the key does not have the expected revision.
 var ErrConflict = errors.New("another revision of the key is there")
 
-// ErrQuiet says that a watch has reported nothing for too long.
+// ErrQuiet means that a watch has reported nothing for too long.
 var ErrQuiet = errors.New("the watch has gone quiet")
 
 // About describes a connection for the status.

@@ -45,7 +45,7 @@ type member struct {
 	Forms uint32 `json:"forms,omitempty"`
 	// Settings are the values of the properties that should be the same on all nodes.
 	Settings map[string]string `json:"settings,omitempty"`
-	// Hears is how many milliseconds ago the node saw each other node write its key.
+	// Hears holds, for each other node, the milliseconds since this node last saw a write to that node's key.
 	Hears map[string]int64 `json:"hears,omitempty"`
 }
 

@@ -10,11 +10,11 @@ import (
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 )
 
-// reserved begin the names that are not the users'.
+// reserved lists the name prefixes that users' metrics may not have.
 var reserved = []string{"understudy_", "go_", "process_", "promhttp_"}
 
-// figures are those of metric processors, under the names that users have given them. What Prometheus would refuse, and the whole scrape with
-// it, is left out.
+// figures exports the values of metric processors under their configured names. It omits any that Prometheus would refuse, because that
+// would fail the whole scrape.
 func figures(s *controlv1.StatusResponse) []prometheus.Metric {
 	var out []prometheus.Metric
 	kinds := map[string]string{}

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// controlSocket is the node's, in its data folder.
+	// controlSocket is the name of the node's control socket in its data folder.
 	controlSocket = "control.sock"
 	// askTimeout is how long a scrape waits for the node; its own plugins have a second each.
 	askTimeout = 4 * time.Second
@@ -28,7 +28,7 @@ const (
 	mostNames = 100
 )
 
-// asker asks the node how it is.
+// asker queries the node's status.
 type asker func(ctx context.Context) (*controlv1.StatusResponse, error)
 
 // dialNode asks over the control socket, as the subcommands of bootstrap do. It connects when it is first asked, and again
@@ -48,7 +48,7 @@ func dialNode(dataDir string) (ask asker, end func() error, err error) {
 	}, conn.Close, nil
 }
 
-// node shows how the node is. It is a prometheus.Collector, and may be used from any goroutine.
+// node exports the node's status as metrics. It is a prometheus.Collector, and is safe for concurrent use.
 type node struct {
 	ask asker
 	log *slog.Logger
@@ -57,11 +57,10 @@ type node struct {
 	silent bool       // the node did not answer the last time
 }
 
-// Describe implements prometheus.Collector. It says nothing: users choose some of the names.
+// Describe implements prometheus.Collector. It sends no descriptions, because users choose some of the names.
 func (*node) Describe(chan<- *prometheus.Desc) {}
 
-// Collect implements prometheus.Collector. A node that does not answer costs a scrape four seconds, and all that is known of
-// it but that.
+// Collect implements prometheus.Collector. If the node does not respond, the scrape takes four seconds and reports only that.
 func (n *node) Collect(to chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()
@@ -76,7 +75,7 @@ func (n *node) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// note says once that the node does not answer, and once that it does again.
+// note logs once when the node stops responding, and once when it responds again.
 func (n *node) note(err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -274,13 +273,13 @@ func reasons(desc *prometheus.Desc, counts map[string]uint64) []prometheus.Metri
 	return out
 }
 
-// peers are as many of the items as may be named by others.
+// peers truncates a list of peers to mostNames, because other nodes choose their names.
 func peers[T any](items []T, name func(T) string) []T {
 	items = named(items, name)
 	return items[:min(len(items), mostNames)]
 }
 
-// named are the items with a name of their own: two series of one name would spoil the whole scrape.
+// named removes items with duplicate names, because two identical series would fail the whole scrape.
 func named[T any](items []T, name func(T) string) []T {
 	seen := map[string]bool{}
 	return slices.DeleteFunc(slices.Clone(items), func(item T) bool {

@@ -42,7 +42,7 @@ var _ contract.Ender = (*plugin)(nil)
 
 func newPlugin(log *slog.Logger) *plugin { return &plugin{log: log} }
 
-// Premain opens the listener: a wrong option, and an address that cannot be had, is the error of the node's start.
+// Premain opens the listener. An invalid option or an unavailable address fails the node's start.
 func (p *plugin) Premain(_ context.Context, premain contract.Premain) (contract.Manifest, error) {
 	listen, err := listenAddress(premain)
 	if err != nil {
@@ -63,7 +63,7 @@ func (p *plugin) Premain(_ context.Context, premain contract.Premain) (contract.
 	return contract.Manifest{Name: name, Version: p.version, Interests: interests()}, nil
 }
 
-// interests are the steps of everything that has some.
+// interests returns an interest in each kind of component that has steps.
 func interests() []contract.Interest {
 	return []contract.Interest{
 		{Kind: profiler.KindWorkflow, Totals: true}, {Kind: profiler.KindService, Totals: true}, {Kind: profiler.KindProducer, Totals: true},

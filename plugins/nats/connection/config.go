@@ -24,7 +24,7 @@ type Config struct {
 	Credentials, Authorities string
 }
 
-// Read reports all faults at once, each with its key.
+// Read reports all errors at once, each with its key.
 func Read(v property.Values) (Config, error) {
 	c := Config{Credentials: v.String("nats.credentials.file"), Authorities: v.String("nats.ca.file")}
 	var faults []error
@@ -60,7 +60,7 @@ func checkURL(text string) error {
 	return nil
 }
 
-// firstConnect is how long the first attempt to reach all servers may take. After it the node starts, and goes on trying.
+// firstConnect is how long the first attempt to reach all servers may take. After it the node starts, and keeps trying.
 const firstConnect = 4 * time.Second
 
 // Options are those of every connection. client is the name by which the servers' operators recognise it, and beat the time between two

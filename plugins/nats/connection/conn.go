@@ -1,4 +1,5 @@
-// Package connection connects a node to its NATS servers, as its properties say. The election and the mirror have one connection each.
+// Package connection connects a node to its NATS servers, as configured in its properties. The election and the mirror have one connection
+// each.
 package connection
 
 import (
@@ -30,7 +31,7 @@ type Conn struct {
 	running sync.WaitGroup
 
 	mu sync.Mutex // guards the fields below
-	// up ends with the connection to the current server, and with it all requests that wait for that server.
+	// up is cancelled when the connection to the current server is lost, which cancels all requests to that server.
 	up   context.Context
 	drop context.CancelFunc
 	// fault is why there is no connection.
@@ -136,7 +137,7 @@ func (c Config) dial(conn *Conn, name string, beat time.Duration, log *slog.Logg
 	opened.nc, err = nats.Connect(strings.Join(c.URLs, ","), append(c.Options(name, beat),
 		nats.RetryOnFailedConnect(true), nats.MaxReconnects(-1), nats.IgnoreAuthErrorAbort(),
 		nats.ReconnectWait(beat/4), nats.ReconnectJitter(beat/10, beat/10),
-		// Nothing is kept back for later: a write that was given up must not be sent by a new connection.
+		// Disable the reconnect buffer: an abandoned write must not be sent over a new connection.
 		nats.ReconnectBufSize(-1),
 		nats.ConnectHandler(func(*nats.Conn) { conn.setFault(nil) }),
 		nats.ReconnectHandler(func(nc *nats.Conn) {

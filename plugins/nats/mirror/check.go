@@ -40,7 +40,7 @@ func (m *Mirror) Check(ctx context.Context, from contract.MirrorConfig) error {
 	if err != nil {
 		return fmt.Errorf("nats.mirror: %w", err)
 	}
-	// This cannot be stored. That the servers say so shows that this node may write.
+	// This frame cannot be stored. A refusal for its sequence, not for a permission, shows that this node may write.
 	err = s.store(ctx, &streamlog.Frame{After: found.Sequence + 1<<40, Term: cluster.Term{Number: 1, Node: "check"}})
 	var refusal *jetstream.APIError
 	if !errors.As(err, &refusal) || refusal.ErrorCode != wrongLastSequence {

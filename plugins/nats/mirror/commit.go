@@ -89,7 +89,7 @@ func (r *replica) commit(ctx context.Context, term cluster.Term, op cluster.Op, 
 	deliver(due)
 }
 
-// settledLocked takes out the changes whose fate is known.
+// settledLocked removes and returns the changes whose outcome is known.
 func (r *replica) settledLocked() (due []settlement) {
 	n := 0
 	for ; n < len(r.waiting) && r.waiting[n].index <= r.writer.Committed(); n++ {

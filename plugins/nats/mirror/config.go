@@ -24,7 +24,7 @@ type config struct {
 	limits ledger.Limits
 }
 
-// readConfig reports all faults at once, each with its key.
+// readConfig reports all errors at once, each with its key.
 func readConfig(from contract.MirrorConfig) (config, error) {
 	v, err := property.Read(append(property.For(property.NATS), property.Find("failover.delay")), from.Properties)
 	servers, fault := connection.Read(v)

@@ -11,14 +11,14 @@ import (
 	"github.com/understudy-ha/understudy/plugins/nats/streamlog"
 )
 
-// refusedError says that the stream has a later term.
+// refusedError means that the stream has a later term.
 type refusedError struct{ later cluster.Term }
 
 func (e *refusedError) Error() string {
 	return fmt.Sprintf("the later term %v has written already", e.later)
 }
 
-// lead makes this node the writer of a term, which is led once.
+// lead makes this node the writer of a term. A term can be led only once.
 func (r *replica) lead(ctx context.Context, term cluster.Term) (cluster.Lead, error) {
 	r.leading.Lock()
 	defer r.leading.Unlock()
@@ -61,7 +61,7 @@ var errLed = errors.New("this term has been led before; a new writer needs a new
 var errConflict = errors.New("another message came in between")
 
 // claim reads the stream to its end and writes the fence. After an error that is neither errLed nor a *refusedError it may be tried again;
-// fenced says that the fence may be there already.
+// fenced means that the fence may be there already.
 func (r *replica) claim(ctx context.Context, term cluster.Term, fenced *bool) (cluster.Lead, error) {
 	found, err := r.findEnd(ctx)
 	if err != nil {
@@ -142,7 +142,7 @@ func (r *replica) readUpTo(ctx context.Context, to end) error {
 	}
 }
 
-// becomeWriterLocked makes a writer of the reader that has read the fence of this node's term, in a stream that was found like this.
+// becomeWriterLocked turns the reader into a writer, after it has read the fence of this node's term.
 func (r *replica) becomeWriterLocked(found end) cluster.Lead {
 	if !r.reader.Whole(found.First) {
 		r.log.Warn("the mirror's stream did not have everything; this node writes down what it has, and messages may be missing", "stream", r.config.stream)
@@ -178,7 +178,7 @@ func (r *replica) follow() (refusedBy cluster.Term) {
 	return refusedBy
 }
 
-// becomeReaderLocked makes a reader of the writer, if there is one, and refuses what is open.
+// becomeReaderLocked turns the writer, if there is one, into a reader, and refuses the pending changes.
 func (r *replica) becomeReaderLocked(why error) (due []settlement) {
 	if r.writer == nil {
 		return nil

@@ -1,5 +1,5 @@
 // Package mirror keeps the messages in flight in a stream on NATS JetStream, so that they survive the loss of all nodes. Package streamlog
-// says what stands in the stream; this one asks the servers and talks to the host.
+// defines the stream's content; this package connects it to the servers and the host.
 package mirror
 
 import (
@@ -20,7 +20,7 @@ import (
 type stream interface {
 	// end finds the last message. It makes the stream if it is not there.
 	end(ctx context.Context) (end, error)
-	// store stores a frame. After an error it may be stored all the same; the error wraps errFull if there is no room.
+	// store stores a frame. After an error it may still have been stored; the error wraps errFull if there is no room.
 	store(ctx context.Context, f *streamlog.Frame) error
 	// read reports the frames after a sequence, from one goroutine. It returns when ctx ends, or when it may have missed something.
 	read(ctx context.Context, after uint64, seen func(sequence uint64, f *streamlog.Frame)) error
@@ -31,7 +31,7 @@ type stream interface {
 	// limits are how large the body of a frame may be, and how large the stream, in bytes; 0: it has no limit, or that is not known yet.
 	limits() (frame int, room int64)
 	about() about
-	// ask brings a question to the host of another node; questions has those of others answered until ctx ends.
+	// ask sends a question to the host of another node. questions serves the questions of other nodes until ctx ends.
 	ask(ctx context.Context, node string, question []byte) ([]byte, error)
 	questions(ctx context.Context, answer contract.Answer) error
 	close()
@@ -150,7 +150,7 @@ func (m *Mirror) Commit(ctx context.Context, term contract.Term, op contract.Op,
 	r.commit(ctx, term, op, quiet, settle)
 }
 
-// progressInterval is how often mere progress is reported.
+// progressInterval limits how often a state is reported in which only the position has changed.
 const progressInterval = 100 * time.Millisecond
 
 // Watch implements contract.CacheSync.

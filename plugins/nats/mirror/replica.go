@@ -41,7 +41,7 @@ type replica struct {
 	writer *streamlog.Writer
 	// created is the creation time of the stream that they work on; zero before it is found.
 	created time.Time
-	// ready: the reader had read all that was there when it was attached, and is attached.
+	// ready is set while the reader is attached, once it has read everything that the stream had when it attached.
 	ready bool
 	// follows: another change follows the last one at once, and is to be stored together with it.
 	follows bool
@@ -50,7 +50,7 @@ type replica struct {
 	// fault is why the servers cannot be used, for people; full: they have no room.
 	fault string
 	full  bool
-	// jam is how long the safe steps of room.go have not helped.
+	// jam tracks how long the non-destructive steps in room.go have failed to free space.
 	jam jam
 	// refusedBy is a later term that was found in the stream.
 	refusedBy cluster.Term
@@ -69,7 +69,7 @@ func (r *replica) start() {
 	r.running.Go(r.write)
 }
 
-// close refuses what is open, and waits until nothing is left.
+// close refuses the pending changes, and waits for the replica's goroutines.
 func (r *replica) close() {
 	r.mu.Lock()
 	due := r.becomeReaderLocked(errors.New("the mirror has ended"))
@@ -119,7 +119,7 @@ func (r *replica) tableLocked() *ledger.Table {
 	return r.reader.Table()
 }
 
-// setFaultLocked notes why the servers cannot be used, or that they can; the log says both once.
+// setFaultLocked records why the servers cannot be used, or that they can again, and logs each change once.
 func (r *replica) setFaultLocked(err error) {
 	switch {
 	case r.life.Err() != nil:

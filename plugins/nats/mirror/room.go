@@ -16,7 +16,7 @@ import (
 //  2. Delete the frames that earlier masters have abandoned.
 //  3. Purge all but the last message, and write a checkpoint. Until that is complete, only the memory of the nodes has the messages in flight.
 
-// jam counts the refusals in a row for which steps 1 and 2 had nothing to offer.
+// jam counts consecutive refusals for lack of space in which steps 1 and 2 found nothing to delete.
 type jam struct {
 	since    time.Time
 	refusals int

@@ -60,7 +60,8 @@ func NewReader(limits ledger.Limits) *Reader {
 	return &Reader{limits: limits, table: ledger.New(limits), whole: true}
 }
 
-// Table is what the frames have made so far, or the table from before Rewind while the stream is behind it. It belongs to the reader.
+// Table returns the table that the frames have built so far. After Rewind it returns the earlier table until the stream catches up. The
+// reader owns it.
 func (r *Reader) Table() *ledger.Table {
 	if r.fallback != nil {
 		return r.fallback.table
@@ -96,10 +97,10 @@ func (r *Reader) Rewind() {
 	r.fallback = kept
 }
 
-// SkipTo says that the stream has no message before a sequence, so that none has to be waited for.
+// SkipTo records that the stream has no message before a sequence, so the reader does not wait for one.
 func (r *Reader) SkipTo(first uint64) { r.last = max(r.last, max(first, 1)-1) }
 
-// Take takes the next frame. After an error the reader goes on; the error says that the stream lacks something, or has what makes no sense.
+// Take applies the next frame. An error reports a gap or invalid data in the stream; the reader remains usable.
 func (r *Reader) Take(sequence uint64, f *Frame) error {
 	if sequence <= r.last {
 		return nil
@@ -182,12 +183,12 @@ func (r *Reader) apply(e *ledger.LogEntry) error {
 		return nil // The table has it, or a later term has made it void.
 	}
 	if e.Op.Kind == cluster.OpTermBegun && e.Position.Index == 1 {
-		// The log begins, or restarts: there was nothing in the stream, and its next writer had nothing.
+		// The log begins or restarts here: both the stream and its next writer's table were empty.
 		r.table, r.whole, r.from = ledger.New(r.limits), true, r.begun
 	}
 	err := r.table.Apply(e)
 	if err != nil && r.fallback != nil && r.fallback.table.Apply(e) == nil {
-		// The next master was ahead of the stream, too, and goes on from there.
+		// The next master also had changes that the stream lacked, and continues from them.
 		r.table, r.fallback, r.whole = r.fallback.table, nil, false
 		return nil
 	}

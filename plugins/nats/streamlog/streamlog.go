@@ -1,6 +1,7 @@
-// Package streamlog says how the table of messages in flight is written to a stream on NATS, and read from it. It does no I/O and has no clock.
+// Package streamlog defines how the table of messages in flight is written to a stream on NATS, and read from it. It does no I/O and has no
+// clock.
 //
-// The stream is the log of the table: records of changes, and now and then a checkpoint, which is the whole table. What stands before a
+// The stream is the log of the table: records of changes, and now and then a checkpoint, which is the whole table. Everything before a
 // complete checkpoint may be dropped. A record that is larger than a NATS message goes into several.
 //
 // The rules that keep a master that has lost its role from writing:
@@ -34,7 +35,7 @@ type Frame struct {
 	Term cluster.Term
 	// Restarts is how often the writer had restarted before (Writer.Restart).
 	Restarts uint64
-	// Rest: the record has begun in the frame before; More: it goes on in the next one.
+	// Rest is set if the record began in the previous frame, and More if it continues in the next.
 	Rest, More bool
 	Body       []byte
 
@@ -44,7 +45,7 @@ type Frame struct {
 	replaces uint64
 }
 
-// Sequence is what the frame has in the stream when it is stored.
+// Sequence is the frame's sequence number in the stream once it is stored.
 func (f *Frame) Sequence() uint64 { return f.After + 1 }
 
 // Place is the end of the stream.
@@ -78,7 +79,7 @@ func encode(record *mirrorv1.ReplicateRequest) []byte {
 	return body
 }
 
-// Fence is the frame that begins a term after a place up to which the reader has read.
+// Fence returns the frame that begins a term. It follows the place up to which the reader has read.
 func (r *Reader) Fence(term cluster.Term, now time.Time) *Frame {
 	begun := ledger.LogEntry{
 		Position: cluster.Position{Term: term, Index: r.Table().Position().Index + 1},

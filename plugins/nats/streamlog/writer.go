@@ -43,7 +43,7 @@ type Writer struct {
 	committed    uint64
 	// first is the sequence of the stream's first message, as far as the writer knows. A complete checkpoint has replaced all before obsolete.
 	first, obsolete uint64
-	// needed is the sequence from which on the stream has to be there.
+	// needed is the first sequence that must remain in the stream.
 	needed uint64
 	// abandoned are the sequences of the frames that earlier writers have left unfinished, ascending.
 	abandoned []uint64
@@ -116,7 +116,7 @@ func (w *Writer) Next() *Frame {
 	return w.frames[0]
 }
 
-// record makes frames of what is next.
+// record turns the next pending changes, or the next part of a checkpoint, into frames.
 func (w *Writer) record() {
 	if len(w.parts) == 0 && (w.overdue || w.extent.changes >= w.checkpointAfter()) {
 		for len(w.gathered) > 0 {
@@ -151,7 +151,8 @@ func (w *Writer) checkpointAfter() int {
 	return int(after)
 }
 
-// SetLimits takes other bounds than those of NewWriter. It returns false if a frame is there that may be too large now, so that only Restart helps.
+// SetLimits changes the limits that NewWriter was given. It returns false if a queued frame may now be too large; the caller must then use
+// Restart.
 func (w *Writer) SetLimits(limit int, room int64) bool {
 	fits := limit >= w.limit || len(w.frames) == 0
 	w.limit, w.room = limit, room
@@ -166,7 +167,7 @@ func (w *Writer) Full(size int) bool {
 // backlog is how many bytes may wait for the servers before no more changes should come.
 const backlog = 64 << 20
 
-// Behind reports whether more waits for the servers than should.
+// Behind reports whether the unstored data exceeds the backlog limit.
 func (w *Writer) Behind() bool {
 	return w.Pending() > backlog || w.room > 0 && int64(w.Pending()) > w.room/32
 }
@@ -224,7 +225,7 @@ func (w *Writer) frame(body []byte) *Frame {
 	}
 }
 
-// Stored says that the frame under way is stored, if it has that sequence.
+// Stored marks the frame in transit as stored, if it has that sequence.
 func (w *Writer) Stored(sequence uint64) {
 	if len(w.frames) == 0 || w.frames[0].Sequence() != sequence {
 		return // It was known already.
@@ -249,8 +250,8 @@ func (w *Writer) Obsolete() uint64 {
 	return w.obsolete
 }
 
-// Resume goes on after a frame or its answer was lost: the stream ends at a place. It returns false if that cannot be, because another writer
-// has written, or needed messages are missing; then the caller uses Restart.
+// Resume continues after a frame or its acknowledgement was lost, given the stream's current end. It returns false if another writer has
+// written, or needed messages are missing; then the caller uses Restart.
 func (w *Writer) Resume(end Place) bool {
 	w.first = end.First
 	switch {
@@ -266,10 +267,10 @@ func (w *Writer) Resume(end Place) bool {
 	return true
 }
 
-// Stale reports whether the stream has passed a place already: a server may lag behind.
+// Stale reports whether a place is older than the last stored frame, as from a server that lags behind.
 func (w *Writer) Stale(end Place) bool { return end.Sequence < w.stored }
 
-// Restart goes on in a stream that ends with a sequence, and of which nothing is relied on: all begins with a checkpoint.
+// Restart continues after the given sequence without relying on the stream's content: it begins with a new checkpoint.
 func (w *Writer) Restart(after uint64) {
 	w.frames, w.frameBytes, w.underWay = nil, 0, false
 	w.gathered, w.gatheredBytes = nil, 0
@@ -291,8 +292,8 @@ func (w *Writer) ForgetAbandoned() { w.abandoned = nil }
 // Filled records that the servers refused more when the stream had a size. Checkpoints then follow each other closely enough to stay below it.
 func (w *Writer) Filled(size int64) { w.filled = size }
 
-// End returns a reader that goes on where the writer has ended. If anything is unfinished it reads the stream from its start, and keeps the
-// table in case the servers have lost what they had confirmed.
+// End returns a reader that continues where the writer has stopped. If anything is unfinished it reads the stream from its start, and keeps
+// the table in case the servers have lost what they had confirmed.
 func (w *Writer) End() *Reader {
 	if w.Pending() == 0 && len(w.parts) == 0 && len(w.abandoned) == 0 && !w.rewriting {
 		return &Reader{limits: w.limits, table: w.table, last: w.stored, whole: true, from: w.needed, extent: w.extent}

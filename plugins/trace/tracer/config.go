@@ -60,8 +60,8 @@ func parseConfig(premain contract.Premain) (config, error) {
 	return cfg, errors.Join(append(faults, err)...)
 }
 
-// readHeaders reads "Name: value" lines; empty ones and those that begin with # do not count. They are secrets, mostly, so
-// that they stand in a file, and faults do not show them.
+// readHeaders reads "Name: value" lines; empty ones and those that begin with # do not count. The values are usually secrets, so errors do
+// not quote them.
 func readHeaders(file string) (map[string]string, error) {
 	if file == "" {
 		return nil, nil

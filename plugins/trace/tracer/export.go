@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// queued batches of up to some hundred events wait for a collector that is slow; what comes on top is dropped.
+	// queued is how many batches, of up to a few hundred events each, may wait for a slow collector. Further batches are dropped.
 	queued = 128
-	// exportSize is when no more batches are put together for one request; linger is how long one waits for others.
+	// exportSize is the size at which no more batches are merged into one request. linger is how long a batch waits for others.
 	exportSize = 2048
 	linger     = 200 * time.Millisecond
 	// exportTimeout is how long a request may take with all its repetitions, flushTimeout all that is left at the end.
@@ -31,10 +31,10 @@ const (
 	logCrowdedEvery = time.Minute
 )
 
-// partly is what the exporters say when the collector has refused some spans and taken the others. The error's type is their own.
+// partly is the text of the exporters' error when the collector has accepted only some spans. The error's type is not exported.
 var partly = regexp.MustCompile(`(?s)OTLP partial success: .* \((\d+) spans rejected\)`)
 
-// spanExporter is what OTLP's exporters are.
+// spanExporter is the common interface of the OTLP exporters.
 type spanExporter interface {
 	ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error
 	Shutdown(ctx context.Context) error
@@ -65,8 +65,8 @@ func newExporter(ctx context.Context, cfg config) (spanExporter, error) {
 	return otlptrace.New(ctx, otlptracegrpc.NewClient(grpcOptions(cfg)...))
 }
 
-// outbox sends spans to a collector without ever holding up who puts events in: what finds no room, and what the collector
-// does not take, is dropped and counted.
+// outbox sends spans to a collector without blocking its callers. Spans that do not fit into the queue, or that the collector refuses, are
+// dropped and counted.
 type outbox struct {
 	log      *slog.Logger
 	spans    *spans
@@ -201,7 +201,7 @@ func refused(err error, sent uint64) uint64 {
 	return sent
 }
 
-// note says once that the collector refuses spans, and once that it takes all again; and while more come than it takes, once a minute.
+// note logs once when the collector starts refusing spans, and once when it recovers. It logs a full queue once a minute.
 func (o *outbox) note(err error) {
 	switch {
 	case err != nil && !o.failing:

@@ -36,8 +36,7 @@ var (
 
 func newPlugin(log *slog.Logger) *plugin { return &plugin{log: log} }
 
-// hearSDK brings what OpenTelemetry's own code has to say into the log: without it that goes to standard error. It is
-// the process's, so that only main calls it.
+// hearSDK redirects the OpenTelemetry SDK's messages from standard error to the log. The setting is global, so only main calls it.
 func (p *plugin) hearSDK() {
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { p.log.Warn("exporting spans", "error", err) }))
 }
@@ -54,7 +53,7 @@ func (p *plugin) Check(_ context.Context, premain contract.Premain) (warnings []
 	return nil, errors.Join(faults...)
 }
 
-// Premain checks the options. A collector that does not answer is no fault: it may come later.
+// Premain checks the options. A collector that does not answer is not an error: it may start later.
 func (p *plugin) Premain(ctx context.Context, premain contract.Premain) (contract.Manifest, error) {
 	cfg, err := parseConfig(premain)
 	if err != nil {
@@ -75,7 +74,7 @@ func (p *plugin) Premain(ctx context.Context, premain contract.Premain) (contrac
 	return contract.Manifest{Name: name, Version: p.version, Interests: interests()}, nil
 }
 
-// interests are the steps of everything that has some.
+// interests returns an interest in each kind of component that has steps.
 func interests() []contract.Interest {
 	return []contract.Interest{
 		{Kind: profiler.KindWorkflow, Steps: true}, {Kind: profiler.KindService, Steps: true}, {Kind: profiler.KindProducer, Steps: true},

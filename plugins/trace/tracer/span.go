@@ -33,8 +33,8 @@ const (
 	attrMessage = attribute.Key("messaging.message.id")
 )
 
-// maxOpen bounds the messages whose steps have been seen and whose own span has not: far more than are under way at a
-// time. Where the workflow's aspect is not woven that span never comes.
+// maxOpen limits the messages whose steps have been seen but whose own span has not ended. It is far above the number in flight, but
+// without the workflow's aspect that span never arrives.
 const maxOpen = 100_000
 
 // spans makes spans of step events. It is used by one goroutine.
@@ -42,9 +42,9 @@ type spans struct {
 	cluster  string
 	resource *resource.Resource
 	scope    instrumentation.Scope
-	// limit is sample, as a bound for the upper half of a trace's id.
+	// limit is the sampling rate, expressed as an upper bound for the first half of a trace id.
 	limit uint64
-	// open are the ids of the messages' spans, which are known to their steps before they come; order is by age.
+	// open holds the span ids of unfinished messages, which their steps need as parent ids. order lists them by age.
 	open  map[messageKey]trace.SpanID
 	order []messageKey
 }
@@ -57,7 +57,7 @@ func newSpans(cfg config, premain contract.Premain, version string) *spans {
 		open: map[messageKey]trace.SpanID{},
 		resource: resource.NewSchemaless(
 			attribute.String("service.name", cfg.service), attribute.String("service.namespace", premain.Cluster),
-			// The same over restarts: role and term change, the instance does not.
+			// The instance id stays the same across restarts, unlike the role and the term.
 			attribute.String("service.instance.id", premain.NodeID),
 		),
 	}
@@ -79,7 +79,7 @@ func (s *spans) of(events []profiler.StepEvent) []sdktrace.ReadOnlySpan {
 	return out
 }
 
-// traceID follows from the message's id: what another node did with the message before a takeover is in the same trace.
+// traceID derives the trace id from the message id, so that spans before and after a takeover are in one trace.
 func (s *spans) traceID(message string) trace.TraceID {
 	sum := sha256.Sum256([]byte(s.cluster + "\x00" + message))
 	return trace.TraceID(sum[:16])
@@ -109,7 +109,7 @@ func (s *spans) span(e *profiler.StepEvent, id trace.TraceID) sdktrace.ReadOnlyS
 	return stub.Snapshot()
 }
 
-// end does not wrap around, whatever the clock's values are.
+// end returns a step's end time, without overflowing for any clock value.
 func end(e *profiler.StepEvent) int64 {
 	took := max(e.DurationNanos, 0)
 	if e.StartUnixNano > math.MaxInt64-took {
@@ -135,7 +135,7 @@ func (s *spans) message(key messageKey) trace.SpanID {
 
 func (s *spans) forget(key messageKey) { delete(s.open, key) }
 
-// tidy forgets the oldest of those that are open, down to maxOpen; those that have come already are only in the order.
+// tidy forgets the oldest open messages, down to maxOpen. order may still list messages that have finished.
 func (s *spans) tidy() {
 	kept := s.order[:0]
 	seen := make(map[messageKey]bool, len(s.open))
@@ -175,5 +175,5 @@ func newSpanID() (id trace.SpanID) {
 	return id
 }
 
-// text is UTF-8, without which nothing of a batch is taken.
+// text returns valid UTF-8, because one invalid string would fail the whole batch.
 func text(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }

@@ -11,8 +11,8 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
-// Producer is the output as the producer of an adapter file. It writes in the goroutine that has the message: as a part of a stream of
-// Benthos a line would pass through several others, which takes longer than to write it.
+// Producer is the file output as a producer of an adapter file. It writes in the caller's goroutine, because passing a line through the
+// goroutines of a Benthos stream takes longer than writing it.
 type Producer struct {
 	path string
 	*output
@@ -51,5 +51,5 @@ func (p *Producer) Produce(ctx context.Context, batch ports.Batch) error {
 	})
 }
 
-// Idempotent is false: a line that is written again is there twice.
+// Idempotent returns false: a repeated write appends the line again.
 func (p *Producer) Idempotent() bool { return false }

@@ -14,7 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 )
 
-// input is the consumer as Benthos has inputs.
+// input adapts the consumer to Benthos's input interface.
 type input struct {
 	ports.Consumer
 

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// output is the producer as Benthos has outputs. It keeps receipts, because the outputs around it repeat whole batches.
+// output adapts the producer to Benthos's output interface. It keeps receipts, because the outputs around it repeat whole batches.
 type output struct {
 	instance  *bridge.Instance
 	multipart bool
@@ -25,7 +25,7 @@ func newOutput(instance *bridge.Instance) (service.BatchOutput, error) {
 	return &output{instance, instance.Config.Bool("batch_as_multipart")}, instance.Component.Open(context.Background()) // it only reads files
 }
 
-// Connect has nothing to do.
+// Connect does nothing.
 func (*output) Connect(context.Context) error { return nil }
 
 // Close ends the connections.

@@ -39,7 +39,7 @@ func newType(name string, definition component.Definition, more ...*service.Conf
 	return Type{definition, described.Stable().Summary(definition.Spec.Summary).Field(limit).Fields(more...)}
 }
 
-// Types are the components that Benthos knows under another name, or the same.
+// Types describes the HTTP components under their names in Benthos.
 type Types struct{ Server, Service, Client Type }
 
 // NewTypes returns the types.
@@ -179,7 +179,7 @@ func external(err error) error {
 	return &message.ExternalError{Err: err}
 }
 
-// processor is the service as Benthos has processors.
+// processor adapts the service to Benthos's processor interface.
 type processor struct{ *bridge.Service }
 
 // ProcessBatch implements service.BatchProcessor.

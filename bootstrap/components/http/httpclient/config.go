@@ -49,7 +49,7 @@ type config struct {
 	// polls is set for the input. Its requests have no content but the payload, which may be empty.
 	polls   bool
 	payload string
-	// redirectIsAnswer: a 3xx is an answer like any other, as the service has it that does not follow redirects.
+	// redirectIsAnswer treats a 3xx as an ordinary response, as the service does when it does not follow redirects.
 	redirectIsAnswer bool
 	// wantsBody: the answer is used, so an answer that breaks off is a failure.
 	wantsBody bool

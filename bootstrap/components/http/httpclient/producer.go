@@ -16,7 +16,7 @@ import (
 type Producer struct {
 	base
 	propagate bool
-	// room has a place for each message that may be under way.
+	// room is a semaphore that limits the messages in progress.
 	room chan struct{}
 }
 
@@ -34,8 +34,8 @@ func newProducer(options *component.Config, env component.Env) (*Producer, error
 // fallback can take the message. It is called before Open.
 func (p *Producer) FailOver() { p.config.failsOver = p.config.retries == 0 && p.config.access == nil }
 
-// enter takes a place in room. A stop ends the wait for one, but does not keep a message from a free place: the last batch of a
-// workflow comes only then.
+// enter acquires a slot in room. A stop cancels the wait, but a free slot is still granted, because a workflow's last batch is sent during
+// the stop.
 func (p *Producer) enter(ctx context.Context) error {
 	select {
 	case p.room <- struct{}{}:
@@ -102,7 +102,7 @@ func (p *Producer) deliver(ctx context.Context, parts []*component.Message, d de
 	return nil
 }
 
-// distinctKeys returns the key of each part. Parts with the same key are no repeats of each other, so they are counted.
+// distinctKeys returns the key of each part. Parts with the same key are not duplicates, so they are numbered.
 func distinctKeys(parts []*component.Message) []string {
 	keys, seen := make([]string, len(parts)), map[string]int{}
 	for i, part := range parts {

@@ -17,14 +17,14 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// The headers by which a receiver knows a repeat.
+// The headers by which a receiver recognises a repeat.
 const (
 	headerKey       = "Idempotency-Key"
 	headerDuplicate = "Possible-Duplicate"
 )
 
-// hiddenKeys are headers that are written in lower case, which means the same to every receiver: if net/http finds one of them in its
-// canonical form it repeats a request of its own accord, and without a mark.
+// hiddenKeys are headers that are sent in lower case, which receivers treat the same. With the canonical form, net/http would retry the
+// request automatically, without marking it as a duplicate.
 var hiddenKeys = []string{headerKey, "X-" + headerKey}
 
 const defaultContentType = "application/octet-stream"
@@ -36,7 +36,7 @@ var connectionHeaders = map[string]bool{
 	headerKey: true,
 }
 
-// contentFault is for what a message gives no request for, however often it is tried.
+// contentFault marks an error as permanent: no request can be built from this message.
 func contentFault(format string, args ...any) error {
 	return &component.ContentError{Err: fmt.Errorf(format, args...)}
 }
@@ -117,7 +117,7 @@ func (c *Client) setHeaders(request *http.Request, messages []*component.Message
 	return nil
 }
 
-// login adds the credentials. They are the request's own, so that net/http does not take them along to another host.
+// login adds the credentials. They are set on the request itself, so that net/http drops them in a redirect to another host.
 func (c *Client) login(request *http.Request) error {
 	if c.bearer != "" {
 		request.Header.Set("Authorization", "Bearer "+c.bearer)

@@ -95,7 +95,7 @@ type statusError struct {
 // Error gives the status and the beginning of the answer.
 func (e *statusError) Error() string { return e.text }
 
-// contentStatuses say that the receiver will never take this content.
+// contentStatuses are the statuses with which a receiver permanently refuses a message's content.
 var contentStatuses = []int{
 	http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType, http.StatusUnprocessableEntity,
 }
@@ -149,7 +149,8 @@ func hide(text, secret string) string {
 	return strings.NewReplacer(secret, "***", url.QueryEscape(secret), "***").Replace(text)
 }
 
-// messages makes an answer the content of the messages that were sent, whose metadata stays. A multipart answer has one for each part.
+// messages replaces the content of the sent messages by the response, and keeps their metadata. A multipart response gives one message for
+// each part.
 func (c *Client) messages(sent []*component.Message, got *answer) ([]*component.Message, error) {
 	parts := []httpbody.Part{{Content: got.body}}
 	if len(got.body) > 0 && !c.wholeAnswer {

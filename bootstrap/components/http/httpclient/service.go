@@ -75,7 +75,7 @@ func (c *Client) ask(ctx context.Context, parts []*component.Message) []*compone
 }
 
 // requestKey names a request by the message, the step, the number of the part if it is not the first, and what is sent where: a step may
-// have several requests, and a message several parts that say the same. Releases 0.1.0 and 0.2.0 send the same key.
+// have several requests, and a message several identical parts. Releases 0.1.0 and 0.2.0 send the same key.
 func (c *Client) requestKey(ctx context.Context, parts []*component.Message) string {
 	first := parts[0]
 	if first.Key == "" {

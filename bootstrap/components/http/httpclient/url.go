@@ -138,7 +138,7 @@ func (t urlTemplate) literals() (text string) {
 	return text
 }
 
-// fit returns the value of an expression as it may stand between before and after.
+// fit escapes or validates an expression's value for its position between before and after.
 func (p *urlPiece) fit(value, before, after string) (string, error) {
 	_, rest, hasScheme := strings.Cut(before, "://")
 	if !hasScheme {

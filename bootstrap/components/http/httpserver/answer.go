@@ -19,7 +19,7 @@ import (
 // worthCompressing is how long an answer has to be before it is compressed, in bytes.
 const worthCompressing = 1024
 
-// answer tells a sender how its message has ended: with what the workflow answers, if it does.
+// answer sends the result of a message to its sender, with the workflow's response if there is one.
 func (e *Endpoint) answer(w http.ResponseWriter, request *http.Request, x *exchange, failure error) {
 	connection := http.NewResponseController(w)
 	_ = connection.SetWriteDeadline(time.Now().Add(writeTimeout)) // a test's recorder has none

@@ -47,7 +47,7 @@ func (e *Endpoint) readBody(w http.ResponseWriter, request *http.Request, memory
 	if e.closing.Err() != nil {
 		return nil, e.closing.Err()
 	}
-	// Whatever comes next on this connection has time again.
+	// Clear the deadline for the next request on this connection.
 	if unlimited := connection.SetReadDeadline(time.Time{}); err == nil && !errors.Is(unlimited, http.ErrNotSupported) {
 		err = unlimited
 	}
@@ -87,7 +87,7 @@ type body struct {
 	ended bool // guarded by mu; nothing more is read
 }
 
-// Read gives the sender time for each piece.
+// Read renews the read deadline for each call.
 func (b *body) Read(p []byte) (int, error) {
 	b.mu.Lock()
 	if b.ended {
@@ -101,7 +101,7 @@ func (b *body) Read(p []byte) (int, error) {
 	return b.Reader.Read(p)
 }
 
-// end lets a read that waits return at once.
+// end makes a blocked read return at once.
 func (b *body) end() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -22,7 +22,7 @@ type Endpoint struct {
 	log   *slog.Logger
 	host  component.Host
 	queue chan *exchange
-	// closing ends when the endpoint closes: what is not with a worker is turned away then.
+	// closing is cancelled when the endpoint closes. Requests that no worker has taken are then refused.
 	closing context.Context //nolint:containedctx // it is the life of the endpoint
 	close   context.CancelFunc
 

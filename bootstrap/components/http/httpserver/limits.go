@@ -13,8 +13,8 @@ const (
 	restTimeout = time.Second
 )
 
-// limited bounds what net/http does by itself when a handler has returned: it reads the rest of the request, and sends the rest of the
-// answer. Without a limit a sender that stops in the middle of either would keep the server from shutting down.
+// limited sets deadlines for what net/http does after a handler has returned: reading the rest of the request, and sending the rest of the
+// response. Otherwise a stalled sender would block the server's shutdown.
 func limited(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		next.ServeHTTP(w, request)
@@ -24,8 +24,8 @@ func limited(next http.Handler) http.Handler {
 	})
 }
 
-// onEnd calls do when ctx ends, unless the returned function was called before. That waits for a do that has begun: it works with a
-// connection that its handler must not leave meanwhile.
+// onEnd calls do when ctx ends, unless the returned function was called first. That function waits for a running do, because do uses a
+// connection that is valid only until its handler returns.
 func onEnd(ctx context.Context, do func()) (stop func()) {
 	done := make(chan struct{})
 	cancel := context.AfterFunc(ctx, func() {

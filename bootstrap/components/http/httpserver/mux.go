@@ -20,8 +20,8 @@ type Mux struct {
 	expected map[Route]bool       // guarded by mu
 	// routed are the routes that router has: those that are expected or have a handler. Guarded by mu.
 	routed map[Route]bool
-	// router is made anew when these change, because a router in use cannot be changed. That compiles every path, so the router
-	// has no handlers in it: they change whenever a workflow starts or stops.
+	// router is rebuilt when the routes change, because a router in use is immutable. Rebuilding compiles every path, so the handlers,
+	// which change whenever a workflow starts or stops, are kept outside it.
 	router atomic.Pointer[mux.Router]
 }
 
@@ -47,9 +47,8 @@ func (m *Mux) Handle(route Route, serve http.Handler) (remove func()) {
 	}
 }
 
-// Expect says which routes there are, in place of those of the call before. While a route has no handler, because its workflow is
-// stopped, begins anew or has not begun, the answer is that it will be back: a sender takes a 404 for the end, and forgets
-// the message, and a wider path would take what is not its own.
+// Expect replaces the set of expected routes. While a route has no handler, because its workflow is stopped or starting, its requests get a
+// 503. A 404 would make a sender discard the message, and a wider path must not receive it.
 func (m *Mux) Expect(routes []Route) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -78,7 +77,7 @@ func (m *Mux) Forget(routes []Route) {
 	}
 }
 
-// updateLocked makes the router anew if it lacks a route that is wanted, or has a route that is not.
+// updateLocked rebuilds the router if its routes differ from the wanted ones.
 func (m *Mux) updateLocked(route Route) {
 	if wanted := m.expected[route] || len(m.handlers[route]) > 0; wanted != m.routed[route] {
 		m.routeLocked()

@@ -13,8 +13,8 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// The defaults of an endpoint. defaultTimeout is longer than a master waits for its last standby when that falls silent: until then
-// nobody can say whether a message is safe. defaultMaxSize leaves room for the metadata in the 64 MiB that the mirror takes.
+// The defaults of an endpoint. defaultTimeout is longer than a master waits for its last standby when that falls silent: until then it is
+// unknown whether a message is safe. defaultMaxSize leaves room for the metadata in the 64 MiB that the mirror takes.
 const (
 	defaultTimeout     = "30s"
 	defaultReadTimeout = "30s"
@@ -119,7 +119,7 @@ func (c *endpointConfig) forgetLogin(request *http.Request) {
 	}
 }
 
-// admits says whether a sender knows what it has to.
+// admits reports whether a request has the required credentials.
 func (c *endpointConfig) admits(request *http.Request) bool {
 	if !c.hasLogin() {
 		return true

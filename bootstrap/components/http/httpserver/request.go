@@ -117,7 +117,7 @@ func (m *metadata) describeRaw(request *http.Request) {
 	set("http_server_content_type", request.Header.Get("Content-Type"), false)
 }
 
-// describeTransport adds what the server has found out by itself. A sender cannot override it.
+// describeTransport adds the metadata that the server determines itself. A sender cannot override it.
 func (m *metadata) describeTransport(request *http.Request) {
 	m.values[metaPath], m.values["http_server_verb"] = request.URL.Path, request.Method
 	if host, _, err := net.SplitHostPort(request.RemoteAddr); err == nil {

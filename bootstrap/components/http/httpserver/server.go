@@ -167,7 +167,7 @@ func (s *Server) Release(ctx context.Context) error {
 	return err
 }
 
-// silent are the connections over which no whole head of a request has come yet. A shutdown would wait for them for seconds.
+// silent are the connections that have not yet sent complete request headers. A shutdown would wait seconds for them.
 type silent struct {
 	mu          sync.Mutex
 	connections map[net.Conn]bool // guarded by mu
@@ -188,7 +188,7 @@ func (s *silent) note(connection net.Conn, state http.ConnState) {
 	}
 }
 
-// end closes them, and those that still come.
+// end closes the silent connections, and any that are accepted later.
 func (s *silent) end() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,8 +13,8 @@ const (
 	maxLineLength = 400
 )
 
-// loadFailure matches the messages of libxml2 about a file that is missing, damaged or on the network. The programs go on without the file,
-// and can still exit with 0.
+// loadFailure matches the messages of libxml2 about a file that is missing, damaged or on the network. The programs continue without the
+// file, and can still exit with 0.
 var loadFailure = regexp.MustCompile(`^(?:I/O )?(?:warning|error) ?: (?:failed|Attempt) to load |^\S.+:\d+: (?:parser error|warning: failed to load)`)
 
 // report collects the standard error of a process: its first lines, and what must not be missed in the later ones.

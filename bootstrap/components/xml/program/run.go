@@ -85,7 +85,7 @@ func (c Config) forCheck() Config {
 	return c
 }
 
-// result is what a process left that has exited by itself.
+// result is the output and status of a process that has exited without being killed.
 type result struct {
 	exitCode int
 	output   []byte

@@ -56,7 +56,7 @@ func (e *evaluation) walk(a axis, from Node, visit func(Node) bool) {
 		return
 	}
 	doc, n := e.doc, from.tree()
-	// offer visits a node if it is on the axis, and reports whether to go on.
+	// offer visits a node if it is on the axis, and reports whether to continue.
 	offer := func(n dom.Node, onAxis bool) bool { return e.spend(1) && (!onAxis || visit(treeNode(n))) }
 	up, end, hasSiblings := doc.Parent(n), doc.End(n), n != dom.Root && doc.IsChild(n)
 	if from.declaration() != 0 { // a namespace node is a leaf below n

@@ -71,7 +71,7 @@ type evaluation struct {
 	ids map[string]Node
 }
 
-// spend counts work, and reports whether the evaluation may go on.
+// spend counts work, and reports whether the evaluation may continue.
 func (e *evaluation) spend(steps int) bool {
 	if e.remaining -= steps; e.remaining < 0 {
 		e.exhaust()
