@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	// The rate limit of a plugin's log: a burst of lines, and then a number per second. It allows at most 4 GB a day; without it a plugin
-	// could fill a disk in minutes. A line counts once per lineUnit bytes, rounded up.
+	// The rate limit of a plugin's log: a burst of lines, and then a number per second. Without it a plugin could fill a disk in minutes.
+	// Warnings and errors share one limit and other lines another; each allows about 4.4 GB a day. A line counts once, and once more for
+	// each full lineUnit bytes.
 	linesAtOnce    = 5000
 	linesPerSecond = 100
 	lineUnit       = 512

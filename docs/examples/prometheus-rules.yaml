@@ -16,7 +16,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No node of {{ $labels.job }} does the work
-          description: "`understudy status` on any node says why. If no node answers, all are down, or Prometheus cannot reach them."
+          description: "`understudy status` on any node shows the reason. If no node answers, all are down, or Prometheus cannot reach them."
       - alert: UnderstudyTwoWork
         expr: sum by (job) (understudy_active) > 1
         for: 15s
@@ -32,7 +32,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} leads {{ $labels.job }} and does nothing"
-          description: It waits for standbys in sync or for a majority, or its workload does not start. `understudy status` says which.
+          description: It waits for standbys in sync or for a majority, or its workload does not start. `understudy status` shows which.
       - alert: UnderstudyUnknown
         expr: absent(up{job=~"understudy.*"})
         for: 5m
@@ -113,7 +113,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} has been paused for an hour: nobody would take over"
+          summary: "{{ $labels.job }} has been paused for an hour: no node would take over"
           description: "`understudy resume` on any node ends that."
 
       # A person is needed, or will be.
@@ -122,7 +122,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} messages of {{ $labels.channel }}/{{ $labels.workflow }} wait for a person"
-          description: "`understudy failed list` on the master says why."
+          description: "`understudy failed list` on the master shows the causes."
       - alert: UnderstudyWorkflowStopped
         expr: understudy_workflow_started == 0 and on (job, instance) understudy_active == 1
         for: 5m
@@ -144,4 +144,4 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.instance }} leads {{ $labels.job }} now"
-          description: "`understudy takeovers` there says what that cost."
+          description: "`understudy takeovers` there shows how long it took."

@@ -17,7 +17,7 @@ tests:
         alertname: UnderstudyTakenOver
         exp_alerts:
           - exp_labels: {severity: info, job: understudy, instance: b}
-            exp_annotations: {summary: b leads understudy now, description: "`understudy takeovers` there says what that cost."}
+            exp_annotations: {summary: b leads understudy now, description: "`understudy takeovers` there shows how long it took."}
       - eval_time: 100s
         alertname: UnderstudyNodeDoesNotAnswer
         exp_alerts:
@@ -37,7 +37,7 @@ tests:
           - exp_labels: {severity: critical, job: understudy}
             exp_annotations:
               summary: No node of understudy does the work
-              description: "`understudy status` on any node says why. If no node answers, all are down, or Prometheus cannot reach them."
+              description: "`understudy status` on any node shows the reason. If no node answers, all are down, or Prometheus cannot reach them."
 
   - name: Prometheus has no node to ask
     interval: 5s
@@ -82,7 +82,7 @@ tests:
           - exp_labels: {severity: critical, job: understudy, instance: a}
             exp_annotations:
               summary: a leads understudy and does nothing
-              description: It waits for standbys in sync or for a majority, or its workload does not start. `understudy status` says which.
+              description: It waits for standbys in sync or for a majority, or its workload does not start. `understudy status` shows which.
       - eval_time: 2m
         alertname: UnderstudyNextFaultLosesMessages
         exp_alerts:
@@ -96,7 +96,7 @@ tests:
           - exp_labels: {severity: warning, job: understudy, channel: files, workflow: in}
             exp_annotations:
               summary: 3 messages of files/in wait for a person
-              description: "`understudy failed list` on the master says why."
+              description: "`understudy failed list` on the master shows the causes."
 
   - name: the receiver is down for a minute, and both nodes report it
     interval: 5s

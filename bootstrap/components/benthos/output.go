@@ -27,7 +27,7 @@ type Producer struct {
 	traits  outputTraits
 	ongoing ongoing
 
-	// writing is the number of produces under way. leaving is how many of them want to withdraw their message.
+	// writing counts the Produce calls in progress. leaving counts those in withdraw, because a stop has begun or the output has ended.
 	writing, leaving atomic.Int64
 	mu               sync.Mutex
 	output           *stream // guarded by mu; nil when not open

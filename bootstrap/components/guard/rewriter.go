@@ -60,7 +60,8 @@ func (r *Rewriter) Input(node *yaml.Node) *yaml.Node {
 	return r.rewrite("", guardScanners("", node), position{afterInput: true})
 }
 
-// Output guards the processors of an output. catches says that the output handles failed parts itself.
+// Output returns a copy of an output's configuration with a Guard around its processors, which fails parts whose content Benthos would
+// corrupt. Such parts are not written, unless catches is set because the output handles failed parts itself.
 func (r *Rewriter) Output(node *yaml.Node, catches bool) *yaml.Node {
 	return r.rewrite("", node, position{beforeOutput: !catches})
 }

@@ -25,7 +25,8 @@ type txMode int
 const (
 	txWrite txMode = iota
 	txReadOnly
-	// txRepeatable does not change rows that others have changed since it read them with dialect.forUpdate.
+	// txRepeatable reads rows and then updates them without overwriting a concurrent change. MySQL locks the rows at the read
+	// (dialect.forUpdate). PostgreSQL uses repeatable read, so the update fails if another transaction has changed the row.
 	txRepeatable
 )
 

@@ -54,7 +54,7 @@ type Store struct {
 	segments   []*Segment
 	file       *os.File
 	nextNumber uint64
-	// seen covers all blocks that the store has or had, and deleted those of deleted segments.
+	// seen has, for each stream, the position of the newest block that the store has or had. deleted has the same for deleted segments.
 	seen, deleted positions
 	// erasures are in the order of arrival, and are replaced instead of changed. erased covers them.
 	erasures []*historyv1.Erasure
