@@ -16,7 +16,7 @@ import (
 
 // With if-exists: keep-both, a part gets its name if that is free, and else a second name that follows from its key. A repeat recognises the
 // second name by itself. The first name says nothing about the message, and neither does the content, which two messages may share. So the
-// key is noted before the file is written.
+// key is noted before the file is written. fail-if-other uses the same notes, and has no second name.
 
 const (
 	// ownersFolder has a note for each name, with the key of the part that was last given that name.
@@ -59,7 +59,7 @@ func (o *owners) record(ctx context.Context, name, key string) error {
 		removeOlder(ctx, o.storage, o.dir, ownersKept)
 	}
 	if err := writeNote(ctx, o.storage, o.note(name), []byte(digest(key))); err != nil {
-		return fmt.Errorf("keep-both: %w", err)
+		return fmt.Errorf("note which message gets the name: %w", err)
 	}
 	return syncFolder(o.storage, o.dir)
 }
@@ -70,15 +70,34 @@ func (o *owners) owns(ctx context.Context, name, key string) (bool, error) {
 	return string(noted) == digest(key), unless(err, fs.ErrNotExist)
 }
 
+// prepareToOwn checks that a part can be noted as an owner, and keeps an old master from taking a name from now on.
+func (o *output) prepareToOwn(ctx context.Context, part *component.Message) error {
+	if part.Key == "" {
+		return component.Content(fmt.Errorf("the message has no id, which %s needs", o.config.IfExists))
+	}
+	if o.fence == nil {
+		return nil
+	}
+	_, err := o.fence.enter(ctx, part.Term)
+	return err
+}
+
+// failIfOther writes a part under its name, unless another file has it. The lock of the name is held.
+func (o *output) failIfOther(ctx context.Context, part *component.Message, name string) error {
+	err := o.prepareToOwn(ctx, part)
+	if err == nil {
+		err = o.takeFirstName(ctx, part, name)
+	}
+	if errors.Is(err, fs.ErrExist) {
+		return component.Content(fmt.Errorf("%s already exists, and is not this message's file: move it away and retry", name))
+	}
+	return err
+}
+
 // keepBoth writes a part under its name or its second name, and returns which. The lock of the name is held.
 func (o *output) keepBoth(ctx context.Context, part *component.Message, name string) (string, error) {
-	if part.Key == "" {
-		return "", component.Content(errors.New("the message has no id, which keep-both needs"))
-	}
-	if o.fence != nil { // from now on an old master cannot take the name
-		if _, err := o.fence.enter(ctx, part.Term); err != nil {
-			return "", err
-		}
+	if err := o.prepareToOwn(ctx, part); err != nil {
+		return "", err
 	}
 	second := secondName(name, part.Key)
 	switch found, err := exists(ctx, o.storage, second); {

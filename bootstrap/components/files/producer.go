@@ -129,7 +129,7 @@ func (o *output) produce(ctx context.Context, part *component.Message) (err erro
 			part.Answer = "file " + name
 		}
 	}()
-	if o.config.IfExists == ExistsKeepBoth || o.reusesMarkers() {
+	if o.config.IfExists.notesOwners() || o.reusesMarkers() {
 		lock := o.owners.lockOf(name)
 		if err := lock.acquire(ctx); err != nil {
 			return err
@@ -143,6 +143,8 @@ func (o *output) produce(ctx context.Context, part *component.Message) (err erro
 		err = o.replace(ctx, part, name)
 	case ExistsKeepBoth:
 		name, err = o.keepBoth(ctx, part, name)
+	case ExistsFailIfOther:
+		err = o.failIfOther(ctx, part, name)
 	default:
 		err = o.create(ctx, part, name)
 	}
@@ -277,7 +279,7 @@ func (p *Producer) Close(context.Context) error {
 // Restrict implements component.Restricter. An append is not fenced at every instant.
 func (p *Producer) Restrict(declared component.Capabilities) component.Capabilities {
 	features := p.at.Storage.Features()
-	declared.RemovesDuplicates = p.config.Idempotent || p.config.Collect != nil || p.config.IfExists == ExistsKeepBoth && p.config.StableName
+	declared.RemovesDuplicates = p.config.Idempotent || p.config.Collect != nil || p.config.IfExists.notesOwners() && p.config.StableName
 	declared.Fences = fences(features) && p.config.IfExists != ExistsAppend
 	return declared
 }

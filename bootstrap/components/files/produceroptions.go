@@ -50,6 +50,8 @@ type IfExists string
 const (
 	// ExistsFail: a repeat of the same message writes nothing, if the name identifies it as a repeat; any other message is a content fault.
 	ExistsFail IfExists = "fail"
+	// ExistsFailIfOther is ExistsFail for any name: a note of who got the name identifies a repeat.
+	ExistsFailIfOther IfExists = "fail-if-other"
 	// ExistsWait is ExistsFail for a name that a collector frees: the failure is temporary, so the workflow retries the message.
 	ExistsWait IfExists = "wait"
 	// ExistsReplace puts the new file in the old one's place, in one step.
@@ -60,11 +62,14 @@ const (
 	ExistsAppend IfExists = "append"
 )
 
+// notesOwners reports whether the producer records which part got a name.
+func (way IfExists) notesOwners() bool { return way == ExistsKeepBoth || way == ExistsFailIfOther }
+
 // ProducerOptions returns the options that all producers of files have.
 func ProducerOptions(appends bool) []component.Option {
 	ifExists := component.Option{
 		Name: "if-exists", Type: component.TypeString, Default: string(ExistsFail),
-		Choices: []string{string(ExistsFail), string(ExistsWait), string(ExistsReplace), string(ExistsKeepBoth)},
+		Choices: []string{string(ExistsFail), string(ExistsFailIfOther), string(ExistsWait), string(ExistsReplace), string(ExistsKeepBoth)},
 		Doc:     "What happens if the [name is taken](files.md#when-a-name-is-taken). With `collect` the default is `keep-both`.",
 	}
 	if appends {
@@ -126,14 +131,14 @@ func ReadProducerConfig(options *component.Config, env component.Env) ProducerCo
 		}
 		if !options.Has("if-exists") {
 			config.IfExists = ExistsKeepBoth
-		} else if config.IfExists == ExistsFail || config.IfExists == ExistsAppend {
+		} else if config.IfExists == ExistsFail || config.IfExists == ExistsFailIfOther || config.IfExists == ExistsAppend {
 			options.Errorf("if-exists", "with collect it must be keep-both, wait or replace")
 		}
 		if env.AllNodes {
 			options.Errorf("collect", "needs a single master, so it cannot be used with nodes: all")
 		}
 	}
-	if env.AllNodes && config.Collect == nil && (config.IfExists == ExistsKeepBoth || config.IfExists == ExistsAppend) {
+	if env.AllNodes && config.Collect == nil && (config.IfExists.notesOwners() || config.IfExists == ExistsAppend) {
 		options.Errorf("if-exists", "%s needs a single writer, so it cannot be used with nodes: all; give each message a name of its own", config.IfExists)
 	}
 	config.Idempotent = config.Idempotent && (config.IfExists == ExistsFail || config.IfExists == ExistsWait)
