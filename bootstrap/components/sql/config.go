@@ -42,6 +42,8 @@ type WriterConfig struct {
 	remember time.Duration
 	// create makes the tables for both, if they are missing.
 	create bool
+	// inOrder keeps the columns of a result in the order of the statement.
+	inOrder bool
 }
 
 // ProducerConfig is what a producer is made from.
@@ -144,6 +146,7 @@ func readServiceConfig(options *component.Config, env component.Env) ServiceConf
 		field: options.String("field"),
 		one:   options.String("result") == "row",
 	}
+	c.inOrder = options.String("key-order") == "statement"
 	c.statement = readStatement(options, c.dialect)
 	c.updates().record(&c.connectionConfig, c.statement)
 	return c

@@ -63,6 +63,8 @@ var serviceSpec = component.Spec{
 		{Name: "statement", Type: component.TypeString, Required: true, Example: "select name from customers where id = $1", Doc: "A query, or a statement that writes."},
 		{Name: "values", Type: component.TypeExpressions, Doc: "One expression for each placeholder."},
 		{Name: "result", Type: component.TypeString, Default: "rows", Choices: []string{"rows", "row"}, Doc: "With `row` the result is the first row, as an object, and a message without one fails."},
+		{Name: "key-order", Type: component.TypeString, Default: "sorted", Choices: []string{"sorted", "statement"},
+			Doc: "`statement` writes the keys in the order of the columns. `field`, and a mapping that parses the result, sort them again."},
 		{Name: "field", Type: component.TypeString, Doc: "The field of the message that gets the result. Without it the result replaces the message."},
 	}, writerOptions),
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -100,7 +101,9 @@ type results struct {
 	parts []*part
 	// first says that only the first row of each part is needed.
 	first bool
-	size  int64
+	// inOrder says that the keys have the order of the columns, and are not sorted.
+	inOrder bool
+	size    int64
 }
 
 // visit is a visitor. It sets part.rows, or part.err for a row that has no JSON form. It fails if all results together are too large.
@@ -118,7 +121,7 @@ func (r *results) visit(i int, columns []column, cells [][]byte) error {
 	if p.err = err; err != nil {
 		return nil //nolint:nilerr // it is the failure of this part only
 	}
-	text, err := json.Marshal(row)
+	text, err := r.encode(row, columns)
 	if err != nil {
 		return err
 	}
@@ -131,6 +134,25 @@ func (r *results) visit(i int, columns []column, cells [][]byte) error {
 	}
 	p.rows = append(append(p.rows, text...), ']')
 	return nil
+}
+
+// encode returns the JSON of a row. It may empty the row.
+func (r *results) encode(row object, columns []column) ([]byte, error) {
+	if !r.inOrder {
+		return json.Marshal(row)
+	}
+	var fields [][]byte
+	for _, c := range columns {
+		name, err := json.Marshal(c.name)
+		if err != nil {
+			return nil, err
+		}
+		if value, pending := row[c.name]; pending {
+			fields = append(fields, slices.Concat(name, []byte(":"), value))
+			delete(row, c.name) // a second column of this name has the same value
+		}
+	}
+	return fmt.Appendf(nil, "{%s}", bytes.Join(fields, []byte(","))), nil
 }
 
 // columnName is the name of a column as the server reports it: without its table and its quotes.
