@@ -39,6 +39,7 @@ func jsonMethods() map[string]method {
 			}
 			return keys
 		}),
+		"json_rows_to_xml": rowsToXML(),
 		"yaml_to_json": onBytes(func(text []byte) (any, error) {
 			document, err := jsontree.ParseYAML(text)
 			return string(jsontree.Append(nil, document)), err
