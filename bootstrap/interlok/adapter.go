@@ -34,7 +34,7 @@ func newAdapter(root *element, p *preprocessor) *adapter {
 		root: root, files: p.files, parts: map[*element]bool{}, channelIDs: ids{}, workflowIDs: ids{},
 		common: scope{
 			sharedConnections: map[string]*element{}, sharedServices: map[string]*element{},
-			variables: p.variables, configDir: p.dir, properties: p.options.Properties,
+			variables: p.variables, configDir: p.dir, properties: p.options.Properties, claimed: map[string]*element{},
 		},
 	}
 }

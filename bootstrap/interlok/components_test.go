@@ -63,7 +63,8 @@ func componentCases() []componentCase {
 			[]string{"acknowledge: late", "address: 0.0.0.0:81 path: /* allowed_verbs: [PUT, POST]", "headers: false"}},
 		{"HTTP login", "", folderConsumer + `<producer class="standard-http-producer"><url>http://h/</url><authenticator class="http-configured-username-password">
 			<username>u</username><password>PW:c2VjcmV0</password></authenticator></producer>`, []string{"begins with PW:", "not c2VjcmV0"}},
-		{"JMS", both(classic), `<consumer class="jms-consumer"><endpoint>jms:topic:new?subscriptionId=s</endpoint><message-selector>a = 1</message-selector></consumer>
+		{"JMS", both(classic), `<consumer class="jms-consumer"><endpoint>jms:topic:new?subscriptionId=s</endpoint><message-selector>a = 1</message-selector>
+			<defer-consumer-creation-to-vendor>true</defer-consumer-creation-to-vendor></consumer>
 			<producer class="jms-producer"><endpoint>jms:queue:out?priority=7&amp;timeToLive=1000</endpoint><message-translator class="bytes-message-translator"/></producer>`,
 			[]string{"- amqp://a:${AMQP_PORT:5672} - amqps://b:", `password: "${PATH}"`, "topic: new subscription: s client-id: erp selector: a = 1",
 				`queue: out body: bytes priority: "7" ttl: 1s`, "1 of 1"}},
@@ -81,7 +82,7 @@ func componentCases() []componentCase {
 }
 
 func TestComponents(t *testing.T) {
-	for _, c := range componentCases() {
+	for _, c := range append(componentCases(), connectorCases()...) {
 		t.Run(c.name, func(t *testing.T) {
 			result := imported(t, configFolder(t, "adapter.xml", channelXML(c.channel, c.workflow)), nil)
 			expectAll(t, string(result.YAML)+result.Report(), c.want...)

@@ -48,7 +48,7 @@ func translateConsumer(s *scope, e, connection *element) consumer {
 		in.throttle = fields("count", count, "per", options.get("poll"), "burst", count)
 	}
 	for i := range in.metadata {
-		in.metadata[i].id = "interlok-metadata"
+		in.metadata[i].id = in.config.keys[0] + "-metadata"
 	}
 	return in
 }

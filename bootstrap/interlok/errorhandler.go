@@ -32,7 +32,7 @@ func handlerTable() map[string]func(e *element) *object {
 				limit = maxRetries
 				e.differs("a message is retried at most %d times", maxRetries)
 			}
-			e.differs("only the failed step is retried, later messages wait behind it, and errors in the content are not retried")
+			e.differs("only the failed step is retried, later messages wait behind it, and errors in the content, such as status 400, are not retried")
 			return fields("max", limit, "delay", max(e.duration("retry-interval", 10*time.Minute), time.Millisecond), "factor", 1, "steps", "all")
 		},
 	}
@@ -43,6 +43,7 @@ func errorHandling(s *scope, settings *object, in consumer) any {
 	e := s.handler
 	if s.workflow.kind() == transactedWorkflow {
 		if strict := s.workflow.boolean("strict", true); e == nil {
+			s.workflow.differs("a message that fails is delivered again without a limit, and never reaches the broker's dead letter queue")
 			return "source"
 		} else if strict {
 			s.workflow.gap("a message cannot both go to an error handler and be rolled back; set strict to false, or remove the handler")
@@ -75,14 +76,17 @@ func errorHandling(s *scope, settings *object, in consumer) any {
 
 // handlerSteps translates the service of a handler. A handler that only calls a producer gets it as its own.
 func handlerSteps(s *scope, e *element) ([]step, *object) {
-	s.keeps = false
+	// The handler gets the message without the metadata that services have added.
+	deferred := s.flow.deferred
+	s.keeps, s.flow.deferred, s.flow.inHandler = false, nil, true
+	defer func() { s.flow.deferred, s.flow.inHandler = deferred, false }()
 	if only := soleService(e); only.kind() == "standalone-producer" && !only.has("continue-on-fail") {
 		e.ignore("unique-id")
 		e.child("services").all()
 		only.ignore("unique-id")
 		return finalProducer(s, only.child("producer"), s.connection(only.child("connection")))
 	}
-	return handlerServices(s, e), drop()
+	return services(s, e), drop()
 }
 
 // soleService returns e, or its only service if e is a list without options.

@@ -151,6 +151,9 @@ func metadataValue(key string) string {
 	return "metadata(" + quote(key) + ")"
 }
 
+// wholeNumber are the methods that read a decimal integer. By itself, int64 takes 010 for an octal number.
+const wholeNumber = `.re_replace_all("^([-+]?)0+(.)", "$1$2").int64()`
+
 // setMetadata returns the line of a mapping that sets a key.
 func setMetadata(at *element, key, code string) string {
 	refuseEngineKey(at, key)
@@ -172,6 +175,25 @@ func refuseEngineKey(at *element, key string) {
 	}
 }
 
+// ownKeys returns the keys that a message can have here, but not in Interlok.
+func ownKeys(s *scope) []string {
+	keys := []string{"understudy-charset", "http_server_credentials", "understudy_uuid", "message-id"}
+	if s.flow.inHandler {
+		keys = append(keys, "error", "error-step")
+	}
+	return keys
+}
+
+// includesOwnKey reports whether an include-pattern of a filter matches one of ownKeys.
+func includesOwnKey(s *scope, filter *element) (found bool) {
+	filter.walk(func(e *element) {
+		if e.name == "include-pattern" {
+			found = found || slices.ContainsFunc(ownKeys(s), regexp.MustCompile(regexpAt(e, e.ownText(), searchKey)).MatchString)
+		}
+	})
+	return found
+}
+
 // ownMetadata returns a pattern for the keys that Interlok does not have. Outside of an error handler, error is a key like any other.
 func ownMetadata(s *scope) string {
 	keys := `understudy[-_]|http_server_|message-id$`
@@ -187,7 +209,7 @@ func metadataFilter(s *scope, e *element) string {
 	if condition == "false" {
 		return "{}"
 	}
-	if !strings.HasPrefix(condition, "m.key") { // no pattern names the keys to include
+	if !strings.HasPrefix(condition, "m.key") || includesOwnKey(s, e) { // it begins with m.key if patterns name the keys to include
 		condition = strings.TrimPrefix(condition+" && !m.key.re_match("+quote(ownMetadata(s))+")", "true && ")
 	}
 	return "metadata().filter(m -> " + condition + ")"

@@ -132,7 +132,7 @@ func fsProducer(s *scope, e, connection *element, final bool) producer {
 	if s.mentions("fsProduceDir") {
 		e.gap("the metadata fsProduceDir is not set here")
 	}
-	nameFiles(s, e, &p, below, exists, final && create)
+	nameFiles(s, e, &p, below, exists, final)
 	p.config.setIf(exists == "append", "separator", "")
 	return p
 }
@@ -158,17 +158,19 @@ var idWithText = regexp.MustCompile(`^(?:"([\w .-]*)" \+ )?` + serviceMessageID 
 func nameFiles(s *scope, e *element, p *producer, below, exists string, final bool) {
 	creator := e.child("filename-creator")
 	name, constant := fileNameOf(s, creator)
-	unique := strings.Contains(name, serviceMessageID)
+	unique, isService := strings.Contains(name, serviceMessageID), !final || p.asService
 	// Both forms recognise a repeat after a takeover. The first would also take the file of an earlier step for one.
-	if match := idWithText.FindStringSubmatch(name); match != nil && exists == "fail" && final && !s.namedByID && below == "" {
+	if match := idWithText.FindStringSubmatch(name); match != nil && exists == "fail" && !isService && !s.namedByID && below == "" {
 		p.config.set("name", match[1]+interpolate(producerMessageID)+match[2])
 		return
 	}
 	if unique && exists == "fail" {
 		exists = "keep-both"
+	} else if exists == "fail" && !final { // a failure would cost the message its remaining pieces and services
+		exists = "fail-if-other"
 	}
-	s.namedByID = s.namedByID || unique && !final
-	if !final && !p.asService {
+	s.namedByID = s.namedByID || unique && isService
+	if !final {
 		p.before, name, constant = []step{mapping("meta producedname = " + name)}, "@producedname", ""
 	}
 	switch {

@@ -55,7 +55,7 @@ func requestMethod(e *element) string {
 func request(s *scope, e *element, url, verb, contentType string) *object {
 	config, headers, withBody := fields("url", url, "verb", verb), fields(), []string{"POST", "PUT", "PATCH"}
 	config.setIf(!slices.Contains(withBody, verb), "body_verbs", withBody).set("headers", headers)
-	addHeaders(e.child("request-header-provider"), headers, config, "metadata")
+	addHeaders(s, e.child("request-header-provider"), headers, config, "metadata")
 	headers.set("Content-Type", contentType)
 	switch login := e.child("authenticator"); login.kind() {
 	case "", "http-no-authentication":
@@ -79,6 +79,9 @@ func request(s *scope, e *element, url, verb, contentType string) *object {
 		timeout = read + e.duration("connect-timeout", 0)
 	}
 	e.ignore("connect-timeout")
+	if strings.HasSuffix(e.kind(), "-service") || e.boolean("allow-redirect", true) {
+		e.differs("after a redirect with status 301, 302 or 303, a GET has no Content-Type, and a request with a body fails the message")
+	}
 	return config.set("timeout", timeout).set("retries", 0)
 }
 

@@ -171,7 +171,7 @@ func reply(s *scope, e *element, status, contentType string) *object {
 		config.set("status", number)
 	}
 	config.set("headers", headers)
-	addHeaders(e.child("response-header-provider"), headers, config, "metadata_headers")
+	addHeaders(s, e.child("response-header-provider"), headers, config, "metadata_headers")
 	headers.set("Content-Type", contentType) // it takes priority over a configured one
 	return config
 }
@@ -244,7 +244,7 @@ func charsetSuffix(s *scope) string {
 }
 
 // addHeaders translates a provider of request or response headers. Those from metadata become an option of config.
-func addHeaders(e *element, headers, config *object, option string) {
+func addHeaders(s *scope, e *element, headers, config *object, option string) {
 	kind := e.kind()
 	for _, prefix := range []string{"jetty-", "apache-http-", "okhttp-", "http-"} {
 		kind = strings.TrimPrefix(kind, prefix)
@@ -259,12 +259,12 @@ func addHeaders(e *element, headers, config *object, option string) {
 		if slices.Contains(config.keys, option) {
 			e.gap("only one provider may take headers from metadata")
 		}
-		if patterns := headerPatterns(e.required("filter")); patterns != nil {
+		if patterns := headerPatterns(s, e.required("filter")); patterns != nil {
 			config.set(option, patterns)
 		}
 	case "composite-headers":
 		for _, provider := range append(e.child("providers").all(), e.all("providers")...) {
-			addHeaders(provider, headers, config, option)
+			addHeaders(s, provider, headers, config, option)
 		}
 	default:
 		e.unsupported("this header provider is not supported")
@@ -272,7 +272,7 @@ func addHeaders(e *element, headers, config *object, option string) {
 }
 
 // headerPatterns returns the selection of metadata for a filter, or nil if nothing passes it.
-func headerPatterns(filter *element) *object {
+func headerPatterns(s *scope, filter *element) *object {
 	switch filter.kind() {
 	case "regex-metadata-filter", "no-op-metadata-filter":
 	case "remove-all-metadata-filter":
@@ -296,7 +296,7 @@ func headerPatterns(filter *element) *object {
 		include = []string{".*"}
 	}
 	// Metadata that Interlok does not have must not become a header.
-	for _, key := range []string{"understudy-charset", "http_server_credentials", "understudy_uuid", "message-id", "term", "error", "error-step"} {
+	for _, key := range append(ownKeys(s), "term") {
 		if slices.ContainsFunc(include, func(pattern string) bool { matched, _ := regexp.MatchString(pattern, key); return matched }) {
 			exclude = append(exclude, "^"+key+"$")
 		}

@@ -41,6 +41,7 @@ func sqlConnection(s *scope, connection *element) *object {
 	scheme := "mysql"
 	if match[1] == "postgresql" {
 		scheme = "postgres"
+		e.differs("a session has the time zone of the server, not that of this machine")
 	}
 	login := ""
 	if user != "" {

@@ -3,9 +3,7 @@ package interlok
 import (
 	"net/url"
 	"regexp"
-	"strconv"
 	"strings"
-	"time"
 )
 
 // broker is a translated JMS connection.
@@ -144,53 +142,6 @@ func (d jmsDestination) refuseOthers(at *element) {
 	}
 }
 
-func jmsConsumer(s *scope, e, connection *element) consumer {
-	b, option := jmsConnection(s, e, connection), destinationOption(e)
-	at, selector := consumeSource(e, option, "message-selector")
-	d := parseDestination(s, at, option, strings.TrimSpace(at.ownRef()))
-	subscription := d.take("subscriptionId", e.text("subscription-id", ""))
-	d.refuseOthers(at)
-	e.ignore("acknowledge-mode", "durable", "defer-consumer-creation-to-vendor") // a message is acknowledged when it is done
-	correlation(e)
-	switch {
-	case d.sort == "queue":
-		b.config.set("queue", d.name)
-	case subscription == "":
-		b.config.set("topic", d.name).set("subscription", s.workflowID)
-		e.differs("the subscription is durable, so the broker keeps messages while the workflow is stopped")
-	case b.artemis:
-		escaped := strings.NewReplacer(`\`, `\\`, ".", `\.`)
-		b.config.set("queue", d.name+"::"+escaped.Replace(b.clientID)+"."+escaped.Replace(subscription))
-		e.differs("the subscription must exist on the broker")
-	default:
-		b.config.set("topic", d.name).set("subscription", subscription).setIf(b.clientID != "", "client-id", b.clientID)
-		e.differs("on Artemis this is a new subscription; let Interlok empty the old one first")
-	}
-	b.config.setIf(selector.ownRef() != "", "selector", selector.ownRef())
-	translator := e.child("message-translator")
-	bodyType(translator)
-	lines := []string{`meta = ` + metadataFilterOf(s, translator) + `.filter(m -> m.value != null).map_each(m -> m.value.string())`}
-	if translator.has("metadata-filter") { // the filter is for the sender's properties only
-		lines[0] = `meta = @.filter(m -> m.key.has_prefix("amqp_") || m.key.has_prefix("error")).assign(` + lines[0][len("meta = "):] + ")"
-	}
-	if translator.boolean("move-jms-headers", false) {
-		translator.differs("JMSDeliveryMode, JMSExpiration and JMSRedelivered are not set")
-		lines = append(lines,
-			"meta JMSMessageID = @amqp_message_id | deleted()", "meta JMSCorrelationID = @amqp_correlation_id | deleted()",
-			"meta JMSType = @amqp_subject | deleted()", `meta JMSPriority = @amqp_priority | "4"`, `meta JMSReplyTo = @amqp_reply_to | ""`,
-			`meta JMSTimestamp = @amqp_timestamp.ts_unix_milli().string().catch("0")`, "meta JMSDestination = "+quote(d.name))
-	}
-	check := mapping(`root = if !["text", "bytes", "none"].contains(@amqp_body) { throw("a JMS message of the type %v is not supported".format(@amqp_body)) }`)
-	return consumer{config: fields("amqp", b.config), content: []step{check}, metadata: renameMetadata("amqp_", lines...)}
-}
-
-func metadataFilterOf(s *scope, translator *element) string {
-	if filter := translator.child("metadata-filter"); filter != nil {
-		return "(" + metadataFilter(s, filter) + ")"
-	}
-	return "@"
-}
-
 func correlation(e *element) {
 	if source := e.child("correlation-id-source"); source != nil {
 		inactive(source, "null-correlation-id-source")
@@ -212,45 +163,4 @@ func bodyType(e *element) string {
 	}
 	e.unsupported("this translator is not supported")
 	return "text"
-}
-
-func jmsProducer(s *scope, e, connection *element, _ bool) producer {
-	b, option := jmsConnection(s, e, connection), destinationOption(e)
-	t := produceTarget(e, option)
-	d := jmsDestination{sort: "queue", parameters: url.Values{}}
-	if text := t.constant(s); t.at != nil && !hasGap(t.at.findings) {
-		d = parseDestination(s, t.at, option, text)
-	}
-	e.ignore("acknowledge-mode", "session-factory")
-	e.only("per-message-properties", "false")
-	e.only("capture-outgoing-message-details", "false")
-	correlation(e)
-	if s.mentions("JMSAsyncStaticReplyTo") {
-		e.gap("the metadata JMSAsyncStaticReplyTo is not supported; use replyToName in the endpoint")
-	}
-	translator := e.child("message-translator")
-	config := b.config.set(d.sort, d.name).set("body", bodyType(translator))
-	switch mode := d.take("deliveryMode", e.text("delivery-mode", "PERSISTENT")); mode {
-	case "PERSISTENT", "2":
-	case "NON_PERSISTENT", "1":
-		config.set("durable", false)
-	default:
-		e.gap("%q is not a delivery mode", mode)
-	}
-	priority, replyTo := d.take("priority", e.text("priority", "4")), d.take("replyToName", "")
-	config.setIf(priority != "4", "priority", priority).setIf(replyTo != "", "reply-to", literal(replyTo))
-	ttl, err := strconv.ParseInt(d.take("timeToLive", e.text("ttl", "0")), 10, 40)
-	if err != nil || replyTo != "" && d.sort == "topic" {
-		e.gap("the time to live is not a number of milliseconds, or replies go to a topic")
-	}
-	config.setIf(ttl > 0, "ttl", time.Duration(ttl)*time.Millisecond)
-	d.refuseOthers(t.at)
-	if translator.boolean("move-jms-headers", false) {
-		config.set("subject", interpolate(metadataOr("JMSType", "")))
-	}
-	p := producer{kind: "amqp", config: config}
-	if translator.has("metadata-filter") {
-		p.before, p.private = []step{mapping("meta = " + metadataFilterOf(s, translator))}, true
-	}
-	return p
 }

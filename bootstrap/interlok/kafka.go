@@ -24,8 +24,12 @@ func kafkaConsumer(s *scope, e, connection *element) consumer {
 	if strings.Contains(s.resolve(topic), ",") {
 		topics.gap("a consumer reads one topic; give each topic a workflow")
 	}
-	config.set("topic", topic).set("group", builder.required("group-id").ownRef()).set("start", "latest")
-	e.differs("the headers of a record become metadata, and no other application may use the consumer group")
+	group := builder.required("group-id").ownRef()
+	if other := s.claim("kafka", builder.ref("bootstrap-servers", ""), group, topic); other != nil {
+		e.gap("the consumer on line %d has the same topic and group, so each record would be read twice; use one pooling-workflow", other.line)
+	}
+	config.set("topic", topic).set("group", group).set("start", "latest")
+	e.differs("only committed records are read, their headers become metadata, and no other application may use the consumer group")
 	return consumer{config: fields("kafka", config), metadata: renameMetadata("kafka_", "meta adpkafkatopic = @kafka_topic")}
 }
 

@@ -3,6 +3,7 @@ package interlok
 import (
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"gopkg.in/yaml.v3"
@@ -34,7 +35,7 @@ func (a *adapter) print(r *Result) ([]byte, map[int]int, error) {
 	}
 	tree := node(fields("adapter", top.set("channels", listOrOpen(channels))).at(a.root))
 	tree.HeadComment = fmt.Sprintf("Translated from %q by bootstrap import. Keep this file in the same folder.", filepath.Base(a.root.file))
-	shareHandlers(tree, map[string]*yaml.Node{})
+	repeats{first: map[string]*yaml.Node{}, anchors: ids{}}.share(tree)
 	text, err := encode(tree)
 	if err != nil {
 		return nil, nil, err
@@ -96,25 +97,52 @@ func gapTexts(findings []Finding) (texts []any) {
 	return texts
 }
 
-// shareHandlers replaces an on-error by an alias if an earlier workflow has the same one.
-func shareHandlers(n *yaml.Node, seen map[string]*yaml.Node) {
+// repeats replaces an on-error or a long service by an alias, if an earlier workflow has the same one.
+type repeats struct {
+	first   map[string]*yaml.Node
+	anchors ids
+}
+
+var notInAnchor = regexp.MustCompile(`[^\w-]+`)
+
+// share visits the nodes in the order of the file, because an anchor must come before its aliases.
+func (r repeats) share(n *yaml.Node) {
 	for i, child := range n.Content {
-		if n.Kind != yaml.MappingNode || i%2 == 0 || n.Content[i-1].Value != "on-error" || child.Kind != yaml.MappingNode {
-			shareHandlers(child, seen)
-			continue
+		key := ""
+		if n.Kind == yaml.MappingNode && i%2 == 1 {
+			key = n.Content[i-1].Value
 		}
-		text, _ := encode(child) // an error recurs when the whole file is printed
-		first := seen[string(text)]
-		if first == nil {
-			seen[string(text)] = child
-			continue
+		switch {
+		case key == "on-error" && child.Kind == yaml.MappingNode:
+			n.Content[i] = r.aliasOr(child, "handler")
+			r.share(n.Content[i])
+		case key == "services":
+			for j, service := range child.Content {
+				name := "service"
+				if service.Content[0].Value == "id" {
+					name = service.Content[1].Value
+				}
+				child.Content[j] = r.aliasOr(service, name)
+			}
+		default:
+			r.share(child)
 		}
-		if first.Anchor == "" {
-			first.Anchor = fmt.Sprintf("handler-%d", len(seen))
-			seen[first.Anchor] = first // counts it, so that the next anchor differs
-		}
-		n.Content[i] = &yaml.Node{Kind: yaml.AliasNode, Value: first.Anchor, Alias: first}
 	}
+}
+
+// aliasOr returns an alias of an earlier node that equals n, or else n.
+func (r repeats) aliasOr(n *yaml.Node, name string) *yaml.Node {
+	const short = 100    // bytes that are easier to read in place
+	text, _ := encode(n) // an error recurs when the whole file is printed
+	first := r.first[string(text)]
+	if first == nil || len(text) < short && name != "handler" {
+		r.first[string(text)] = n
+		return n
+	}
+	if first.Anchor == "" {
+		first.Anchor = r.anchors.add(notInAnchor.ReplaceAllString(name, "-"))
+	}
+	return &yaml.Node{Kind: yaml.AliasNode, Value: first.Anchor, Alias: first}
 }
 
 // mapLines walks the tree that was printed, whose lines are those of the XML, together with the tree of the printed text.

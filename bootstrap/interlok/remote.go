@@ -30,8 +30,8 @@ func sftpServer(s *scope, component, e, at *element, endpoint, below string) *ob
 	if _, found := address.User.Password(); found {
 		at.gap("a password in the endpoint is not supported; move it to the authentication of the connection")
 	}
-	directory := address.Path + below
-	if e.boolean("force-relative-path", false) || directory == "" {
+	directory := cmp.Or(address.Path+below, "/")
+	if e.boolean("force-relative-path", false) {
 		directory = "." + directory
 	}
 	user, port := cmp.Or(address.User.Username(), e.ref("default-user-name", "")), cmp.Or(address.Port(), e.text("default-control-port", "22"))
@@ -107,7 +107,7 @@ func s3Service(s *scope, e *element) []step {
 		return nil
 	}
 	bucket, name := operation.required("bucket"), operation.required("object-name").ownRef()
-	config := s3Server(connection).set("bucket", target{at: bucket, text: bucket.ownRef()}.constant(s))
+	config := s3Server(s, connection).set("bucket", target{at: bucket, text: bucket.ownRef()}.constant(s))
 	config.set("name", template(name, expression(s, operation, name))).set("subfolders", true).set("if-exists", "replace")
 	if filter := operation.child("user-metadata-filter"); filter != nil {
 		inactive(filter, "remove-all-metadata-filter")
@@ -115,9 +115,18 @@ func s3Service(s *scope, e *element) []step {
 	return withID(e, producer{kind: "s3", config: config}.steps(s))
 }
 
-func s3Server(e *element) *object {
+func s3Server(s *scope, e *element) *object {
 	endpoint := e.child("custom-endpoint")
-	address, region := endpoint.ref("service-endpoint", ""), endpoint.ref("signing-region", e.ref("region", ""))
+	address, region := strings.TrimSpace(endpoint.ref("service-endpoint", "")), strings.TrimSpace(endpoint.ref("signing-region", ""))
+	switch regional := e.ref("region", ""); {
+	case s.resolve(address) == "" || s.resolve(region) == "":
+		if address != "" {
+			endpoint.differs("as in Interlok, the endpoint counts only together with signing-region, so objects go to Amazon S3")
+		}
+		address, region = "", regional
+	case !strings.Contains(s.resolve(address), "://") && !strings.HasPrefix(s.resolve(address), marker):
+		address = "https://" + address
+	}
 	if region == "" {
 		e.gap("<region> is missing")
 	}

@@ -20,6 +20,8 @@ type scope struct {
 	configDir string
 	// properties are those of bootstrap.properties.
 	properties map[string]string
+	// claimed has the element that uses each resource which two workflows cannot share; see claim.
+	claimed map[string]*element
 
 	// workflow is the element that is being translated, and consumer and handler are its consumer and its error handler.
 	workflow, consumer, handler *element
@@ -44,6 +46,18 @@ func (s *scope) use(e *element) {
 		e.read = true
 		s.used = append(s.used, e)
 	}
+}
+
+// claim records that the consumer uses a resource, and returns another consumer that does so too, or nil.
+func (s *scope) claim(resource ...string) *element {
+	key := s.resolve(strings.Join(resource, "\n"))
+	if other := s.claimed[key]; other != nil {
+		return other
+	}
+	if s.workflow.parent.parent.boolean("auto-start", true) {
+		s.claimed[key] = s.consumer
+	}
+	return nil
 }
 
 // release takes back one use of a connection that has no effect on this component. Other workflows may still need all its options.

@@ -24,6 +24,8 @@ type flowState struct {
 	services, stops int
 	// depth is the number of services around the current one, not counting lists.
 	depth int
+	// splits is the number of splitters around it.
+	splits int
 	// locations has, for each step of the workflow, the name under which Interlok reports a failure in it.
 	locations []pair
 	inHandler bool
@@ -89,17 +91,6 @@ func commonOptions(s *scope, e *element, translate func() []step) []step {
 		recordLocations(s, e, steps)
 	}
 	return steps
-}
-
-// workflowServices translates a workflow's service-collection. A message that must not reach the producer is removed by these steps.
-func workflowServices(s *scope, e *element) []step { return services(s, e) }
-
-// handlerServices translates the services of an error handler, which gets the message without the metadata that services have added.
-func handlerServices(s *scope, e *element) []step {
-	deferred := s.flow.deferred
-	s.flow.deferred, s.flow.inHandler = nil, true
-	defer func() { s.flow.deferred, s.flow.inHandler = deferred, false }()
-	return services(s, e)
 }
 
 // mappingOf is mapping as a list, which is empty without lines.

@@ -69,7 +69,7 @@ func routeWithin(s *scope, e *element, to *destinations) []step {
 		var choices []choice
 		for i, r := range routes {
 			switch {
-			case i > 0 && r.check != "true" && r.target == routes[i-1].target && slices.Equal(r.assignments, routes[i-1].assignments):
+			case i > 0 && r.check != "true" && r.failure == "" && r.target == routes[i-1].target && slices.Equal(r.assignments, routes[i-1].assignments):
 				choices[len(choices)-1].check += " || " + r.check
 			case r.failure != "":
 				choices = append(choices, choice{r.check, failWith(r.failure)})
@@ -126,6 +126,11 @@ func branchingCollection(s *scope, e *element) []step {
 	return steps
 }
 
+// inCollection reports whether a service is an item of a branching collection.
+func inCollection(e *element) bool {
+	return e.parent != nil && e.parent.parent.kind() == "branching-service-collection"
+}
+
 func routeByValue(_ *scope, e *element, ids []string) (_ []step, routes []route) {
 	var values []string
 	for _, key := range e.each("metadata-key") {
@@ -148,9 +153,11 @@ func routeByValue(_ *scope, e *element, ids []string) (_ []step, routes []route)
 		for _, id := range ids {
 			routes = append(routes, route{check: equals(pair{key: id}), target: id})
 		}
-		if len(ids) > 0 {
-			routes = append(routes, route{check: value + `.trim() != ""`, failure: `"there is no service " + ` + value})
+		unknown := route{check: value + `.trim() != ""`} // a list goes on with its next service
+		if inCollection(e) {
+			unknown.failure = `"there is no service " + ` + value
 		}
+		routes = append(routes, unknown)
 	}
 	for _, p := range mappings {
 		if found && !byName {

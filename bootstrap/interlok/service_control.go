@@ -33,7 +33,10 @@ func controlServices() map[string]service {
 }
 
 func serviceList(s *scope, e *element) []step {
-	return listFrom(s, e.child("services").all(), e.boolean("allow-forward-search", true))
+	items := e.child("services").all()
+	named := slices.DeleteFunc(idsOf(items), func(id string) bool { return id == "" })
+	// Interlok does not search a list in which two services have the same id.
+	return listFrom(s, items, e.boolean("allow-forward-search", true) && len(compact(named)) == len(named))
 }
 
 // listFrom translates the items of a list. With jumps, a service that names a later one skips the services before that.
@@ -55,7 +58,11 @@ func listFrom(s *scope, items []*element, jumps bool) (steps []step) {
 			}
 		}
 		steps = append(steps, routeWithin(s, item, &destinations{ids: idsOf(rest[:min(meet+1, len(rest))]), steps: func(id string) []step {
-			return listFrom(s, rest[max(slices.Index(idsOf(rest), id), 0):meet], true)
+			start := 0
+			if id != "" { // which would match a service without an id
+				start = max(slices.Index(idsOf(rest), id), 0)
+			}
+			return listFrom(s, rest[min(start, meet):meet], true)
 		}})...)
 		return append(steps, listFrom(s, rest[meet:], true)...)
 	}

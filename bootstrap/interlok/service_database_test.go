@@ -10,7 +10,9 @@ func TestStatementsGetParameters(t *testing.T) {
 		`select '?' from t where a = '%message{a}' and b = ?`: `select '?' from t where a = $1 and b = $2 [@a.not_null() @b]`,
 		`select * from %message{table} where b = ?`:           "gap",
 		`select * from t where a like '%message{a}%' or ?`:    "gap",
-		`select 1`: "gap",
+		`select 1`:              "gap",
+		`{call f(?)}`:           "gap",
+		`select %message{a}, ?`: "gap",
 	} {
 		root, err := parseXML("t.xml", []byte(`<jdbc-raw-data-capture-service>
 			<connection class="jdbc-connection"><connect-url>jdbc:postgresql://db/shop</connect-url></connection>
@@ -19,7 +21,7 @@ func TestStatementsGetParameters(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		config, _ := services(&scope{}, root)[0].config.(*object)
+		config := sqlStatement(&scope{}, root, root.child("statement"))
 		got := "gap"
 		if len(root.child("statement").findings) == 0 {
 			got = fmt.Sprintf("%v %v", config.values[1], config.values[2])

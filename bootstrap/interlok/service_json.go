@@ -2,6 +2,7 @@ package interlok
 
 import (
 	"os"
+	"strconv"
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/jolt"
@@ -11,12 +12,15 @@ import (
 // jsonServices read and write JSON and CSV.
 func jsonServices() map[string]service {
 	return map[string]service{
-		"json-path-service":        jsonPathExecutions,
-		"json-to-metadata":         jsonToMetadata,
-		"metadata-to-json-service": metadataToJSON,
-		"json-transform-service":   transformJSON,
-		"csv-to-json":              csvToJSON,
-		"json-to-csv":              jsonToCSV,
+		"json-path-service":              jsonPathExecutions,
+		"json-to-metadata":               jsonToMetadata,
+		"metadata-to-json-service":       metadataToJSON,
+		"json-transform-service":         transformJSON,
+		"csv-to-json":                    csvToJSON,
+		"json-to-csv":                    jsonToCSV,
+		"json-to-fixed-csv-service":      jsonToCSV,
+		"csv-to-xml-transform":           csvToXML,
+		"streaming-csv-to-xml-transform": csvToXML,
 		"yaml-to-json": func(s *scope, e *element) []step {
 			return mappingOf(dataOutput(e.child("target"), dataInput(s, e.child("source"))+".yaml_to_json()"))
 		},
@@ -133,22 +137,41 @@ func csvDialect(e *element) (separator, lineEnding string) {
 	return style[0], style[1]
 }
 
-func csvToJSON(_ *scope, e *element) []step {
+// readCSV returns the step that makes a JSON array of the rows below the header.
+func readCSV(e *element) []step {
 	separator, _ := csvDialect(e)
+	return []step{{kind: "csv", config: fields("separator", separator, "header-row", "1", "footer", "none", "trim", false,
+		"empty-rows", "separated", "short-rows", "fail", "empty-cells", "as-null", "key-order", "file")}}
+}
+
+func csvToXML(_ *scope, e *element) []step {
+	e.only("output-message-encoding", "UTF-8")
+	e.only("include-line-number-attribute", "false")
+	e.only("unique-record-names", "false")
+	if writer := e.child("stream-writer"); writer != nil {
+		inactive(writer, "stax-default-stream-writer")
+	}
+	if e.kind() == "csv-to-xml-transform" && !e.boolean("element-names-from-first-record", false) {
+		e.gap("a file without a header is not supported")
+	}
+	e.differs("the XML is not indented, a row with too few cells fails the message, and a column with an empty or repeated name gets another")
+	strip := strconv.FormatBool(e.boolean("strip-illegal-xml-chars", true))
+	return append(readCSV(e), mapping(`root = content().json_rows_to_xml(root: "csv-xml", row: "record", strip: `+strip+")"))
+}
+
+func csvToJSON(_ *scope, e *element) []step {
 	e.only("style", "JSON_ARRAY", "JSON_LINES")
 	e.differs("the JSON is not indented, and a second column of the same name becomes name_2")
-	steps := []step{{kind: "csv", config: fields("separator", separator, "header-row", "1", "footer", "none", "trim", false,
-		"empty-rows", "separated", "short-rows", "fail", "empty-cells", "as-null", "key-order", "file")}}
+	steps := readCSV(e)
 	if e.text("style", "") == "JSON_LINES" {
 		steps = append(steps, mappingOf(`root = content().json_items().map_each(row -> row + "\n").join()`)...)
 	}
 	return steps
 }
 
-func jsonToCSV(_ *scope, e *element) []step {
+func jsonToCSV(s *scope, e *element) []step {
 	separator, lineEnding := csvDialect(e)
 	e.only("json-style", "JSON_ARRAY", "JSON_OBJECT", "JSON_LINES")
-	e.differs(`values are matched to the columns by their keys, and null is an empty cell; Interlok goes by position, and writes "null"`)
 	rows, header := "content().json_items()", "true"
 	if e.text("json-style", "") == "JSON_LINES" {
 		rows = `content().string().split("\n").filter(line -> line.trim() != "")`
@@ -156,7 +179,14 @@ func jsonToCSV(_ *scope, e *element) []step {
 	if !e.boolean("include-header", true) {
 		header = "false"
 	}
+	const write = "$rows.map_each(row -> row.json_fields()).format_csv("
+	options := "header: " + header + ", separator: " + quote(separator) + ", line_ending: " + quote(lineEnding) + ")"
+	if e.kind() == "json-to-fixed-csv-service" {
+		e.differs(`null is an empty cell; Interlok writes "null"`)
+		columns := expression(s, e, e.required("csv-header").ownRef()) + `.trim().trim_suffix(",").split(",")`
+		return mappingOf("let rows = "+rows, "root = "+write, "  columns: "+columns+", ignore_other_keys: true, "+options)
+	}
+	e.differs(`values are matched to the columns by their keys, and null is an empty cell; Interlok goes by position, and writes "null"`)
 	return mappingOf("let rows = "+rows, `root = if $rows.length() == 0 { "" } else {`,
-		"  $rows.map_each(row -> row.json_fields()).format_csv(",
-		"    columns: $rows.index(0).json_keys(), header: "+header+", separator: "+quote(separator)+", line_ending: "+quote(lineEnding)+")", "}")
+		"  "+write, "    columns: $rows.index(0).json_keys(), "+options, "}")
 }

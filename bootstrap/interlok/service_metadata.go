@@ -66,10 +66,15 @@ func deferValues(s *scope, key string, texts ...string) {
 }
 
 func addMetadata(s *scope, e *element) []step {
-	var lines []string
+	var lines, keys []string
 	overwrite := e.boolean("overwrite", true)
 	for _, c := range e.each("metadata-element") {
 		key, text := c.required("key").ownText(), c.ref("value", "")
+		if slices.Contains(keys, key) {
+			c.differs("as in Interlok, only the first value for the key %s counts", key)
+			continue
+		}
+		keys = append(keys, key)
 		value := cmp.Or(map[string]string{"$UNIQUE_ID$": uniqueID, "$MSG_SIZE$": payloadSize}[s.resolve(text)], quote(text))
 		if placeholder.MatchString(text) {
 			deferValues(s, key, text)

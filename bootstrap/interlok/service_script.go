@@ -111,7 +111,7 @@ func routeByScript(s *scope, e *element, ids []string) ([]step, []route) {
 			routes = append(routes, route{check: next + " == " + quote(id), target: id, assignments: forget})
 		}
 	}
-	if e.parent != nil && e.parent.parent.kind() == "branching-service-collection" && e.boolean("branching-enabled", false) {
+	if inCollection(e) && e.boolean("branching-enabled", false) {
 		routes = append(routes, route{check: next + `.or("") != ""`, failure: `"there is no service " + ` + next})
 	}
 	return steps, append(routes, route{check: "true", assignments: forget})

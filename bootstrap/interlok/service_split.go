@@ -37,7 +37,9 @@ func splitConfig(s *scope, e *element, body func() []step) (config *object, stop
 		split = translate(splitter)
 	}
 	before := s.flow.stops
+	s.flow.splits++
 	steps := body()
+	s.flow.splits--
 	stops, s.flow.stops = s.flow.stops > before, before
 	if e.boolean("ignore-split-message-failures", false) {
 		steps = ignoringFailure(steps)

@@ -112,7 +112,7 @@ func readDateFormat(owner, e *element, fallback string) dateFormat {
 	case "SECONDS_SINCE_EPOCH":
 		return dateFormat{".number().floor()", ".ts_unix_milli().(ms -> ms / 1000).round().string()"}
 	case "MILLISECONDS_SINCE_EPOCH": // the addition keeps the float from falling below its millisecond
-		return dateFormat{`.int64().(ms -> ms / 1000 + 0.0004)`, ".ts_unix_milli().string()"}
+		return dateFormat{wholeNumber + `.(ms -> ms / 1000 + 0.0004)`, ".ts_unix_milli().string()"}
 	}
 	if placeholder.MatchString(source + zone + language) {
 		owner.gap("a date format that comes from the message is not supported")

@@ -55,7 +55,7 @@ func translateWorkflow(s *scope, e *element, id, channelID string) *workflow {
 	if in.throttle != nil {
 		setThrottle(s.consumer, w.settings, in.throttle)
 	}
-	steps := workflowServices(s, e.child("service-collection"))
+	steps := services(s, e.child("service-collection"))
 	last, out := finalProducer(s, e.child("producer"), s.connection(channel.child("produce-connection")))
 	if steps, out = replyLast(s, append(steps, last...), out); len(steps) > 0 || readsMetadata(out) {
 		steps = append(in.metadata, steps...)
