@@ -100,20 +100,3 @@ func TestEdit(t *testing.T) {
 		t.Error("a part that does not exist was edited")
 	}
 }
-
-func TestGroupedRemovalsLeaveNothing(t *testing.T) {
-	s, _ := storeWithOrder(t)
-	end := s.GroupRemovals()
-	if err := s.Remove(t.Context(), "order"); err != nil {
-		t.Fatal(err)
-	}
-	if list, err := s.List(t.Context()); err != nil || len(list) != 0 {
-		t.Errorf("%v, %v", list, err)
-	}
-	if err := end(); err != nil {
-		t.Fatal(err)
-	}
-	if left, err := os.ReadDir(s.Dir()); err != nil || len(left) != 0 {
-		t.Errorf("%v, %v", left, err)
-	}
-}

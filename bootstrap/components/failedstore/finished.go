@@ -55,16 +55,21 @@ func (s *Store) RemoveFinished(ctx context.Context, mirror Mirror) (removed []st
 		return nil, err
 	}
 	var faults []error
+	var folders []string
 	for _, id := range finished {
 		if s.isPutSince(id) {
 			continue // this one has failed just now
 		}
-		if err := s.Remove(ctx, id); err != nil {
+		folder, err := s.hide(id)
+		if err != nil {
 			faults = append(faults, err)
 			continue
 		}
-		removed = append(removed, id)
+		if removed = append(removed, id); folder != "" {
+			folders = append(folders, folder)
+		}
 	}
+	faults = append(faults, s.discard(folders)) // before heldFile loses the proof of their end
 	return removed, errors.Join(append(faults, s.noteHeld(held))...)
 }
 

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -78,7 +79,7 @@ func (s *Store) changedLocked(name string) {
 	s.index = nil
 }
 
-// refreshLocked measures the folders that are new, and forgets those that no longer exist.
+// refreshLocked reads the folders that are new, and forgets those that no longer exist.
 func (s *Store) refreshLocked() error {
 	dir, err := os.Open(s.dir)
 	if err != nil {
@@ -101,11 +102,13 @@ func (s *Store) refreshLocked() error {
 		s.scanned = info.ModTime()
 	}
 	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !e.IsDir() || strings.HasPrefix(e.Name(), temporaryPrefix) })
+	var added []string
 	for _, e := range entries {
 		if _, measured := s.sizes[e.Name()]; !measured {
-			s.noteLocked(e.Name(), sizeOf(filepath.Join(s.dir, e.Name())))
+			added = append(added, e.Name())
 		}
 	}
+	s.loadLocked(added)
 	if len(entries) == len(s.sizes) {
 		return nil
 	}
@@ -119,6 +122,31 @@ func (s *Store) refreshLocked() error {
 		}
 	}
 	return nil
+}
+
+// readers is how many folders are read at once. That uses several processors, and overlaps the waits for a disk whose cache is empty.
+const readers = 8
+
+// loadLocked measures folders and reads their records. Each list reports a record that cannot be read.
+func (s *Store) loadLocked(names []string) {
+	sizes, records := make([]int64, len(names)), make([]*ports.Failed, len(names))
+	var reading sync.WaitGroup
+	for first := range min(readers, len(names)) {
+		reading.Go(func() {
+			for i := first; i < len(names); i += readers {
+				sizes[i] = sizeOf(filepath.Join(s.dir, names[i]))
+				if r, err := s.record(names[i]); err == nil {
+					records[i] = new(r.failed(sizes[i]))
+				}
+			}
+		})
+	}
+	reading.Wait()
+	for i, name := range names {
+		if s.noteLocked(name, sizes[i]); records[i] != nil {
+			s.known[name] = records[i]
+		}
+	}
 }
 
 // noteLocked records that a folder was written, and its size.

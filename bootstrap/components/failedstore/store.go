@@ -70,7 +70,7 @@ var _ ports.FailedStore = (*Store)(nil)
 // temporaryPrefix is on the names of folders that are not whole yet.
 const temporaryPrefix = ".new-"
 
-// Open makes the folder if need be, and removes what a write that was cut off has left.
+// Open makes the folder if need be, and removes what interrupted writes and removals have left.
 func Open(dir string, limits Limits) (*Store, error) {
 	return open(dir, limits, createFile)
 }
@@ -88,7 +88,12 @@ func open(dir string, limits Limits, create func(string) (writer, error)) (*Stor
 	if err != nil {
 		return nil, fmt.Errorf("failed-message store: %w", err)
 	}
+	var removed []string
 	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), removedPrefix) {
+			removed = append(removed, filepath.Join(dir, e.Name()))
+			continue
+		}
 		if name, replaced := strings.CutPrefix(e.Name(), replacedPrefix); replaced {
 			if err := restore(dir, name); err != nil {
 				return nil, fmt.Errorf("failed-message store: %w", err)
@@ -103,8 +108,8 @@ func open(dir string, limits Limits, create func(string) (writer, error)) (*Stor
 	if err := s.refreshLocked(); err != nil {
 		return nil, err
 	}
-	for name := range s.sizes {
-		_, _ = s.listedLocked(name) // what cannot be read is said by each list
+	if err := s.discard(removed); err != nil {
+		return nil, fmt.Errorf("failed-message store: %w", err)
 	}
 	return s, nil
 }
