@@ -100,9 +100,15 @@ func (m *Monitor) receive(data []byte) (fromWorker bool, err error) {
 	return e.Report.View.Worker, nil
 }
 
-// recentLocked forgets old reports, and returns those of the workers and of the members that are alive.
-func (m *Monitor) recentLocked(now time.Time) (reports []health.Report) {
-	maps.DeleteFunc(m.others, func(_ string, r received) bool { return now.Sub(r.at) > reportLifetime })
+// recentLocked forgets old reports, and returns those of the workers and of the members that are alive. The master's report outlasts
+// the election's detection time. Otherwise the verdict would lose the master's reasons, and turn ok, shortly before a takeover.
+func (m *Monitor) recentLocked(now time.Time, detection time.Duration) (reports []health.Report) {
+	maps.DeleteFunc(m.others, func(node string, r received) bool {
+		if node == m.own.View.Master {
+			return now.Sub(r.at) > max(reportLifetime, detection+2*interval)
+		}
+		return now.Sub(r.at) > reportLifetime
+	})
 	for _, member := range m.own.View.Members {
 		if r, ok := m.others[member.Node]; ok && member.Alive {
 			reports = append(reports, r.Report)

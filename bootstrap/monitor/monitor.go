@@ -163,5 +163,6 @@ func (m *Monitor) observeLocked(status *controlv1.StatusResponse, now time.Time)
 		m.sampled, own.Workflows = now, m.meters.measure(m.node.Workflows(), now)
 		m.recordArrivalsLocked(now)
 	}
-	return health.Observations{Own: *own, Others: m.recentLocked(now), Limits: m.node.Limits(), Arrivals: m.arrivals}
+	others := m.recentLocked(now, time.Duration(status.GetPatienceNanos()))
+	return health.Observations{Own: *own, Others: others, Limits: m.node.Limits(), Arrivals: m.arrivals}
 }

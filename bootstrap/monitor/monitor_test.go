@@ -225,6 +225,28 @@ func TestStallOutlastsATakeover(t *testing.T) {
 	})
 }
 
+func TestMastersReasonsLastUntilItsFailureIsDetected(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t, true, true)
+		p.locked(func() { p.waiting = 1 })
+		p.after(90*time.Second, "stalled opened by a")
+		standby := p.nodes["b"]
+		status := standby.Status(t.Context())
+		status.PatienceNanos = int64(time.Minute)
+		p.nodes["a"].stop()
+		standby.stop() // its own status has no detection time
+		time.Sleep(time.Minute)
+		if h := standby.monitor.Health(status); h.Verdict != "failing" || h.Partial {
+			t.Errorf("at the end of the detection time the standby reports %v", h)
+		}
+		time.Sleep(time.Minute)
+		if h := standby.monitor.Health(status); !h.Partial {
+			t.Errorf("long after it the standby reports %v", h)
+		}
+	})
+}
+
 func TestMeter(t *testing.T) {
 	t.Parallel()
 	m, began := meters{}, time.Now()
