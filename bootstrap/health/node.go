@@ -70,6 +70,6 @@ func certificateReason(r *Report, worst Level) []Reason {
 	}
 	return []Reason{{
 		Code: CertificateEnds, Level: level, Text: text,
-		Remedy: "Replace the file. Then run `bootstrap reload` if a workflow uses it, or restart the node if the election does.",
+		Remedy: "Replace the file. Then run `bootstrap reload` if a workflow uses it, or restart the node if the election, a worker or tracing does.",
 	}}
 }

@@ -37,9 +37,13 @@ func failures(t *Total) (reasons []Reason) {
 		})
 	}
 	if t.Diverted > 0 {
+		times := "once" // a message that returns to its source counts at each attempt
+		if t.Diverted > 1 {
+			times = fmt.Sprintf("%d times", t.Diverted)
+		}
 		reasons = append(reasons, Reason{
 			Code: RecentFailures, Level: Degraded,
-			Text:   fmt.Sprintf("has passed %s to its on-error or back to the source after a failure in the last %s", messages(t.Diverted), age(FailureWindow)),
+			Text:   fmt.Sprintf("has passed a failed message to its on-error or back to the source %s in the last %s", times, age(FailureWindow)),
 			Remedy: "`bootstrap status` shows the last error, and the log has each one.",
 		})
 	}

@@ -115,7 +115,7 @@ func (m *monitored) CertificateFiles() (files []monitor.CertificateFile) {
 	for _, key := range []string{"management.tls.cert", "cachesync.tls.cert", "etcd.cert.file"} {
 		files = append(files, monitor.CertificateFile{Path: properties[key]})
 	}
-	for _, key := range []string{"cachesync.tls.ca", "etcd.ca.file", "nats.ca.file", "notify.ca.file"} {
+	for _, key := range []string{"cachesync.tls.ca", "etcd.ca.file", "nats.ca.file", "notify.ca.file", "worker.ca.file", "trace.ca.file"} {
 		files = append(files, monitor.CertificateFile{Path: properties[key], Authorities: true})
 	}
 	if cfg := m.runner.engine.Config(); cfg != nil {

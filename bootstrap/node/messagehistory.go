@@ -51,7 +51,7 @@ func (r *runner) reportHistory(hasProblem bool) {
 	if hasProblem {
 		reasons = []health.Reason{{
 			Code: code, Level: health.Degraded, Text: "the history of messages on " + r.nodeID + " is incomplete or cannot be maintained",
-			Remedy: "check the disk of its data.dir; bootstrap status on that node has the cause",
+			Remedy: "Check the disk of its data.dir. `bootstrap status` on that node shows the cause.",
 		}}
 	}
 	r.problems.Set(code, reasons)
