@@ -221,7 +221,7 @@ func (r *troubled) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	}
 	r.mu.Unlock()
 	if status == 0 {
-		time.Sleep(slowness) //nolint:forbidigo // the receiver is slow
+		time.Sleep(slowness) // the receiver is slow
 		status = http.StatusOK
 	}
 	w.Header().Set("Location", "/moved")
@@ -252,10 +252,10 @@ func TestHTTPReceiver(t *testing.T) {
 			if n > sentToEach/2 || t.Context().Err() != nil {
 				break
 			}
-			time.Sleep(10 * time.Millisecond) //nolint:forbidigo // it looks again
+			time.Sleep(10 * time.Millisecond) // polls
 		}
 		_ = server.Close()
-		time.Sleep(slowness) //nolint:forbidigo // it is away
+		time.Sleep(slowness) // the receiver is unavailable
 		server = listen()
 	})
 	begun := time.Now()
