@@ -82,8 +82,39 @@ func TestTranslatedServices(t *testing.T) {
 	join := func(splitter, service, aggregator string) string {
 		return tag("pooled-split-join-service", splitter, list("service", service), aggregator)
 	}
+	lenient, items, array := tag("continue-on-fail", "true"), tag("splitter large-json-array-splitter"), tag("aggregator json-array-aggregator")
+	constant := func(name, text string) string { return tag(name+" constant-data-input-parameter", tag("value", text)) }
+	field := func(key string) string {
+		return tag("json-path-execution", constant("source", "$."+key), tag("target metadata-data-output-parameter", tag("metadata-key", key)))
+	}
+	match := func(key string) string {
+		return tag("regexp-metadata-query", tag("metadata-key", key), tag("query-expression", key+"=(.)"))
+	}
+	query := func(path string, more ...string) string {
+		return tag("xpath-metadata-service", tag("xpath-query configured-xpath-query", tag("metadata-key", "v"), tag("xpath-query", path),
+			strings.Join(more, ""))) + template("%message{v}")
+	}
+	limited := tag("while", tag("condition payload", tag("operator not-equals", tag("value", "AAA"))), tag("then", list("service", a)),
+		tag("max-loops", "3"), tag("on-max-loops max-loops-throw-exception"))
 	made := factory(t, components.Options{Logger: new(logBuffer).logger()})
 	for name, c := range map[string]struct{ services, input, want string }{
+		"paths before a failure":   {tag("json-path-service", lenient, field("a"), field("b")) + template("%message{a}"), `{"a":1}`, "1"},
+		"matches before a failure": {tag("regexp-metadata-service", lenient, match("a"), match("b")) + template("%message{a}"), "a=1", "1"},
+		"arithmetic on no node":    {query("/l/@n * /l/@each"), `<l n="2"/>`, "failure: empty"},
+		"the text NaN":             {query("normalize-space(/l)"), "<l>NaN</l>", "NaN"},
+		"node as XML":              {query("/o/l", tag("as-xml-string", "true")), "<o><l>1</l><l>2</l></o>", "<l>1</l>"},
+		"empty CSV":                {tag("csv-to-json"), "", "failure: no CSV header"},
+		"object for CSV":           {tag("json-to-csv"), `{"a":1}`, "failure: not an array"},
+		"loop below its limit":     {limited, "A", "AAA"},
+		"loop at its limit":        {limited, "", "failure: max-loops"},
+		"byte order mark":          {tag("utf8-bom-remover"), "\ufeffa", "a"},
+		"mapped value": {store + tag("map-metadata-service", tag("metadata-key", "v"), tag("metadata-key-map",
+			tag("key-value-pair", tag("key", `FR-(\d+)`), tag("value", "{1}")))) + template("%message{v}"), "FR-12", "12"},
+		"split at a path": {join(tag("splitter json-path-splitter", constant("json-path", "$.l")), "", array), `{"l":[{"a":1}]}`, `[{"a":1}]`},
+		"split by metadata": {store + join(tag("splitter split-by-metadata", tag("metadata-key", "v"), tag("split-metadata-key", "k")),
+			template("[%message{k}]"), tag("aggregator appending-message-aggregator")), "a,,b,,", "a,,b,,[a][][b]"},
+		"filtered join": {join(items, tag("json-to-metadata"), tag("aggregator json-array-array-aggregator",
+			tag("filter-condition metadata", tag("metadata-key", "k"), tag("operator not-null")))), `[{"a":1},{"k":2}]`, `[{"k":2}]`},
 		"content is not resolved":   {add("secret", "s") + store + template("%message{v} 100%"), "%message{secret}", "%message{secret} 100%"},
 		"configured text is":        {add("late", "%message{%size}") + template("abc") + template("%message{late}"), "", "3"},
 		"a value that names itself": {add("k", "%message{k}") + template("%message{k}"), "", "gap: refers to itself"},

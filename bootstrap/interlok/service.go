@@ -29,6 +29,8 @@ type flowState struct {
 	// locations has, for each step of the workflow, the name under which Interlok reports a failure in it.
 	locations []pair
 	inHandler bool
+	// lenient is set within a service that has continue-on-fail.
+	lenient bool
 	// outerCatch is a service whose continue-on-fail is applied by the list around it.
 	outerCatch *element
 }
@@ -79,8 +81,10 @@ func commonOptions(s *scope, e *element, translate func() []step) []step {
 	if !isList {
 		s.flow.depth++
 	}
+	lenient := s.flow.lenient
+	s.flow.lenient = lenient || e.boolean("continue-on-fail", false)
 	steps := withMessageID(translate())
-	s.flow.depth = depth
+	s.flow.depth, s.flow.lenient = depth, lenient
 	if e.boolean("continue-on-fail", false) && catches {
 		steps = ignoringFailure(steps)
 	}
@@ -99,6 +103,18 @@ func mappingOf(lines ...string) []step {
 		return nil
 	}
 	return []step{mapping(lines...)}
+}
+
+// inParts returns the mapping of a service that stores one result after another. A mapping that fails stores nothing, so where the
+// workflow goes on after a failure, each part is a mapping of its own.
+func inParts(s *scope, parts [][]string) (steps []step) {
+	if !s.flow.lenient {
+		return mappingOf(slices.Concat(parts...)...)
+	}
+	for _, lines := range parts {
+		steps = append(steps, mapping(lines...))
+	}
+	return steps
 }
 
 // failWith returns a step that fails the message. reason is Bloblang.

@@ -2,6 +2,7 @@ package interlok
 
 import (
 	"slices"
+	"strconv"
 	"time"
 )
 
@@ -146,19 +147,30 @@ func switchService(s *scope, e *element) []step {
 
 func loopService(s *scope, e *element) []step {
 	const defaultMaxLoops = 10
-	if c := e.child("on-max-loops"); c != nil && c.kind() != "max-loops-no-behaviour" {
-		c.unsupported("only max-loops-no-behaviour is supported")
-	}
+	limit := max(e.integer("max-loops", defaultMaxLoops), 0)
+	atLimit, _ := choose(e.child("on-max-loops"), "behaviour", map[string]string{
+		"max-loops-no-behaviour": "", "max-loops-throw-exception": `throw("the loop has reached max-loops")`, "max-loops-stop-processing": "deleted()",
+	})
 	services(s, e.child("then").child("service")) // finds the deferred values that the next round may read
 	check, body := condition(s, e.required("condition")), services(s, e.child("then").child("service"))
 	if containsStep(body, "produce", "sql", "http", "reply") {
 		e.gap("a loop cannot contain a producer, a request or a statement: a repeat after a takeover could not be told from the next round")
 	}
+	var before []step
+	after := []string{"# fails the message if the condition cannot be evaluated", "let again = " + check}
+	if atLimit != "" && limit > 0 { // as in Interlok, the last round counts even if it makes the condition false
+		rounds := "understudy_rounds_" + strconv.Itoa(s.flow.depth)
+		before, after = mappingOf("meta "+rounds+" = 0"), append(after, "meta "+rounds+" = deleted()")
+		body = append(body, mapping("meta "+rounds+" = @"+rounds+" + 1", "root = if @"+rounds+" >= "+strconv.Itoa(limit)+" { "+atLimit+" }"))
+		if atLimit == "deleted()" {
+			s.flow.stops++
+		}
+	}
 	if len(body) == 0 {
 		body = []step{{kind: "noop"}}
 	}
 	loop := fields("check", "!errored() && "+check).setIf(e.kind() == "do-while", "at_least_once", true).
-		set("max_loops", max(e.integer("max-loops", defaultMaxLoops), 0)).set("processors", untilFailure(body))
+		set("max_loops", limit).set("processors", untilFailure(body))
 	// The processor while takes a check that fails for false.
-	return append([]step{{kind: "while", config: loop}}, mappingOf("# fails the message if the condition cannot be evaluated", "let again = "+check)...)
+	return append(before, step{kind: "while", config: loop}, mapping(after...))
 }

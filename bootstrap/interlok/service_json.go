@@ -2,6 +2,7 @@ package interlok
 
 import (
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -40,19 +41,19 @@ func nullConversion(e *element) string {
 }
 
 func jsonPathExecutions(s *scope, e *element) []step {
-	var lines []string
+	var parts [][]string
 	document, unwrap := dataInput(s, e.child("source")), e.boolean("unwrap-json", false)
-	if document != "content()" {
-		lines, document = []string{"let document = " + document}, "$document"
+	separable := document == "content()" // each execution can read the document anew
+	if !separable {
+		parts, document = [][]string{{"let document = " + document}}, "$document"
 	}
-	for _, execution := range e.each("json-path-execution") {
-		source, target := execution.required("source"), execution.required("target")
-		path := constantInput(source)
-		if _, err := jsontree.CompilePath(path); err != nil && path != "" {
-			source.gap("%v", err)
-		}
+	executions := e.each("json-path-execution")
+	for i, execution := range executions {
+		var lines []string
+		path, target := jsonPath(execution.required("source")), execution.required("target")
+		separable = separable && (target.kind() == "metadata-data-output-parameter" || i == len(executions)-1)
 		optional, conversion := execution.boolean("suppress-path-not-found", false), nullConversion(execution)
-		value := document + ".json_path(" + quote(path) + map[bool]string{true: ", true"}[optional] + ")"
+		value := document + ".json_path(" + path + map[bool]string{true: ", true"}[optional] + ")"
 		if optional && conversion != "" {
 			execution.gap("a null converter is not supported together with suppress-path-not-found")
 		}
@@ -65,9 +66,29 @@ func jsonPathExecutions(s *scope, e *element) []step {
 		if optional {
 			value = "if $value != null { " + value + " }"
 		}
-		lines = append(lines, dataOutput(target, value))
+		parts = append(parts, append(lines, dataOutput(target, value)))
 	}
-	return mappingOf(lines...)
+	if separable {
+		return inParts(s, parts)
+	}
+	if s.flow.lenient && len(executions) > 1 {
+		e.differs("if a path fails, the results of the paths before it are not stored")
+	}
+	return mappingOf(slices.Concat(parts...)...)
+}
+
+// jsonPath returns the path in a data input parameter as a Bloblang string.
+func jsonPath(e *element) string {
+	path := constantInput(e)
+	if _, err := jsontree.CompilePath(path); err != nil && path != "" {
+		e.gap("%v", err)
+	}
+	return quote(path)
+}
+
+// arrayItems returns Bloblang for the items of a JSON array. Unlike json_items alone, it fails for an object.
+func arrayItems(document string) string {
+	return "(if " + document + `.re_match("^\\s*\\{") { throw("the content is a JSON object, not an array") } else { ` + document + ".json_items() })"
 }
 
 // jsonToMetadata, like Interlok, adds nothing if the content is not a JSON object.
@@ -140,6 +161,7 @@ func csvDialect(e *element) (separator, lineEnding string) {
 // readCSV returns the step that makes a JSON array of the rows below the header.
 func readCSV(e *element) []step {
 	separator, _ := csvDialect(e)
+	e.differs("a line break in a cell stays as it is, and a byte order mark and spaces around a quoted cell are dropped")
 	return []step{{kind: "csv", config: fields("separator", separator, "header-row", "1", "footer", "none", "trim", false,
 		"empty-rows", "separated", "short-rows", "fail", "empty-cells", "as-null", "key-order", "file")}}
 }
@@ -162,7 +184,7 @@ func csvToXML(_ *scope, e *element) []step {
 func csvToJSON(_ *scope, e *element) []step {
 	e.only("style", "JSON_ARRAY", "JSON_LINES")
 	e.differs("the JSON is not indented, and a second column of the same name becomes name_2")
-	steps := readCSV(e)
+	steps := append(mappingOf(`root = if content().length() == 0 { throw("the content is empty, and so has no CSV header") }`), readCSV(e)...)
 	if e.text("style", "") == "JSON_LINES" {
 		steps = append(steps, mappingOf(`root = content().json_items().map_each(row -> row + "\n").join()`)...)
 	}
@@ -173,7 +195,10 @@ func jsonToCSV(s *scope, e *element) []step {
 	separator, lineEnding := csvDialect(e)
 	e.only("json-style", "JSON_ARRAY", "JSON_OBJECT", "JSON_LINES")
 	rows, header := "content().json_items()", "true"
-	if e.text("json-style", "") == "JSON_LINES" {
+	switch e.text("json-style", "") {
+	case "", "JSON_ARRAY":
+		rows = arrayItems("content()")
+	case "JSON_LINES":
 		rows = `content().string().split("\n").filter(line -> line.trim() != "")`
 	}
 	if !e.boolean("include-header", true) {

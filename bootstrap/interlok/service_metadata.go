@@ -102,8 +102,8 @@ func copyMetadata(s *scope, e *element) []step {
 	return mappingOf(lines...)
 }
 
-func extractByRegexp(_ *scope, e *element) []step {
-	var lines []string
+func extractByRegexp(s *scope, e *element) []step {
+	var parts [][]string
 	addEmpty := e.boolean("add-null-values", true)
 	for _, query := range e.each("regexp-metadata-query") {
 		key, source := query.required("metadata-key").ownText(), query.required("query-expression").ownText()
@@ -115,12 +115,13 @@ func extractByRegexp(_ *scope, e *element) []step {
 			otherwise = "throw(" + quote("the content has no match for the metadata "+key) + ")"
 		}
 		value := "content().string().re_find_object(" + quote(unnamedGroups.ReplaceAllString(pattern, "$1(")) + `).get("1").or(` + otherwise + ")"
+		var lines []string
 		if !addEmpty {
-			lines, value = append(lines, "let found = "+value), `if $found != "" { $found }`
+			lines, value = []string{"let found = " + value}, `if $found != "" { $found }`
 		}
-		lines = append(lines, setMetadata(query, key, value))
+		parts = append(parts, append(lines, setMetadata(query, key, value)))
 	}
-	return mappingOf(lines...)
+	return inParts(s, parts)
 }
 
 // unnamedGroups matches the start of a named group, which re_find_object would not return under its number.
@@ -130,12 +131,15 @@ var formatVerb = regexp.MustCompile(`%(?:([1-9]\d?)\$)?(-?[1-9]\d{0,3})?(\.\d{1,
 
 // addFormattedMetadata translates a format of Java, whose arguments are all strings.
 func addFormattedMetadata(s *scope, e *element) []step {
-	if formatter := e.child("element-formatter"); formatter != nil && formatter.kind() != "element-value-formatter" {
-		formatter.unsupported("only element-value-formatter is supported")
-	}
+	formatter := e.child("element-formatter")
+	withKey, _ := choose(formatter, "formatter", map[string]bool{"element-value-formatter": false, "element-key-and-value-formatter": true})
 	var arguments, lines []string
 	for _, key := range e.each("argument-metadata-key") {
-		arguments = append(arguments, storedValue(s, key)+".not_null()")
+		value := storedValue(s, key) + ".not_null()"
+		if withKey {
+			value = "(" + quote(key.ownText()+formatter.text("separator", "=")) + " + " + value + ")"
+		}
+		arguments = append(arguments, value)
 	}
 	var all []fragment
 	next, used := 0, map[int]bool{}
@@ -175,11 +179,34 @@ func addFormattedMetadata(s *scope, e *element) []step {
 
 func addTimestamp(_ *scope, e *element) []step {
 	key, format := e.text("metadata-key", "timestamp"), e.child("date-format-builder")
-	value := "now()" + readDateFormat(e, format, e.text("date-format", defaultDatePattern)).format
+	value := generatedTime(e.child("timestamp-generator")) + readDateFormat(e, format, e.text("date-format", defaultDatePattern)).format
 	if !e.boolean("always-replace", false) {
 		value = metadataValue(key) + ".or(" + value + ")"
 	}
 	return mappingOf(setMetadata(e, key, value))
+}
+
+var timeOffset = regexp.MustCompile(`^(-?)P(?:(\d{1,5})D)?(?:T(?:(\d{1,6})H)?(?:(\d{1,8})M)?(?:(\d{1,9})S)?)?$`)
+
+// generatedTime returns Bloblang for the time of a timestamp-generator, which may be absent.
+func generatedTime(e *element) string {
+	if _, found := choose(e, "timestamp generator", map[string]bool{"offset-timestamp-generator": true}); !found || e.text("offset", "") == "" {
+		return "now()"
+	}
+	match := timeOffset.FindStringSubmatch(e.text("offset", ""))
+	if match == nil {
+		e.gap("only an offset in days, hours, minutes and seconds is supported, such as -P1DT12H")
+		return "now()"
+	}
+	if match[2] != "" {
+		e.differs("a day of the offset has 24 hours, also when daylight saving time begins or ends")
+	}
+	var seconds int64
+	for i, unit := range []int64{24 * 60 * 60, 60 * 60, 60, 1} {
+		n, _ := strconv.ParseInt(match[i+2], 10, 64) // an absent part is 0
+		seconds += n * unit
+	}
+	return "(now().ts_unix_milli() / 1000 " + cmp.Or(match[1], "+") + " " + strconv.FormatInt(seconds, 10) + ")"
 }
 
 func generateUniqueValue(_ *scope, e *element) []step {

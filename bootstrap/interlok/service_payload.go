@@ -32,6 +32,9 @@ func payloadServices() map[string]service {
 			key := e.required("key").ownText()
 			return mappingOf("root = " + withDeferred(s, e, key, metadataValue(key)+".not_null()") + base64Style(e, "encoding", "None").decode)
 		},
+		"utf8-bom-remover": func(*scope, *element) []step {
+			return mappingOf(`root = content().trim_prefix("\ufeff")`)
+		},
 		"read-file-service": func(s *scope, e *element) []step {
 			return mappingOf("root = " + fileContent(s, e.required("file-path")))
 		},

@@ -1,7 +1,6 @@
 package interlok
 
 import (
-	"fmt"
 	"strings"
 )
 
@@ -29,16 +28,10 @@ func splitConfig(s *scope, e *element, body func() []step) (config *object, stop
 		e.differs("the pieces are processed one after another, in order")
 	}
 	e.ignore("warm-start", "wait-while-busy")
-	splitter := e.required("splitter")
-	splitter.only("copy-metadata", "true")
-	splitter.ignore("copy-object-metadata", "buffer-size")
-	split := "[]"
-	if translate, found := choose(splitter, "splitter", splitterTable()); found {
-		split = translate(splitter)
-	}
+	split, prepare := splitter(s, e.required("splitter"), "content()")
 	before := s.flow.stops
 	s.flow.splits++
-	steps := body()
+	steps := append(mappingOf(prepare...), body()...)
 	s.flow.splits--
 	stops, s.flow.stops = s.flow.stops > before, before
 	if e.boolean("ignore-split-message-failures", false) {
@@ -52,34 +45,10 @@ func splitService(s *scope, e *element, body func() []step) []step {
 	return []step{{kind: "subflow", config: config}}
 }
 
-// splitterTable returns, for each splitter, Bloblang for the list of its pieces.
-func splitterTable() map[string]func(e *element) string {
-	return map[string]func(*element) string{
-		"no-op-splitter":      func(*element) string { return "[content()]" },
-		"json-array-splitter": func(*element) string { return "content().json_items()" },
-		"line-count-splitter": func(e *element) string {
-			const defaultLines = 10
-			count, header := e.integer("split-on-line", defaultLines), e.integer("keep-header-lines", 0)
-			if count < 1 || header < 0 {
-				e.gap("split-on-line must be positive, and keep-header-lines not negative")
-			}
-			return fmt.Sprintf("content().split_lines(count: %d, header: %d, skip_empty: %t)", count, header, e.boolean("ignore-blank-lines", false))
-		},
-		"xpath-message-splitter": func(e *element) string {
-			e.only("encoding", "UTF-8")
-			e.differs("a piece keeps the layout that it has in the document; Interlok indents it")
-			names := xpathNamespaces(e)
-			return "content().xpath_xml(" + names.path(e.required("xpath")) + ", " + names.literal() + ").map_each(x -> " +
-				quote(xmlDeclaration) + " + x)"
-		},
-	}
-}
-
-const xmlDeclaration = `<?xml version="1.0" encoding="UTF-8"?>` + "\n"
-
 func splitJoin(s *scope, e *element) []step {
 	const contents = "@subflow_results.map_each(r -> r.content)"
-	config, stops := splitConfig(s, e, func() []step { return services(s, e.required("service")) })
+	aggregator, results := e.required("aggregator"), "@subflow_results"
+	config, stops := splitConfig(s, e, func() []step { return append(services(s, e.required("service")), pieceFilter(s, aggregator)...) })
 	if stops {
 		e.gap("stop-processing-service is not supported between a split and its join")
 	}
@@ -90,7 +59,6 @@ func splitJoin(s *scope, e *element) []step {
 		e.ignore("timeout")
 		e.differs("the pieces have no common timeout")
 	}
-	aggregator, results := e.required("aggregator"), "@subflow_results"
 	join, found := choose(aggregator, "aggregator", map[string]func() string{
 		"null-message-aggregator":      func() string { results = "[]"; return "" },
 		"appending-message-aggregator": func() string { return `content().string() + ` + contents + `.map_each(c -> c.string()).join()` },
@@ -98,11 +66,18 @@ func splitJoin(s *scope, e *element) []step {
 			aggregator.differs("a piece that is not a JSON object fails the message; Interlok leaves it out")
 			return `"[%v]".format(` + contents + `.map_each(c -> if c.json_keys() != null { c.json_path("$") }).join(","))`
 		},
+		"json-array-array-aggregator": func() string {
+			aggregator.differs("a piece that is not a JSON object or array fails the message; Interlok leaves it out")
+			return `"[%v]".format(` + contents + `.map_each(c -> c.json_items()).flatten().map_each(c -> if c.json_keys() != null { c }).join(","))`
+		},
+		"ignore-original-xml-document-aggregator": func() string {
+			return mergeDocuments(aggregator, quote(aggregator.required("template").ownRef()), contents)
+		},
 		"replace-with-first-message-aggregator": func() string {
 			results = "@subflow_results.slice(0, 1)"
 			return contents + ".index(0).or(content())"
 		},
-		"xml-document-aggregator": func() string { return mergeDocuments(aggregator, contents) },
+		"xml-document-aggregator": func() string { return mergeDocuments(aggregator, "content()", contents) },
 	})
 	if !found {
 		return nil
@@ -117,7 +92,17 @@ func splitJoin(s *scope, e *element) []step {
 	return []step{{kind: "subflow", config: config.setIf(len(lines) > 0, "join_mapping", strings.Join(lines, "\n"))}}
 }
 
-func mergeDocuments(e *element, documents string) string {
+// pieceFilter returns the step that drops the pieces that an aggregator leaves out.
+func pieceFilter(s *scope, aggregator *element) []step {
+	filter := aggregator.child("filter-condition")
+	if filter == nil {
+		return nil
+	}
+	filter.differs("a condition that cannot be evaluated fails the message; Interlok leaves the piece out")
+	return withMessageID(mappingOf("root = if !(" + condition(s, filter) + ") { deleted() }"))
+}
+
+func mergeDocuments(e *element, original, documents string) string {
 	e.only("document-encoding", "UTF-8")
 	xpathNamespaces(e)
 	merge := e.required("merge-implementation")
@@ -127,5 +112,5 @@ func mergeDocuments(e *element, documents string) string {
 	}
 	e.differs("the result keeps the layout of the document and the pieces; Interlok indents it")
 	names := xpathNamespaces(merge)
-	return "content().xml_append(" + names.path(merge.required("xpath-to-parent-node")) + ", " + documents + ", " + names.literal() + ")"
+	return original + ".xml_append(" + names.path(merge.required("xpath-to-parent-node")) + ", " + documents + ", " + names.literal() + ")"
 }

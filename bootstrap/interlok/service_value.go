@@ -3,6 +3,7 @@ package interlok
 import (
 	"regexp"
 	"regexp/syntax"
+	"strconv"
 	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/datepattern"
@@ -15,7 +16,7 @@ func valueServices() map[string]service {
 		"replace-metadata-value":             changeValues(replaceInValue),
 		"trim-metadata-service":              fixed(`.re_replace_all("^[\\x00- ]+|[\\x00- ]+$", "")`),
 		"metadata-value-to-upper-case":       fixed(`.replace_all("ß", "SS").uppercase()`),
-		"metadata-value-to-lower-case":       fixed(".lowercase()"),
+		"metadata-value-to-lower-case":       fixed(`.replace_all("İ", "i\u0307").lowercase()`),
 		"metadata-value-escape-double-quote": fixed(`.replace_all("\"", "\\\"")`),
 		"metadata-value-escape-single-quote": fixed(`.replace_all("'", "\\'")`),
 		"url-encode-metadata-service":        fixed(`.escape_url_query().replace_all("%2A", "*").replace_all("~", "%7E")`),
@@ -24,6 +25,7 @@ func valueServices() map[string]service {
 		"metadata-base64-decode": changeValues(func(_ *scope, e *element) string {
 			return base64Style(e, "style", "BASIC").decode + ".string()"
 		}),
+		"map-metadata-service":     mapValue,
 		"metadata-hashing-service": changeValues(func(_ *scope, e *element) string { return digest(e, "SHA1") }),
 		"reformat-date-service": changeValues(func(_ *scope, e *element) string {
 			return readDateFormat(e, e.child("source-format-builder"), e.text("source-date-format", defaultDatePattern)).parse +
@@ -55,6 +57,25 @@ func changeValues(change func(*scope, *element) string) service {
 }
 
 var bracedGroup = regexp.MustCompile(`\{\d+\}`)
+
+// mapValue replaces a value by that of the first pattern that matches all of it. A new value such as {1} stands for a group.
+func mapValue(s *scope, e *element) []step {
+	key := e.required("metadata-key")
+	value, cases := storedValue(s, key), ""
+	for _, p := range e.pairs("metadata-key-map") {
+		pattern, text := regexpAt(p.at, p.key, matchText), s.resolve(p.value)
+		result := expression(s, p.at, p.value)
+		if text != "" && bracedGroup.FindString(text) == text {
+			group, err := strconv.Atoi(strings.Trim(text, "{}"))
+			if err != nil || group > regexp.MustCompile(pattern).NumSubexp() {
+				p.at.gap("the regular expression %s has no group %s", p.key, text)
+			}
+			result = value + ".re_find_all_submatch(" + quote(pattern) + ").index(0).index(" + strconv.Itoa(group) + ")"
+		}
+		cases += "\n  else if " + value + ".re_match(" + quote(pattern) + ") { " + result + " }"
+	}
+	return mappingOf(setMetadata(e, key.ownText(), "if "+value+" == null { deleted() }"+cases))
+}
 
 func replaceInValue(s *scope, e *element) string {
 	pattern := regexp.MustCompile(regexpAt(e, e.required("search-value").ownText(), replaceText))

@@ -1,7 +1,9 @@
 package interlok
 
 import (
+	"encoding/xml"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 
@@ -65,6 +67,14 @@ func (p prefixes) check(at *element, source string, nodes bool) string {
 	return quote(source)
 }
 
+// withoutNaN returns the method that empties the result of arithmetic on a missing value. Interlok's XPath gives NaN only for number().
+func (p prefixes) withoutNaN(e *element) string {
+	if compiled, err := xpath.Compile(e.ownText(), p); err != nil || !compiled.IsNumber() || strings.Contains(e.ownText(), "number(") {
+		return ""
+	}
+	return `.replace_all("NaN", "")`
+}
+
 func xpathToMetadata(_ *scope, e *element) []step {
 	names := xpathNamespaces(e)
 	lines := []string{"let namespaces = " + names.literal()}
@@ -73,16 +83,20 @@ func xpathToMetadata(_ *scope, e *element) []step {
 		if !found {
 			continue
 		}
-		query.only("as-xml-string", "false")
 		source, required := query.required("xpath-query"), ".not_empty()"
 		if query.boolean("allow-empty-results", false) {
 			required = ""
 		}
-		value := "content().xpath(" + names.check(source, "string("+strings.TrimSpace(source.ownText())+")", false) + ", $namespaces)" + required
+		value := "content().xpath(" + names.check(source, "string("+strings.TrimSpace(source.ownText())+")", false) + ", $namespaces)" +
+			names.withoutNaN(source) + required
 		if many {
+			query.only("as-xml-string", "false")
 			query.differs("an element with child elements gives all its text; Interlok takes only the text before the first child")
 			value = "content().xpath_all(" + names.path(source) + ", $namespaces)" + required +
 				`.map_each(text -> if text.trim() == "" { "" } else { text }).join(` + quote(query.ref("separator", "|")) + ")"
+		} else if query.boolean("as-xml-string", false) {
+			query.differs("the XML keeps the layout that it has in the document")
+			value = "content().xpath_xml(" + names.path(source) + ", $namespaces).index(0).or(\"\")" + required
 		}
 		lines = append(lines, setMetadata(query, query.required("metadata-key").ownText(), value))
 	}
@@ -111,7 +125,11 @@ func transformXML(s *scope, e *element) []step {
 		factory.child("transformer-factory-features")
 		xpathNamespaces(factory)
 	}
-	config := fields("stylesheet", fixedPath(s, e.required("url")), "half-even", true)
+	stylesheet := fixedPath(s, e.required("url"))
+	if version := xsltVersion(s.resolve(stylesheet)); version >= 2 {
+		e.gap("the stylesheet declares XSLT %.1f, and only 1.0 is supported; declare version 1.0 if it needs no more", version)
+	}
+	config := fields("stylesheet", stylesheet, "half-even", true)
 	parameter := e.child("transform-parameter")
 	if passes, _ := choose(parameter, "transform parameter", map[string]bool{
 		"xml-transform-string-parameter": true, "xml-transform-no-parameters": false,
@@ -119,8 +137,22 @@ func transformXML(s *scope, e *element) []step {
 		config.set("parameters-from", "metadata().filter(m -> "+joinConditions(patternConditions(parameter.child("metadata-filter")), " && ", "true")+")")
 	}
 	e.differs("xsltproc runs the stylesheet: it must be XSLT 1.0, the result may be indented differently, and an empty result fails; " +
+		"computed numbers have about 15 digits, and 1000000 is not written as 1.0E6; " +
 		"format-number rounds halves up in an included file, with a computed picture or with another decimal format")
 	return []step{{kind: "xslt", config: config}}
+}
+
+// xsltVersion returns the version that a stylesheet declares, or 0. A file that cannot be read is reported when the adapter is loaded.
+func xsltVersion(path string) float64 {
+	text, _ := os.ReadFile(path)
+	var root struct {
+		XMLName xml.Name
+		Version float64 `xml:"version,attr"`
+	}
+	if xml.Unmarshal(text, &root) != nil || root.XMLName.Space != "http://www.w3.org/1999/XSL/Transform" {
+		return 0
+	}
+	return root.Version
 }
 
 func validateXML(s *scope, e *element) (steps []step) {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"math/big"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -19,6 +20,7 @@ var (
 	decimal           = regexp.MustCompile(`^` + decimalSyntax + `$`)
 	literalPattern    = regexp.MustCompile(`^(?:'([^'\\]*)'|"([^"\\]*)"|(true|false|null|` + decimalSyntax + `))`)
 	comparisonPattern = regexp.MustCompile(`^\s*(==|!=|<=|>=|<|>)`)
+	membershipPattern = regexp.MustCompile(`^\s*(in|nin)\s*\[`)
 )
 
 func (p *parser) token(text string) bool {
@@ -55,6 +57,9 @@ func (p *parser) comparison() predicate {
 		return inner
 	}
 	left := p.operand()
+	if membership := p.match(membershipPattern); membership != nil {
+		return p.among(left, membership[1] == "in")
+	}
 	operator := p.match(comparisonPattern)
 	if operator == nil {
 		return func(current, root any) bool {
@@ -70,6 +75,22 @@ func (p *parser) comparison() predicate {
 			return operator[1] == "!="
 		}
 		return compare(a, operator[1], b)
+	}
+}
+
+// among reads the rest of the list after in or nin.
+func (p *parser) among(left operand, wanted bool) predicate {
+	list := []operand{p.operand()}
+	for p.token(",") {
+		list = append(list, p.operand())
+	}
+	p.failed = p.failed || !p.token("]")
+	return func(current, root any) bool {
+		a, foundA := left(current, root)
+		return wanted == slices.ContainsFunc(list, func(item operand) bool {
+			b, foundB := item(current, root)
+			return foundA && foundB && compare(a, "==", b)
+		})
 	}
 }
 

@@ -40,6 +40,7 @@ func TestPaths(t *testing.T) {
 		"$.lines[:1].n": "[1]", "$.lines[-2:].n": `[2.5,"3"]`, "$.lines[7:]": "[]",
 		"$.lines[?(@.n > 1)].n": "[2.5]", "$.lines[?(@.gift || @.n == '3')].n": `[2.5,"3"]`, "$.lines[?(@.id == 9007199254740992)]": "[]",
 		"$.b": "not found", "$.lines[3]": "not found", "$.b[*]": "not found", "$.z.a": "not found",
+		"$.lines[?(@.n in [2.5, '3'])].n": `[2.5,"3"]`, "$.lines[?(@.n > 1 && @.n nin [2.5])].n": "[]", "$.lines[?(@.n in [1)]": "invalid",
 		"$..": "invalid", "$.lines.sum()": "invalid", "$.lines[?(@.n =~ /a/)]": "invalid", "$['a','z']": "invalid", "$.lines[?(": "invalid",
 	} {
 		got := "invalid"

@@ -40,6 +40,9 @@ func (x *Expression) String() string { return x.source }
 // SelectsNodes reports whether the result is a node-set.
 func (x *Expression) SelectsNodes() bool { return x.root.nodes != nil }
 
+// IsNumber reports whether the result is a number.
+func (x *Expression) IsNumber() bool { return x.root.nodes == nil && x.root.number != nil }
+
 // Evaluate returns a []Node, a float64, a string or a bool. The context node is the document node.
 func (x *Expression) Evaluate(doc *dom.Document) (any, error) {
 	c := focus{evaluation: &evaluation{doc: doc, remaining: x.maxSteps}, node: treeNode(dom.Root), position: 1, size: 1}
