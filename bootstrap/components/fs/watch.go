@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -11,7 +12,7 @@ import (
 	"github.com/fsnotify/fsnotify"
 )
 
-// Watcher receives the system's notifications of new files (inotify, kqueue, ReadDirectoryChangesW). Consumers share it, because a user may
+// Watcher receives the system's notifications of new files (inotify, kqueue). Consumers share it, because a user may
 // have only a few of the system's watchers, and each is slow to close. The zero value is ready for use. It is safe for concurrent use.
 type Watcher struct {
 	// changing is locked while system, users or the system's set of folders change.
@@ -40,6 +41,9 @@ type watch struct {
 
 // newWatch logs the reason and returns nil if the system is out of watches; polling is then used. watcher may be nil.
 func newWatch(watcher *Watcher, log *slog.Logger) *watch {
+	if runtime.GOOS == "windows" { // fsnotify 1.9 can hang there when a watch ends, and the consumer's stop with it
+		return nil
+	}
 	if watcher == nil {
 		watcher = &Watcher{}
 	}
