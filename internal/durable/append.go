@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
+	"runtime"
 )
 
 // Appended is a file that is open for appending.
@@ -28,6 +30,9 @@ func TakeBack(file Appended, written int64) error {
 	}
 	if now.Size() != end {
 		return fmt.Errorf("%d bytes of a message that is not whole stay at offset %d: another process has appended after them", written, end-written)
+	}
+	if opened, ok := file.(*os.File); ok && runtime.GOOS == "windows" { // where a handle for appending has no right to truncate
+		return os.Truncate(opened.Name(), end-written)
 	}
 	return file.Truncate(end - written)
 }

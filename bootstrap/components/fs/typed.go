@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/understudy-ha/understudy/internal/oserr"
 	"github.com/understudy-ha/understudy/internal/osfile"
 )
 
@@ -32,7 +33,7 @@ func misread(typed, path string) error {
 	default:
 		return nil
 	}
-	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) && !oserr.BadFileName(err) {
 		return nil
 	}
 	return fmt.Errorf("a folder called %q is hardly meant: %s", typed, remedy)
