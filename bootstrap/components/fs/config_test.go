@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -55,6 +56,9 @@ func TestNameOfWhatIsMissing(t *testing.T) {
 		`${! @"message-id" }-${! content() }-$1.txt`:  "m-{}-$1.txt",
 		`${{! meta("customer") }}-${! batch_size() }`: `${! meta("customer") }-1`,
 	} {
+		if runtime.GOOS == "windows" && strings.Contains(want, `"`) {
+			want = "" // no file can have that name
+		}
 		config := readNamed(t, name)
 		err := openProducer(t, config).Produce(t.Context(), outgoing("m", "1:a", "{}"))
 		if got := strings.Join(names(t, config.Directory), " "); got != want || (err == nil) != (want != "") {

@@ -77,7 +77,7 @@ func TestAppend(t *testing.T) {
 // A disk that is full leaves no half message. /dev/full is a file that is always full; the limit of a process is
 // another way, that is undone.
 func TestAppendTakesBackWhatIsHalf(t *testing.T) {
-	if _, err := os.Stat("/dev/full"); err != nil {
+	if _, err := os.Stat("/dev/full"); err != nil || runtime.GOOS == "windows" {
 		t.Skip("no /dev/full here")
 	}
 	dir := t.TempDir()

@@ -206,6 +206,9 @@ func TestClaimsKeepConsumersApart(t *testing.T) {
 
 // The system tells of new files: nobody waits for a poll that comes in an hour.
 func TestWatch(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("new files are found only by the poll here")
+	}
 	dir := t.TempDir()
 	config := consumerConfig(dir)
 	config.Poll, config.Watch, config.Recursive = time.Hour, true, true

@@ -15,6 +15,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/files"
+	"github.com/understudy-ha/understudy/internal/osfile"
 )
 
 func TestProducerWritesAndNotes(t *testing.T) {
@@ -136,7 +137,7 @@ func TestProducerNames(t *testing.T) {
 	}
 	must(t, producer.Produce(t.Context(), outgoing("id", "7:a", "first")))
 	err := producer.Produce(t.Context(), outgoing("id", "7:a", "second"))
-	if err == nil || !strings.Contains(err.Error(), join(dir, "fixed")) {
+	if err == nil || !strings.Contains(err.Error(), filepath.ToSlash(join(dir, "fixed"))) {
 		t.Errorf("second: %v", err)
 	}
 	if got := read(t, join(dir, "fixed")); got != "first" {
@@ -203,7 +204,7 @@ func TestFence(t *testing.T) {
 	must(t, next.Produce(t.Context(), outgoing("m2", "8:b", "x")))
 	for _, term := range []string{"7:a", "8:a", "1:z"} {
 		err := old.Produce(t.Context(), outgoing("m3", term, "x"))
-		if !errors.Is(err, files.ErrFenced) || !strings.Contains(err.Error(), "8:b") || !strings.Contains(err.Error(), dir) {
+		if !errors.Is(err, files.ErrFenced) || !strings.Contains(err.Error(), "8:b") || !strings.Contains(err.Error(), filepath.ToSlash(dir)) {
 			t.Errorf("term %s: %v", term, err)
 		}
 	}
@@ -346,7 +347,7 @@ func FuzzProducerNames(f *testing.F) {
 		batch := outgoing(id, "1:a", "x")
 		batch.SetMeta("fs_name", fileName)
 		err := producer.Produce(t.Context(), batch)
-		if err != nil && !custom && id != "" && !strings.ContainsAny(fileName, "/\x00") {
+		if err != nil && !custom && id != "" && !strings.ContainsAny(fileName, "/\x00") && !osfile.Reserved("x"+fileName) {
 			t.Errorf("an id that is only odd was refused: %v", err)
 		}
 		entries, err := os.ReadDir(dir)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -91,6 +92,9 @@ func TestArchiveAndMarker(t *testing.T) {
 }
 
 func TestArchiveOnAnotherFileSystem(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("no second volume is known")
+	}
 	s := newSite(t)
 	elsewhere, err := os.MkdirTemp("/dev/shm", "archive") //nolint:usetesting // it has to be another file system
 	if err != nil {
@@ -212,6 +216,9 @@ func TestNamesThatNeedTheContent(t *testing.T) {
 
 // The poll is too slow for this test, so the system's notifications have to reach each consumer of a shared watcher.
 func TestSharedWatcher(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("new files are found only by the poll here")
+	}
 	s := newSite(t)
 	first, second := s.consumer("poll: 1h, filter: a*"), s.consumer("poll: 1h, filter: b*")
 	s.put("a1", "1")

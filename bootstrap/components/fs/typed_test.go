@@ -2,6 +2,7 @@ package fs_test
 
 import (
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -84,8 +85,8 @@ func TestFoldersAsPeopleTypeThem(t *testing.T) {
 		`~/in`:                  "write ${HOME}/in",
 		`$HOME/in`:              "write ${HOME}/in",
 		`'%TEMP%\in'`:           `write ${TEMP}\in`,
-		`file://localhost/./in`: "write ./in",
-		`file:///srv/in`:        "write /srv/in",
+		`file://localhost/./in`: "write " + filepath.FromSlash("./in"),
+		`file:///srv/in`:        "write " + filepath.FromSlash("/srv/in"),
 		`'file:in'`:             "write in",
 		`"C:\temp"`:             "without quotes",
 		`in`:                    "",

@@ -171,8 +171,13 @@ func (s site) run(args ...string) string {
 func (s site) awaitStatus(dataDir, pattern string) int {
 	s.t.Helper()
 	var out []byte
+	defer func() {
+		if s.t.Failed() {
+			s.t.Logf("the last status:\n%s", out)
+		}
+	}()
 	s.await(dataDir+" shows "+pattern, func() bool {
-		out, _ = s.command("status", "-Ddata.dir="+dataDir).Output()
+		out, _ = s.command("status", "--verbose", "-Ddata.dir="+dataDir).Output()
 		return regexp.MustCompile(pattern).Match(out)
 	})
 	pid, err := strconv.Atoi(regexp.MustCompile(`pid (\d+)`).FindStringSubmatch(string(out))[1])
