@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,8 +32,7 @@ func startAsGroup(cmd *exec.Cmd) (release func(), err error) {
 // checkArguments refuses arguments that a batch file cannot receive unchanged. Windows runs it by cmd.exe, which would execute parts of them.
 func checkArguments(path string, args []string) error {
 	const special = "\"%!^&|<>\r\n"
-	extension := strings.ToLower(filepath.Ext(strings.TrimRight(path, ". ")))
-	if (extension == ".bat" || extension == ".cmd") && slices.ContainsFunc(args, func(arg string) bool { return strings.ContainsAny(arg, special) }) {
+	if jobobject.IsBatchFile(path) && slices.ContainsFunc(args, func(arg string) bool { return strings.ContainsAny(arg, special) }) {
 		return fmt.Errorf("an argument of the batch file %s has one of the characters %q; pass such data on standard input: %w", path, special, syscall.EINVAL)
 	}
 	return nil

@@ -41,7 +41,11 @@ func Start(cmd *exec.Cmd, flags uint32) (*Job, error) {
 	}
 	// Suspended, so that it starts no process before it is in the job.
 	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: flags | windows.CREATE_SUSPENDED}
-	if err = j.setLimits(windows.JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE); err == nil {
+	err = j.setLimits(windows.JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE)
+	if err == nil && cmd.Err == nil && IsBatchFile(cmd.Path) {
+		err = runByInterpreter(cmd)
+	}
+	if err == nil {
 		err = cmd.Start()
 	}
 	if err == nil {
