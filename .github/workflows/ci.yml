@@ -53,6 +53,47 @@ jobs:
           init-shell: none
       - run: make check
 
+  # The zip is built as for a release, and tested on real Windows with the tests that make wine runs.
+  zip:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@4b73464bb391d4059bd26b0524d20df3927bd417 # v6.3.0
+        with:
+          go-version: "1.26"
+          check-latest: true
+      - run: make packages ARCHES=amd64
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        with:
+          name: zip
+          path: dist/packages/*.zip
+
+  windows:
+    needs: zip
+    runs-on: windows-2025
+    timeout-minutes: 30
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - run: git config --global core.autocrlf false
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@4b73464bb391d4059bd26b0524d20df3927bd417 # v6.3.0
+        with:
+          go-version: "1.26"
+          check-latest: true
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+        with:
+          name: zip
+          path: dist
+      - run: sed 's,^,./,' .ci/wine/packages | xargs go test -short
+      - run: UNDERSTUDY_ZIP=$(cygpath -aw dist/*.zip) go test -v -count=1 ./test/e2e/windows
+
   soak:
     if: github.event_name == 'schedule'
     runs-on: ubuntu-24.04
