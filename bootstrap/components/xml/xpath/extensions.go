@@ -7,15 +7,18 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"golang.org/x/text/cases"
+	"golang.org/x/text/language"
 )
 
 // extensionFunction returns one of the supported functions of XPath 2.0.
 func extensionFunction(name string) (f function, known bool) {
 	switch name {
 	case "lower-case":
-		f = ofText(strings.ToLower)
+		f = ofText(func(text string) string { return cases.Lower(language.Und).String(text) })
 	case "upper-case":
-		f = ofText(strings.ToUpper)
+		f = ofText(func(text string) string { return cases.Upper(language.Und).String(text) })
 	case "ends-with":
 		f = ofTwoTexts(strings.HasSuffix)
 	case "string-join":

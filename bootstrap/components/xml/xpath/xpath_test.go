@@ -79,6 +79,8 @@ func TestExpressions(t *testing.T) {
 		// Extensions.
 		"lower-case(//name)":                     "bolt & nut",
 		"fn:lower-case('Ä')":                     "ä",
+		"upper-case('Größe')":                    "GRÖSSE",
+		"lower-case('ΟΔΟΣ')":                     "οδος",
 		"upper-case(//name)":                     "BOLT & NUT",
 		"//i[ends-with(., '22')]/@id":            "y",
 		`//i[matches(., '^[A-Z]-\d$')]`:          "A-1",
