@@ -115,7 +115,7 @@ func TestFullStoreRepeatsNoDeliveredPart(t *testing.T) {
 	w.drop(t, "first", "bad0")
 	first := w.awaitStored(t).MessageID
 	w.drop(t, "second", "one\nbad1\ntwo")
-	w.eventually(t, "the store has refused the part twice", func() bool { return strings.Count(w.log.String(), "its message waits") >= 2 })
+	w.eventually(t, "the store has refused the part twice", func() bool { return strings.Count(w.log.String(), "the message waits") >= 2 })
 
 	// The only worker is waiting, and still takes the retry that makes room.
 	receiver.status.Store(0)

@@ -125,7 +125,7 @@ var mappingSamples = map[string][]string{
 	"json_items":                  {`content().json_items()`},
 	"json_keys":                   {`content().json_keys()`},
 	"json_path":                   {`content().json_path("$.list[*]")`},
-	"json_rows_to_xml":            {`content().json_rows_to_xml("rows", "row")`},
+	"json_rows_to_xml":            {`[{"n": this.n}].format_json().json_rows_to_xml("rows", "row")`},
 	"re_replace_first":            {`this.text.re_replace_first(".", "x")`},
 	"sha384":                      {`content().sha384().encode("hex")`},
 	"split_lines":                 {`content().split_lines(1)`},
