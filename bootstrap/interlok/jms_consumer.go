@@ -23,7 +23,7 @@ func jmsConsumer(s *scope, e, connection *element) consumer {
 	e.differs("the message's id is not taken from the property messageuniqueid, which stays in the metadata")
 	check := mapping(`root = if !["text", "bytes", "none"].contains(@amqp_body) { throw("a JMS message of the type %v is not supported".format(@amqp_body)) }`)
 	check.id = "text-or-bytes"
-	return consumer{config: fields("amqp", b.config), content: []step{check}, metadata: jmsMetadata(s, e.child("message-translator"), d)}
+	return consumer{config: fields("amqp", b.config), content: []step{check}, metadata: jmsMetadata(e.child("message-translator"), d)}
 }
 
 // subscribe adds the options that name the source of a consumer.
@@ -49,7 +49,7 @@ func subscribe(s *scope, e *element, b broker, d jmsDestination, subscription st
 }
 
 // jmsMetadata returns the step that turns the properties and headers of a message into Interlok's metadata. Empty properties are left out.
-func jmsMetadata(s *scope, translator *element, d jmsDestination) []step {
+func jmsMetadata(translator *element, d jmsDestination) []step {
 	bodyType(translator)
 	lines := []string{
 		"meta JMSXGroupID = @amqp_group_id | deleted()",
