@@ -122,8 +122,7 @@ func TestMessagesGrowBeyondTheCapacityOneAtATime(t *testing.T) {
 		var all sync.WaitGroup
 		var large atomic.Int32
 		began := time.Now()
-		for range 4 {
-			r := b.reserve(mib, 0)
+		for _, r := range []*Reservation{b.reserve(mib, 0), b.reserve(mib, 0), b.reserve(mib, 0), b.reserve(mib, 0)} { // before any grows
 			all.Go(func() {
 				defer r.Release()
 				if err := Grow(With(b.t.Context(), r), 100*mib); err != nil || large.Add(1) != 1 {
