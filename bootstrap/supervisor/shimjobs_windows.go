@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/windows"
 
 	"github.com/understudy-ha/understudy/internal/boottime"
+	"github.com/understudy-ha/understudy/internal/jobobject"
 )
 
 func serveJobs(s *shim) error {
@@ -46,7 +47,11 @@ func (r *jobRunner) spawn(o order) {
 		cmd.Args = append(cmd.Args, string(arg))
 	}
 	job := runningJob{number: o.Number, drains: o.Spawn.Drains}
-	t, err := r.startTree(cmd, windows.CREATE_NEW_PROCESS_GROUP, job) // which ignores a Ctrl-C for the node
+	var t *tree
+	err := checkArguments(jobobject.Program(cmd), cmd.Args[1:]) // the client has checked only the name as it was written
+	if err == nil {
+		t, err = r.startTree(cmd, windows.CREATE_NEW_PROCESS_GROUP, job) // which ignores a Ctrl-C for the node
+	}
 	if err != nil {
 		errno := syscall.EIO
 		_ = errors.As(err, &errno)

@@ -19,7 +19,7 @@ const shimOutlivesHost = false
 
 // startAsGroup starts a command in a job object, which is killed when the command's context ends. The caller calls release after cmd.Wait.
 func startAsGroup(cmd *exec.Cmd) (release func(), err error) {
-	if err := checkArguments(cmd.Path, cmd.Args[1:]); err != nil {
+	if err := checkArguments(jobobject.Program(cmd), cmd.Args[1:]); err != nil {
 		return nil, err
 	}
 	job, err := jobobject.Start(cmd, windows.CREATE_NEW_PROCESS_GROUP)

@@ -19,7 +19,7 @@ func TestBatchFileWithSpacesInPathAndArguments(t *testing.T) {
 	if err := os.WriteFile(script, []byte("@echo [%~1][%~2][%~3]\r\n@exit /b 7\r\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, path := range []string{script, filepath.ToSlash(script), "./role hook.BAT"} {
+	for _, path := range []string{script, filepath.ToSlash(script), "./role hook.BAT", "./role hook", strings.TrimSuffix(script, ".BAT")} {
 		cmd := exec.CommandContext(t.Context(), path, "standby", "", "two words")
 		var output strings.Builder
 		cmd.Dir, cmd.Stdout, cmd.Stderr = folder, &output, &output

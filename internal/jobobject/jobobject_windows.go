@@ -42,8 +42,8 @@ func Start(cmd *exec.Cmd, flags uint32) (*Job, error) {
 	// Suspended, so that it starts no process before it is in the job.
 	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: flags | windows.CREATE_SUSPENDED}
 	err = j.setLimits(windows.JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE)
-	if err == nil && cmd.Err == nil && IsBatchFile(cmd.Path) {
-		err = runByInterpreter(cmd)
+	if program := Program(cmd); err == nil && cmd.Err == nil && IsBatchFile(program) {
+		err = runByInterpreter(cmd, program)
 	}
 	if err == nil {
 		err = cmd.Start()

@@ -54,8 +54,22 @@ func Open(path string) (*os.File, error) {
 	return os.NewFile(uintptr(handle), path), nil
 }
 
-// Rename is os.Rename, retried while another process holds one of the files.
-func Rename(from, to string) error { return retry(func() error { return os.Rename(from, to) }) }
+// Rename is os.Rename, retried while another process holds one of the files. It asks for a write through to the disk, because Windows
+// cannot sync the folder afterwards.
+func Rename(from, to string) error {
+	oldName, oldErr := windows.UTF16PtrFromString(from)
+	newName, newErr := windows.UTF16PtrFromString(to)
+	err := errors.Join(oldErr, newErr)
+	if err == nil {
+		err = retry(func() error {
+			return windows.MoveFileEx(oldName, newName, windows.MOVEFILE_REPLACE_EXISTING|windows.MOVEFILE_WRITE_THROUGH)
+		})
+	}
+	if err != nil {
+		return &os.LinkError{Op: "rename", Old: from, New: to, Err: err}
+	}
+	return nil
+}
 
 // Remove is os.Remove, retried while another process holds the file.
 func Remove(path string) error { return retry(func() error { return os.Remove(path) }) }

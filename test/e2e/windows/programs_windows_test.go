@@ -85,6 +85,31 @@ func TestCommandStep(t *testing.T) {
 	s.await("the step has died with its node", func() bool { return step.exited() && child.exited() })
 }
 
+// Windows finds a batch file also by its name without the extension.
+func TestBatchFileGetsNoCommandsAsArguments(t *testing.T) {
+	s, _ := alone(t)
+	s.write("convert.bat", "@echo converted\r\n")
+	s.write(`config\adapter.yaml`, fmt.Sprintf(`adapter:
+  id: a
+  channels:
+    - id: c
+      workflows:
+        - id: w
+          consumer: {fs: {directory: in, create: true}}
+          services:
+            - command: {name: '%s', args_mapping: '[content().string()]'}
+          producer: {fs: {directory: out, create: true}}
+          on-error: {fs: {directory: refused, create: true}}
+`, strings.TrimSuffix(s.glob("convert.bat")[0], ".bat")))
+	s.start("node", s.command("bootstrap.properties"))
+	s.write(`in\a.txt`, "order")
+	s.write(`in\b.txt`, "order&exit")
+	s.await("both messages have ended", func() bool { return len(s.glob(`out\*.txt`))+len(s.glob(`refused\*.txt`)) == 2 })
+	if refused := s.glob(`refused\*.txt`); len(refused) != 1 || !strings.HasSuffix(refused[0], "b.txt") {
+		t.Errorf("refused %q, want only b.txt", refused)
+	}
+}
+
 // TestService needs the rights of an administrator.
 func TestService(t *testing.T) {
 	s, _ := alone(t)
