@@ -136,6 +136,12 @@ func (a *Adapter) RetryBatch(ctx context.Context, ids []string, timeout time.Dur
 		starting, cancel := limited(ctx)
 		end, err := r.startRetry(starting, id)
 		cancel()
+		if err != nil && r.Receiving.Err() != nil { // the term ends, so the other messages would be refused too
+			if len(outcomes) == 0 {
+				return []BatchOutcome{{Refused: ErrNotRunning}}
+			}
+			break
+		}
 		outcomes, ends = append(outcomes, BatchOutcome{Refused: err}), append(ends, end)
 		if ctx.Err() != nil || time.Since(began) >= batchTime {
 			break

@@ -87,3 +87,18 @@ func TestRetryBatchSharesOneWorker(t *testing.T) {
 		}
 	})
 }
+
+// A stop ends a batch. Its other messages get no error that blames their workflow.
+func TestRetryBatchEndsWithTheTerm(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		a, service := withFailed(t, w, "pool: 1")
+		service.fix(500 * time.Millisecond)
+		result := make(chan []adapter.BatchOutcome)
+		go func() { result <- a.RetryBatch(t.Context(), []string{"a", "b", "c", "d"}, time.Minute) }()
+		synctest.Wait()
+		stop(t, a)
+		if outcomes := <-result; len(outcomes) != 1 || outcomes[0].State != adapter.RetryDone || len(w.failed.items) != 3 {
+			t.Errorf("%+v", outcomes)
+		}
+	})
+}
