@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/understudy-ha/understudy/bootstrap/components"
@@ -117,6 +118,32 @@ func TestReplyFromTheMiddle(t *testing.T) {
 	proceed <- struct{}{}
 	if request := <-got; request != "PUT order" {
 		t.Errorf("the receiver got %q", request)
+	}
+}
+
+// An operator's retry does not make the value again that the sender has got.
+func TestRetryKeepsTheValuesOfTheReply(t *testing.T) {
+	got := make(chan string, 2)
+	var accepts atomic.Bool
+	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if got <- "200 " + string(body); !accepts.Swap(true) {
+			w.WriteHeader(http.StatusUnprocessableEntity)
+		}
+	}))
+	defer receiver.Close()
+	s := openShop(t, plainServer, `services: [{mapping: 'root = uuid_v4()'}, {reply: {}}]`, `producer: {http: {url: '`+receiver.URL+`', timeout: 1m}}`)
+	answer := s.ask("POST /post", "order")
+	s.eventually(t, "the message is retried", func() bool {
+		failed, _ := s.FailedMessages(t.Context())
+		if len(failed) == 0 {
+			return false
+		}
+		_, err := s.RetryFailed(within(t), failed[0].MessageID)
+		return err == nil
+	})
+	if first, second := <-got, <-got; first != answer || second != answer {
+		t.Errorf("the sender got %q, and the receiver %q and %q", answer, first, second)
 	}
 }
 

@@ -21,6 +21,7 @@ func (m *Message) respondsEarly() bool {
 
 // respond sends the response and continues with the next step. From now on the engine has to finish the message.
 func (m *Message) respond() {
+	m.emit(ForgetOriginal{}) // an operator's retry must not run this service again either
 	m.await(Acknowledge{Response: true}, func(Event) {
 		m.open, m.owned = false, true
 		m.advance()
