@@ -75,7 +75,7 @@ func (r *run) markContext(ctx context.Context) (context.Context, context.CancelF
 // stop mark of a workflow that this file does not have stays in the mirror: the next master's file may have it.
 func (r *run) takeMarks(entries []ports.Entry) (messages []flow.Record, onTrial map[string]string) {
 	messages, onTrial = make([]flow.Record, 0, len(entries)), map[string]string{}
-	var split []string
+	var split []ports.Entry
 	for _, e := range entries {
 		if workflow, is := ports.StopMark(e.MessageID); is {
 			r.stopMarks[workflow] = true
@@ -83,8 +83,8 @@ func (r *run) takeMarks(entries []ports.Entry) (messages []flow.Record, onTrial 
 			onTrial[id] = string(e.Payload)
 		} else if id, is := strings.CutPrefix(e.MessageID, ports.CorrectionPrefix); is {
 			r.inheritCorrection(id, e.Payload)
-		} else if id, is := strings.CutPrefix(e.MessageID, ports.SplitPrefix); is {
-			split = append(split, id)
+		} else if strings.HasPrefix(e.MessageID, ports.SplitPrefix) {
+			split = append(split, e)
 		} else if !ports.IsMark(e.MessageID) {
 			messages = append(messages, flow.Record{Entry: e})
 		}
@@ -94,22 +94,27 @@ func (r *run) takeMarks(entries []ports.Entry) (messages []flow.Record, onTrial 
 }
 
 // inheritSplitMarks notes the parts that have ended before their parents, and removes the marks of those whose parents have ended since.
-func (r *run) inheritSplitMarks(parts []string, messages []flow.Record) {
-	if len(parts) == 0 {
+func (r *run) inheritSplitMarks(marks []ports.Entry, messages []flow.Record) {
+	if len(marks) == 0 {
 		return
 	}
 	inFlight := map[string]bool{}
 	for i := range messages {
 		inFlight[messages[i].MessageID] = true
 	}
-	for _, id := range parts {
+	for _, mark := range marks {
+		id := strings.TrimPrefix(mark.MessageID, ports.SplitPrefix)
 		if part, _ := flow.ParsePartID(id); inFlight[part.Parent] {
-			r.Table.AddPart(id)
-			r.Table.AddSplitMark(id)
+			r.inheritSplitMark(id, mark.Payload)
 		} else {
 			r.afterStart(func() { r.ReleaseSplitMark(id) })
 		}
 	}
+}
+
+func (r *run) inheritSplitMark(id string, mark []byte) {
+	r.Table.AddPart(id, flow.FailedStep{ID: string(mark), OrEarlier: true})
+	r.Table.AddSplitMark(id)
 }
 
 // leaveStopped closes a workflow that an operator has stopped, before the start of the rest.

@@ -290,7 +290,9 @@ func (a *Adapter) apply(ctx context.Context, n *reloadPlan) (faults []error) {
 		}
 	}
 	for _, u := range n.built { // before they are visible: other nodes follow the state of a workflow with nodes: all
-		if a.run != nil && stopped[u.cfg.ID] {
+		// A workflow that is added may have been stopped too: before the reload that is rolled back, or under a master whose file has it.
+		if a.run != nil && (stopped[u.cfg.ID] || a.run.stopMarks[u.cfg.ID]) {
+			stopped[u.cfg.ID] = true
 			u.state.Store(uint32(StateStopped))
 		}
 	}

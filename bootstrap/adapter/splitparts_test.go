@@ -21,7 +21,7 @@ import (
 func TestGivenUpPartsAfterTakeover(t *testing.T) {
 	stored := func(id string) ports.Entry {
 		e := entry(id, cluster.EntryHeld, "", "b")
-		e.Reason = "failed: x: away"
+		e.Reason = "failed: producer: away"
 		return e
 	}
 	for name, test := range map[string]struct {

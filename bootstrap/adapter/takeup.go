@@ -30,8 +30,7 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []ports.Entry) error {
 		if id, is := strings.CutPrefix(e.MessageID, ports.CorrectionPrefix); is {
 			r.inheritCorrection(id, e.Payload)
 		} else if id, is := strings.CutPrefix(e.MessageID, ports.SplitPrefix); is {
-			r.Table.AddPart(id)
-			r.Table.AddSplitMark(id)
+			r.inheritSplitMark(id, e.Payload)
 		} else if id, is := strings.CutPrefix(e.MessageID, ports.TrialPrefix); is {
 			onTrial[id] = string(e.Payload)
 		}
@@ -73,7 +72,7 @@ func (r *run) takeUpMark(ctx context.Context, mark string) {
 
 // takeUp decides about one message. trialMark is the text of its trial mark, if it has one.
 func (r *run) takeUp(ctx context.Context, e ports.Entry, trialMark string) error {
-	r.Table.AddPart(e.MessageID)
+	r.Table.AddPart(e.MessageID, flow.FailedStepOf(e.Reason))
 	if part, is := flow.ParsePartID(e.MessageID); is && r.Table.HasWorker(part.Parent) {
 		r.Table.MarkSent(part.Parent) // its worker does not know that it has to leave the part out
 	}

@@ -20,7 +20,8 @@ type (
 		effect
 		Step string
 	}
-	// ForgetOriginal discards the payload as it was received, because that contains a part which has been split off.
+	// ForgetOriginal discards the payload as it was received, because a retry must not begin with that: it contains a part which has been
+	// split off, or its sender has got a response.
 	ForgetOriginal struct{ effect }
 )
 
@@ -51,9 +52,10 @@ type (
 	DiscardResponse struct{ effect }
 	// RememberReturned notes that a receiver may have a message which the table forgets. If its sender repeats it, it is marked.
 	RememberReturned struct{ effect }
-	// RecordSplit notes that this message is split off its parent or, with Undo, that it is not any more.
+	// RecordSplit notes that this message is split off its parent at a step or, with Undo, that it is not any more.
 	RecordSplit struct {
 		effect
+		Step string
 		Undo bool
 	}
 	// ForgetSplits forgets which parts were split off this message.

@@ -27,6 +27,8 @@ type failures struct {
 	// mirror still has.
 	splitOff Splits
 	diverted []string
+	// renumbered are the numbers in splitOff that belong to other steps now, because the workflow has changed.
+	renumbered []int
 }
 
 // attemptsBeforeStore is how often an owned message goes through a failing service before it is stored. With the pauses between them the

@@ -165,7 +165,9 @@ func (m *Message) isPatient() bool { return m.order == nil && !m.isWaitedFor() }
 func (m *Message) isPersistent() bool { return m.policy.Errors.UntilSuccess && m.isPatient() }
 
 // splits reports whether a failed part becomes a message of its own.
-func (m *Message) splits() bool { return m.tracksParts() && !m.policy.Errors.Whole }
+func (m *Message) splits() bool {
+	return m.tracksParts() && !m.policy.Errors.Whole && !slices.Contains(m.renumbered, m.next+1)
+}
 
 // tracksParts reports whether the parts of a message can end one by one. They cannot with on-error: source, which takes whole messages, nor
 // beside nodes of version 0.1.0, which would repeat a part with its parent.

@@ -1,9 +1,6 @@
 package flow
 
 import (
-	"maps"
-	"slices"
-
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
@@ -11,58 +8,6 @@ import (
 // A part that fails while others do not is split off: it becomes a separate message, with an id that is made of its parent's id and its
 // place. The mirror still has the parent as it was before the failed step. If the parent starts over, the part may pass that step, and
 // would be delivered twice. So the parent leaves it out there.
-
-// Splits has the numbers of the split-off parts of one message, by the step that failed them. Both count from 1.
-type Splits map[int]map[int]bool
-
-func (s Splits) has(step, number int) bool { return s[step][number] }
-
-// upTo returns the numbers up to last of the parts that a step has failed, in ascending order.
-func (s Splits) upTo(step, last int) []int {
-	if len(s[step]) == 0 {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(s[step])), func(number int) bool { return number > last })
-}
-
-// Add records a part.
-func (s *Splits) Add(p PartID) {
-	if *s == nil {
-		*s = Splits{}
-	}
-	if (*s)[p.Step] == nil {
-		(*s)[p.Step] = map[int]bool{}
-	}
-	(*s)[p.Step][p.Number] = true
-}
-
-// AddFailed is Add for a part that has just failed. Parts that later steps split off were numbered in an attempt that still contained this
-// part. Their numbers mean other parts now, so they are forgotten. It reports whether there were any: the parent may then repeat them.
-func (s *Splits) AddFailed(p PartID) (repeats bool) {
-	if !s.has(p.Step, p.Number) {
-		steps := len(*s)
-		maps.DeleteFunc(*s, func(step int, _ map[int]bool) bool { return step > p.Step })
-		repeats = len(*s) < steps
-	}
-	s.Add(p)
-	return repeats
-}
-
-// Remove forgets a part that has returned into its parent.
-func (s Splits) Remove(p PartID) {
-	if delete(s[p.Step], p.Number); len(s[p.Step]) == 0 {
-		delete(s, p.Step)
-	}
-}
-
-// Clone returns a copy that shares nothing with s.
-func (s Splits) Clone() Splits {
-	clone := maps.Clone(s)
-	for step, numbers := range clone {
-		clone[step] = maps.Clone(numbers)
-	}
-	return clone
-}
 
 // separation is the state of a part while its parent waits for it.
 type separation struct {
@@ -84,7 +29,7 @@ func (m *Message) split(r SplitOff, f *Failure, gone func(), untaken func(*Failu
 		}
 		o := Outcome{Kind: Repeated}
 		if e.Result == OK {
-			o = m.takeNoteOf(r.Child, place)
+			o = m.takeNoteOf(r.Child, place, f.Step)
 		}
 		switch o.Kind {
 		case Repeated:
@@ -101,12 +46,12 @@ func (m *Message) split(r SplitOff, f *Failure, gone func(), untaken func(*Failu
 }
 
 // takeNoteOf updates a parent after the End of its part, and returns the part's outcome.
-func (m *Message) takeNoteOf(part *Message, place PartID) Outcome {
+func (m *Message) takeNoteOf(part *Message, place PartID, step string) Outcome {
 	end, _ := part.request.(End)
 	if !part.separation.recorded {
 		return end.Outcome
 	}
-	if m.splitOff.AddFailed(place) {
+	if m.splitOff.AddFailed(place, FailedStep{ID: step}) {
 		m.expose(MaybeSent)
 	}
 	if part.senderError != nil && m.senderError == nil {
@@ -154,7 +99,7 @@ func (m *Message) inserted(e Event, f *Failure) {
 		return
 	}
 	m.separation.recorded = true
-	m.emit(RecordSplit{})
+	m.emit(RecordSplit{Step: f.Step})
 	m.noteFailure(f)
 	// A part that an on-error takes is not finished here: see finishParts.
 	if m.separation.patient {

@@ -63,9 +63,7 @@ func NotTaken(why error) error { return fmt.Errorf("%w (%w)", ports.ErrNotTaken,
 func newMessage(p *Policy, id string, splits Splits) *Message {
 	m := &Message{id: id, policy: p}
 	m.effects = make([]Effect, 0, 4)
-	if m.splitOff = splits; len(splits) > 0 {
-		m.expose(Deduplicated)
-	}
+	m.inheritSplits(splits)
 	return m
 }
 

@@ -11,9 +11,9 @@ import (
 // This file has what the table knows about the sources of messages, and about their split-off parts.
 
 // Inherit notes a message that was in flight when the term began.
-func (t *Table) Inherit(id string) {
-	t.edit(id, func(r *row) { r.undelivered = true })
-	t.AddPart(id)
+func (t *Table) Inherit(record *flow.Record) {
+	t.edit(record.MessageID, func(r *row) { r.undelivered = true })
+	t.AddPart(record.MessageID, flow.FailedStepOf(record.Reason))
 }
 
 // Undelivered reports whether a message was in flight when the term began, and no source has delivered it since.
@@ -114,11 +114,19 @@ func (t *Table) editSplits(id string, change func(*flow.Splits, flow.PartID)) {
 }
 
 // AddPart notes that a message, if it is a part, was split off its parent.
-func (t *Table) AddPart(id string) { t.editSplits(id, (*flow.Splits).Add) }
+func (t *Table) AddPart(id string, by flow.FailedStep) {
+	t.editSplits(id, func(s *flow.Splits, p flow.PartID) { s.Add(p, by) })
+}
 
-// AddFailedPart is AddPart for a part that has just failed.
-func (t *Table) AddFailedPart(id string) {
-	t.editSplits(id, func(s *flow.Splits, p flow.PartID) { s.AddFailed(p) })
+// AddFailedPart is AddPart for a part that has just failed at a step.
+func (t *Table) AddFailedPart(id, step string) {
+	t.editSplits(id, func(s *flow.Splits, p flow.PartID) { s.AddFailed(p, flow.FailedStep{ID: step}) })
+}
+
+// FailedStep returns the step that has failed a part.
+func (t *Table) FailedStep(id string) (by flow.FailedStep) {
+	t.editSplits(id, func(s *flow.Splits, p flow.PartID) { by = s.By(p) })
+	return by
 }
 
 // RemovePart undoes AddPart.

@@ -104,7 +104,7 @@ func (t *task) apply(effect flow.Effect) {
 		if e.Undo {
 			table.RemovePart(t.id)
 		} else {
-			table.AddFailedPart(t.id)
+			table.AddFailedPart(t.id, e.Step)
 		}
 	case flow.ForgetSplits:
 		l.term.ForgetSplits(t.id)

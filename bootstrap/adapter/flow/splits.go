@@ -1,0 +1,113 @@
+package flow
+
+import (
+	"maps"
+	"slices"
+)
+
+// Splits has the split-off parts of one message, by the number of the step that failed them. Steps and parts count from 1.
+type Splits map[int]stepSplits
+
+type stepSplits struct {
+	numbers map[int]bool
+	by      FailedStep
+}
+
+// FailedStep names the step that has failed a part. The id of a part has only the number of that step, which belongs to another step once
+// a service has been added or removed. The zero value means that the step is not known.
+type FailedStep struct {
+	ID string
+	// OrEarlier is set if the part may have been split off at an earlier step, and has failed at this one since.
+	OrEarlier bool
+}
+
+// FailedStepOf returns what the reason of its entry reveals about a part.
+func FailedStepOf(reason string) FailedStep {
+	if f, failed := ParseReason(reason); failed {
+		return FailedStep{ID: f.Step, OrEarlier: true}
+	}
+	return FailedStep{}
+}
+
+// hasNumber reports whether the step can be the one with this number in a workflow.
+func (f FailedStep) hasNumber(number int, p *Policy) bool {
+	if f.ID == "" || f.ID == p.Consumer {
+		return true
+	}
+	now, _ := p.After(f.ID)
+	if f.ID == p.Producer {
+		now = len(p.Services) + 1
+	}
+	return now == number || f.OrEarlier && now > number
+}
+
+func (s Splits) has(step, number int) bool { return s[step].numbers[number] }
+
+// upTo returns the numbers up to last of the parts that a step has failed, in ascending order.
+func (s Splits) upTo(step, last int) []int {
+	if len(s[step].numbers) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s[step].numbers)), func(number int) bool { return number > last })
+}
+
+// By returns the step that has failed a part.
+func (s Splits) By(p PartID) FailedStep { return s[p.Step].by }
+
+// Add records a part.
+func (s *Splits) Add(p PartID, by FailedStep) {
+	if *s == nil {
+		*s = Splits{}
+	}
+	at := (*s)[p.Step]
+	if at.numbers == nil {
+		at.numbers = map[int]bool{}
+	}
+	if at.numbers[p.Number] = true; at.by.ID == "" {
+		at.by = by
+	}
+	(*s)[p.Step] = at
+}
+
+// AddFailed is Add for a part that has just failed. Parts that later steps split off were numbered in an attempt that still contained this
+// part. Their numbers mean other parts now, so they are forgotten. It reports whether there were any: the parent may then repeat them.
+func (s *Splits) AddFailed(p PartID, by FailedStep) (repeats bool) {
+	if !s.has(p.Step, p.Number) {
+		steps := len(*s)
+		maps.DeleteFunc(*s, func(step int, _ stepSplits) bool { return step > p.Step })
+		repeats = len(*s) < steps
+	}
+	s.Add(p, by)
+	return repeats
+}
+
+// Remove forgets a part that has returned into its parent.
+func (s Splits) Remove(p PartID) {
+	if delete(s[p.Step].numbers, p.Number); len(s[p.Step].numbers) == 0 {
+		delete(s, p.Step)
+	}
+}
+
+// Clone returns a copy that shares nothing with s.
+func (s Splits) Clone() Splits {
+	clone := maps.Clone(s)
+	for step, at := range clone {
+		clone[step] = stepSplits{numbers: maps.Clone(at.numbers), by: at.by}
+	}
+	return clone
+}
+
+// inheritSplits takes over the parts that earlier attempts have split off. If the number of their step belongs to another step now, their
+// numbers mean other parts there, and nothing is left out. That step splits off no part either: its id may be that of an old one.
+func (m *Message) inheritSplits(splits Splits) {
+	if m.splitOff = splits; len(splits) > 0 {
+		m.expose(Deduplicated)
+	}
+	for step, at := range splits {
+		if !at.by.hasNumber(step, m.policy) {
+			splits[step] = stepSplits{by: at.by}
+			m.renumbered = append(m.renumbered, step)
+			m.expose(MaybeSent)
+		}
+	}
+}
