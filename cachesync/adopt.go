@@ -131,6 +131,7 @@ func (k *link) pullBeyond(ctx context.Context, offering *offering) (int, error) 
 
 // adoptEntry writes the changes that newsLocked returns for one of the standby's in-flight messages, and reports whether the message itself
 // was adopted. The changes need not be committed before the standby's table is replaced, because the replacing snapshot contains them.
+// They are sent in one batch, so that no crash leaves a node with the payload but without its step, its hold or its possible-duplicate mark.
 func (r *Replicator) adoptEntry(term cluster.Term, o *offering, e *cluster.Entry) (taken bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -151,6 +152,7 @@ func (r *Replicator) adoptEntry(term cluster.Term, o *offering, e *cluster.Entry
 			r.notifyAdopted(g, id, index)
 		}
 	})
+	g.log.join(index)
 	for _, other := range g.links {
 		other.wakeUp()
 	}
@@ -213,9 +215,11 @@ func (r *Replicator) keepOwnLocked(g *masterState) {
 			if taken {
 				messages++
 			}
+			first := r.table.Position().Index + 1
 			for _, op := range ops {
 				r.writeLocked(g, op, true, nil)
 			}
+			g.log.join(first)
 		}
 		o.sortLocked(r, c.Finished)
 	}

@@ -360,3 +360,39 @@ func TestNodeThatWasAwayForTooManyTerms(t *testing.T) {
 		}
 	})
 }
+
+// An adopted message takes several changes. With only the first, a later master would run the services again on their own result, and
+// would not mark the message as a possible duplicate.
+func TestAdoptedMessageIsStoredWholeOrNotAtAll(t *testing.T) {
+	payload := make([]byte, 9<<20) // more than a batch, and more than a write to the store
+	synctest.Test(t, func(t *testing.T) {
+		net := newNetwork(t, 1, nil)
+		defer net.stop()
+		for _, id := range []string{"a", "b", "c"} {
+			net.disks[id] = newDisk()
+			net.disks[id].watched = true
+		}
+		a := net.start("a")
+		lead(t, a, 1)
+		commit(t, a, 1, received("m"), cluster.Committed)
+		commit(t, a, 1, cluster.Op{Kind: cluster.OpStepped, MessageID: "m", Step: "convert", Payload: payload}, cluster.Committed)
+		commit(t, a, 1, cluster.Op{Kind: cluster.OpProducing, MessageID: "m"}, cluster.Committed)
+		net.kill(a)
+		b := net.start("b")
+		net.start("c")
+		lead(t, b, 2)
+		net.start("a")
+		time.Sleep(time.Second)
+		net.stop()
+		for _, id := range []string{"b", "c"} {
+			if _, found := net.disks[id].entries["m"]; !found {
+				t.Errorf("%s does not have the message", id)
+			}
+			for _, d := range net.disks[id].after {
+				if e, found := d.entries["m"]; found && (e.Step != "convert" || e.State != cluster.EntryProducing || !e.PossibleDuplicate) {
+					t.Errorf("a crash leaves %s with step %q, state %v, possible duplicate %t", id, e.Step, e.State, e.PossibleDuplicate)
+				}
+			}
+		}
+	})
+}

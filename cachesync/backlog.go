@@ -17,6 +17,8 @@ type backlog struct {
 type logged struct {
 	ledger.LogEntry
 	size int
+	// joined says that the entry must be sent in the same batch as the one before it.
+	joined bool
 }
 
 // blockEntries is how many entries a block has.
@@ -40,7 +42,14 @@ func (b *backlog) push(e ledger.LogEntry) {
 		b.spare = nil
 	}
 	b.count++
-	*b.at(b.last() - 1) = logged{e, b.size}
+	*b.at(b.last() - 1) = logged{LogEntry: e, size: b.size}
+}
+
+// join keeps the entries from index to the end of the log in one batch.
+func (b *backlog) join(index uint64) {
+	for index = max(index, b.before); index < b.last(); index++ {
+		b.at(index).joined = true
+	}
 }
 
 // after returns the total size of the retained entries after index.
@@ -71,14 +80,14 @@ func (b *backlog) dropTo(index uint64) {
 	}
 }
 
-// take appends the entries after an index to batch, up to limit bytes but at least one if there is one. It
-// returns the bytes taken.
+// take appends the entries after an index to batch, up to limit bytes but at least one if there is one, and never only some of those that
+// are joined. It returns the bytes taken.
 func (b *backlog) take(batch []ledger.LogEntry, after uint64, limit int) ([]ledger.LogEntry, int) {
 	size := 0
 	for ; after < b.last(); after++ {
 		e := b.at(after)
 		n := e.Size()
-		if size > 0 && size+n > limit {
+		if size > 0 && size+n > limit && !e.joined {
 			break
 		}
 		batch, size = append(batch, e.LogEntry), size+n

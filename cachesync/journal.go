@@ -8,7 +8,8 @@ import (
 	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
-// groupBytes limits the size of one write to the store. A single change may be larger.
+// groupBytes limits the size of one write to the store. A single change may be larger. A write also includes the changes without a payload
+// that follow for the same message, because an adopted message is only correct with all of them.
 const groupBytes = 8 << 20
 
 // partBytes limits the size of the chunks in which a replacement table is written.
@@ -248,11 +249,12 @@ func (j *journal) write(items []journalItem) (int, error) {
 		if !items[i].isChange() {
 			break
 		}
-		n := items[i].change.Size()
-		if size > 0 && size+n > groupBytes {
+		change := &items[i].change
+		n := change.Size()
+		if i > 0 && size+n > groupBytes && (change.Payload || change.MessageID != items[i-1].change.MessageID) {
 			break
 		}
-		changes, size = append(changes, items[i].change), size+n
+		changes, size = append(changes, *change), size+n
 	}
 	return len(changes), j.store.Append(changes)
 }

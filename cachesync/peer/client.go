@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	// maxMessage bounds a protocol message: the largest payload, and room for the ids and texts that go with it.
-	maxMessage = ledger.MaxPayload + 8*ledger.MaxText
+	// maxMessage bounds a protocol message: the largest payload, and room for the ids and texts of the changes that go with it.
+	maxMessage = ledger.MaxPayload + 16*ledger.MaxText
 	// windowBytes is gRPC's flow-control window, for a stream and for its connection. A fixed value turns off the pings with which gRPC
 	// would estimate one.
 	windowBytes = 4 << 20
