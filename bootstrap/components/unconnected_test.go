@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"testing"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components"
@@ -37,5 +38,32 @@ func TestInputThatNeverConnects(t *testing.T) {
 				must(t, input.Close(within(t)))
 			})
 		}
+	}
+}
+
+// A takeover opens all components in turn. A server that was lost together with the master must not cost each of them its wait.
+func TestSilentServerDelaysTheStartOnce(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	t.Cleanup(func() { _ = silent.Close() })
+	for name, text := range map[string]string{
+		"sql":       "sql: {url: 'postgres://u@%s/d', statement: 'insert into t values ($1)', values: ['content()']}",
+		"jetstream": "jetstream: {url: 'nats://%s', stream: S, subject: s}",
+		"kafka":     "kafka: {brokers: ['%s'], topic: t}",
+		"amqp":      "amqp: {url: 'amqp://%s', queue: q, connect-timeout: 1s}",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const count = 30
+			f, began := factory(t, components.Options{}), time.Now()
+			for range count {
+				output := producer(t, f, fmt.Sprintf(text, silent.Addr()))
+				must(t, output.Open(t.Context()))
+				t.Cleanup(func() { must(t, output.Close(within(t))) })
+			}
+			if took := time.Since(began); took >= count*time.Second {
+				t.Errorf("%d producers took %v to open", count, took)
+			}
+		})
 	}
 }

@@ -33,6 +33,7 @@ type config struct {
 	timeout     time.Duration
 	configured  bool
 	log         *slog.Logger
+	scope       *component.Scope
 }
 
 // endpoint is a parsed URL. Only address may appear in errors.
@@ -44,7 +45,7 @@ type endpoint struct {
 
 func readConfig(options *component.Config, env component.Env) config {
 	c := config{
-		destination: destination{name: options.String("queue"), kind: kindQueue}, tls: readTLS(options),
+		destination: destination{name: options.String("queue"), kind: kindQueue}, tls: readTLS(options), scope: env.Adapter,
 		timeout: options.Duration("connect-timeout"), configured: options.Bool("broker-configured"), log: env.Logger.With("component", env.Path),
 	}
 	if topic := options.String("topic"); topic != "" {

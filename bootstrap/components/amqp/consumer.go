@@ -59,7 +59,7 @@ func (c *consumer) Open(ctx context.Context) (err error) {
 	if r.ids, err = loadIdentities(ctx, host, r.prefix); err != nil {
 		return err
 	}
-	if r.keeper, err = startKeeper(ctx, c.log, r.connect, r.measureBacklog); err != nil {
+	if r.keeper, err = c.startKeeper(ctx, r.connect, r.measureBacklog); err != nil {
 		return err
 	}
 	c.open.Store(r)

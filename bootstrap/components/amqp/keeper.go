@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/opening"
 	"github.com/understudy-ha/understudy/internal/wait"
 )
 
@@ -33,12 +34,14 @@ type keeper struct {
 
 // startKeeper makes the first attempt itself. It fails if the broker refuses, but not if the broker is unreachable. Each task runs
 // until close.
-func startKeeper(ctx context.Context, log *slog.Logger, connect func(context.Context) (*connection, error), tasks ...func(context.Context)) (*keeper, error) {
-	conn, err := connect(ctx)
+func (c *config) startKeeper(ctx context.Context, connect func(context.Context) (*connection, error), tasks ...func(context.Context)) (*keeper, error) {
+	first, done := opening.Attempt(ctx, c.scope, c.endpoints[0].address, c.timeout)
+	conn, err := connect(first)
+	done()
 	if err != nil && (isRefusal(err) || ctx.Err() != nil) {
 		return nil, err
 	}
-	k := &keeper{connect: connect, log: log, changed: make(chan struct{})}
+	k := &keeper{connect: connect, log: c.log, changed: make(chan struct{})}
 	k.publish(conn, err)
 	ctx, k.stop = context.WithCancel(context.WithoutCancel(ctx))
 	k.running.Go(func() { k.run(ctx, conn) })

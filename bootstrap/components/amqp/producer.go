@@ -50,7 +50,7 @@ func newProducer(options *component.Config, env component.Env) (*producer, error
 
 // Open implements component.Component.
 func (p *producer) Open(ctx context.Context) error {
-	k, err := startKeeper(ctx, p.log, p.connect)
+	k, err := p.startKeeper(ctx, p.connect)
 	p.keeper.Store(k)
 	return err
 }

@@ -201,3 +201,20 @@ func credentials(t *testing.T) ([]byte, func(*server.Options)) {
 		o.TrustedKeys, o.AccountResolver = []string{operatorID}, resolver
 	}
 }
+
+// The server is down when the consumer opens, and then refuses its password.
+func TestRefusedAfterTheServerWasDown(t *testing.T) {
+	b := newBroker(t, alone, func(o *server.Options) { o.Username, o.Password = "u", "right" })
+	address := b.Addr().String()
+	b.stop()
+	var log logBuffer
+	c := newConsumer(t, &log, "url: nats://"+address, "stream: ORDERS", "durable: work", "user: u", "password: wrong")
+	open(t, c)
+	b.start()
+	eventually(t, "the consumer names the password", func() error {
+		if _, err := c.Receive(within(t)); !errors.Is(err, nats.ErrAuthorization) {
+			return fmt.Errorf("it says: %w", err)
+		}
+		return nil
+	})
+}

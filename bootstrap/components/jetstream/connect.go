@@ -16,6 +16,7 @@ import (
 	"github.com/cenkalti/backoff/v5"
 	"github.com/nats-io/nats.go"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/opening"
 	"github.com/understudy-ha/understudy/internal/certs"
 	"github.com/understudy-ha/understudy/internal/natscreds"
 	"github.com/understudy-ha/understudy/internal/redact"
@@ -43,11 +44,12 @@ type ConnectionConfig struct {
 	// Timeout bounds the first attempt to connect, and each question to the servers.
 	Timeout time.Duration
 	Logger  *slog.Logger
+	scope   *component.Scope
 }
 
 func readConnection(options *component.Config, env component.Env) ConnectionConfig {
 	config := ConnectionConfig{
-		Path: env.Path, Logger: env.Logger,
+		Path: env.Path, Logger: env.Logger, scope: env.Adapter,
 		URLs:            readURLs(options),
 		Name:            cmp.Or(options.String("name"), "understudy "+env.Path),
 		CredentialsFile: options.Path("credentials-file"),
@@ -178,8 +180,8 @@ const firstPatience = time.Second
 func dial(ctx context.Context, config ConnectionConfig) (*connection, error) { //nolint:contextcheck // the connection outlives ctx
 	c := &connection{config: config, log: config.Logger, changed: make(chan struct{})}
 	c.up, c.drop = context.WithCancel(context.Background())
-	first, cancel := context.WithTimeout(ctx, min(config.Timeout, firstPatience))
-	defer cancel()
+	first, done := opening.Attempt(ctx, config.scope, strings.Join(config.URLs, ","), min(config.Timeout, firstPatience))
+	defer done()
 	life, hangUp := context.WithCancel(context.Background())
 	c.hangUp = hangUp
 	c.dialer = &dialer{first: first, life: life, timeout: config.Timeout}
@@ -348,8 +350,15 @@ func (c *connection) while(ctx context.Context) (context.Context, context.Cancel
 
 // connected returns nil, or why there is no connection.
 func (c *connection) connected() error {
-	if !c.dialer.waits.Load() && c.current.Load().nc.IsConnected() { // which waits for the server, too
-		return nil
+	if !c.dialer.waits.Load() { // or the client's methods would wait for the server, too
+		nc := c.current.Load().nc
+		if nc.IsConnected() {
+			return nil
+		}
+		// A client that has never been connected reports a refused login to no handler.
+		if err := nc.LastError(); errors.Is(err, nats.ErrAuthorization) {
+			return fmt.Errorf("not connected: %w", err)
+		}
 	}
 	return fmt.Errorf("not connected: %w", c.why())
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/opening"
 	"github.com/understudy-ha/understudy/internal/certs"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -37,6 +38,7 @@ type connection struct {
 	timeout, refresh time.Duration
 	topic            topicSpec
 	log              *slog.Logger
+	scope            *component.Scope
 
 	mu      sync.Mutex
 	problem error
@@ -52,7 +54,7 @@ func checkTopicName(config *component.Config, option string) {
 
 func newConnection(config *component.Config, env component.Env) *connection {
 	c := &connection{
-		brokers: readBrokers(config), timeout: config.Duration("connect-timeout"), refresh: config.Duration("refresh"),
+		brokers: readBrokers(config), timeout: config.Duration("connect-timeout"), refresh: config.Duration("refresh"), scope: env.Adapter,
 		topic: topicSpec{name: config.String("topic"), create: config.Bool("create-topic"), partitions: config.Int("partitions"), replicas: config.Int("replicas")},
 		log:   env.Logger.With("component", env.Path, "topic", config.String("topic")),
 	}
@@ -182,8 +184,8 @@ func (c *connection) open(ctx context.Context) (admin, error) {
 		return admin{}, err
 	}
 	a := admin{client: made, timeout: c.timeout}
-	soon, cancel := context.WithTimeout(ctx, openPatience)
-	defer cancel()
+	soon, done := opening.Attempt(ctx, c.scope, strings.Join(c.brokers, ","), openPatience)
+	defer done()
 	if _, err = a.ensure(soon, c.topic); isRefusal(err) {
 		a.close()
 		return admin{}, c.explain(err)

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/components/opening"
 )
 
 const (
@@ -73,8 +75,8 @@ func connect(ctx context.Context, config connectionConfig) (*connection, error) 
 	if err != nil {
 		return nil, err
 	}
-	limited, cancel := context.WithTimeout(ctx, openPatience)
-	defer cancel()
+	limited, done := opening.Attempt(ctx, config.Adapter, config.url, openPatience)
+	defer done()
 	err = c.use(limited, func(*link) error { return nil })
 	if isRefusal(err) {
 		return nil, errors.Join(fmt.Errorf("%s: connect: %w", c.Path, err), c.close())
