@@ -21,6 +21,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/jetstream"
 	"github.com/understudy-ha/understudy/bootstrap/components/jolt"
 	"github.com/understudy-ha/understudy/bootstrap/components/kafka"
+	"github.com/understudy-ha/understudy/bootstrap/components/memorycache"
 	"github.com/understudy-ha/understudy/bootstrap/components/messageid"
 	_ "github.com/understudy-ha/understudy/bootstrap/components/methods" // registers Bloblang methods
 	"github.com/understudy-ha/understudy/bootstrap/components/produce"
@@ -44,7 +45,7 @@ func bridged() []component.Definition {
 		amqp.Components(), cron.Components(), fs.Components(), ftp.Components(), jetstream.Components(),
 		kafka.Components(), s3.Components(), sftp.Components(), sql.Components(),
 	)
-	services := slices.Concat(javascript.Components(), jolt.Components(), messageid.Components(), reply.Components())
+	services := slices.Concat(javascript.Components(), jolt.Components(), memorycache.Components(), messageid.Components(), reply.Components())
 	return append(slices.Concat(connectors, services), produce.Definition(connectors))
 }
 

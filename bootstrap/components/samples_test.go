@@ -67,6 +67,7 @@ var serviceSamples = map[string][]serviceSample{
 	"insert_part":    onJSON(`{content: '${! this.n }'}`),
 	"javascript":     onJSON(`{code: 'message.addMetadata("n", JSON.parse(message.getContent()).n)'}`),
 	"jolt":           onJSON(`{spec: '[{"operation": "default", "spec": {"more": [1]}}, {"operation": "shift", "spec": {"more|n": "all"}}]'}`),
+	"memory_cache":   onJSON(`{name: c, operation: set, key: '${! this.n }', max-entries: 3}`),
 	"message_id":     onJSON(`{}`),
 	"subflow":        onJSON(`{split_mapping: 'content().json_path("$.list").json_items()', processors: [{noop: {}}], join_mapping: 'root = @subflow_results.length()'}`),
 	"jmespath":       onJSON(`{query: 'sort(list)'}`, `{query: 'sort_by([{a: n}, {a: list[0]}], &a)'}`, "{query: 'merge(`{\"a\": 1}`, object)'}"),

@@ -173,6 +173,7 @@ func (t target) expression(s *scope) string {
 
 // constant returns the destination for a component that has only one. Anything else is a gap.
 func (t target) constant(s *scope) string {
+	t.text = withConstants(t.at, t.text, (*element).ownRef)
 	if t.expression(s) != quote(t.text) {
 		t.at.gap("a destination that depends on the message is not supported for this component")
 	}

@@ -40,7 +40,7 @@ func serviceTable() map[string]service {
 	table := transportServices()
 	for _, group := range []map[string]service{
 		controlServices(), splitServices(), metadataServices(), valueServices(), payloadServices(), xmlServices(), jsonServices(),
-		scriptServices(), diagnosticServices(), databaseServices(),
+		scriptServices(), diagnosticServices(), databaseServices(), cacheServices(), conversionServices(),
 	} {
 		maps.Copy(table, group)
 	}

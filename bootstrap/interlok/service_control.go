@@ -134,6 +134,9 @@ func guarded(s *scope, e, body *element) choice {
 }
 
 func ifThenOtherwise(s *scope, e *element) []step {
+	if e.child("condition").kind() == "exists-in-cache" {
+		return ifCached(s, e)
+	}
 	return firstOf([]choice{guarded(s, e, e.child("then")), {"true", services(s, e.child("otherwise").child("service"))}})
 }
 
@@ -153,8 +156,8 @@ func loopService(s *scope, e *element) []step {
 	})
 	services(s, e.child("then").child("service")) // finds the deferred values that the next round may read
 	check, body := condition(s, e.required("condition")), services(s, e.child("then").child("service"))
-	if containsStep(body, "produce", "sql", "http", "reply") {
-		e.gap("a loop cannot contain a producer, a request or a statement: a repeat after a takeover could not be told from the next round")
+	if containsStep(body, "produce", "sql", "http", "reply", cacheStep) {
+		e.gap("a loop cannot contain a producer, a request, a statement or a cache: a repeat after a takeover could not be told from the next round")
 	}
 	var before []step
 	after := []string{"# fails the message if the condition cannot be evaluated", "let again = " + check}

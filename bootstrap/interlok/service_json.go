@@ -166,15 +166,15 @@ func readCSV(e *element) []step {
 		"empty-rows", "separated", "short-rows", "fail", "empty-cells", "as-null", "key-order", "file")}}
 }
 
-func csvToXML(_ *scope, e *element) []step {
+func csvToXML(s *scope, e *element) []step {
+	e.only("unique-record-names", "false")
+	if e.kind() == "csv-to-xml-transform" && !e.boolean("element-names-from-first-record", false) {
+		return numberedCellsToXML(s, e)
+	}
 	e.only("output-message-encoding", "UTF-8")
 	e.only("include-line-number-attribute", "false")
-	e.only("unique-record-names", "false")
 	if writer := e.child("stream-writer"); writer != nil {
 		inactive(writer, "stax-default-stream-writer")
-	}
-	if e.kind() == "csv-to-xml-transform" && !e.boolean("element-names-from-first-record", false) {
-		e.gap("a file without a header is not supported")
 	}
 	e.differs("the XML is not indented, a row with too few cells fails the message, and a column with an empty or repeated name gets another")
 	strip := strconv.FormatBool(e.boolean("strip-illegal-xml-chars", true))

@@ -111,7 +111,7 @@ func constantInput(e *element) string {
 		e.unsupported("only constant-data-input-parameter is supported here")
 		return ""
 	}
-	text := e.required("value").ownText()
+	text := withConstants(e, e.required("value").ownText(), (*element).ownText)
 	if placeholder.MatchString(text) {
 		e.gap("%%message{} is not supported here, because text from a message would be evaluated")
 	}

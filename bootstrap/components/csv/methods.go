@@ -17,7 +17,8 @@ func init() {
 	parse := bloblang.NewPluginSpec().
 		Param(flag("parse_header_row").Default(true)).
 		Param(text("delimiter").Default(",")).
-		Param(flag("lazy_quotes").Default(false))
+		Param(flag("lazy_quotes").Default(false)).
+		Param(flag("short_rows").Default(false))
 	format := bloblang.NewPluginSpec().
 		Param(bloblang.NewAnyParam("columns").Default([]any{})).
 		Param(text("separator").Default(",")).
@@ -46,6 +47,7 @@ func newParseMethod(args *bloblang.ParsedParams) (bloblang.Method, error) {
 		delimiter:  argument(&errs, args.GetString, "delimiter"),
 		header:     argument(&errs, args.GetBool, "parse_header_row"),
 		lazyQuotes: argument(&errs, args.GetBool, "lazy_quotes"),
+		shortRows:  argument(&errs, args.GetBool, "short_rows"),
 	}
 	errs.add(checkSeparator("delimiter", format.delimiter))
 	return bloblang.BytesMethod(func(content []byte) (any, error) {

@@ -136,12 +136,12 @@ func (f recordFormat) each(ctx context.Context, content []byte, admit func(rows,
 			}
 		}
 	}
-	rows := 0
-	r, err := pass(func(*records, row) error { rows++; return nil })
+	rows, widest := 0, 0
+	r, err := pass(func(_ *records, next row) error { rows, widest = rows+1, max(widest, len(next.cells)); return nil })
 	if err != nil {
 		return false, err
 	}
-	if err := admit(rows, r.width); err != nil {
+	if err := admit(rows, max(r.width, widest)); err != nil {
 		return false, err
 	}
 	// Each row repeats the names, so the result can be far larger than the message.

@@ -6,6 +6,7 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/jsontree"
+	"github.com/understudy-ha/understudy/bootstrap/components/xml/plainxml"
 )
 
 // jsonMethods work on JSON text and return text, so that keys keep their order and numbers their digits.
@@ -39,12 +40,25 @@ func jsonMethods() map[string]method {
 			}
 			return keys
 		}),
-		"json_rows_to_xml": rowsToXML(),
+		"json_rows_to_xml":  rowsToXML(),
+		"json_to_plain_xml": withRoot(plainxml.FromJSON),
+		"plain_xml_to_json": withRoot(plainxml.ToJSON),
 		"yaml_to_json": onBytes(func(text []byte) (any, error) {
 			document, err := jsontree.ParseYAML(text)
 			return string(jsontree.Append(nil, document)), err
 		}),
 	}
+}
+
+// withRoot defines a conversion whose parameter is the name of the root element.
+func withRoot(convert func(text []byte, root string) ([]byte, error)) method {
+	return method{params(bloblang.NewStringParam("root")), func(args *bloblang.ParsedParams) (bloblang.Method, error) {
+		root, err := args.GetString("root")
+		return bloblang.BytesMethod(func(text []byte) (any, error) {
+			result, err := convert(text, root)
+			return string(result), err
+		}), err
+	}}
 }
 
 func textOrNull(value any) any {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
@@ -24,6 +25,8 @@ var (
 // xmlRows writes a table as XML, with an element for each row and each cell.
 type xmlRows struct {
 	root, row string
+	// cell is followed by its position in the name of a cell whose row is an array.
+	cell string
 	// spell changes the case of a name.
 	spell func(string) string
 	// strip removes the characters that XML cannot contain, which are otherwise an error.
@@ -33,19 +36,20 @@ type xmlRows struct {
 func rowsToXML() method {
 	return method{params(
 		bloblang.NewStringParam("root"), bloblang.NewStringParam("row"),
-		bloblang.NewStringParam("names").Default("keep"), bloblang.NewBoolParam("strip").Default(false),
+		bloblang.NewStringParam("names").Default("keep"), bloblang.NewBoolParam("strip").Default(false), bloblang.NewStringParam("cell").Default("cell-"),
 	), func(args *bloblang.ParsedParams) (bloblang.Method, error) {
 		root, row, err := stringArguments(args, "root", "row")
 		names, namesErr := args.GetString("names")
 		strip, stripErr := args.GetBool("strip")
+		cell, cellErr := args.GetString("cell")
 		spell := map[string]func(string) string{"keep": strings.Clone, "lower": strings.ToLower, "upper": strings.ToUpper}[names]
 		if spell == nil {
 			namesErr = fmt.Errorf("names is %q; want keep, lower or upper", names)
 		}
-		if err := errors.Join(err, namesErr, stripErr); err != nil {
+		if err := errors.Join(err, namesErr, stripErr, cellErr); err != nil {
 			return nil, err
 		}
-		return onJSON(xmlRows{root: root, row: row, spell: spell, strip: strip}.write).build(args)
+		return onJSON(xmlRows{root: root, row: row, cell: cell, spell: spell, strip: strip}.write).build(args)
 	}}
 }
 
@@ -67,8 +71,13 @@ func (x xmlRows) write(document any) (any, error) {
 	out.WriteString(`<?xml version="1.0" encoding="UTF-8"?>` + "\n<" + root + ">")
 	for i, item := range rows.Items {
 		cells, is := item.(*jsontree.Object)
-		if !is {
-			return nil, fmt.Errorf("row %d is not a JSON object", i+1)
+		if array, isArray := item.(*jsontree.Array); isArray {
+			cells = &jsontree.Object{}
+			for n, value := range array.Items {
+				cells.Set(x.cell+strconv.Itoa(n+1), value)
+			}
+		} else if !is {
+			return nil, fmt.Errorf("row %d is neither a JSON object nor an array", i+1)
 		}
 		out.WriteString("<" + row + ">")
 		for _, key := range cells.Keys() {
