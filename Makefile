@@ -138,8 +138,11 @@ CONNECTOR_DEBS    :=
 CONNECTOR_TESTS   :=
 -include .ci/servers/*.mk
 
+.PHONY: connector-servers
+connector-servers: $(CONNECTOR_SERVERS)
+
 .PHONY: connectors
-connectors: $(CONNECTOR_SERVERS) $(TEST_TOOLS) ## SFTP, FTP, S3, Kafka and AMQP on real servers; needs Java, Maven, micromamba and the packages of make debs
+connectors: connector-servers $(TEST_TOOLS) ## SFTP, FTP, S3, Kafka and AMQP on real servers; needs Java, Maven, micromamba and the packages of make debs
 	CGO_ENABLED=1 UNDERSTUDY_CONNECTORS=1 $(call go-test,-race -count=1 -vet=off -p=2 -timeout=15m,$(sort $(CONNECTOR_TESTS)))
 
 .PHONY: debs
@@ -180,7 +183,8 @@ wine: ## as root on Debian: the zip for Windows, its services and programs, unde
 	.ci/wine/run
 
 .PHONY: soak
-soak: fuzz ## as root: what takes too long for make check: fuzzing, all generated cases, all cluster sizes, and random faults
+soak: fuzz ## as root: what takes too long for make check: fuzzing, all generated cases, all cluster sizes, random faults, and cross-builds
+	for system in linux darwin; do GOOS=$$system GOARCH=arm64 go build -o /dev/null ./...; done
 	CGO_ENABLED=1 go test -race -count=1 -vet=off -shuffle=on -timeout=30m $(GENERATED)
 	UNDERSTUDY_NETNS=1 go test -count=1 -vet=off -timeout=40m ./test/e2e/netns
 
@@ -211,6 +215,10 @@ lint: $(GOLANGCI_LINT) $(BUF) $(ACTIONLINT) ## golangci-lint with go vet, buf li
 	$(GOLANGCI_LINT) run ./...
 	$(BUF) lint
 	$(ACTIONLINT) .github/workflows/*.yml
+
+.PHONY: platforms
+platforms: ## check the types of all packages for Linux on arm64 and for macOS
+	go run ./internal/ci/typecheck ./... linux/arm64 darwin/arm64
 
 .PHONY: vuln
 vuln: $(GOVULNCHECK) ## look for known vulnerabilities in the code that the product calls; needs the internet
