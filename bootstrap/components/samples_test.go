@@ -127,6 +127,8 @@ var mappingSamples = map[string][]string{
 	"json_keys":                   {`content().json_keys()`},
 	"json_path":                   {`content().json_path("$.list[*]")`},
 	"json_rows_to_xml":            {`[{"n": this.n}].format_json().json_rows_to_xml("rows", "row")`},
+	"json_to_plain_xml":           {`{"n": this.n}.format_json().json_to_plain_xml("o")`},
+	"plain_xml_to_json":           {`this.xml.plain_xml_to_json("o")`},
 	"re_replace_first":            {`this.text.re_replace_first(".", "x")`},
 	"sha384":                      {`content().sha384().encode("hex")`},
 	"split_lines":                 {`content().split_lines(1)`},
