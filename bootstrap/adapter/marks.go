@@ -113,7 +113,7 @@ func (r *run) inheritSplitMarks(marks []ports.Entry, messages []flow.Record) {
 }
 
 func (r *run) inheritSplitMark(id string, mark []byte) {
-	r.Table.AddPart(id, flow.FailedStep{ID: string(mark), OrEarlier: true})
+	r.Table.AddPart(id, flow.ParseFailedStep(string(mark)))
 	r.Table.AddSplitMark(id)
 }
 

@@ -54,6 +54,27 @@ func TestRemovedServiceLeavesOutNoOtherPart(t *testing.T) {
 	}
 }
 
+// A part was split off at step 2. The next master has a new service there, whose part with that number is another one.
+func TestInsertedServiceLeavesOutNoOtherPart(t *testing.T) {
+	stored := entry("m!2.2", cluster.EntryHeld, "first", "bad")
+	stored.Reason = "failed: check: no good"
+	mark := ports.Entry{Entry: cluster.Entry{MessageID: ports.SplitPrefix + "m!2.2", State: cluster.EntryReceived, Payload: []byte("check")}}
+	for name, part := range map[string]ports.Entry{"stored part": stored, "finished part": mark} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(t *testing.T, w *world) {
+				w.failed = newFailedStore(w)
+				text := workflowText("services: [{id: first, do: x}, {id: new, do: x}, {id: check, do: x}]")
+				a := w.start(t, text, part, entry("m", cluster.EntryReceived, "first", "a|b|c"))
+				time.Sleep(time.Minute)
+				if !w.has("produce files/w/producer a|b|c as m possible-duplicate=true") {
+					t.Errorf("%q", w.calls())
+				}
+				stop(t, a)
+			})
+		})
+	}
+}
+
 // The part that fails at the new step 2 would get the id of the part that is in the store, and count as its repeat.
 func TestRenumberedStepSplitsOffNothing(t *testing.T) {
 	scenario(t, func(t *testing.T, w *world) {

@@ -19,11 +19,12 @@ import (
 // A part was given up, and its master ended before the mirror had the message without it. For the next master the part is a message of its
 // own, wherever that is. It does not come out with the message as well, though nothing is wrong with it any more.
 func TestGivenUpPartsAfterTakeover(t *testing.T) {
-	stored := func(id string) ports.Entry {
-		e := entry(id, cluster.EntryHeld, "", "b")
-		e.Reason = "failed: producer: away"
+	storedAfter := func(id, passed, failed string) ports.Entry {
+		e := entry(id, cluster.EntryHeld, passed, "b")
+		e.Reason = "failed: " + failed + ": away"
 		return e
 	}
+	stored := func(id string) ports.Entry { return storedAfter(id, "", "same") }
 	for name, test := range map[string]struct {
 		settings []string
 		services map[string]serviceFunc
@@ -35,16 +36,22 @@ func TestGivenUpPartsAfterTakeover(t *testing.T) {
 			settings: []string{"services: [{id: same, do: x}]"}, parts: []ports.Entry{stored("m!1.2"), stored("m!1.4")},
 			want: []string{"a|c as m"}, account: stats.Account{Received: 4, Produced: 2, Repeated: 2},
 		},
+		"by a service, and by the producer in a retry": {
+			settings: []string{"services: [{id: same, do: x}]"}, parts: []ports.Entry{storedAfter("m!1.2", "same", "producer")},
+			want: []string{"a|c|d as m"}, account: stats.Account{Received: 4, Produced: 3, Repeated: 1},
+		},
 		"by a service, in flight": {
 			settings: []string{"services: [{id: same, do: x}]"}, parts: []ports.Entry{entry("m!1.2", cluster.EntryReceived, "", "b")},
 			want: []string{"a|c|d as m", "b as m!1.2"}, account: stats.Account{Received: 5, Produced: 4, Repeated: 1},
 		},
 		"by the producer, in the store": {
-			parts: []ports.Entry{stored("m!1.2")}, want: []string{"a|c|d as m"}, account: stats.Account{Received: 4, Produced: 3, Repeated: 1},
+			parts: []ports.Entry{storedAfter("m!1.2", "", "producer")},
+			want:  []string{"a|c|d as m"}, account: stats.Account{Received: 4, Produced: 3, Repeated: 1},
 		},
 		"by the producer, one of several batches": {
-			settings: []string{"services: [{id: each, do: x}]"}, services: map[string]serviceFunc{"each": each}, parts: []ports.Entry{stored("m!2.2")},
-			want: []string{"a as m", "c as m!0.3", "d as m!0.4"}, account: stats.Account{Received: 4, Produced: 3, Repeated: 1},
+			settings: []string{"services: [{id: each, do: x}]"}, services: map[string]serviceFunc{"each": each},
+			parts: []ports.Entry{storedAfter("m!2.2", "each", "producer")},
+			want:  []string{"a as m", "c as m!0.3", "d as m!0.4"}, account: stats.Account{Received: 4, Produced: 3, Repeated: 1},
 		},
 		"all of them": {
 			settings: []string{"services: [{id: same, do: x}]"}, parts: []ports.Entry{stored("m!1.1"), stored("m!1.2"), stored("m!1.3"), stored("m!1.4")},

@@ -35,7 +35,7 @@ func (r *run) takeOver(ctx context.Context, records []flow.Record, onTrial map[s
 		return err
 	}
 	for i := range records {
-		r.Table.Inherit(&records[i])
+		r.Table.Inherit(&records[i], byID)
 	}
 	switch {
 	case r.Store == nil:
@@ -45,7 +45,7 @@ func (r *run) takeOver(ctx context.Context, records []flow.Record, onTrial map[s
 		r.afterStart(func() { r.takeOverStored(byID())() })
 	}
 	for _, record := range failed {
-		r.Table.Inherit(record)
+		r.Table.Inherit(record, byID)
 		r.Table.Put(inflight.Waiting{Record: *record, Status: flow.InStore})
 	}
 	r.afterStart(func() { r.storeAllAdopted(failed) })

@@ -72,7 +72,7 @@ func (r *run) takeUpMark(ctx context.Context, mark string) {
 
 // takeUp decides about one message. trialMark is the text of its trial mark, if it has one.
 func (r *run) takeUp(ctx context.Context, e ports.Entry, trialMark string) error {
-	r.Table.AddPart(e.MessageID, flow.FailedStepOf(e.Reason))
+	r.Table.AddPart(e.MessageID, flow.FailedStepOf(&e, nil))
 	if part, is := flow.ParsePartID(e.MessageID); is && r.Table.HasWorker(part.Parent) {
 		r.Table.MarkSent(part.Parent) // its worker does not know that it has to leave the part out
 	}

@@ -3,6 +3,9 @@ package flow
 import (
 	"maps"
 	"slices"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // Splits has the split-off parts of one message, by the number of the step that failed them. Steps and parts count from 1.
@@ -21,12 +24,29 @@ type FailedStep struct {
 	OrEarlier bool
 }
 
-// FailedStepOf returns what the reason of its entry reveals about a part.
-func FailedStepOf(reason string) FailedStep {
-	if f, failed := ParseReason(reason); failed {
-		return FailedStep{ID: f.Step, OrEarlier: true}
+// FailedStepOf returns what the entry of a part reveals. parent may be nil. A part begins at the step of its parent, so one that is still
+// there has failed nowhere else.
+func FailedStepOf(part, parent *ports.Entry) FailedStep {
+	if f, failed := ParseReason(part.Reason); failed {
+		return FailedStep{ID: f.Step, OrEarlier: parent == nil || parent.Step != part.Step}
 	}
 	return FailedStep{}
+}
+
+const orEarlier = " or earlier"
+
+// String returns the text of a part's mark.
+func (f FailedStep) String() string {
+	if f.OrEarlier {
+		return f.ID + orEarlier
+	}
+	return f.ID
+}
+
+// ParseFailedStep is the inverse of String.
+func ParseFailedStep(text string) FailedStep {
+	id, vague := strings.CutSuffix(text, orEarlier)
+	return FailedStep{ID: id, OrEarlier: vague}
 }
 
 // hasNumber reports whether the step can be the one with this number in a workflow.

@@ -6,14 +6,17 @@ import (
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // This file has what the table knows about the sources of messages, and about their split-off parts.
 
-// Inherit notes a message that was in flight when the term began.
-func (t *Table) Inherit(record *flow.Record) {
+// Inherit notes a message that was in flight when the term began. byID returns all such messages, and is called only for a part.
+func (t *Table) Inherit(record *flow.Record, byID func() map[string]*ports.Entry) {
 	t.edit(record.MessageID, func(r *row) { r.undelivered = true })
-	t.AddPart(record.MessageID, flow.FailedStepOf(record.Reason))
+	if part, is := flow.ParsePartID(record.MessageID); is {
+		t.AddPart(record.MessageID, flow.FailedStepOf(&record.Entry, byID()[part.Parent]))
+	}
 }
 
 // Undelivered reports whether a message was in flight when the term began, and no source has delivered it since.

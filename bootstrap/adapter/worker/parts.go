@@ -46,12 +46,12 @@ func (t *task) finishParts(e flow.FinishParts) {
 	}
 }
 
-// markSplit commits the mark of a part. Its text is the id of the step that has failed the part, if that is known.
+// markSplit commits the mark of a part. Its text names the step that has failed the part, if that is known.
 func (t *Term) markSplit(id string) {
 	if t.Unmirrored || t.Understood() < ports.PartForms { // 0.1.0 takes a mark for a message
 		return
 	}
-	step := []byte(t.Table.FailedStep(id).ID)
+	step := []byte(t.Table.FailedStep(id).String())
 	mark := ports.Entry{Entry: cluster.Entry{MessageID: ports.SplitPrefix + id, State: cluster.EntryReceived, Payload: step, Received: time.Now()}}
 	if _, err := t.Writer(t.Log).Insert(t.Work, mark, false); err == nil && !t.Table.AddSplitMark(id) {
 		t.ReleaseSplitMark(id) // the parent has ended meanwhile
