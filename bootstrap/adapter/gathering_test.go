@@ -186,3 +186,34 @@ func TestGatheredMessagesAreWaitedFor(t *testing.T) {
 		stop(t, a)
 	})
 }
+
+// The source delivers an id again while that message waits for its batch. The worker with the repeat waits for the id, and must not keep
+// the message from producing its next batch.
+func TestRepeatDoesNotBlockAGatheredMessage(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		w.factory.services = map[string]serviceFunc{"each": each}
+		w.deliverText("m", "a|b")
+		w.deliverText("m", "a|b")
+		g := &gathering{factory: w.factory}
+		cfg, err := load(t, workflowText("services: [{id: each, do: x}]"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		a, err := adapter.New(cfg, g, nil, nil, w.options())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}})); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 { // the period of the batching ends
+			synctest.Wait()
+			g.flush(t.Context(), nil)
+		}
+		synctest.Wait()
+		if got := strings.Join(g.sent, " "); got != "a b" || a.Status().Workflows[0].InFlight != 0 {
+			t.Errorf("sent %q: %q", got, w.calls())
+		}
+		stop(t, a)
+	})
+}

@@ -12,17 +12,17 @@ import (
 // pool bounds only the messages on their way to the producer, and further workers wait with the messages that it has taken. The order
 // is kept: a message begins when the producer has taken the one before.
 
-// gatherSlots has one slot for each message that may be on its way to a gathering producer.
+// gatherSlots bounds the messages that are on their way to a gathering producer. Each channel has one element for each slot in use.
 type gatherSlots struct {
-	taken chan struct{}
-	// offered passes the slot of an idle worker to a worker that has to produce its message again.
-	offered chan struct{}
+	// first has the slots of new messages. again has those of messages that produce once more: another batch, a retry, or to an on-error.
+	// They are separate because a new message may wait for such a message, for its id or its memory.
+	first, again chan struct{}
 	// last is closed when no more messages will come.
 	last chan struct{}
 }
 
 func newGatherSlots(pool int) *gatherSlots {
-	return &gatherSlots{taken: make(chan struct{}, pool), offered: make(chan struct{}), last: make(chan struct{})}
+	return &gatherSlots{first: make(chan struct{}, pool), again: make(chan struct{}, pool), last: make(chan struct{})}
 }
 
 // end waits until the producer has taken all messages, and then says that no more will come.
@@ -30,41 +30,35 @@ func (r *gatherSlots) end(ctx context.Context) {
 	if r == nil {
 		return
 	}
-	for range cap(r.taken) {
-		select {
-		case r.taken <- struct{}{}:
-			defer func() { <-r.taken }()
-		case <-ctx.Done():
+	for range cap(r.first) {
+		if send(ctx, r.first, struct{}{}) {
+			defer func() { <-r.first }()
 		}
 	}
 	close(r.last)
 }
 
-// acquireSlot waits for a slot, and returns false if ctx ends first. A worker that has a message already can get the slot of an idle
-// worker.
+// acquireSlot waits for a slot unless the worker has one, and returns false if ctx ends first.
 func (w *worker) acquireSlot(ctx context.Context, hasMessage bool) bool {
 	r := w.loop.slots
-	if r == nil || w.hasSlot {
+	if r == nil || w.slot != nil {
 		return true
 	}
-	var offered <-chan struct{}
+	slots := r.first
 	if hasMessage {
-		offered = r.offered
+		slots = r.again
 	}
-	select {
-	case r.taken <- struct{}{}:
-	case <-offered:
-	case <-ctx.Done():
+	if !send(ctx, slots, struct{}{}) {
 		return false
 	}
-	w.hasSlot = true
+	w.slot = slots
 	return true
 }
 
 func (w *worker) releaseSlot() {
-	if w.hasSlot {
-		w.hasSlot = false
-		<-w.loop.slots.taken
+	if w.slot != nil {
+		<-w.slot
+		w.slot = nil
 	}
 }
 

@@ -34,8 +34,8 @@ type worker struct {
 	next   *task
 	// retried says that its last task was an operator's retry.
 	retried bool
-	// hasSlot says that the worker has one of the loop's gatherSlots.
-	hasSlot bool
+	// slot is the channel of the loop's gatherSlots in which the worker has a slot, or nil.
+	slot chan struct{}
 }
 
 // withWorker makes the calling goroutine a worker during do.
@@ -99,7 +99,7 @@ func (w *worker) serveOperators() {
 	}
 }
 
-// take returns the next task; nil if there will be none any more. A worker that has a slot offers that to others while it has no task.
+// take returns the next task; nil if there will be none any more.
 func (w *worker) take() (t *task) {
 	if t, w.next = w.next, nil; t != nil {
 		return t
@@ -118,28 +118,18 @@ func (w *worker) take() (t *task) {
 		return t
 	default:
 	}
-	var offered chan<- struct{}
-	if w.hasSlot {
-		offered = w.loop.slots.offered
-	} else if len(q.fed) > 0 {
+	if len(q.fed) > 0 {
 		select {
 		case t = <-q.fed:
 			return t
 		default:
 		}
 	}
-	for {
-		select {
-		case t = <-q.fed:
-			return t
-		case t = <-q.injected:
-			return t
-		case offered <- struct{}{}:
-			if w.hasSlot = false; !w.acquireSlot(w.loop.ctx, false) {
-				offered = nil
-			}
-		}
+	select {
+	case t = <-q.fed:
+	case t = <-q.injected:
 	}
+	return t
 }
 
 // handle runs a task to its end or, in a window, until its end is on its way to the mirror.
@@ -217,9 +207,11 @@ func (w *worker) handleAside(t *task) {
 	var aside sync.WaitGroup
 	aside.Go(func() {
 		w.loop.withWorker(func(substitute *worker) {
-			substitute.hasSlot = w.hasSlot
-			substitute.handle(t)
-			w.hasSlot, substitute.hasSlot = substitute.hasSlot, false
+			own := w.slot
+			substitute.slot, w.slot = own, nil
+			if substitute.handle(t); substitute.slot == own {
+				substitute.slot, w.slot = nil, own
+			}
 		})
 	})
 	aside.Wait()
