@@ -52,8 +52,8 @@ func valuesOf(key string, nodes []*yaml.Node) (values []*yaml.Node) {
 	return values
 }
 
-// metadataName matches a name as Bloblang reads metadata by it: meta("name"), @name, @.name, metadata().name.
-var metadataName = regexp.MustCompile(`"([\w.$-]+)"|(?:@\.?|meta\w*\(\)\.)(\w+)`)
+// metadataName matches a name as Bloblang or a script reads metadata by it: meta("name"), @name, @.name, metadata().name, 'name'.
+var metadataName = regexp.MustCompile(`"([\w.$-]+)"|(?:@\.?|meta\w*\(\)\.)(\w+)|'([\w.$-]+)'`)
 
 // namesInNode collects the names by which a configuration may read metadata. Keys do not count: a header that a producer sets reads
 // nothing.
@@ -63,8 +63,13 @@ func (f *Factory) namesInNode(node *yaml.Node, names map[string]bool) {
 		case node.Kind == yaml.MappingNode && i%2 == 0:
 		case child.Kind != yaml.ScalarNode:
 			f.namesInNode(child, names)
-		case node.Kind == yaml.SequenceNode: // a filter of metadata may list a whole name
-			names[strings.ToLower(strings.Trim(strings.TrimPrefix(child.Value, "(?i)"), "^$"))] = true
+		case node.Kind == yaml.MappingNode && (node.Content[i-1].Value == "file" || node.Content[i-1].Value == "stylesheet"):
+			f.namesInText(child.Value, names, maxDepth)
+			f.namesInFile(child.Value, names, 0)
+		case node.Kind == yaml.SequenceNode: // a filter of metadata may list whole names
+			for name := range strings.SplitSeq(strings.TrimPrefix(child.Value, "(?i)"), "|") {
+				names[strings.ToLower(strings.Trim(name, "^$()?:"))] = true
+			}
 			fallthrough
 		default:
 			f.namesInText(child.Value, names, maxDepth)
@@ -75,18 +80,24 @@ func (f *Factory) namesInNode(node *yaml.Node, names map[string]bool) {
 // namesInText is namesInNode for a text of Bloblang and the files that it imports.
 func (f *Factory) namesInText(text string, names map[string]bool, depth int) {
 	for _, match := range metadataName.FindAllStringSubmatch(text, -1) {
-		names[strings.ToLower(match[1]+match[2])] = true
+		names[strings.ToLower(match[1]+match[2]+match[3])] = true
 	}
 	for _, match := range mapped.FindAllStringSubmatch(text, -1) {
-		name := match[1]
-		if !filepath.IsAbs(name) {
-			name = filepath.Join(f.options.Dir, name)
+		if depth > 0 {
+			f.namesInFile(match[1], names, depth-1)
 		}
-		if depth == 0 || f.content(match[1], maxDepth) == "" { // it is no regular file of a reasonable size
-			continue
-		}
-		if imported, err := os.ReadFile(name); err == nil {
-			f.namesInText(string(imported), names, depth-1)
-		}
+	}
+}
+
+// namesInFile is namesInText for a file with Bloblang, a script or a stylesheet.
+func (f *Factory) namesInFile(name string, names map[string]bool, depth int) {
+	if f.content(name, maxDepth) == "" { // it is no regular file of a reasonable size
+		return
+	}
+	if !filepath.IsAbs(name) {
+		name = filepath.Join(f.options.Dir, name)
+	}
+	if text, err := os.ReadFile(name); err == nil {
+		f.namesInText(string(text), names, depth)
 	}
 }

@@ -153,7 +153,7 @@ func TestTranslatedServices(t *testing.T) {
 		"empty line in CSV":        {tag("csv-to-json"), "a\n1\n\n2\n", `[{"a":"1"},{"a":"2"}]`},
 		"metadata of clones": {tag("clone-message-service-list", tag("override-metadata-filter no-op-metadata-filter"), tag("services", add("k", "1"),
 			tag("service-list", tag("continue-on-fail", "true"), tag("services", add("k", "2"), tag("always-fail-service"))))) + template("%message{k}"), "", "1"},
-		"Java in a script": {tag("embedded-scripting-service", tag("language", "js"), tag("script", `message.getContent().equals("a")`)), "", "gap: uses Java"},
+		"Java in a script": {tag("embedded-scripting-service", tag("language", "js"), tag("script", `message.getContent().matches("a")`)), "", "gap: uses Java"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			text, got := translatedServices(t, c.services)

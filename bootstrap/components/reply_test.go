@@ -64,9 +64,11 @@ func TestRoutesOnOneAddress(t *testing.T) {
 		"path: '/echo/{no}', allowed_verbs: [PUT, DELETE], answer_options: true, rate_limit: often", "put ${! @no }",
 		"path: '/raw/*', metadata: {raw: true, header_prefix: h., header_spellings: [x-trace], parameters: false}",
 		`${! @http_server_raw_path } ${! @http_server_raw_query } ${! meta("h.x-trace") } ${! @a } ${! @http_server_url.has_suffix(@http_server_raw_path) }`,
+		"path: /both, metadata: {prefer_headers: true}", `${! meta("X-Trace") } ${! @a }`,
 	)
 	for line, want := range map[string]string{
-		"GET /echo": "200 [] echo", "GET /echo/": "200 [] echo", "GET /echo/a/%0A": "200 [] echo", "GET /echoes": "200 [] rest",
+		"POST /both?X-Trace=forged&a=1": "200 [] t9 1",
+		"GET /echo":                     "200 [] echo", "GET /echo/": "200 [] echo", "GET /echo/a/%0A": "200 [] echo", "GET /echoes": "200 [] rest",
 		"GET /echo/7": "200 [] get 7", "PUT /echo/8": "200 [] put 8", "POST /echo": "405 [GET] Incorrect method",
 		"POST /echo/7": "405 [DELETE, GET, PUT, OPTIONS] Incorrect method", "OPTIONS /echo/7": "200 [DELETE, GET, PUT, OPTIONS] ",
 		"POST /raw/caf%C3%A9?a=b+c": "200 [] /raw/caf%C3%A9 a=b+c t9 null true", "POST /raw?http_server_raw_path=x": "200 [] /raw http_server_raw_path=x t9 null true",

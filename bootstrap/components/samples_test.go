@@ -131,6 +131,8 @@ var mappingSamples = map[string][]string{
 	"plain_xml_to_json":           {`this.xml.plain_xml_to_json("o")`},
 	"re_replace_first":            {`this.text.re_replace_first(".", "x")`},
 	"sha384":                      {`content().sha384().encode("hex")`},
+	"from_charset":                {`content().from_charset("ISO-8859-1").string()`},
+	"to_charset":                  {`content().to_charset("UTF-16BE").encode("hex")`},
 	"split_lines":                 {`content().split_lines(1)`},
 	"ts_format_pattern":           {`this.n.number().ts_format_pattern("yyyy-MM-dd ss", "UTC")`},
 	"ts_parse_pattern":            {`"2021".ts_parse_pattern("yyyy", "UTC")`},

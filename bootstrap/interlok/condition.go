@@ -32,7 +32,7 @@ func condition(s *scope, e *element) string {
 		"and":          list(" && "),
 		"or":           list(" || "),
 		"not":          func() string { return "!(" + condition(s, e.required("condition")) + ")" },
-		"payload":      func() string { return comparison(s, e.required("operator"), payloadText, payloadText) },
+		"payload":      func() string { return comparison(s, e.required("operator"), contentText(s), contentText(s)) },
 		"expression": func() string {
 			return calculation(s, e.required("algorithm"), e.text("algorithm", ""), nil) + " == true"
 		},

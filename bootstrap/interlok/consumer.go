@@ -1,8 +1,8 @@
 package interlok
 
 import (
-	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -126,7 +126,7 @@ func poller(consumer *element) schedule {
 		return schedule{interval: time.Second}
 	case "quartz-cron-poller":
 		e.ignore("quartz-id", "scheduler-group", "use-custom-thread-pool")
-		return schedule{cron: quartz(e.required("cron-expression"))}
+		return schedule{cron: quartz(e.child("cron-expression"))}
 	}
 	e.unsupported("this poller is not supported")
 	return schedule{interval: usual}
@@ -140,6 +140,9 @@ var (
 
 // quartz returns an expression of Quartz with names for its weekdays, which it counts from Sunday as 1.
 func quartz(e *element) string {
+	if e == nil {
+		return "0 0/10 * * * ?"
+	}
 	parts := strings.Fields(strings.ToUpper(e.ownText()))
 	if len(parts) == 7 && parts[6] == "*" {
 		parts = parts[:6]
@@ -153,7 +156,31 @@ func quartz(e *element) string {
 		n, _ := strconv.Atoi(found[len(found)-1:]) // the pattern ends with a digit
 		return found[:len(found)-1] + days[n-1]
 	})
+	months := strings.Fields("JAN FEB MAR APR MAY JUN JUL AUG SEP OCT NOV DEC")
+	for i, values := range [][]string{numbers(0, 59), numbers(0, 59), numbers(0, 23), numbers(1, 31), numbers(1, 12), days} {
+		parts[i] = unwrapped(parts[i], values)
+	}
+	parts[4] = unwrapped(parts[4], months)
 	return strings.Join(parts, " ")
+}
+
+func numbers(first, last int) (all []string) {
+	for n := first; n <= last; n++ {
+		all = append(all, strconv.Itoa(n))
+	}
+	return all
+}
+
+// unwrapped splits each range that passes the last of a field's values, such as the hours 22-2, into two.
+func unwrapped(field string, values []string) string {
+	items := strings.Split(field, ",")
+	for i, item := range items {
+		from, to, _ := strings.Cut(item, "-")
+		if end := slices.Index(values, to); end >= 0 && slices.Index(values, from) > end {
+			items[i] = from + "-" + values[len(values)-1] + "," + values[0] + "-" + to
+		}
+	}
+	return strings.Join(items, ",")
 }
 
 func pollingTrigger(s *scope, e, connection *element) consumer {
@@ -191,8 +218,26 @@ func pollInterval(e *element) time.Duration {
 	if when.cron == "" {
 		return when.interval
 	}
-	if rest := strings.ReplaceAll(fmt.Sprint(strings.Fields(when.cron)[1:]), "?", "*"); rest != "[* * * * *]" {
+	plain := strings.ReplaceAll(when.cron, "?", "*")
+	if match := everySeconds.FindStringSubmatch(plain); match != nil {
+		return stepOf(match[1]) * time.Second
+	}
+	if match := everyMinutes.FindStringSubmatch(plain); match != nil {
+		return stepOf(match[1]) * time.Minute
+	}
+	if !strings.HasSuffix(plain, " * * * * *") {
 		e.child("poller").gap("a folder cannot be read only at certain times")
 	}
 	return time.Second
+}
+
+var (
+	everySeconds = regexp.MustCompile(`^(?:\*|[*\d]+/([1-5]?\d)) \* \* \* \* \*$`)
+	everyMinutes = regexp.MustCompile(`^\d+ (?:\*|[*0]/([1-5]?\d)) \* \* \* \*$`)
+)
+
+// stepOf returns the number after the slash in a field of a schedule, or 1 if there is none.
+func stepOf(digits string) time.Duration {
+	n, _ := strconv.Atoi(digits) // "" gives 0
+	return time.Duration(max(n, 1))
 }

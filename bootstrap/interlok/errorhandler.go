@@ -6,19 +6,26 @@ import "time"
 const maxRetries = 1000
 
 // nearestHandler returns the error handler of the workflow, else of its channel, else of the adapter; nil if that one does nothing.
+// Those further out run after it if they have always-handle-exception.
 func nearestHandler(s *scope, workflow *element) *element {
+	var chain []*element
+	inner := false
 	for e := workflow; e != nil; e = e.parent {
 		handler := e.child("message-error-handler")
-		if handler == nil {
+		if always := handler.boolean("always-handle-exception", false); handler == nil || inner && !always {
 			continue
 		}
 		s.use(handler)
-		if handler.ignore("unique-id"); handler.kind() == "null-processing-exception-handler" {
-			return nil
+		if handler.ignore("unique-id"); handler.kind() != "null-processing-exception-handler" {
+			chain = append(chain, handler)
 		}
-		return handler
+		inner = true
 	}
-	return nil
+	if len(chain) == 0 {
+		return nil
+	}
+	s.outerHandlers = chain[1:]
+	return chain[0]
 }
 
 // handlerTable has an entry for each error handler, which returns the workflow's retry.
@@ -54,7 +61,15 @@ func errorHandling(s *scope, settings *object, in consumer) any {
 		return "store"
 	}
 	settings.set("retry", retry(e))
-	steps, out := handlerSteps(s, e.child("processing-exception-service"))
+	chain := []*element{e.child("processing-exception-service")}
+	for _, outer := range s.outerHandlers {
+		if outer.ignore("comments"); outer.kind() != "standard-processing-exception-handler" {
+			outer.gap("always-handle-exception is supported only for a standard-processing-exception-handler")
+		}
+		outer.differs("if an inner handler fails, the message goes to the store of failed messages instead of this handler")
+		chain = append(chain, outer.child("processing-exception-service"))
+	}
+	steps, out := handlerSteps(s, chain)
 	if len(steps) == 0 && out.keys[0] == "drop" {
 		return "store"
 	}
@@ -70,23 +85,31 @@ func errorHandling(s *scope, settings *object, in consumer) any {
 	if s.mentions("workflowId") {
 		steps = append([]step{mapping("meta workflowId = " + quote(s.workflowID))}, steps...)
 	}
+	if s.mentions("previousGuid") {
+		steps = append(needingID(mappingOf("meta previousGuid = "+uniqueID)), steps...)
+	}
 	steps = append(in.original[:len(in.original):len(in.original)], steps...)
 	return fields("original", true).setIf(len(steps) > 0, "services", topLevel(e, steps)).set("producer", out).at(e)
 }
 
-// handlerSteps translates the service of a handler. A handler that only calls a producer gets it as its own.
-func handlerSteps(s *scope, e *element) ([]step, *object) {
+// handlerSteps translates the services of a chain of handlers. A handler that only calls a producer gets it as its own.
+func handlerSteps(s *scope, chain []*element) ([]step, *object) {
 	// The handler gets the message without the metadata that services have added.
 	deferred := s.flow.deferred
 	s.keeps, s.flow.deferred, s.flow.inHandler = false, nil, true
 	defer func() { s.flow.deferred, s.flow.inHandler = deferred, false }()
-	if only := soleService(e); only.kind() == "standalone-producer" && !only.has("continue-on-fail") {
+	e := chain[0]
+	if only := soleService(e); len(chain) == 1 && only.kind() == "standalone-producer" && !only.has("continue-on-fail") {
 		e.ignore("unique-id")
 		e.child("services").all()
 		only.ignore("unique-id")
 		return finalProducer(s, only.child("producer"), s.connection(only.child("connection")))
 	}
-	return services(s, e), drop()
+	var steps []step
+	for _, service := range chain {
+		steps = append(steps, services(s, service)...)
+	}
+	return steps, drop()
 }
 
 // soleService returns e, or its only service if e is a list without options.

@@ -101,7 +101,7 @@ func concatenate(all []fragment) string {
 func resolveKey(s *scope, at *element, key string) string {
 	switch strings.ToLower(key) {
 	case "%payload":
-		return payloadText
+		return contentText(s)
 	case "%size":
 		return payloadSize
 	case "%uniqueid":

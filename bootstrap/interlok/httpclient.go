@@ -13,10 +13,7 @@ func httpProducer(s *scope, e, connection *element, final bool) producer {
 	s.release(connection)
 	e.ignore("response-header-handler", "ignore-reply-metadata") // a producer discards the response
 	config := producerRequest(s, e)
-	if !final && e.boolean("ignore-server-response-code", false) {
-		config.set("split_response", false)
-	}
-	return producer{kind: "http", config: config}
+	return producer{kind: "http", config: config.setIf(!final, "split_response", false)}
 }
 
 // producerRequest reads the request of one of the HTTP producers.
@@ -32,12 +29,22 @@ func producerRequest(s *scope, e *element) *object {
 	if len(url.keys) == 0 {
 		address = template(url.text, url.expression(s))
 	}
-	config := request(s, e, address, requestMethod(e.child("method-provider")), contentType(s, e.child("content-type-provider"), "text/plain"))
-	if e.boolean("always-send-payload", false) {
+	verb, alwaysSends := requestMethod(e.child("method-provider")), e.boolean("always-send-payload", false)
+	if alwaysSends && e.kind() == "standard-http-producer" { // Java's client turns a GET with a body into a POST
+		if verb == "GET" {
+			verb = "POST"
+			e.differs("as in Interlok, always-send-payload makes the GET a POST")
+		} else if code, dynamic := strings.CutSuffix(verb, " }"); dynamic {
+			verb = code + `.replace_all("GET", "POST") }`
+		}
+	}
+	config := request(s, e, address, verb, contentType(s, e.child("content-type-provider"), "text/plain"))
+	if alwaysSends && verb != "TRACE" {
 		config.remove("body_verbs")
 	}
-	return config.setIf(e.boolean("ignore-server-response-code", false), "any_status", true).
-		setIf(!e.boolean("allow-redirect", true), "follow_redirects", false)
+	anyStatus, follows := e.boolean("ignore-server-response-code", false), e.boolean("allow-redirect", true)
+	return config.setIf(anyStatus, "any_status", true).setIf(!follows, "follow_redirects", false).
+		setIf(!follows && !anyStatus, "drop_on", []any{300, 301, 302, 303, 304, 305, 307, 308}) // a service would take these for answers
 }
 
 func requestMethod(e *element) string {
@@ -56,21 +63,29 @@ func request(s *scope, e *element, url, verb, contentType string) *object {
 	config, headers, withBody := fields("url", url, "verb", verb), fields(), []string{"POST", "PUT", "PATCH"}
 	config.setIf(!slices.Contains(withBody, verb), "body_verbs", withBody).set("headers", headers)
 	addHeaders(s, e.child("request-header-provider"), headers, config, "metadata")
-	headers.set("Content-Type", contentType)
+	configured := slices.ContainsFunc(headers.keys, func(name string) bool { return strings.EqualFold(name, "Content-Type") })
+	if contentType != "" {
+		setHeader(headers, "Content-Type", contentType)
+	} else if javaClient := e.kind() == "standard-http-producer" || e.kind() == "http-request-service"; javaClient && verb == "POST" &&
+		!configured && config.get("metadata") == nil {
+		headers.set("Content-Type", "application/x-www-form-urlencoded")
+	}
 	switch login := e.child("authenticator"); login.kind() {
 	case "", "http-no-authentication":
-	case "http-configured-username-password":
+	case "http-configured-username-password", "http-dynamic-authorization-header":
 		user := login.ref("username", "")
 		if expression(s, login, user) != quote(user) {
 			login.gap("a user name that depends on the message is not supported")
 		}
 		config.set("basic_auth", fields("enabled", true, "username", user, "password", secret(login.child("password"))))
-		login.differs("the password is sent with the first request, by basic authentication")
+		if login.kind() == "http-configured-username-password" {
+			login.differs("the password is sent with the first request, by basic authentication")
+		}
 	case "http-configured-authorization-header", "apache-http-configured-authorization-header":
 		value := login.required("header-value").ownRef()
 		headers.set("Authorization", template(value, expression(s, login, value)))
 	case "http-metadata-authorization-header", "apache-http-metadata-authorization-header":
-		headers.set("Authorization", interpolate("meta("+quote(login.required("metadata-key").ownText())+")"))
+		headers.set("Authorization", interpolate(metadataOr(login.required("metadata-key").ownText(), "")))
 	default:
 		login.unsupported("this authenticator is not supported")
 	}
@@ -129,10 +144,10 @@ func call(s *scope, e *element, config *object) []step {
 		handler.unsupported("this handler is not supported")
 	}
 	lines := []string{"meta adphttpresponse = @http_status_code.string()", "meta http_status_code = deleted()"}
-	if s.consumer.kind() == jettyConsumer { // the reply names the charset of the response
+	if !s.mentions("content-type") { // the workflow's own metadata of that name must stay
 		config.set("extract_headers", fields("include_patterns", []string{"^content-type$"}))
 		lines = append(lines, "meta "+charsetKey+" = "+charsetIn(`@"content-type"`)+".catch(@"+charsetKey+" | deleted())", `meta "content-type" = deleted()`)
 	}
-	s.keeps = true
+	s.keeps, s.charsetVaries = true, true
 	return needingID([]step{{kind: "http", config: config}, mapping(lines...)})
 }

@@ -10,11 +10,7 @@ import (
 	"time"
 )
 
-const (
-	jettyConsumer = "jetty-message-consumer"
-	// charsetKey is the metadata with the encoding of the content, which Interlok keeps beside the metadata.
-	charsetKey = `"understudy-charset"`
-)
+const jettyConsumer = "jetty-message-consumer"
 
 func httpConsumer(s *scope, e, connection *element) consumer {
 	path, methods := consumeSource(e, "path", "methods")
@@ -33,7 +29,12 @@ func httpConsumer(s *scope, e, connection *element) consumer {
 	}
 	config.set("allowed_verbs", verbs).set("answer_options", true).set("timeout", action.duration("max-wait-time", 10*time.Minute))
 	config.set("ws_path", "").set("decompress", false).set("multipart", false).set("metadata", requestMetadata(s, e))
-	return consumer{config: fields("http", config), waits: true, metadata: []step{mapping(
+	s.charsetVaries = true
+	var host []string
+	if handler := e.child("header-handler"); handler.kind() == "jetty-http-headers-as-metadata" && s.mentions("Host") {
+		host = []string{setMetadata(handler, handler.text("header-prefix", "")+"Host", `@http_server_url.split("/").index(2)`)}
+	}
+	return consumer{config: fields("http", config), waits: true, metadata: []step{mapping(append(host,
 		"meta httpmethod = @http_server_verb",
 		"meta jettyURI = @http_server_raw_path",
 		"meta jettyURL = @http_server_url",
@@ -41,12 +42,7 @@ func httpConsumer(s *scope, e, connection *element) consumer {
 		consumeLocation("@jettyURI"),
 		"meta "+charsetKey+" = "+charsetIn("@http_server_content_type")+".catch(deleted())",
 		`meta = @.filter(m -> !m.key.has_prefix("http_server_") || m.key == "http_server_credentials")`,
-	)}}
-}
-
-// charsetIn returns Bloblang for the charset of a Content-Type, which fails if there is none.
-func charsetIn(contentType string) string {
-	return contentType + `.re_find_all_submatch("(?i)charset=\"?([\\w.:-]+)").index(0).index(1)`
+	)...)}}
 }
 
 func serverPort(s *scope, consumer, e *element) string {
@@ -81,11 +77,17 @@ func serverPort(s *scope, consumer, e *element) string {
 	return "8080"
 }
 
-var plainPath = regexp.MustCompile(`^/[^*{}?%]*$`)
+var (
+	plainPath = regexp.MustCompile(`^/[^*{}?%]*$`)
+	urlOrigin = regexp.MustCompile(`^https?://[^/]*`)
+)
 
 // servletPath converts the pattern of a servlet: an exact path, a prefix with /*, or / for all requests that no other pattern matches.
 func servletPath(s *scope, e *element) string {
 	text := strings.TrimSpace(e.ownRef())
+	if origin := urlOrigin.FindString(s.resolve(text)); origin != "" { // Interlok uses only the path of a URL
+		text = s.resolve(text)[len(origin):]
+	}
 	switch value := s.resolve(text); {
 	case value == "/":
 		return "/*"
@@ -116,7 +118,15 @@ func requestMetadata(s *scope, e *element) *object {
 			handler.unsupported("this handler is not supported")
 		}
 	}
-	return options
+	headers, parameters := options.get("headers") == nil, options.get("parameters") == nil
+	if headers || parameters {
+		s.walk(func(user *element) {
+			if user.name == "include-pattern" || user.kind() == "no-op-metadata-filter" || user.kind() == "metadata-to-json-service" {
+				e.differs("a header or parameter that looks like a credential, such as Authorization or pageToken, is metadata only if a step has its whole name")
+			}
+		})
+	}
+	return options.setIf(headers && parameters, "prefer_headers", true)
 }
 
 var (
@@ -129,7 +139,11 @@ var (
 func spellings(s *scope, prefix string) []string {
 	all := map[string][]string{}
 	s.walk(func(e *element) {
-		for _, match := range mentionedKey.FindAllStringSubmatch(e.value, -1) {
+		text := e.value
+		if e.kind() == "scripting-service" {
+			text = scriptText(s, e)
+		}
+		for _, match := range mentionedKey.FindAllStringSubmatch(text, -1) {
 			if match[2] != "" && (e.name == "unique-id" || !strings.Contains(e.name+e.parent.name, "key")) {
 				continue
 			}
@@ -172,8 +186,27 @@ func reply(s *scope, e *element, status, contentType string) *object {
 	}
 	config.set("headers", headers)
 	addHeaders(s, e.child("response-header-provider"), headers, config, "metadata_headers")
-	headers.set("Content-Type", contentType) // it takes priority over a configured one
+	setHeader(headers, "Content-Type", contentType) // it takes priority over a configured one
 	return config
+}
+
+// setHeader sets a header in place of those that have its name in any case.
+func setHeader(headers *object, name, value string) {
+	for _, other := range slices.Clone(headers.keys) {
+		if other != name && strings.EqualFold(other, name) {
+			headers.remove(other)
+		}
+	}
+	headers.set(name, value)
+}
+
+// commitResponse translates the service that releases the sender. Only the interceptor of a pool waits for that.
+func commitResponse(s *scope, e *element) []step {
+	if s.workflow.kind() != "pooling-workflow" && s.workflow.kind() != "thread-context-workflow" {
+		return nil
+	}
+	s.replies = true
+	return withID(e, []step{{kind: "reply", config: fields("body", "")}})
 }
 
 func responseStatus(e *element) string {
@@ -222,25 +255,10 @@ func contentType(s *scope, e *element, fallback string) string {
 	switch {
 	case text == "" || strings.Contains(strings.ToLower(s.resolve(text)), "charset=") || charsetSuffix(s) == "":
 		return literal(text)
-	case s.consumer.kind() != jettyConsumer:
+	case !s.charsetVaries:
 		return literal(text + "; charset=" + s.charset)
 	}
 	return literal(text) + interpolate(charsetSuffix(s))
-}
-
-// charsetSuffix returns Bloblang for what Interlok appends to a content type; "" if the messages of this workflow have no charset.
-func charsetSuffix(s *scope) string {
-	declared := ""
-	if s.charset != "" {
-		declared = "; charset=" + s.charset
-	}
-	switch {
-	case s.consumer.kind() == jettyConsumer:
-		return `("; charset=" + @` + charsetKey + ").catch(" + quote(declared) + ")"
-	case declared != "":
-		return quote(declared)
-	}
-	return ""
 }
 
 // addHeaders translates a provider of request or response headers. Those from metadata become an option of config.

@@ -42,11 +42,8 @@ func transportServices() map[string]service {
 		"standalone-requestor": requestor,
 		"http-request-service": requestService, "apache-http-request-service": requestService,
 		"jetty-response-service": responseService,
-		"jetty-commit-response": func(s *scope, e *element) []step {
-			s.replies = true
-			return withID(e, []step{{kind: "reply", config: fields("body", "")}})
-		},
-		"amazon-s3-service": s3Service, "aws2-amazon-s3-service": s3Service,
+		"jetty-commit-response":  commitResponse,
+		"amazon-s3-service":      s3Service, "aws2-amazon-s3-service": s3Service,
 	}
 }
 
@@ -144,7 +141,7 @@ func produceTarget(e *element, name string) target {
 	case "":
 		at := e.required(name)
 		return target{at: at, text: strings.TrimSpace(at.ownRef())}
-	case "configured-produce-destination":
+	case "configured-produce-destination", "configured-destination":
 		at := destination.required("destination")
 		return target{at: at, text: strings.TrimSpace(at.ownRef())}
 	case "metadata-destination":

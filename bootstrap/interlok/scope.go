@@ -25,10 +25,14 @@ type scope struct {
 
 	// workflow is the element that is being translated, and consumer and handler are its consumer and its error handler.
 	workflow, consumer, handler *element
+	// outerHandlers are the handlers of the channel and the adapter that run after handler.
+	outerHandlers []*element
 	// workflowID is the name that Interlok gives it.
 	workflowID string
 	// charset is the encoding that the consumer declares for its messages, or "".
 	charset string
+	// charsetVaries means that a step so far may have stored another encoding under charsetKey.
+	charsetVaries bool
 	// These record what the steps so far do: answer a sender, write the message somewhere, name a file after the message's id.
 	replies, keeps, namedByID bool
 	// used are the elements outside the workflow on which it depends. Their findings count for it.
@@ -74,6 +78,9 @@ func (s *scope) release(connection *element) {
 func (s *scope) walk(visit func(*element)) {
 	s.workflow.walk(visit)
 	s.handler.walk(visit)
+	for _, outer := range s.outerHandlers {
+		outer.walk(visit)
+	}
 	for _, shared := range s.sharedServices {
 		shared.walk(visit)
 	}

@@ -114,7 +114,7 @@ func extractByRegexp(s *scope, e *element) []step {
 		if !query.boolean("allow-nulls", false) {
 			otherwise = "throw(" + quote("the content has no match for the metadata "+key) + ")"
 		}
-		value := "content().string().re_find_object(" + quote(unnamedGroups.ReplaceAllString(pattern, "$1(")) + `).get("1").or(` + otherwise + ")"
+		value := contentText(s) + ".re_find_object(" + quote(unnamedGroups.ReplaceAllString(pattern, "$1(")) + `).get("1").or(` + otherwise + ")"
 		var lines []string
 		if !addEmpty {
 			lines, value = []string{"let found = " + value}, `if $found != "" { $found }`

@@ -19,9 +19,9 @@ func payloadServices() map[string]service {
 		"payload-hashing-service": func(_ *scope, e *element) []step {
 			return mappingOf(setMetadata(e, e.required("metadata-key").ownText(), "content()"+digest(e, "")))
 		},
-		"payload-to-metadata": func(_ *scope, e *element) []step {
+		"payload-to-metadata": func(s *scope, e *element) []step {
 			e.only("metadata-target", "Standard")
-			value := payloadText
+			value := contentText(s)
 			if style := base64Style(e, "encoding", "None"); style.encode != "" {
 				value = "content()" + style.encode
 			}
@@ -30,7 +30,12 @@ func payloadServices() map[string]service {
 		"metadata-to-payload": func(s *scope, e *element) []step {
 			e.only("metadata-source", "Standard")
 			key := e.required("key").ownText()
-			return mappingOf("root = " + withDeferred(s, e, key, metadataValue(key)+".not_null()") + base64Style(e, "encoding", "None").decode)
+			decode := base64Style(e, "encoding", "None").decode
+			lines := []string{"root = " + withDeferred(s, e, key, metadataValue(key)+".not_null()") + decode}
+			if decode == "" && s.charsetVaries { // Interlok writes UTF-8 too, but keeps the name of the former charset
+				lines = append(lines, "meta "+charsetKey+" = if @"+charsetKey+` != null { "UTF-8" }`)
+			}
+			return mappingOf(lines...)
 		},
 		"utf8-bom-remover": func(*scope, *element) []step {
 			return mappingOf(`root = content().trim_prefix("\ufeff")`)
@@ -50,7 +55,7 @@ func payloadFromTemplate(s *scope, e *element) []step {
 		e.gap("tokens are supported only with quote-replacement, because a value from the message must not refer to groups")
 	}
 	if len(tokens) == 0 {
-		return mappingOf("root = " + text)
+		return mappingOf("root = " + asContent(s, text))
 	}
 	lines := []string{"let text = " + text}
 	for _, p := range tokens {
@@ -64,7 +69,7 @@ func payloadFromTemplate(s *scope, e *element) []step {
 		}
 		lines = append(lines, "let text = if "+value+" != null { $text."+replace+" } else { $text }")
 	}
-	return mappingOf(append(lines, "root = $text")...)
+	return mappingOf(append(lines, "root = "+asContent(s, "$text"))...)
 }
 
 // fixedPath returns the path of the local file that e names.

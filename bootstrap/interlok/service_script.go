@@ -64,10 +64,11 @@ func scriptText(s *scope, e *element) string {
 
 var (
 	scriptLiteral = regexp.MustCompile(`"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|//.*|/\*(?s:.*?)\*/`)
-	messageMember = regexp.MustCompile(`\bmessage\s*(?:\.\s*(\w+)|\[)`)
-	// javaInScript matches Java's classes, Nashorn's functions, and the methods that Nashorn takes from Java's strings.
-	javaInScript = regexp.MustCompile(`(?:^|[^.\w$])(?:(?:Java|Packages|java|javax|com|org)\s*\.|(?:JavaImporter|importClass|importPackage|load|print|exit|quit)\s*\()|` +
-		`\.(?:equals|equalsIgnoreCase|isEmpty|isBlank|contains|matches|replaceAll|replaceFirst|getBytes|compareTo|hashCode|length|toCharArray|strip)\s*\(`)
+	messageMember = regexp.MustCompile(`(?:^|[^.\w$])(message\s*(?:\.\s*(\w+)|\[))`)
+	// javaInScript matches Java's classes, Nashorn's functions, and those methods of Java's strings and maps that the service lacks.
+	javaInScript = regexp.MustCompile(`(?:^|[^.\w$])(?:(?:Java|Packages|java|javax|com|org)\s*\.|(?:JavaImporter|importClass|importPackage|load|exit|quit)\s*\()|` +
+		`\.(?:isBlank|matches|replaceAll|replaceFirst|getBytes|compareToIgnoreCase|hashCode|length|toCharArray|strip|keySet|entrySet|getOrDefault)\s*\(`)
+	storedKey   = regexp.MustCompile(`\.add(?:Metadata|MessageHeader)\s*\(\s*["']([\w-]+)["']`)
 	nextService = regexp.MustCompile(`setNextServiceId\s*\(\s*(?:"([^"\\]*)"\s*\)|'([^'\\]*)'\s*\))?`)
 )
 
@@ -77,13 +78,34 @@ func checkScript(e *element, script string) {
 	}
 	code := scriptLiteral.ReplaceAllString(script, `""`)
 	for _, member := range messageMember.FindAllStringSubmatch(code, -1) {
-		if !slices.Contains(javascript.Methods(), member[1]) {
-			e.gap("the script uses %s, which is not supported", member[0])
+		if !slices.Contains(javascript.Methods(), member[2]) {
+			e.gap("the script uses %s, which is not supported", member[1])
 		}
 	}
 	for _, use := range javaInScript.FindAllString(code, -1) {
 		e.gap("the script uses Java, which is not supported: %s", strconv.Quote(strings.TrimSpace(use)))
 	}
+}
+
+// afterScript checks the keys that a script sets, and returns the step that acts on those with which it stops the processing.
+func afterScript(s *scope, e *element, script string) []step {
+	for _, call := range storedKey.FindAllStringSubmatch(script, -1) {
+		refuseEngineKey(e, call[1])
+	}
+	if s.flow.lenient && (strings.Contains(script, "setContent") || strings.Contains(script, "setStringPayload")) {
+		e.differs("after an exception the message keeps the metadata that the script has set, but not the content")
+	}
+	const unequal = "adpstopprocessing and adpworkflowskipproducer are supported only together"
+	stops, skips := strings.Contains(script, "adpstopprocessing"), strings.Contains(script, "adpworkflowskipproducer")
+	if stops != skips {
+		e.gap(unequal)
+	}
+	if !stops {
+		return nil
+	}
+	s.flow.stops++
+	return mappingOf(`let stops = @adpstopprocessing == "true"`,
+		`root = if $stops != (@adpworkflowskipproducer == "true") { throw(`+quote(unequal)+`) } else if $stops { deleted() }`)
 }
 
 func routeByScript(s *scope, e *element, ids []string) ([]step, []route) {
@@ -93,14 +115,15 @@ func routeByScript(s *scope, e *element, ids []string) ([]step, []route) {
 		return nil, nil
 	}
 	e.boolean("branching-enabled", false) // the collection around the service reads it
-	script, config := scriptText(s, e), fields()
+	script, config := scriptText(s, e), fields("interlok", true)
+	s.charsetVaries = true
 	checkScript(e, script)
 	if e.kind() == "scripting-service" {
 		config.set("file", fixedPath(s, e.child("script-filename")))
 	} else {
 		config.set("code", strings.TrimSpace(e.ref("script", ""))+"\n")
 	}
-	steps, calls := []step{{kind: "javascript", config: config}}, nextService.FindAllStringSubmatch(script, -1)
+	steps, calls := append([]step{{kind: "javascript", config: config}}, afterScript(s, e, script)...), nextService.FindAllStringSubmatch(script, -1)
 	if len(calls) == 0 {
 		return steps, nil
 	}

@@ -1,9 +1,7 @@
 package interlok
 
 import (
-	"encoding/xml"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
@@ -117,7 +115,6 @@ func xpathExecutions(s *scope, e *element) []step {
 func transformXML(s *scope, e *element) []step {
 	e.ignore("cache-transforms", "metadata-key") // the key counts only with allow-override
 	e.only("allow-override", "false")
-	e.only("output-message-encoding", "UTF-8")
 	if factory := e.child("xml-transformer-factory"); factory != nil {
 		choose(factory, "transformer", map[string]bool{"xslt-transformer-factory": true})
 		factory.ignore("transformer-factory-impl", "fail-on-recoverable-error")
@@ -125,34 +122,46 @@ func transformXML(s *scope, e *element) []step {
 		factory.child("transformer-factory-features")
 		xpathNamespaces(factory)
 	}
-	stylesheet := fixedPath(s, e.required("url"))
-	if version := xsltVersion(s.resolve(stylesheet)); version >= 2 {
-		e.gap("the stylesheet declares XSLT %.1f, and only 1.0 is supported; declare version 1.0 if it needs no more", version)
+	var location *element
+	if source := e.child("mapping-source"); source.kind() == "file-data-input-parameter" && !e.has("url") {
+		location = inputFile(source)
+	} else {
+		source.unsupported("only a file-data-input-parameter, in place of <url>, is supported here")
+		location = e.required("url")
 	}
+	stylesheet := fixedPath(s, location)
 	config := fields("stylesheet", stylesheet, "half-even", true)
-	parameter := e.child("transform-parameter")
-	if passes, _ := choose(parameter, "transform parameter", map[string]bool{
-		"xml-transform-string-parameter": true, "xml-transform-no-parameters": false,
-	}); passes {
-		config.set("parameters-from", "metadata().filter(m -> "+joinConditions(patternConditions(parameter.child("metadata-filter")), " && ", "true")+")")
+	if conditions := parameterConditions(e.child("transform-parameter")); len(conditions) > 0 {
+		config.set("parameters-from", "metadata().filter(m -> "+strings.Join(conditions, " || ")+")")
+	}
+	var after []string
+	if checkStylesheet(e, s.resolve(stylesheet)) {
+		after = append(after, `root = content().trim_suffix("\n")`)
+	}
+	if encoding := strings.TrimSpace(e.text("output-message-encoding", "")); encoding != "" { // it converts nothing
+		after, s.charsetVaries = append(after, "meta "+charsetKey+" = "+quote(encoding)), true
 	}
 	e.differs("xsltproc runs the stylesheet: it must be XSLT 1.0, the result may be indented differently, and an empty result fails; " +
 		"computed numbers have about 15 digits, and 1000000 is not written as 1.0E6; " +
 		"format-number rounds halves up in an included file, with a computed picture or with another decimal format")
-	return []step{{kind: "xslt", config: config}}
+	return append([]step{{kind: "xslt", config: config}}, mappingOf(after...)...)
 }
 
-// xsltVersion returns the version that a stylesheet declares, or 0. A file that cannot be read is reported when the adapter is loaded.
-func xsltVersion(path string) float64 {
-	text, _ := os.ReadFile(path)
-	var root struct {
-		XMLName xml.Name
-		Version float64 `xml:"version,attr"`
+// parameterConditions returns Bloblang conditions, each of which makes the metadata entry m a parameter of a stylesheet.
+func parameterConditions(e *element) (conditions []string) {
+	if e.kind() == "xml-transform-parameter-builder" {
+		for _, inner := range e.each("parameter-builder") {
+			if inner.kind() == "xml-transform-no-parameters" { // it discards the earlier ones
+				conditions = nil
+			}
+			conditions = append(conditions, parameterConditions(inner)...)
+		}
+		return conditions
 	}
-	if xml.Unmarshal(text, &root) != nil || root.XMLName.Space != "http://www.w3.org/1999/XSL/Transform" {
-		return 0
+	if passes, _ := choose(e, "transform parameter", map[string]bool{"xml-transform-string-parameter": true, "xml-transform-no-parameters": false}); !passes {
+		return nil
 	}
-	return root.Version
+	return []string{"(" + joinConditions(patternConditions(e.child("metadata-filter")), " && ", "true") + ")"}
 }
 
 func validateXML(s *scope, e *element) (steps []step) {

@@ -29,6 +29,7 @@ func Components() []component.Definition {
 			{Name: "file", Type: component.TypeFile, Doc: "A file with the script, instead of `code`."},
 			{Name: "timeout", Type: component.TypeDuration, Default: "10s", Doc: "The time for one part."},
 			{Name: "max-memory", Type: component.TypeSize, Default: "256MiB", Doc: "How much the node's heap may grow while the script runs."},
+			{Name: "interlok", Type: component.TypeBool, Default: "false", Doc: "Run a script that was [written for Interlok](../adapter-xml.md#scripts)."},
 		},
 	}, newService)}
 }
@@ -38,6 +39,7 @@ type service struct {
 	prelude, program *goja.Program
 	timeout          time.Duration
 	maxMemory        int64
+	interlok         bool
 	log              *slog.Logger
 }
 
@@ -62,12 +64,16 @@ func newService(options *component.Config, env component.Env) (*service, error) 
 		}
 		code = string(content)
 	}
-	s := &service{timeout: options.Duration("timeout"), maxMemory: options.Size("max-memory"), log: env.Logger}
+	s := &service{timeout: options.Duration("timeout"), maxMemory: options.Size("max-memory"), interlok: options.Bool("interlok"), log: env.Logger}
 	if s.timeout <= 0 || s.maxMemory <= 0 {
 		return nil, errors.New("timeout and max-memory must be positive")
 	}
+	prelude := fmt.Sprintf(restrictions, s.maxMemory)
+	if s.interlok {
+		prelude += javaPrelude
+	}
 	var err error
-	if s.prelude, err = Compile(fmt.Sprintf(restrictions, s.maxMemory)); err == nil {
+	if s.prelude, err = Compile(prelude); err == nil {
 		s.program, err = Compile(code)
 	}
 	return s, err
@@ -79,7 +85,7 @@ func (*service) Open(context.Context) error { return nil }
 // Close implements component.Service.
 func (*service) Close(context.Context) error { return nil }
 
-// Process implements component.Service. A part that fails stays as it was.
+// Process implements component.Service. A part that fails stays as it was, except for its metadata with the option interlok.
 func (s *service) Process(ctx context.Context, parts []*component.Message) ([]*component.Message, error) {
 	for i, part := range parts {
 		changed := part.Derive(part.Content)
@@ -93,6 +99,9 @@ func (s *service) Process(ctx context.Context, parts []*component.Message) ([]*c
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
 		case err != nil:
+			if s.interlok {
+				keepMetadata(part, changed)
+			}
 			part.Err = component.Content(fmt.Errorf("script: %w", err))
 		default:
 			parts[i] = changed
@@ -112,8 +121,15 @@ func (s *service) run(ctx context.Context, part *component.Message) (err error) 
 			err = fmt.Errorf("panicked: %v", r)
 		}
 	}()
+	var message map[string]any
+	if s.interlok {
+		delete(part.Metadata, MetaNextService) // a sender must not choose the next service
+		message = interlokMessage(vm, part)
+	} else {
+		message = messageObject(part, func(key string) string { return key })
+	}
 	_, err = vm.RunProgram(s.prelude)
-	if err := errors.Join(err, boundJSON(vm), vm.Set("message", messageObject(part)), vm.Set("log", logObject(ctx, s.log))); err != nil {
+	if err := errors.Join(err, boundJSON(vm), vm.Set("message", message), vm.Set("log", logObject(ctx, s.log))); err != nil {
 		return err
 	}
 	if _, err = vm.RunProgram(s.program); err == nil {

@@ -33,6 +33,7 @@ type metadata struct {
 // selection is what becomes metadata of a request, and under which names.
 type selection struct {
 	headers, parameters, cookies, raw bool
+	preferHeaders                     bool
 	headerNames                       httpmeta.Names
 	parameterPrefix                   string
 }
@@ -47,6 +48,7 @@ func selectionOption() component.Option {
 		{Name: "header_spellings", Type: component.TypeStrings, Doc: "Names of headers to use in place of the canonical ones."},
 		flag("parameters", "true", "The parameters of the query."),
 		{Name: "parameter_prefix", Type: component.TypeString, Doc: "A prefix for the names of parameters."},
+		flag("prefer_headers", "false", "A header wins over a parameter with the same name."),
 		flag("cookies", "true", "The cookies."),
 		flag("raw", "false", "The path, the query, the URL and the Content-Type as they were sent."),
 	}}
@@ -56,6 +58,7 @@ func readSelection(options *component.Config) selection {
 	return selection{
 		headers: options.Bool("headers"), parameters: options.Bool("parameters"), cookies: options.Bool("cookies"), raw: options.Bool("raw"),
 		headerNames:     httpmeta.NewNames(options.String("header_prefix"), options.Strings("header_spellings")),
+		preferHeaders:   options.Bool("prefer_headers"),
 		parameterPrefix: options.String("parameter_prefix"),
 	}
 }
@@ -74,7 +77,8 @@ func (s *selection) describe(request *http.Request) *metadata {
 	}
 	seen := map[string]bool{}
 	for name, value := range parameters(request.URL.RawQuery) {
-		if s.parameters && !seen[name] {
+		_, taken := m.values[s.parameterPrefix+name]
+		if s.parameters && !seen[name] && (!taken || !s.preferHeaders) {
 			seen[name] = true
 			m.set(s.parameterPrefix+name, value, credential.Is(name))
 		}
