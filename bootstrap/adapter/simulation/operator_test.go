@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 )
 
@@ -115,7 +116,10 @@ func (w *world) correctAll(m *master) {
 		}
 		f.Payload, f.Edited = edited, time.Now()
 		items[id] = f
-		corrected = append(corrected, names(partsIn(f.Payload))...)
+		// A parent that starts over gives the step its own copy of the part again, and leaves out the result.
+		if part, is := flow.ParsePartID(id); !is || flights[part.Parent].MessageID == "" {
+			corrected = append(corrected, names(partsIn(f.Payload))...)
+		}
 		w.logf(m, "CORRECT %s", id)
 	}
 	unlock()
