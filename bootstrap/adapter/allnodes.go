@@ -101,18 +101,17 @@ func (a *Adapter) Adopt(ctx context.Context, failed ports.Failed) error {
 	if flow.Differ(flow.Receipt(known.Receipt).Digest(), flow.Receipt(failed.Receipt).Digest()) {
 		return ports.ErrIDReused
 	}
-	if known.Status != flow.NotWaiting {
-		return r.stillRunning()
+	if known.Status == flow.NotWaiting {
+		failed.PossibleDuplicate, failed.Replace = true, false
+		r.storeScan.noteStored(failed.MessageID)
+		if err := r.StoreFailed(ctx, failed); err != nil {
+			return err
+		}
+		failed.Payload = nil
+		r.Table.Put(inflight.Waiting{Record: flow.RecordOf(&failed), Status: flow.InStore, StoreOnly: true})
 	}
-	failed.PossibleDuplicate, failed.Replace = true, false
-	r.storeScan.noteStored(failed.MessageID)
-	if err := r.StoreFailed(ctx, failed); err != nil {
-		return err
-	}
-	failed.Payload = nil
-	r.Table.Put(inflight.Waiting{Record: flow.RecordOf(&failed), Status: flow.InStore, StoreOnly: true})
 	// Only a stop interrupts the commits. If the caller could, the mirror would keep an entry that is not held.
-	r.remirror(r.Receiving, claim, failed) //nolint:contextcheck // see above
+	r.remirror(r.Receiving, claim, failed.MessageID) //nolint:contextcheck // see above
 	return r.stillRunning()
 }
 

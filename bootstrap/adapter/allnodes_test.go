@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // The sender of the second request must not be acknowledged, because the store keeps the first.
@@ -55,6 +56,23 @@ func TestStoppedWorkflowIsListedDuringReload(t *testing.T) {
 		}
 		if after := a.Stopped(); !slices.Equal(during, []string{"two"}) || !slices.Equal(after, during) {
 			t.Errorf("stopped during the reload: %v, after it: %v", during, after)
+		}
+	})
+}
+
+// Only this node's store has a message of a stopped workflow. The mirror gets it too, or it would be lost with this node's disk.
+func TestStoredMessageOfAStoppedWorkflowIsMirrored(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		w.failed = newFailedStore(w)
+		failed := ports.Failed{MessageID: "m", Workflow: "w", ErrorStep: "producer", Error: "away", Payload: entry("m", cluster.EntryHeld, "", "m").Payload}
+		if err := w.failed.Put(t.Context(), failed); err != nil {
+			t.Fatal(err)
+		}
+		a := w.start(t, workflowText(), ports.Entry{Entry: cluster.Entry{MessageID: ports.StopPrefix + "w", State: cluster.EntryHeld}})
+		defer stop(t, a)
+		synctest.Wait()
+		if f, err := a.FailedMessage(t.Context(), "m"); err != nil || !f.Mirrored || w.entries["m"].State != cluster.EntryHeld {
+			t.Errorf("%+v, %v: %q", f, err, w.calls())
 		}
 	})
 }

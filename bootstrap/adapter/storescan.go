@@ -177,8 +177,8 @@ func (r *run) takeOverStored(entries map[string]*ports.Entry) (settle func()) {
 		// It was tried again on another node, or its source has delivered it again before this node knew it.
 		if mirrored && e.State != cluster.EntryHeld || !r.putStored(&f, mirrored) {
 			rest = append(rest, func() { r.Background.Go(func() { r.forgetUnlessStored(f.MessageID) }) })
-		} else if !mirrored && r.loops.get(f.Workflow) != nil {
-			rest = append(rest, func() { r.withStored(f.MessageID, func(claim *inflight.Claim) { r.remirror(r.Work, claim, f) }) })
+		} else if !mirrored && r.adapter.unit(f.Workflow) != nil {
+			rest = append(rest, func() { r.withStored(f.MessageID, func(claim *inflight.Claim) { r.remirror(r.Work, claim, f.MessageID) }) })
 		}
 	}
 	close(r.storeScan.listed)
@@ -222,23 +222,26 @@ func (r *run) forgetStored(id string) {
 	}
 }
 
-// remirror gives the mirror a message that only the store has, unless the mirror knows that it is done.
-func (r *run) remirror(ctx context.Context, claim *inflight.Claim, f ports.Failed) {
-	whole, err := r.Store.Get(ctx, f.MessageID)
-	if err != nil {
-		r.Log.Error("a message of the failed-message store cannot be read", "workflow", f.Workflow, "message-id", f.MessageID, "error", err)
+// remirror gives the mirror a message if only the store has it, unless the mirror knows that it is done.
+func (r *run) remirror(ctx context.Context, claim *inflight.Claim, id string) {
+	known := r.Table.Get(id)
+	if !known.StoreOnly {
 		return
 	}
-	whole.PossibleDuplicate = f.PossibleDuplicate
-	record := flow.RecordOf(&whole)
-	done, mirrored, err := r.writer().InsertFailed(ctx, record.Entry)
+	whole, err := r.Store.Get(ctx, id)
+	if err != nil {
+		r.Log.Error("a message of the failed-message store cannot be read", "workflow", known.WorkflowID, "message-id", id, "error", err)
+		return
+	}
+	whole.PossibleDuplicate = known.PossibleDuplicate
+	done, mirrored, err := r.writer().InsertFailed(ctx, flow.RecordOf(&whole).Entry)
 	switch {
 	case err != nil: // this node stops leading, and tries again in its next term
 	case done:
-		r.Log.Info("a failed message was finished by another node", "message-id", f.MessageID)
+		r.Log.Info("a failed message was finished by another node", "message-id", id)
 		claim.Take(flow.InStore)
-		r.forgetStored(f.MessageID)
+		r.forgetStored(id)
 	case mirrored:
-		r.Table.Put(inflight.Waiting{Record: flow.RecordOf(&f), Status: flow.InStore})
+		r.Table.Put(inflight.Waiting{Record: known.Record, Status: flow.InStore})
 	}
 }
