@@ -183,7 +183,7 @@ wine: ## as root on Debian: the zip for Windows, its services and programs, unde
 	.ci/wine/run
 
 .PHONY: soak
-soak: fuzz ## as root: what takes too long for make check: fuzzing, all generated cases, all cluster sizes, random faults, and cross-builds
+soak: fuzz sim ## as root: what takes too long for make check: fuzzing, long simulations, all generated cases, all cluster sizes, random faults, and cross-builds
 	for system in linux darwin; do GOOS=$$system GOARCH=arm64 go build -o /dev/null ./...; done
 	CGO_ENABLED=1 go test -race -count=1 -vet=off -shuffle=on -timeout=30m $(GENERATED)
 	UNDERSTUDY_NETNS=1 go test -count=1 -vet=off -timeout=40m ./test/e2e/netns
