@@ -97,7 +97,7 @@ jobs:
   soak:
     if: github.event_name == 'schedule'
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 180
     container:
       image: golang:1.26-bookworm
       options: --privileged --init

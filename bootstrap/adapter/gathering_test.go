@@ -25,6 +25,23 @@ type gathering struct {
 	refuses int
 }
 
+// start runs an adapter file with this factory.
+func (g *gathering) start(t *testing.T, w *world, text string, inFlight ...ports.Entry) *adapter.Adapter {
+	t.Helper()
+	cfg, err := load(t, text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, err := adapter.New(cfg, g, nil, nil, w.options())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}, InFlight: inFlight})); err != nil {
+		t.Fatal(err)
+	}
+	return a
+}
+
 func (g *gathering) Traits(spec ports.Spec) ports.Traits {
 	if strings.HasSuffix(spec.Path, "/producer") {
 		return ports.Traits{Gathers: 3}
@@ -100,17 +117,7 @@ func TestGatheringProducer(t *testing.T) {
 				if ended {
 					close(w.source().input)
 				}
-				cfg, err := load(t, workflowText("services: [{id: same, do: x}]"))
-				if err != nil {
-					t.Fatal(err)
-				}
-				a, err := adapter.New(cfg, g, nil, nil, w.options())
-				if err != nil {
-					t.Fatal(err)
-				}
-				if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}})); err != nil {
-					t.Fatal(err)
-				}
+				a := g.start(t, w, workflowText("services: [{id: same, do: x}]"))
 				time.Sleep(time.Minute)
 				synctest.Wait()
 				if got := strings.Join(g.sent, " "); got != map[bool]string{true: "abc def g", false: "abc def"}[ended] {
@@ -135,21 +142,10 @@ func TestPlaceInRowAfterTheEnd(t *testing.T) {
 		g := &gathering{factory: w.factory}
 		w.source().redelivers = true
 		close(w.source().input)
-		cfg, err := load(t, workflowText("services: [{id: check, do: x}]", "on-error: {out: {}}"))
-		if err != nil {
-			t.Fatal(err)
-		}
 		w.factory.services = map[string]serviceFunc{"check": markBad}
-		a, err := adapter.New(cfg, g, nil, nil, w.options())
-		if err != nil {
-			t.Fatal(err)
-		}
 		bad, held := entry("bad", cluster.EntryReceived, "", "bad"), entry("held", cluster.EntryHeld, "", "held")
 		w.entries["bad"], w.entries["held"] = bad, held
-		run := ports.Run{Gate: w, Mirror: mirror{w}, InFlight: []ports.Entry{bad, held}}
-		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), run)); err != nil {
-			t.Fatal(err)
-		}
+		a := g.start(t, w, workflowText("services: [{id: check, do: x}]", "on-error: {out: {}}"), bad, held)
 		<-a.Done()
 		if o, err := a.Release(t.Context(), "held", time.Minute, "me"); err != nil || o.State != adapter.RetryDone {
 			t.Errorf("%+v, %v: %q", o, err, w.calls())
@@ -165,17 +161,7 @@ func TestGatheredMessagesAreWaitedFor(t *testing.T) {
 		w.factory.traits = map[string]ports.Traits{consumerPath: {Forgets: true}}
 		g := &gathering{factory: w.factory, refuses: 1000}
 		w.source().put("a", "b", "c")
-		cfg, err := load(t, workflowText("acknowledge: late"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		a, err := adapter.New(cfg, g, nil, nil, w.options())
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}})); err != nil {
-			t.Fatal(err)
-		}
+		a := g.start(t, w, workflowText("acknowledge: late"))
 		time.Sleep(20 * time.Second)
 		synctest.Wait()
 		for _, id := range []string{"a", "b", "c"} {
@@ -195,17 +181,7 @@ func TestRepeatDoesNotBlockAGatheredMessage(t *testing.T) {
 		w.deliverText("m", "a|b")
 		w.deliverText("m", "a|b")
 		g := &gathering{factory: w.factory}
-		cfg, err := load(t, workflowText("services: [{id: each, do: x}]"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		a, err := adapter.New(cfg, g, nil, nil, w.options())
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := errors.Join(a.Init(t.Context()), a.Start(t.Context(), ports.Run{Gate: w, Mirror: mirror{w}})); err != nil {
-			t.Fatal(err)
-		}
+		a := g.start(t, w, workflowText("services: [{id: each, do: x}]"))
 		for range 2 { // the period of the batching ends
 			synctest.Wait()
 			g.flush(t.Context(), nil)
