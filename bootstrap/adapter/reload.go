@@ -158,6 +158,7 @@ func (a *Adapter) rollBack(ctx context.Context, cfg *spec.Config, factory ports.
 	if err != nil {
 		return err
 	}
+	n.rollsBack = true
 	if err := errors.Join(append(a.apply(ctx, n), a.finishReload(ctx, n)...)...); err != nil {
 		a.log.Warn("not all went well on the way back to the adapter file of before", "error", err)
 	}
@@ -169,6 +170,8 @@ type reloadPlan struct {
 	change Change
 	// rebuildAll says that the adapter's own on-error differs, which every workflow uses.
 	rebuildAll bool
+	// rollsBack says that the plan undoes another one, so nothing may refuse it.
+	rollsBack  bool
 	cfg        *spec.Config
 	builder    *builder
 	onError    []*errorHandler
@@ -309,11 +312,17 @@ func (a *Adapter) apply(ctx context.Context, n *reloadPlan) (faults []error) {
 		}
 	}
 	for _, u := range n.built {
+		var moved error
+		if a.run != nil && !n.rollsBack {
+			moved = a.run.checkMovedSteps(ctx, n.retired, u.cfg)
+		}
 		switch {
 		case stuck[u.cfg.ID] != nil:
 			faults = append(faults, u.workflow.node.close(ctx))
 		case a.run == nil:
 			faults = append(faults, u.workflow.node.init(ctx))
+		case moved != nil:
+			n.failures[u] = moved
 		case !stopped[u.cfg.ID]:
 			u.stats.ClearFailure() // it belongs to the old workflow
 			if err := a.startBuilt(ctx, a.run, u); err != nil {

@@ -1,0 +1,84 @@
+package adapter_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+// A message waits after service-2. A reload must not make it repeat or skip a service.
+func TestReloadThatMovesAServiceID(t *testing.T) {
+	const before = "services: [{do: a}, {do: b}, {do: c}]"
+	for name, c := range map[string]struct {
+		services string
+		refused  bool
+	}{
+		"added before":              {"[{do: new}, {do: a}, {do: b}, {do: c}]", true},
+		"added before, with an id":  {"[{id: new, do: new}, {do: a}, {do: b}, {do: c}]", true},
+		"added before, then edited": {"[{do: new}, {do: a}, {do: edited}, {do: c}]", true},
+		"removed before":            {"[{do: b}, {do: c}]", true},
+		"itself removed":            {"[{do: a}, {do: c}]", true},
+		"added after":               {"[{do: a}, {do: b}, {do: new}, {do: c}]", false},
+		"edited":                    {"[{do: a}, {do: edited}, {do: c}]", false},
+		"edited to equal another":   {"[{do: a}, {do: a}, {do: c}]", false},
+		"old ids kept":              {"[{id: new, do: new}, {id: service-1, do: a}, {id: service-2, do: b}, {id: service-3, do: c}]", false},
+	} {
+		for kind, reason := range map[string]string{"held": "on-takeover is hold", "stored": "failed: service-3: no good"} {
+			t.Run(name+"/"+kind, func(t *testing.T) {
+				scenario(t, func(t *testing.T, w *world) {
+					w.failed = newFailedStore(w)
+					waiting := entry("m", cluster.EntryHeld, "service-2", "x")
+					waiting.Reason = reason
+					a := w.start(t, workflowText(before), waiting)
+					synctest.Wait()
+					_, faults, err := w.reload(t, a, workflowText("services: "+c.services))
+					refused := err != nil && strings.Contains(err.Error(), "the id service-2 names another service now, so message m ")
+					if refused != c.refused || err != nil && !refused || faults != nil || states(a) != "w started" {
+						t.Fatal(err, faults, states(a))
+					}
+					if o, err := a.RetryFailed(t.Context(), "m"); err != nil || o.State != adapter.RetryDone {
+						t.Errorf("%+v, %v", o, err)
+					}
+					if _, faults, err := w.reload(t, a, workflowText("services: "+c.services)); err != nil || faults != nil {
+						t.Error("without the message:", err, faults)
+					}
+					stop(t, a)
+				})
+			})
+		}
+	}
+}
+
+// The retry of a message that is stored as it was received begins with the first service, whatever their ids are.
+func TestMovedServiceIDDoesNotAffectAStoredOriginal(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		w.failed = newFailedStore(w)
+		w.plan("produce files/w/producer x as m", errContent)
+		w.deliverText("m", "x")
+		a := w.start(t, workflowText("services: [{do: a}]"))
+		synctest.Wait()
+		if _, err := a.FailedMessage(t.Context(), "m"); err != nil {
+			t.Fatal(err, w.calls())
+		}
+		if _, faults, err := w.reload(t, a, workflowText("services: [{do: new}, {do: a}]")); err != nil || faults != nil {
+			t.Error(err, faults)
+		}
+		stop(t, a)
+	})
+}
+
+func TestRefusedReloadLeavesAWorkflowStopped(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		a := w.start(t, workflowText("services: [{do: a}]"), entry("m", cluster.EntryHeld, "service-1", "x"))
+		if _, err := a.StopWorkflows(t.Context(), "w"); err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := w.reload(t, a, workflowText("services: [{do: new}, {do: a}]")); err == nil || states(a) != "w stopped" {
+			t.Error(err, states(a))
+		}
+		stop(t, a)
+	})
+}
