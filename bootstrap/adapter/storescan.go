@@ -178,7 +178,9 @@ func (r *run) takeOverStored(entries map[string]*ports.Entry) (settle func()) {
 		if mirrored && e.State != cluster.EntryHeld || !r.putStored(&f, mirrored) {
 			rest = append(rest, func() { r.Background.Go(func() { r.forgetUnlessStored(f.MessageID) }) })
 		} else if !mirrored && r.adapter.unit(f.Workflow) != nil {
-			rest = append(rest, func() { r.withStored(f.MessageID, func(claim *inflight.Claim) { r.remirror(r.Work, claim, f.MessageID) }) })
+			rest = append(rest, func() {
+				r.withStored(f.MessageID, func(claim *inflight.Claim) { r.remirror(r.Work, claim, f.MessageID) })
+			})
 		}
 	}
 	close(r.storeScan.listed)
