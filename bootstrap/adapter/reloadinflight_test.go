@@ -122,3 +122,25 @@ func TestReloadAddsAStoppedWorkflow(t *testing.T) {
 		})
 	})
 }
+
+// The stop of its workflow puts a released message on hold again. The next release repeats no service that has finished.
+func TestHeldMessageKeepsItsProgress(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		w.sources()
+		service := &slowWhenFixed{}
+		service.fix(3 * time.Second)
+		w.factory.services = map[string]serviceFunc{"slow": service.process}
+		a := w.start(t, workflowText("services: [{id: first, do: x}, {id: slow, do: x}]"), entry("m", cluster.EntryHeld, "", "m"))
+		defer stop(t, a)
+		if o, err := a.Release(t.Context(), "m", time.Second, "me"); err != nil || o.State != adapter.RetryUnderWay {
+			t.Fatalf("%+v, %v", o, err)
+		}
+		_, stopped := a.StopWorkflows(within(t, time.Second), "w")
+		if _, err := a.StartWorkflows(t.Context(), "w"); err != nil || stopped != nil {
+			t.Fatal(stopped, err)
+		}
+		if o, err := a.Release(t.Context(), "m", time.Hour, "me"); err != nil || o.State != adapter.RetryDone || w.number("process first m") != 1 {
+			t.Errorf("%+v, %v: %q", o, err, w.calls())
+		}
+	})
+}

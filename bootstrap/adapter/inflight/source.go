@@ -15,7 +15,11 @@ import (
 func (t *Table) Inherit(record *flow.Record, byID func() map[string]*ports.Entry) {
 	t.edit(record.MessageID, func(r *row) { r.undelivered = true })
 	if part, is := flow.ParsePartID(record.MessageID); is {
-		t.AddPart(record.MessageID, flow.FailedStepOf(&record.Entry, byID()[part.Parent]))
+		var parent *ports.Entry
+		if record.Correction == 0 { // a correction has the step of the stored version, which does not show how far the part has come
+			parent = byID()[part.Parent]
+		}
+		t.AddPart(record.MessageID, flow.FailedStepOf(&record.Entry, parent))
 	}
 }
 

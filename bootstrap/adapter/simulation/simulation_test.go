@@ -39,6 +39,16 @@ func runSchedules(t *testing.T, newPlan func(seed uint64) *plan) {
 	t.Logf("%d schedules, %d arrivals", count, arrivals)
 }
 
+// TestRareSchedules runs schedules beyond the first thousand that have shown a fault.
+func TestRareSchedules(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "adapter.yaml")
+	for _, p := range []*plan{newPlan(18172), newPlan(39846), newReplyingPlan(1206), newSharedPlan(10551), newSharedPlan(11273)} {
+		if w := simulate(t, p, file); len(w.violations) > 0 {
+			t.Errorf("-seed=%d: %s", p.seed, strings.Join(w.violations, "; "))
+		}
+	}
+}
+
 // The faults that the model can put back in.
 const (
 	// newKeys: a split-off part gets a new key when it is retried.

@@ -89,9 +89,7 @@ func (t *task) apply(effect flow.Effect) {
 	case flow.Rest:
 		t.rest(&e)
 	case flow.PutBack:
-		was := t.retry.Was
-		was.PossibleDuplicate, was.Parts = was.PossibleDuplicate || e.Duplicate, e.Parts
-		table.Put(was)
+		t.putBack(e)
 	case flow.Park:
 		table.Park(t.id, l.Workflow.Config.ID, t.takeSettle())
 	case flow.GiveBack:

@@ -116,6 +116,18 @@ func (t *task) rest(e *flow.Rest) {
 	l.term.Table.Put(w)
 }
 
+// putBack performs flow.PutBack. A held message keeps the progress that the mirror has, so that its next release repeats no service.
+func (t *task) putBack(e flow.PutBack) {
+	was := t.retry.Was
+	was.PossibleDuplicate, was.Parts = was.PossibleDuplicate || e.Duplicate, e.Parts
+	if step := t.content.step; was.Status == flow.OnHold && step != "" && step != was.Step {
+		was.Step = step
+		t.rest(&flow.Rest{Record: was.Record, Status: flow.OnHold})
+		return
+	}
+	t.loop.term.Table.Put(was)
+}
+
 // reportDrop performs flow.ReportDrop. A message that another node has finished is a duplicate only if this node has produced it too.
 func (t *task) reportDrop(e flow.ReportDrop) {
 	order, w := t.dropping(), t.loop.Workflow
