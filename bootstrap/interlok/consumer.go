@@ -1,9 +1,6 @@
 package interlok
 
 import (
-	"regexp"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -105,84 +102,6 @@ func renameMetadata(prefix string, lines ...string) []step {
 	return []step{mapping(append(lines, "meta = @.filter(m -> !m.key.has_prefix("+quote(prefix)+"))")...)}
 }
 
-// schedule is when a poller polls: at an interval, or by a cron expression.
-type schedule struct {
-	interval time.Duration
-	cron     string
-}
-
-func poller(consumer *element) schedule {
-	const usual = 20 * time.Second
-	consumer.ignore("reacquire-lock-between-messages")
-	e := consumer.child("poller")
-	e.ignore("shutdown-wait-time")
-	switch e.kind() {
-	case "", "fixed-interval-poller":
-		return schedule{interval: max(e.duration("poll-interval", usual), time.Millisecond)}
-	case "random-interval-poller":
-		e.differs("the interval is constant, and as long as the average of the random ones")
-		return schedule{interval: max(e.duration("poll-interval", usual)/2, time.Millisecond)}
-	case "fs-immediate-event-poller":
-		return schedule{interval: time.Second}
-	case "quartz-cron-poller":
-		e.ignore("quartz-id", "scheduler-group", "use-custom-thread-pool")
-		return schedule{cron: quartz(e.child("cron-expression"))}
-	}
-	e.unsupported("this poller is not supported")
-	return schedule{interval: usual}
-}
-
-var (
-	dayNumber = regexp.MustCompile(`(^|[,-])[1-7]`)
-	// specialDay matches Quartz's last day, nearest weekday and nth weekday.
-	specialDay = regexp.MustCompile(`L|#|W($|[^E])`)
-)
-
-// quartz returns an expression of Quartz with names for its weekdays, which it counts from Sunday as 1.
-func quartz(e *element) string {
-	if e == nil {
-		return "0 0/10 * * * ?"
-	}
-	parts := strings.Fields(strings.ToUpper(e.ownText()))
-	if len(parts) == 7 && parts[6] == "*" {
-		parts = parts[:6]
-	}
-	if len(parts) != 6 || specialDay.MatchString(parts[3]+" "+parts[5]) {
-		e.gap("%q is not supported: a schedule has six fields, without L, W, # and a year", e.ownText())
-		return "* * * * * ?"
-	}
-	days := strings.Fields("SUN MON TUE WED THU FRI SAT")
-	parts[5] = dayNumber.ReplaceAllStringFunc(parts[5], func(found string) string {
-		n, _ := strconv.Atoi(found[len(found)-1:]) // the pattern ends with a digit
-		return found[:len(found)-1] + days[n-1]
-	})
-	months := strings.Fields("JAN FEB MAR APR MAY JUN JUL AUG SEP OCT NOV DEC")
-	for i, values := range [][]string{numbers(0, 59), numbers(0, 59), numbers(0, 23), numbers(1, 31), numbers(1, 12), days} {
-		parts[i] = unwrapped(parts[i], values)
-	}
-	parts[4] = unwrapped(parts[4], months)
-	return strings.Join(parts, " ")
-}
-
-func numbers(first, last int) (all []string) {
-	for n := first; n <= last; n++ {
-		all = append(all, strconv.Itoa(n))
-	}
-	return all
-}
-
-// unwrapped splits each range that passes the last of a field's values, such as the hours 22-2, into two.
-func unwrapped(field string, values []string) string {
-	items := strings.Split(field, ",")
-	for i, item := range items {
-		from, to, _ := strings.Cut(item, "-")
-		if end := slices.Index(values, to); end >= 0 && slices.Index(values, from) > end {
-			items[i] = from + "-" + values[len(values)-1] + "," + values[0] + "-" + to
-		}
-	}
-	return strings.Join(items, ",")
-}
-
 func pollingTrigger(s *scope, e, connection *element) consumer {
 	s.release(connection)
 	e.ignore("destination", "max-messages-per-poll") // the destination only names a thread, and a poll has one message
@@ -204,40 +123,11 @@ func pollingTrigger(s *scope, e, connection *element) consumer {
 	content := "root = " + quote(template)
 	if when := poller(e); when.cron == "" {
 		in.config = fields("generate", fields("interval", when.interval, "mapping", content))
+		e.differs("the interval counts from the start of a message, not from its end, and a few ticks that had to wait follow at once")
 	} else {
 		in.config = fields("cron", fields("schedule", when.cron))
 		in.original = renameMetadata("cron_", content)
 		in.content = append(in.original[:1:1], in.content...)
 	}
 	return in
-}
-
-// pollInterval returns how often a folder is listed.
-func pollInterval(e *element) time.Duration {
-	when := poller(e)
-	if when.cron == "" {
-		return when.interval
-	}
-	plain := strings.ReplaceAll(when.cron, "?", "*")
-	if match := everySeconds.FindStringSubmatch(plain); match != nil {
-		return stepOf(match[1]) * time.Second
-	}
-	if match := everyMinutes.FindStringSubmatch(plain); match != nil {
-		return stepOf(match[1]) * time.Minute
-	}
-	if !strings.HasSuffix(plain, " * * * * *") {
-		e.child("poller").gap("a folder cannot be read only at certain times")
-	}
-	return time.Second
-}
-
-var (
-	everySeconds = regexp.MustCompile(`^(?:\*|[*\d]+/([1-5]?\d)) \* \* \* \* \*$`)
-	everyMinutes = regexp.MustCompile(`^\d+ (?:\*|[*0]/([1-5]?\d)) \* \* \* \*$`)
-)
-
-// stepOf returns the number after the slash in a field of a schedule, or 1 if there is none.
-func stepOf(digits string) time.Duration {
-	n, _ := strconv.Atoi(digits) // "" gives 0
-	return time.Duration(max(n, 1))
 }

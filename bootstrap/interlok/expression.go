@@ -9,7 +9,6 @@ import (
 
 // Bloblang for the values that Interlok's expressions can name besides metadata.
 const (
-	payloadText = "content().string()"
 	payloadSize = "content().length().string()"
 	uniqueID    = "@understudy_uuid"
 )

@@ -12,6 +12,7 @@ const keepingConsumer = "non-deleting-fs-consumer"
 func fsConsumer(s *scope, e, connection *element) consumer {
 	s.release(connection)
 	directory, filter := consumeSource(e, "base-directory-url", "filter-expression")
+	checkFolder(s, directory, directory.ownRef())
 	config := fields("directory", s.path(directory)).setIf(e.boolean("create-dirs", false), "create", true)
 	selectFiles(e, filter, config)
 	e.ignore("log-all-exceptions")
@@ -139,16 +140,34 @@ func fsProducer(s *scope, e, connection *element, final bool) producer {
 
 // fsDirectory splits a destination into its constant folder, and Bloblang for the path below that, if there is one.
 func fsDirectory(s *scope, t target) (directory, below string) {
+	checkFolder(s, t.at, t.text)
 	if len(t.keys) == 0 && t.expression(s) == quote(t.text) {
 		return s.path(t.at), ""
 	}
 	if end := strings.LastIndex(t.text[:max(strings.Index(t.text, "%message{"), 0)], "/"); end > 0 {
 		if _, local := spec.LocalPath(s.resolve(t.text[:end+1])); local {
-			return s.pathOf(t.at, t.text[:end]), expression(s, t.at, strings.TrimSuffix(t.text[end+1:], "/"))
+			return s.pathOf(t.at, t.text[:end]), "(" + expression(s, t.at, strings.TrimSuffix(t.text[end+1:], "/")) + ")" + urlToPath
 		}
 	}
 	t.at.differs("the folder in the metadata must be below the working directory, as in file://localhost/./out; any other fails the message")
-	return ".", "(" + t.expression(s) + `).re_replace_all("^file:(//(localhost)?)?/\\./", "").trim_suffix("/")`
+	return ".", "(" + t.expression(s) + ")" + urlToPath + `.re_replace_all("^(file:((//(localhost)?)?/\\./)?|\\./)", "").trim_suffix("/")`
+}
+
+// urlToPath is the Bloblang methods that decode the path of a file URL. As in Interlok, a backslash separates folders.
+const urlToPath = `.replace_all_many(["\\", "/", "+", "%2B"]).unescape_url_query()`
+
+// unrooted matches a path that has no scheme or drive, and begins with a name.
+var unrooted = regexp.MustCompile(`^\w[^:]*$`)
+
+// checkFolder reports the URL of a folder that Interlok takes for another one.
+func checkFolder(s *scope, e *element, text string) {
+	text = strings.TrimSpace(s.resolve(text))
+	if unrooted.MatchString(text) {
+		e.differs("this folder is below the working directory; Interlok takes it for /%s", text)
+	}
+	if strings.ContainsAny(text, `+?#\`) {
+		e.differs("the folder is taken as it is written; Interlok reads + as a space and a backslash as a slash, and ends the path at ? or #")
+	}
 }
 
 // idWithText matches the expression of a name that is the message's id, with plain text around it.

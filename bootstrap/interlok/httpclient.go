@@ -147,6 +147,8 @@ func call(s *scope, e *element, config *object) []step {
 	if !s.mentions("content-type") { // the workflow's own metadata of that name must stay
 		config.set("extract_headers", fields("include_patterns", []string{"^content-type$"}))
 		lines = append(lines, "meta "+charsetKey+" = "+charsetIn(`@"content-type"`)+".catch(@"+charsetKey+" | deleted())", `meta "content-type" = deleted()`)
+	} else {
+		e.differs("the charset of the response is not read, because the workflow has the name content-type; write that as Content-Type")
 	}
 	s.keeps, s.charsetVaries = true, true
 	return needingID([]step{{kind: "http", config: config}, mapping(lines...)})

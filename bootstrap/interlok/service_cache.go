@@ -109,7 +109,7 @@ func setInCache(s *scope, e *element) []step {
 	case "byte-payload-cache-value-translator":
 	case "string-payload-cache-translator":
 		translator.ignore("char-encoding") // it applies when a value is read
-		config.set("charset", "utf-8")
+		config.setIf(s.charsetVaries, "value", interpolate(contentText(s))).set("charset", "utf-8")
 	case "metadata-cache-value-translator":
 		translator.differs("a message without this metadata fails")
 		config.set("value", interpolate(storedValue(s, translator.required("metadata-key"))))
@@ -134,6 +134,9 @@ func readFromCache(s *scope, e *element) []step {
 		translator.only("char-encoding", "", "UTF-8", "ISO-8859-1")
 		name := translator.text("char-encoding", "")
 		if name == "" {
+			if s.charsetVaries {
+				steps = append(steps, mapping("root = "+asContent(s, "content()")))
+			}
 			break
 		}
 		if s.consumer.kind() != jettyConsumer || !strings.EqualFold(name, "UTF-8") && !onlyResponseFollows(s, e) {

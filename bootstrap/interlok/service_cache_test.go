@@ -31,7 +31,7 @@ func TestCaches(t *testing.T) {
 	}
 	ehcache, add, get := own("default-ehcache", ""), call(addToCache, shared+text), call(getFromCache, shared+text)
 	for services, want := range map[string][]string{
-		add: {"name: map operation: set key: ${! @k.not_null() } charset: utf-8 idle: 1m max-entries: 1024", "empty after a takeover", "1 of 1"},
+		add: {"name: map operation: set key: ${! @k.not_null() } value:", "string() } charset: utf-8 idle: 1m max-entries: 1024", "empty after a takeover", "1 of 1"},
 		call(addToCache, own("default-ehcache", ttl)+text):                                    {"name: ADAPTER_DEFAULT_CACHE", "ttl: 2s", "not max-entries", "1 of 1"},
 		call(addToCache, own("default-ehcache", ttl)+text) + call(getFromCache, ehcache+text): {"other settings", "0 of 1"},
 		call(addToCache, own("default-ehcache", "<cache-name>defined</cache-name>")+text):     {"ehcache.xml defines", "0 of 1"},

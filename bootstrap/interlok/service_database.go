@@ -42,7 +42,11 @@ func queryDatabase(s *scope, e *element) []step {
 	translator.only("column-name-style", "NoStyle", "LowerCase", "UpperCase")
 	e.differs("dates, times, floats, booleans and binary values have the forms of the connector sql, not those of the JDBC driver; " +
 		"a time without a zone is taken for UTC")
-	return translate(translator, query, map[string]string{"LowerCase": "lower", "UpperCase": "upper"}[translator.text("column-name-style", "")])
+	steps := translate(translator, query, map[string]string{"LowerCase": "lower", "UpperCase": "upper"}[translator.text("column-name-style", "")])
+	if translator.kind() == "jdbc-first-row-metadata-translator" {
+		return steps
+	}
+	return append(steps, mappingOf(nowUTF8(s)...)...)
 }
 
 // The result translators get the steps of the query, and the case of the columns' names: lower, upper, or "" to keep it.
@@ -83,7 +87,7 @@ var sqlToken = regexp.MustCompile(`'(?:[^']|'')*'|"[^"]*"|` + "`[^`]*`" + `|--.*
 
 // sqlStatement returns the options for a statement. A string that consists of one %message{} becomes a parameter, so that no value is read as SQL.
 func sqlStatement(s *scope, e, statement *element) *object {
-	config, parameters := sqlConnection(s, e.required("connection")), statementParameters(e)
+	config, parameters := sqlConnection(s, e.required("connection")), statementParameters(s, e)
 	if limit := e.duration("statement-timeout", 0); limit > 0 {
 		config.set("timeout", limit)
 	} else {
@@ -120,7 +124,7 @@ func sqlStatement(s *scope, e, statement *element) *object {
 }
 
 // statementParameters returns Bloblang for each parameter of a service.
-func statementParameters(e *element) (values []string) {
+func statementParameters(s *scope, e *element) (values []string) {
 	choose(e.child("parameter-applicator"), "parameter applicator", map[string]bool{"sequential-parameter-applicator": true})
 	for _, parameter := range e.take(func(c *element) bool { return strings.HasSuffix(c.name, "statement-parameter") }) {
 		const timestamp = "jdbc-timestamp-statement-parameter"
@@ -137,7 +141,7 @@ func statementParameters(e *element) (values []string) {
 		parameter.only("convert-null", "false")
 		value := "null"
 		if found {
-			value = parameterValue(e, parameter)
+			value = parameterValue(s, e, parameter)
 		}
 		if conversion != "" { // a missing value is NULL
 			value = "[" + value + "].map_each(value -> if value != null { value" + conversion + " }).index(0)"
@@ -148,7 +152,7 @@ func statementParameters(e *element) (values []string) {
 }
 
 // parameterValue returns Bloblang for the text of a parameter of the service e, which is null if it is missing.
-func parameterValue(e, parameter *element) string {
+func parameterValue(s *scope, e, parameter *element) string {
 	source := parameter.child("query-string")
 	switch kind := parameter.required("query-type").ownText(); kind {
 	case "metadata":
@@ -157,7 +161,7 @@ func parameterValue(e, parameter *element) string {
 		return quote(source.ownRef())
 	case "payload", "id":
 		source.close()
-		return map[string]string{"payload": payloadText, "id": uniqueID}[kind]
+		return map[string]string{"payload": contentText(s), "id": uniqueID}[kind]
 	case "xpath":
 		names := xpathNamespaces(e)
 		if e.kind() == "jdbc-data-capture-service" {

@@ -95,7 +95,7 @@ func reportException(s *scope, e *element) []step {
 		return nil
 	} else if !asJSON {
 		serializer.ignore("include-stack-trace")
-		return mappingOf(dataOutput(serializer.child("target"), thrownReason))
+		return mappingOf(dataOutput(s, serializer.child("target"), thrownReason))
 	}
 	lines := []string{`let step = metadata("error-step").or("").split("/").index(-1)`, "root.exceptionLocation = match $step {"}
 	for _, location := range s.flow.locations {
@@ -105,5 +105,5 @@ func reportException(s *scope, e *element) []step {
 	if serializer.kind() == "exception-as-json-with-stacktrace" {
 		lines = append(lines, "root.stacktrace = []")
 	}
-	return mappingOf(lines...)
+	return mappingOf(append(lines, nowUTF8(s)...)...)
 }

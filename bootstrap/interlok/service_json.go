@@ -23,7 +23,7 @@ func jsonServices() map[string]service {
 		"csv-to-xml-transform":           csvToXML,
 		"streaming-csv-to-xml-transform": csvToXML,
 		"yaml-to-json": func(s *scope, e *element) []step {
-			return mappingOf(dataOutput(e.child("target"), dataInput(s, e.child("source"))+".yaml_to_json()"))
+			return mappingOf(dataOutput(s, e.child("target"), inUTF8(s, dataInput(s, e.child("source")))+".yaml_to_json()"))
 		},
 	}
 }
@@ -42,8 +42,8 @@ func nullConversion(e *element) string {
 
 func jsonPathExecutions(s *scope, e *element) []step {
 	var parts [][]string
-	document, unwrap := dataInput(s, e.child("source")), e.boolean("unwrap-json", false)
-	separable := document == "content()" // each execution can read the document anew
+	document, unwrap := inUTF8(s, dataInput(s, e.child("source"))), e.boolean("unwrap-json", false)
+	separable := document == inUTF8(s, "content()") // each execution can read the document anew
 	if !separable {
 		parts, document = [][]string{{"let document = " + document}}, "$document"
 	}
@@ -63,10 +63,11 @@ func jsonPathExecutions(s *scope, e *element) []step {
 		if unwrap {
 			value += `.re_replace_all("(?s)^\\[(.*)\\]$", "$1")`
 		}
+		store := dataOutput(s, target, value)
 		if optional {
-			value = "if $value != null { " + value + " }"
+			store = "if $value != null {\n  " + strings.ReplaceAll(store, "\n", "\n  ") + "\n}"
 		}
-		parts = append(parts, append(lines, dataOutput(target, value)))
+		parts = append(parts, append(lines, store))
 	}
 	if separable {
 		return inParts(s, parts)
@@ -91,9 +92,9 @@ func arrayItems(document string) string {
 	return "(if " + document + `.re_match("^\\s*\\{") { throw("the content is a JSON object, not an array") } else { ` + document + ".json_items() })"
 }
 
-// jsonToMetadata, like Interlok, adds nothing if the content is not a JSON object.
-func jsonToMetadata(_ *scope, e *element) []step {
-	values := "content().json_fields().catch({})"
+// jsonToMetadata, like Interlok, adds nothing if the content is not a JSON object. One that is too large fails.
+func jsonToMetadata(s *scope, e *element) []step {
+	values := inUTF8(s, "content()") + `.json_fields().catch(reason -> if reason.contains("memory.max") { throw(reason) } else { {} })`
 	if conversion := nullConversion(e); conversion != "" {
 		values += ".map_each(field -> field.value" + conversion + ")"
 	}
@@ -113,7 +114,7 @@ func metadataToJSON(s *scope, e *element) []step {
 	if e.boolean("add-trailing-newline", false) {
 		value += `.format_json(no_indent: true, escape_html: false).string() + "\n"`
 	}
-	return mappingOf("root = " + value)
+	return mappingOf(append([]string{"root = " + value}, nowUTF8(s)...)...)
 }
 
 func transformJSON(s *scope, e *element) []step {
@@ -134,14 +135,14 @@ func transformJSON(s *scope, e *element) []step {
 		spec.gap("%v", err)
 	}
 	steps := []step{{kind: "jolt", config: config.setIf(variables != "{}", "variables", []any{variables})}}
-	source, target := dataInput(s, e.child("source-json")), dataOutput(e.child("target-json"), "@subflow_results.index(0).content.string()")
-	if source != "content()" {
+	source, target := dataInput(s, e.child("source-json")), dataOutput(s, e.child("target-json"), "@subflow_results.index(0).content.string()")
+	if source == "content()" && strings.HasPrefix(target, "root") {
+		return onUTF8(s, steps, !e.child("target-json").has("content-encoding"))
+	}
+	if source = inUTF8(s, source); source != "content()" {
 		steps = append(mappingOf("root = "+source), steps...)
 	}
-	if source != "content()" || !strings.HasPrefix(target, "root") {
-		return []step{{kind: "subflow", config: fields("processors", steps, "join_mapping", target)}}
-	}
-	return steps
+	return []step{{kind: "subflow", config: fields("processors", steps, "join_mapping", target)}}
 }
 
 // csvDialect returns the separator and the line ending of a component.
@@ -178,34 +179,34 @@ func csvToXML(s *scope, e *element) []step {
 	}
 	e.differs("the XML is not indented, a row with too few cells fails the message, and a column with an empty or repeated name gets another")
 	strip := strconv.FormatBool(e.boolean("strip-illegal-xml-chars", true))
-	return append(readCSV(e), mapping(`root = content().json_rows_to_xml(root: "csv-xml", row: "record", strip: `+strip+")"))
+	return onUTF8(s, append(readCSV(e), mapping(`root = content().json_rows_to_xml(root: "csv-xml", row: "record", strip: `+strip+")")), false)
 }
 
-func csvToJSON(_ *scope, e *element) []step {
+func csvToJSON(s *scope, e *element) []step {
 	e.only("style", "JSON_ARRAY", "JSON_LINES")
 	e.differs("the JSON is not indented, and a second column of the same name becomes name_2")
 	steps := append(mappingOf(`root = if content().length() == 0 { throw("the content is empty, and so has no CSV header") }`), readCSV(e)...)
 	if e.text("style", "") == "JSON_LINES" {
 		steps = append(steps, mappingOf(`root = content().json_items().map_each(row -> row + "\n").join()`)...)
 	}
-	return steps
+	return onUTF8(s, steps, true)
 }
 
 func jsonToCSV(s *scope, e *element) []step {
 	separator, lineEnding := csvDialect(e)
 	e.only("json-style", "JSON_ARRAY", "JSON_OBJECT", "JSON_LINES")
-	rows, header := "content().json_items()", "true"
+	rows, header := inUTF8(s, "content()")+".json_items()", "true"
 	switch e.text("json-style", "") {
 	case "", "JSON_ARRAY":
-		rows = arrayItems("content()")
+		rows = arrayItems(inUTF8(s, "content()"))
 	case "JSON_LINES":
-		rows = `content().string().split("\n").filter(line -> line.trim() != "")`
+		rows = contentText(s) + `.split("\n").filter(line -> line.trim() != "")`
 	}
 	if !e.boolean("include-header", true) {
 		header = "false"
 	}
 	const write = "$rows.map_each(row -> row.json_fields()).format_csv("
-	options := "header: " + header + ", separator: " + quote(separator) + ", line_ending: " + quote(lineEnding) + ")"
+	options := "header: " + header + ", separator: " + quote(separator) + ", line_ending: " + quote(lineEnding) + asContent(s, ")")
 	if e.kind() == "json-to-fixed-csv-service" {
 		e.differs(`null is an empty cell; Interlok writes "null"`)
 		columns := expression(s, e, e.required("csv-header").ownRef()) + `.trim().trim_suffix(",").split(",")`

@@ -32,8 +32,8 @@ func payloadServices() map[string]service {
 			key := e.required("key").ownText()
 			decode := base64Style(e, "encoding", "None").decode
 			lines := []string{"root = " + withDeferred(s, e, key, metadataValue(key)+".not_null()") + decode}
-			if decode == "" && s.charsetVaries { // Interlok writes UTF-8 too, but keeps the name of the former charset
-				lines = append(lines, "meta "+charsetKey+" = if @"+charsetKey+` != null { "UTF-8" }`)
+			if decode == "" { // Interlok writes UTF-8 too, but keeps the name of the former charset
+				lines = append(lines, nowUTF8(s)...)
 			}
 			return mappingOf(lines...)
 		},
@@ -123,8 +123,8 @@ func constantInput(e *element) string {
 	return text
 }
 
-// dataOutput returns the line of a mapping that stores a value in a data output parameter, which is the content if it is absent.
-func dataOutput(e *element, value string) string {
+// dataOutput returns the lines of a mapping that store a value in a data output parameter, which is the content if it is absent.
+func dataOutput(s *scope, e *element, value string) string {
 	if e.kind() == "metadata-data-output-parameter" {
 		return setMetadata(e, e.text("metadata-key", "destinationKey"), value)
 	}
@@ -132,5 +132,8 @@ func dataOutput(e *element, value string) string {
 		e.unsupported("this output parameter is not supported")
 	}
 	e.only("content-encoding", "UTF-8")
-	return "root = " + value
+	if e.has("content-encoding") {
+		return strings.Join(append([]string{"root = " + value}, nowUTF8(s)...), "\n")
+	}
+	return "root = " + asContent(s, value)
 }

@@ -15,7 +15,7 @@ func scriptServices() map[string]service {
 	return map[string]service{
 		"expression-service": calculateParameters,
 		"freeform-expression-service": func(s *scope, e *element) []step {
-			return storeResult(e, calculation(s, e, e.required("algorithm").ownText(), nil))
+			return storeResult(s, e, calculation(s, e, e.required("algorithm").ownText(), nil))
 		},
 	}
 }
@@ -40,12 +40,12 @@ func calculateParameters(s *scope, e *element) []step {
 	if !asIs {
 		algorithm = "round(" + algorithm + ")"
 	}
-	return storeResult(e, calculation(s, e, algorithm, operands))
+	return storeResult(s, e, calculation(s, e, algorithm, operands))
 }
 
-func storeResult(e *element, value string) []step {
+func storeResult(s *scope, e *element, value string) []step {
 	if result := e.child("result"); result != nil {
-		return mappingOf(dataOutput(result, value+".string()"))
+		return mappingOf(dataOutput(s, result, value+".string()"))
 	}
 	return mappingOf("meta expressionResult = " + value + ".string()")
 }

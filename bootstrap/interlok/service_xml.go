@@ -107,7 +107,7 @@ func xpathExecutions(s *scope, e *element) []step {
 	for _, execution := range e.each("xpath-execution") {
 		source := execution.required("source")
 		path := names.check(source, constantInput(source), true)
-		lines = append(lines, dataOutput(execution.required("target"), "$document.xpath_xml("+path+", $namespaces).join()"))
+		lines = append(lines, dataOutput(s, execution.required("target"), "$document.xpath_xml("+path+", $namespaces).join()"))
 	}
 	return mappingOf(lines...)
 }

@@ -94,7 +94,7 @@ func TestAllGapsAreListed(t *testing.T) {
 	expectAll(t, err.Error(), "adapter.xml:2: adapter: the option <colour>", "adapter.xml:5: fs-consumer: the attribute reference", `xml:6: create-dirs: "yes"`,
 		"xml:7: fs-consumer: <base-directory-url> is set twice", "xml:8: poll-interval: 1 WEEKS", "xml:8: fixed-interval-poller: the element has text",
 		"xml:9: pigeon-producer: this producer is not supported", "not loft")
-	expectAll(t, imported(t, file, nil).Report(), "adapter: not translated", "workflow c/bad: not translated", "workflow c/good: translated 1 of 2")
+	expectAll(t, imported(t, file, nil).Report(), "adapter: not translated", "workflow c/bad: not translated", "workflow c/good: translated with differences", "1 of 2")
 }
 
 // An unknown option is reported wherever it stands, except below the elements that have no effect on messages.

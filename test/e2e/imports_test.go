@@ -264,7 +264,7 @@ var importRules = []importRule{
 			"bootstrap/interlok/...", "bootstrap/adapter/spec", "internal/textfile",
 			// Their compilers find the patterns, paths and scripts that are gaps.
 			"bootstrap/components/datepattern", "bootstrap/components/formula", "bootstrap/components/javascript", "bootstrap/components/jolt",
-			"bootstrap/components/jsontree", "bootstrap/components/xml/xpath",
+			"bootstrap/components/cron", "bootstrap/components/jsontree", "bootstrap/components/xml/xpath",
 		},
 		third: []string{"gopkg.in/yaml.v3"},
 		why:   "the translation of adapter.xml produces text, and builds no component",

@@ -13,24 +13,18 @@ import (
 // FromDeclared returns content as UTF-8. name is the encoding that its sender has declared, or "". Unlike a Decoder, it does not look at
 // a byte order mark or an XML declaration, so that ToDeclared restores the same bytes.
 func FromDeclared(content []byte, name string) ([]byte, error) {
-	if needsNoConversion(content, name) {
-		return content, nil
-	}
-	from, err := declared(name)
-	if err != nil {
-		return nil, err
+	from, err := declared(name, content)
+	if from == nil {
+		return content, err
 	}
 	return convert(from, name, content)
 }
 
 // ToDeclared is the reverse of FromDeclared. It fails if the encoding lacks a character.
 func ToDeclared(text []byte, name string) ([]byte, error) {
-	if needsNoConversion(text, name) {
-		return text, nil
-	}
-	to, err := declared(name)
-	if err != nil {
-		return nil, err
+	to, err := declared(name, text)
+	if to == nil {
+		return text, err
 	}
 	content, err := to.NewEncoder().Bytes(text)
 	if err != nil {
@@ -39,17 +33,20 @@ func ToDeclared(text []byte, name string) ([]byte, error) {
 	return content, nil
 }
 
-// declared finds an encoding by its name in a Content-Type, where ISO-8859-1 is not windows-1252.
-func declared(name string) (encoding.Encoding, error) {
+// declared finds an encoding by its name in a Content-Type, where ISO-8859-1 is not windows-1252. It returns nil if the text needs no
+// conversion: for UTF-8, and for ASCII under a name that is not known, such as binary.
+func declared(name string, text []byte) (encoding.Encoding, error) {
+	lower := strings.ToLower(name)
+	if lower == "" || lower == "utf-8" || lower == "utf8" {
+		return nil, nil
+	}
 	if found, err := ianaindex.IANA.Encoding(name); err == nil && found != nil {
 		return found, nil
 	}
-	return lookUp(name)
-}
-
-// needsNoConversion is true for UTF-8, and for ASCII in an encoding that has one byte for each of its characters.
-func needsNoConversion(content []byte, name string) bool {
-	name = strings.ToLower(name)
-	return name == "" || name == "utf-8" || name == "utf8" || !strings.HasPrefix(name, "utf-") && !strings.HasPrefix(name, "iso-2022") &&
-		!bytes.ContainsFunc(content, func(r rune) bool { return r >= utf8.RuneSelf })
+	found, err := lookUp(name)
+	if err != nil && (strings.HasPrefix(lower, "utf") || strings.HasPrefix(lower, "iso-2022") ||
+		bytes.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf })) {
+		return nil, err
+	}
+	return found, nil
 }

@@ -11,6 +11,8 @@ import (
 	"io"
 	"slices"
 	"unicode/utf8"
+
+	"github.com/understudy-ha/understudy/bootstrap/budget"
 )
 
 // maxDepth is the deepest nesting that is read.
@@ -93,6 +95,18 @@ func Map(value any, convert func(scalar any) any) any {
 	return convert(value)
 }
 
+// Memory estimates the bytes that a tree needs besides its texts. Many small objects need fifty times as much as their JSON.
+type Memory int64
+
+// Add counts a value, and returns a *budget.LimitError if the tree needs more than four times the limit for a result.
+func (m *Memory) Add(isObject bool) error {
+	const valueBytes, objectBytes, factor = 40, 340, 4
+	if *m += valueBytes; isObject {
+		*m += objectBytes
+	}
+	return budget.CheckSize(int64(*m) / factor)
+}
+
 // Parse reads one JSON document. Of a key that occurs twice, the last value is used.
 func Parse(text []byte) (any, error) {
 	text = bytes.TrimPrefix(text, []byte("\ufeff"))
@@ -104,8 +118,10 @@ func Parse(text []byte) (any, error) {
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
-	value, err := parseValue(decoder, 0)
-	if err != nil {
+	value, err := parseValue(decoder, new(Memory), 0)
+	if limit := (*budget.LimitError)(nil); errors.As(err, &limit) {
+		return nil, err
+	} else if err != nil {
 		return nil, fmt.Errorf("invalid JSON at byte %d: %w", decoder.InputOffset(), err)
 	}
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
@@ -133,9 +149,12 @@ func hasLoneSurrogate(text []byte) bool {
 	return false
 }
 
-func parseValue(decoder *json.Decoder, depth int) (any, error) {
+func parseValue(decoder *json.Decoder, memory *Memory, depth int) (any, error) {
 	token, err := decoder.Token()
 	delimiter, nests := token.(json.Delim)
+	if err == nil {
+		err = memory.Add(delimiter == '{')
+	}
 	switch {
 	case errors.Is(err, io.EOF):
 		return nil, io.ErrUnexpectedEOF
@@ -152,7 +171,7 @@ func parseValue(decoder *json.Decoder, depth int) (any, error) {
 				return nil, err
 			}
 		}
-		value, err := parseValue(decoder, depth+1)
+		value, err := parseValue(decoder, memory, depth+1)
 		if err != nil {
 			return nil, err
 		}

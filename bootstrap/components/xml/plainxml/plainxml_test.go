@@ -40,7 +40,7 @@ func TestToJSON(t *testing.T) {
 		`<j><a content="x"/><b content="x"></b></j>`:                                            `{"a":{"content":"x"},"b":"x"}`,
 		`<j>text</j>`:               "!one element <j>",
 		`<j><a></j>`:                "!unexpected </j>",
-		`<j><a>&nbsp;</a></j>`:      "!invalid XML",
+		`<j><a>&nbsp;</a></j>`:      "!cannot read the XML",
 		strings.Repeat("<j>", 1000): "!nested",
 	})
 }

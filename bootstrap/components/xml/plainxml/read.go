@@ -27,11 +27,11 @@ func ToJSON(text []byte, root string) ([]byte, error) {
 	if !utf8.Valid(text) {
 		return nil, errors.New("the XML is not UTF-8; convert it with the service charset")
 	}
-	r := reader{Decoder: xml.NewDecoder(bytes.NewReader(text)), source: text}
+	r := reader{Decoder: xml.NewDecoder(bytes.NewReader(text)), source: text, memory: new(jsontree.Memory)}
 	r.CharsetReader = func(_ string, input io.Reader) (io.Reader, error) { return input, nil }
 	document := &jsontree.Object{}
 	if _, err := r.children(document, "", 0); err != nil {
-		return nil, fmt.Errorf("invalid XML: %w", err)
+		return nil, fmt.Errorf("cannot read the XML: %w", err)
 	}
 	value, _ := document.Get(root)
 	if _, is := value.(*jsontree.Object); !is || len(document.Keys()) > 1 {
@@ -44,6 +44,7 @@ func ToJSON(text []byte, root string) ([]byte, error) {
 type reader struct {
 	*xml.Decoder
 	source []byte
+	memory *jsontree.Memory
 }
 
 // children reads up to the end of the element parent, or of the document if that is "". selfClosed reports a tag such as <a/>.
@@ -83,6 +84,10 @@ func (r reader) element(into *jsontree.Object, start xml.StartElement, depth int
 		accumulate(object, qualified(a.Name), typed(a.Value))
 	}
 	selfClosed, err := r.children(object, name, depth)
+	if err != nil {
+		return err
+	}
+	isObject := false
 	switch text, hasText := object.Get(textKey); {
 	case len(object.Keys()) == 0:
 		accumulate(into, name, "")
@@ -90,8 +95,9 @@ func (r reader) element(into *jsontree.Object, start xml.StartElement, depth int
 		accumulate(into, name, text)
 	default:
 		accumulate(into, name, object)
+		isObject = true
 	}
-	return err
+	return r.memory.Add(isObject)
 }
 
 func qualified(name xml.Name) string {
