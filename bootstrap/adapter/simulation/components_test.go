@@ -221,6 +221,11 @@ func (p *producer) Produce(ctx context.Context, b ports.Batch) error {
 		}
 		if err := g.Repeat(ctx, err, try); err != nil {
 			p.left = errors.Is(err, ports.ErrNotSent)
+			if _, givenUp := errors.AsType[*flow.GivenUpError](err); givenUp { // a crash may come before the on-error sees it
+				unlock := p.master.world.lock()
+				p.master.world.failed[messageOf(rest.List[0].Name)] = true
+				unlock()
+			}
 			return err
 		}
 	}
