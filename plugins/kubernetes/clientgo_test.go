@@ -72,7 +72,11 @@ func TestClientGo(t *testing.T) {
 	case <-time.After(patience):
 		t.Error("the scheduler goes on without the lease")
 	}
-	if now := *leaseOf(t, admin).Spec.HolderIdentity; now != node.ID {
-		t.Errorf("%q holds the lease in the end", now)
-	}
+	// If its renewal has timed out before it saw the new holder, the scheduler clears the Lease as if it were still its own. The node then takes it again.
+	within(t, "the node holds the lease in the end", func() error {
+		if now := *leaseOf(t, admin).Spec.HolderIdentity; now != node.ID {
+			return fmt.Errorf("%q holds it", now)
+		}
+		return nil
+	})
 }
