@@ -56,6 +56,8 @@ CORES      := ./bootstrap/adapter/flow ./failover/election ./failover/wire ./fai
 # Packages with many generated cases. make race runs the short selection, and make soak all.
 GENERATED  := ./cachesync ./cachesync/store ./failover ./bootstrap/components/csv ./bootstrap/adapter/simulation \
               ./bootstrap/components/files ./bootstrap/components/files/records ./bootstrap/notify
+# Tests among them that call the mirror's store from one goroutine, and take a minute under the race detector. make soak runs them there.
+SEQUENTIAL := TestLargePayload$$|TestDamagedFile$$|TestPowerLossAtAnyOperation$$|CutAtAnyByte$$
 # The elections on servers of others, and what starts those servers.
 ENGINES    := ./internal/testserver ./plugins/lease/... ./plugins/nats ./plugins/etcd ./plugins/kubernetes
 CONCURRENT := $$(go list ./... | grep -v -e /test/e2e $(patsubst .%,-e 'understudy%$$',$(CORES) $(GENERATED)))
@@ -163,7 +165,7 @@ breaking: $(BUF)
 race: export GORACE := atexit_sleep_ms=0
 race: $(TEST_TOOLS) ## the unit tests of all code with goroutines, and the story with real nodes, under the race detector
 	CGO_ENABLED=1 $(call go-test,-race -vet=off -shuffle=on -p=4 -timeout=30m,$(CONCURRENT))
-	CGO_ENABLED=1 $(call go-test,-race -vet=off -short -shuffle=on,$(GENERATED))
+	CGO_ENABLED=1 $(call go-test,-race -vet=off -short -shuffle=on -skip='$(SEQUENTIAL)',$(GENERATED))
 	CGO_ENABLED=1 UNDERSTUDY_E2E_RACE=1 $(call go-test,-count=1 -vet=off -timeout=20m -run='TestStory$$|TestCleanStop|TestPluginKilled|TestStrangers',./test/e2e)
 
 .PHONY: cores
