@@ -80,8 +80,8 @@ func (b *backlog) dropTo(index uint64) {
 	}
 }
 
-// take appends the entries after an index to batch, up to limit bytes but at least one if there is one, and never only some of those that
-// are joined. It returns the bytes taken.
+// take appends the entries after an index to batch, up to limit bytes but at least one if there is one. It never splits joined entries.
+// It returns the bytes taken.
 func (b *backlog) take(batch []ledger.LogEntry, after uint64, limit int) ([]ledger.LogEntry, int) {
 	size := 0
 	for ; after < b.last(); after++ {

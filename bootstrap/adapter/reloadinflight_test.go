@@ -36,26 +36,18 @@ func TestRemovedServiceLeavesOutNoOtherPart(t *testing.T) {
 			stop(t, a)
 		})
 	})
-	stored := entry("m!2.2", cluster.EntryHeld, "first", "bad")
-	stored.Reason = "failed: check: no good"
-	mark := ports.Entry{Entry: cluster.Entry{MessageID: ports.SplitPrefix + "m!2.2", State: cluster.EntryReceived, Payload: []byte("check")}}
-	for name, part := range map[string]ports.Entry{"takeover with a stored part": stored, "takeover with a finished part": mark} {
-		t.Run(name, func(t *testing.T) {
-			scenario(t, func(t *testing.T, w *world) {
-				w.failed = newFailedStore(w)
-				a := w.start(t, workflowText(after), part, entry("m", cluster.EntryReceived, "check", "a|c|d"))
-				time.Sleep(time.Minute)
-				if !w.has(want) {
-					t.Errorf("%q", w.calls())
-				}
-				stop(t, a)
-			})
-		})
-	}
+	t.Run("takeover", func(t *testing.T) { takeOverSplitMessage(t, after, "check", "a|c|d") })
 }
 
 // A part was split off at step 2. The next master has a new service there, whose part with that number is another one.
 func TestInsertedServiceLeavesOutNoOtherPart(t *testing.T) {
+	takeOverSplitMessage(t, "services: [{id: first, do: x}, {id: new, do: x}, {id: check, do: x}]", "first", "a|b|c")
+}
+
+// takeOverSplitMessage starts a master with a message that has passed a step, and whose second part the service check has failed at
+// step 2. All of its content must arrive, with the mark.
+func takeOverSplitMessage(t *testing.T, services, step, content string) {
+	t.Helper()
 	stored := entry("m!2.2", cluster.EntryHeld, "first", "bad")
 	stored.Reason = "failed: check: no good"
 	mark := ports.Entry{Entry: cluster.Entry{MessageID: ports.SplitPrefix + "m!2.2", State: cluster.EntryReceived, Payload: []byte("check")}}
@@ -63,10 +55,9 @@ func TestInsertedServiceLeavesOutNoOtherPart(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(t *testing.T, w *world) {
 				w.failed = newFailedStore(w)
-				text := workflowText("services: [{id: first, do: x}, {id: new, do: x}, {id: check, do: x}]")
-				a := w.start(t, text, part, entry("m", cluster.EntryReceived, "first", "a|b|c"))
+				a := w.start(t, workflowText(services), part, entry("m", cluster.EntryReceived, step, content))
 				time.Sleep(time.Minute)
-				if !w.has("produce files/w/producer a|b|c as m possible-duplicate=true") {
+				if !w.has("produce files/w/producer " + content + " as m possible-duplicate=true") {
 					t.Errorf("%q", w.calls())
 				}
 				stop(t, a)

@@ -24,8 +24,8 @@ type FailedStep struct {
 	OrEarlier bool
 }
 
-// FailedStepOf returns what the entry of a part reveals. parent may be nil. A part begins at the step of its parent, so one that is still
-// there has failed nowhere else.
+// FailedStepOf reads the failed step from the reason of a part's entry. parent may be nil. If the part has finished the same service as
+// its parent, it has not moved since the split, so the reason names exactly the step of the split.
 func FailedStepOf(part, parent *ports.Entry) FailedStep {
 	if f, failed := ParseReason(part.Reason); failed {
 		return FailedStep{ID: f.Step, OrEarlier: parent == nil || parent.Step != part.Step}
@@ -117,8 +117,8 @@ func (s Splits) Clone() Splits {
 	return clone
 }
 
-// inheritSplits takes over the parts that earlier attempts have split off. If the number of their step belongs to another step now, their
-// numbers mean other parts there, and nothing is left out. That step splits off no part either: its id may be that of an old one.
+// inheritSplits takes over the parts that earlier attempts have split off. If another step now has the recorded step number, the recorded
+// part numbers do not apply to it, and no part is left out. That step splits off no part either: the new part could get an old part's id.
 func (m *Message) inheritSplits(splits Splits) {
 	if m.splitOff = splits; len(splits) > 0 {
 		m.expose(Deduplicated)
