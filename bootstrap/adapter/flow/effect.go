@@ -206,15 +206,3 @@ func (m *Message) count(fate Fate, parts int) {
 	}
 	m.emit(Count{Fate: fate, Parts: parts})
 }
-
-// resize counts the difference between the parts that the message had and those that a service has made.
-func (m *Message) resize(parts int, s *Service) {
-	switch {
-	case parts > m.parts:
-		m.count(PartAdded, parts-m.parts)
-	case s.Merges && parts > 0:
-		m.count(PartMerged, m.parts-parts)
-	default:
-		m.count(PartFiltered, m.parts-parts)
-	}
-}

@@ -2,7 +2,6 @@ package flow
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
@@ -35,8 +34,6 @@ type failures struct {
 // attempts take about a minute.
 const attemptsBeforeStore = 10
 
-var errOriginalLost = errors.New("it wants the message as it was received, which was not kept")
-
 // noteFailure counts a message once, however often it fails.
 func (m *Message) noteFailure(f *Failure) {
 	m.note(NoteError, f)
@@ -49,11 +46,12 @@ func (m *Message) noteFailure(f *Failure) {
 // fail gives the undelivered rest of a message to its on-errors.
 func (m *Message) fail(f *Failure) {
 	m.noteFailure(f)
+	d := diversion{Message: m, failure: f, taken: m.finish, untaken: func(err error) { m.unhandled(f, err) }}
 	if m.keepsItsPlace(f) {
-		m.offerUntilTaken(f, m.finish, 0)
+		d.untilTaken(0)
 		return
 	}
-	m.divert(f, m.finish, func(err error) { m.unhandled(f, err) })
+	d.once()
 }
 
 // keepsItsPlace reports whether a failed message waits for an on-error, as a split-off part does. That is so if it cannot split off parts,
@@ -62,71 +60,6 @@ func (m *Message) keepsItsPlace(f *Failure) bool {
 	return m.policy.Errors.Whole && m.policy.Errors.HasStore && m.tracksParts() && m.isPatient() &&
 		f.Step == m.policy.Producer && !f.Rewind && !m.isWhole()
 }
-
-// offerUntilTaken is divert, repeated until an on-error or the store takes the message.
-func (m *Message) offerUntilTaken(f *Failure, taken func(Outcome), try int) {
-	m.divert(f, taken, func(err error) {
-		m.await(Pause{Kind: BeforeOffer, Err: err, Try: try}, func(Event) { m.offerUntilTaken(f, taken, try+1) })
-	})
-}
-
-// divert offers the message to the nearest on-error, and to the next one if that fails. taken is called if a producer has the message,
-// untaken with the failures of all on-errors if none has. If the store takes the message, it ends there.
-func (m *Message) divert(f *Failure, taken func(Outcome), untaken func(error)) {
-	handlers := m.handlers(f)
-	var offer func(i int, all error)
-	offer = func(i int, all error) {
-		if i == len(handlers) {
-			untaken(all)
-			return
-		}
-		h := handlers[i]
-		m.discardResponse()
-		if m.senderError = nil; m.policy.Source.Sender == SenderWantsResult && !h.Answers {
-			m.senderError = f
-		}
-		next := func(err error) {
-			all := fmt.Errorf("%w; and on-error failed: %s: %w", all, h.Path, err)
-			m.note(NoteError, all)
-			m.emit(Note{Kind: NoteOnErrorFailed, Text: h.Path, Err: err})
-			offer(i+1, all)
-		}
-		if h == StoreHandler {
-			m.store(f, next)
-			return
-		}
-		if h.Original && m.originalLost {
-			next(errOriginalLost)
-			return
-		}
-		m.produce(&target{step: h.ID, onError: h, handler: i, cause: f, refused: func(f *Failure) { next(f) }, taken: func() {
-			m.emit(Note{Kind: NoteOnError, Step: f.Step, Err: f.Err, Text: h.Path})
-			m.count(PartOnError, m.parts)
-			taken(Outcome{Kind: OnError, Err: f})
-		}})
-	}
-	if f.Rewind {
-		m.rewind(func() { offer(0, f) })
-		return
-	}
-	offer(0, f)
-}
-
-// handlers returns the on-errors for a failure. The store comes last, so that no message is lost because the receiver of failed messages
-// is down. There are none if the sender gets the failure and sends the message again, or if only the source has the content.
-func (m *Message) handlers(f *Failure) []Handler {
-	p := &m.policy.Errors
-	n := len(p.Handlers)
-	switch {
-	case m.byReference, m.policy.Endless() && m.isWaitedFor() && !ports.IsContent(f.Err):
-		return nil
-	case p.HasStore && (n > 0 && p.Handlers[n-1] != StoreHandler || n == 0 && m.isFromStore()):
-		return append(slices.Clone(p.Handlers), StoreHandler)
-	}
-	return p.Handlers
-}
-
-func (m *Message) isFromStore() bool { return m.order != nil && m.order.Stored }
 
 // unhandled continues with a failed message that no on-error has taken. An owned message is tried again. If a service keeps failing it, it
 // is stored, so that other messages can continue. One that has reached the producer is sound, and keeps waiting for the receiver.
@@ -171,10 +104,7 @@ func (m *Message) store(f *Failure, untaken func(error)) {
 	if m.order != nil {
 		failed.Attempts += m.order.Attempts
 	}
-	// A receiver knows parts by their numbers, and a service with an effect may fail other parts next time. So such a retry skips the services.
-	keepsKeys := !m.policy.AllNodes && m.multipart && m.exposure == MaybeSent && m.next == len(m.policy.Services) &&
-		slices.ContainsFunc(m.policy.Services, func(s Service) bool { return !s.Pure })
-	m.await(Store{Failed: failed, AfterServices: keepsKeys}, func(e Event) {
+	m.await(Store{Failed: failed, AfterServices: m.mustKeepParts()}, func(e Event) {
 		switch {
 		case e.Result == OK:
 		case m.isFromStore():
@@ -187,12 +117,19 @@ func (m *Message) store(f *Failure, untaken func(error)) {
 	})
 }
 
+// mustKeepParts reports whether a retry from the store has to skip the services. A receiver knows parts by their numbers, and a service with
+// an effect may make or fail other parts next time.
+func (m *Message) mustKeepParts() bool {
+	return !m.policy.AllNodes && m.multipart && m.exposure == MaybeSent && m.next == len(m.policy.Services) &&
+		slices.ContainsFunc(m.policy.Services, func(s Service) bool { return !s.Pure })
+}
+
 // holdFailed ends a message that the store has.
 func (m *Message) holdFailed(f *Failure, reason FailedReason) {
 	m.await(HoldFailed{Reason: reason.String()}, func(e Event) {
 		m.emit(Note{Kind: NoteStored, Step: f.Step, Err: f.Err, Attempts: reason.Attempts})
 		m.count(PartStored, m.parts)
-		if !m.policy.Source.Shared {
+		if !m.source.Shared {
 			m.emit(Rest{Status: InStore, Record: m.record(cluster.EntryHeld, reason.String()), StoreOnly: e.Result != OK})
 		}
 		m.become(stageEnded)

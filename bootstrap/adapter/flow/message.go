@@ -3,6 +3,9 @@
 //
 // It is a pure state machine without I/O, clock, randomness or goroutines, and it never sees a payload. [Message.Step] takes the result
 // of the last request and returns effects and the next request. Package worker carries them out.
+//
+// A Message has the state that lasts. Each phase of the work is a type with the state that ends with it: admission, serving, sending,
+// diversion, separation and departure.
 package flow
 
 import "fmt"
@@ -18,13 +21,14 @@ type Message struct {
 	parts int
 	origin
 	position
-	sending
+	cursor
 	failures
 	machine
 }
 
 // origin is where a message comes from, and who waits for its end.
 type origin struct {
+	source *Source
 	// open says that a delivery has not been settled yet.
 	open bool
 	// owned says that no source will deliver the message again, so the engine has to finish it.
@@ -40,17 +44,15 @@ type origin struct {
 	separation *separation
 }
 
-// machine connects one call of Step with the next.
-type machine struct {
-	facts   Facts
-	effects []Effect
-	request Request
-	// then continues with the result of the request. If interruptible is set, it is not called for Halted and DropOrdered.
-	then          func(Event)
-	interruptible bool
-	// spans are those that have begun and not ended.
-	spans Span
+// isWaitedFor reports whether a sender waits for the result of the message, and will send it again if it fails.
+func (o *origin) isWaitedFor() bool {
+	return o.open && o.source.Waits() && !o.source.Transient
 }
+
+// isPatient reports whether neither a sender nor an operator waits for the result of the message.
+func (o *origin) isPatient() bool { return o.order == nil && !o.isWaitedFor() }
+
+func (o *origin) isFromStore() bool { return o.order != nil && o.order.Stored }
 
 // ID returns the id of the message.
 func (m *Message) ID() string { return m.id }
@@ -82,33 +84,6 @@ func (m *Message) Step(e Event) ([]Effect, Request) {
 func (m *Message) startWith(first func()) *Message {
 	m.awaitAny(start{}, func(Event) { first() })
 	return m
-}
-
-// await makes a request. If that is interrupted, the message ends and then is not called.
-func (m *Message) await(r Request, then func(Event)) {
-	m.request, m.then, m.interruptible = r, then, true
-}
-
-// awaitAny is await for a continuation that handles interruptions itself.
-func (m *Message) awaitAny(r Request, then func(Event)) {
-	m.request, m.then, m.interruptible = r, then, false
-}
-
-func (m *Message) emit(e Effect) { m.effects = append(m.effects, e) }
-
-func (m *Message) note(kind NoteKind, err error) { m.emit(Note{Kind: kind, Err: err}) }
-
-func (m *Message) begin(b Begin) {
-	m.spans |= b.Span
-	m.emit(b)
-}
-
-// close ends a span if it is open.
-func (m *Message) close(c Close) {
-	if m.spans&c.Span != 0 {
-		m.spans &^= c.Span
-		m.emit(c)
-	}
 }
 
 // stage is what the mirror has recorded of a message.

@@ -152,14 +152,6 @@ func (p *Policy) After(step string) (next int, known bool) {
 	return next, next > 0 || step == ""
 }
 
-// isWaitedFor reports whether a sender waits for the result of the message, and will send it again if it fails.
-func (m *Message) isWaitedFor() bool {
-	return m.open && m.policy.Source.Waits() && !m.policy.Source.Transient
-}
-
-// isPatient reports whether neither a sender nor an operator waits for the result of the message.
-func (m *Message) isPatient() bool { return m.order == nil && !m.isWaitedFor() }
-
 // isPersistent reports whether the message is tried until it succeeds, unless its content is at fault. That is so if it is patient, and the
 // file has no on-error for it.
 func (m *Message) isPersistent() bool { return m.policy.Errors.UntilSuccess && m.isPatient() }
@@ -178,5 +170,5 @@ func (m *Message) tracksParts() bool {
 // mayLeave reports whether the message may be left to the next master while it waits. It may not if a receiver has a part of it, the
 // mirror lacks its last step, or its sender waits.
 func (m *Message) mayLeave() bool {
-	return m.stage.isMirrored() && m.isWhole() && m.mirrored != payloadRefused && (!m.open || !m.policy.Source.Waits())
+	return m.stage.isMirrored() && m.isWhole() && m.mirrored != payloadRefused && (!m.open || !m.source.Waits())
 }

@@ -13,21 +13,6 @@ var errNobodyToAnswer = errors.New("no sender waits for its reply")
 // hasResponse reports whether a sender waits, and a step has made a response for it.
 func (m *Message) hasResponse() bool { return m.open && m.facts.Responded }
 
-// respondsEarly reports whether the response is sent as soon as the result of the current service is committed. It is not if a part has
-// failed, because the sender has to get that failure.
-func (m *Message) respondsEarly() bool {
-	return m.hasResponse() && m.policy.Source.EarlyResponse && m.senderError == nil
-}
-
-// respond sends the response and continues with the next step. From now on the engine has to finish the message.
-func (m *Message) respond() {
-	m.emit(ForgetOriginal{}) // an operator's retry must not run this service again either
-	m.await(Acknowledge{Response: true}, func(Event) {
-		m.open, m.owned = false, true
-		m.advance()
-	})
-}
-
 // discardResponse makes room for another response.
 func (m *Message) discardResponse() {
 	if m.responded = false; m.facts.Responded {
@@ -42,4 +27,19 @@ func (m *Message) acknowledgement(o Outcome) Acknowledge {
 		return Acknowledge{Response: true}
 	}
 	return Acknowledge{SenderError: m.policy.explain(m.senderError)}
+}
+
+// respondsEarly reports whether the response is sent as soon as the result of the current service is committed. It is not if a part has
+// failed, because the sender has to get that failure.
+func (s serving) respondsEarly() bool {
+	return s.hasResponse() && s.source.EarlyResponse && s.senderError == nil
+}
+
+// respond sends the response and continues with the next step. From now on the engine has to finish the message.
+func (s serving) respond() {
+	s.emit(ForgetOriginal{}) // an operator's retry must not run this service again either
+	s.await(Acknowledge{Response: true}, func(Event) {
+		s.open, s.owned = false, true
+		s.advance()
+	})
 }

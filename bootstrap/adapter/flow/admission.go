@@ -1,0 +1,249 @@
+package flow
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// Known is what the table of messages in flight has under the id of a message.
+type Known struct {
+	// Status is what the message waited for, and Record its record then.
+	Status Status
+	Record Record
+	// Elsewhere says that the record belongs to another workflow, which shares the source.
+	Elsewhere bool
+	// Returned says that the message went back to its sender although a receiver may have it.
+	Returned bool
+	Splits   Splits
+}
+
+// Continues reports whether a delivery of the message ends its wait.
+func (k *Known) Continues() bool {
+	return !k.Elsewhere && (k.Status == Awaited || k.Status == OnHold && k.Record.Reason == reasonNoSource)
+}
+
+var (
+	errOtherWorkflow = errors.New("another workflow has begun with it")
+	errStored        = errors.New("in the failed-message store")
+)
+
+// Arrival describes a delivery.
+type Arrival struct {
+	ID, Digest string
+	Parts      int
+	// Fault is Delivery.Fault.
+	Fault error
+	// Open says that the delivery has to be settled.
+	Open bool
+	// Redelivered is Delivery.Redelivered.
+	Redelivered bool
+}
+
+// NotTaken is the failure of a delivery that the mirror has never been offered, so that its sender can safely send it again.
+func NotTaken(why error) error { return fmt.Errorf("%w (%w)", ports.ErrNotTaken, why) }
+
+// admission takes a delivery as far as the commit of its reception, or settles it without any work.
+type admission struct{ *Message }
+
+func newAdmission(p *Policy, a Arrival, splits Splits) admission {
+	m := newMessage(p, a.ID, splits)
+	m.open, m.owned, m.receipt, m.fault = a.Open, p.Source.Transient, Receipt(a.Digest), a.Fault
+	return admission{m}
+}
+
+// Delivered begins with a delivery.
+func Delivered(p *Policy, a Arrival, known *Known) *Message {
+	m := newAdmission(p, a, known.Splits)
+	if known.Returned || a.Redelivered {
+		m.expose(MaybeSent)
+	}
+	if known.Status == NotWaiting {
+		return m.startWith(m.accept)
+	}
+	return m.startWith(func() { m.recognize(a.Parts, known) })
+}
+
+// Untaken begins with a delivery that no worker takes, because the workflow stops. With keep, the source cannot deliver it again, and the
+// mirror gets it.
+func Untaken(p *Policy, a Arrival, why error, keep bool) *Message {
+	m := newAdmission(p, a, nil)
+	m.owned = keep
+	return m.startWith(func() {
+		if !keep {
+			m.leave(why)
+			return
+		}
+		m.await(Load{}, func(e Event) {
+			if e.Result == Failed {
+				m.leave(why)
+				return
+			}
+			m.loaded(e.Content)
+			m.receiveAtStop(why)
+		})
+	})
+}
+
+// recognize continues with a delivery whose id waits in the table.
+func (a admission) recognize(parts int, known *Known) {
+	if known.Continues() {
+		if known.Status == OnHold {
+			a.await(Resume{Step: known.Record.Step}, func(Event) { a.resume(&known.Record) })
+			return
+		}
+		if known.Record.Payload == nil { // it could not be encoded
+			a.expose(MaybeSent)
+			a.parts, a.mirrored = known.Record.Parts, payloadUnknown
+			a.accept()
+			return
+		}
+		a.resume(&known.Record)
+		return
+	}
+	a.count(PartReceived, parts)
+	if !known.Status.ForOperator() {
+		a.count(PartReturned, parts)
+		a.note(NoteOtherWorkflow, nil)
+		a.giveBack(Outcome{Kind: Returned, Err: errOtherWorkflow})
+		return
+	}
+	a.count(PartRepeated, parts)
+	if known.Status == InStore && !known.Elsewhere {
+		a.note(NoteAlreadyStored, nil)
+		if a.source.Sender == SenderWantsResult {
+			a.senderError = a.storedFailure(Receipt(known.Record.Receipt))
+		}
+		a.acknowledge(Outcome{Kind: Repeated})
+		return
+	}
+	a.note(NoteAlreadyHeld, nil)
+	if !a.acknowledgesEarly() {
+		a.park()
+	}
+	a.acknowledge(Outcome{Kind: Repeated})
+}
+
+// storedFailure returns the failure for the repeat of a message that is in the store.
+func (a admission) storedFailure(first Receipt) error {
+	if failure := first.failure(); failure != nil {
+		return failure
+	}
+	if a.policy.Endless() { // such a workflow stores only refused content
+		return &ports.ContentError{Err: errStored}
+	}
+	return errStored
+}
+
+func (a admission) acknowledgesEarly() bool {
+	return a.source.EarlyAck && (a.source.AlwaysEarly || a.facts.Standby)
+}
+
+// accept commits a new message to the mirror.
+func (a admission) accept() {
+	a.await(Load{}, func(e Event) {
+		if e.Result == Failed {
+			a.refuse(e.Err)
+			return
+		}
+		a.loaded(e.Content)
+		p := a.policy
+		ahead := p.Windowed || len(p.Services) == 0 && !p.Agents
+		a.awaitAny(Receive{Producing: ahead && !a.facts.Idempotent}, a.received)
+	})
+}
+
+func (a admission) received(e Event) {
+	switch {
+	case e.Result == Repeat:
+		a.answerRepeat()
+	case e.Result == Refused:
+		a.rejectUnmirrorable(e.Err)
+	case e.Result == OK && e.Producing:
+		a.become(stageProducing)
+		a.acknowledgeEarly()
+	case e.Result == OK:
+		a.become(stageReceived)
+		a.acknowledgeEarly()
+	case a.owned:
+		a.receiveAtStop(e.Err)
+	case e.Attempted:
+		a.leave(e.Err)
+	default:
+		a.leave(NotTaken(e.Err))
+	}
+}
+
+// acknowledgeEarly begins the work, and acknowledges the source before that if the policy says so.
+func (a admission) acknowledgeEarly() {
+	if !a.acknowledgesEarly() {
+		a.work()
+		return
+	}
+	a.await(Acknowledge{}, func(Event) {
+		a.open, a.owned = false, true
+		a.work()
+	})
+}
+
+// receiveAtStop commits a message that only this node has although its workflow stops, and leaves it.
+func (a admission) receiveAtStop(why error) {
+	a.awaitAny(ReceiveAtStop{}, func(e Event) {
+		switch e.Result {
+		case OK:
+			a.become(stageReceived)
+		case Repeat:
+			a.owned = false
+		}
+		a.leave(why)
+	})
+}
+
+// answerRepeat settles a delivery whose id the mirror remembers as done.
+func (a admission) answerRepeat() {
+	answer := func(e Event) {
+		fate := PartReturned
+		switch {
+		case e.Result == Failed:
+			a.senderError = NotTaken(e.Err)
+		case Differ(a.receipt.Digest(), e.Receipt.Digest()):
+			a.senderError = ports.ErrIDReused
+			a.note(NoteReused, nil)
+		default:
+			a.senderError, fate = e.Receipt.failure(), PartRepeated
+			a.note(NoteRepeat, nil)
+		}
+		a.count(fate, a.parts)
+		a.acknowledge(Outcome{Kind: Repeated})
+	}
+	if a.receipt == "" {
+		answer(Event{})
+		return
+	}
+	a.await(ReadReceipt{}, answer)
+}
+
+// refuse returns to its source a delivery that the mirror does not have.
+func (a admission) refuse(why error) {
+	a.noteFailure(&Failure{Step: a.policy.Consumer, Err: why})
+	a.count(PartReturned, a.parts)
+	a.awaitAny(Pause{Kind: BeforeReturn}, func(Event) { a.giveBack(Outcome{Kind: Returned, Err: why}) })
+}
+
+// rejectUnmirrorable ends a delivery that the mirror will never take, mostly because it is too large. A sender that waits gets the
+// failure. Any other source has lost the message or would deliver it for ever, so the store gets it.
+func (a admission) rejectUnmirrorable(why error) {
+	f := &Failure{Step: a.policy.Consumer, Err: why}
+	a.noteFailure(f)
+	notStored := func(err error) { a.refuse(fmt.Errorf("%w; and %w", why, err)) }
+	switch {
+	case a.source.Waits() && !a.source.Transient:
+		a.count(PartReturned, a.parts)
+		a.giveBack(Outcome{Kind: Returned, Err: why})
+	case a.policy.Errors.HasStore:
+		a.store(f, notStored)
+	default:
+		notStored(errors.New("there is no failed-message store"))
+	}
+}

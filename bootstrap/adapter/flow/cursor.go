@@ -1,0 +1,47 @@
+package flow
+
+import (
+	"errors"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// cursor is what a producer has got of a message.
+type cursor struct {
+	// batch is the index of the batch that is produced next. numbers are those of its parts that are still to be sent; nil before its turn.
+	// offset is the number of parts in the batches before it.
+	batch, offset int
+	numbers       []int
+	// partly says that single parts have been dealt with.
+	partly bool
+	// sentHere says that a producer was given the message in this term.
+	sentHere bool
+	// first is set for a split-off part that a receiver may have under the key of its first attempt.
+	first *FirstAttempt
+}
+
+// isWhole reports whether no batch or part of the message has been dealt with.
+func (c *cursor) isWhole() bool { return c.batch == 0 && !c.partly }
+
+func (c *cursor) numberBatch(size int) {
+	c.numbers = make([]int, size)
+	for i := range c.numbers {
+		c.numbers[i] = c.offset + i + 1
+	}
+}
+
+func (c *cursor) passBatch(size int) {
+	c.batch, c.offset, c.numbers = c.batch+1, c.offset+size, nil
+}
+
+// reasons returns the failure of each part of the batch; nil for a part that the receiver has.
+func (c *cursor) reasons(err error) []error {
+	named, some := errors.AsType[*ports.PartErrors](err)
+	reasons := make([]error, len(c.numbers))
+	for i := range reasons {
+		if reasons[i] = err; some {
+			reasons[i] = named.Failed[i]
+		}
+	}
+	return reasons
+}

@@ -1,0 +1,137 @@
+package flow
+
+import (
+	"errors"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// HaltError is why a message is left unfinished.
+type HaltError struct {
+	Cause error
+	// fenced says that a produce had the result Fenced.
+	fenced bool
+}
+
+// Halt returns the Err of the result Halted.
+func Halt(cause error) error { return &HaltError{Cause: cause} }
+
+// Error names the cause.
+func (e *HaltError) Error() string { return "not finished here: " + e.Cause.Error() }
+
+// Unwrap returns the cause.
+func (e *HaltError) Unwrap() error { return e.Cause }
+
+// departure ends the work on a message that is not finished. The message stays with its source, in the mirror, or with an operator.
+type departure struct {
+	*Message
+	outcome Outcome
+}
+
+// leave ends the work on a message that is halted.
+func (m *Message) leave(why error) { departure{m, Outcome{Kind: Left, Err: why}}.halted() }
+
+// returnToSource gives a failed message back to its source. If a receiver may have it and the source delivers it again under the same id,
+// the mirror keeps the entry, so that the next produce is marked.
+func (d departure) returnToSource() {
+	d.note(NoteReturned, d.outcome.Err)
+	d.awaitAny(Pause{Kind: BeforeReturn}, func(e Event) {
+		switch {
+		case d.facts.Dropping:
+			d.drop()
+		case e.Result == Halted:
+			d.leave(e.Err)
+		case d.exposure > NotSent && d.source.deliversAgain():
+			d.rest(Awaited, "")
+			d.giveBack(d.outcome)
+		default:
+			if d.exposure == MaybeSent {
+				d.emit(RememberReturned{})
+			}
+			d.awaitAny(Release{}, func(e Event) {
+				if e.Result == Halted {
+					d.leave(e.Err)
+					return
+				}
+				d.released()
+			})
+		}
+	})
+}
+
+func (d departure) released() {
+	d.become(stageEnded)
+	d.count(PartReturned, d.parts)
+	d.giveBack(d.outcome)
+}
+
+// halted fails the delivery and changes nothing in the mirror, so that the next master continues with the message.
+func (d departure) halted() {
+	why := d.outcome.Err
+	halt, isHalt := errors.AsType[*HaltError](why)
+	stopsAlone, refused := errors.Is(why, ports.ErrWorkflowStopping), errors.Is(why, ports.ErrRefused) || isHalt && halt.fenced
+	if d.owned && (d.stage == stageNew || d.facts.Unmirrored && !stopsAlone && !refused) {
+		d.note(NoteLost, why)
+	}
+	if stopsAlone {
+		d.forNextStart()
+		return
+	}
+	d.note(NoteLeft, why)
+	if !refused {
+		if d.stage == stageNew && !d.owned { // only its source has it
+			d.count(PartReturned, d.parts)
+		}
+		if d.exposure == MaybeSent { // a stopping adapter still takes what its senders have sent, and that may be this message again
+			d.emit(RememberReturned{})
+		}
+		d.giveBack(d.outcome)
+		return
+	}
+	// This node still works, so no takeover may come.
+	d.note(NoteError, why)
+	if d.owned && d.stage.isMirrored() {
+		d.rest(OnHold, why.Error())
+		d.park()
+		d.end(d.outcome)
+		return
+	}
+	d.count(PartReturned, d.parts)
+	d.awaitAny(Pause{Kind: BeforeReturn}, func(Event) { d.giveBack(d.outcome) })
+}
+
+// forNextStart ends an unfinished message whose workflow stops while this node continues to lead. The mirror keeps it if no source
+// has it, or if a receiver may have it.
+func (d departure) forNextStart() {
+	d.note(NoteStopped, nil)
+	switch exposed := d.exposure > NotSent && !d.source.Shared; {
+	case !d.stage.isMirrored():
+		d.count(PartReturned, d.parts)
+	case d.owned, exposed && !d.source.deliversAgain():
+		d.rest(Leftover, "")
+	case exposed:
+		d.rest(Awaited, "")
+	default:
+		d.awaitAny(Release{AtStop: true}, func(e Event) {
+			if e.Result == Halted {
+				d.note(NoteLeft, e.Err)
+			}
+			d.released()
+		})
+		return
+	}
+	d.giveBack(d.outcome)
+}
+
+// putBack lets a message wait for an operator as it did before it was sent.
+func (d departure) putBack() {
+	if d.order.From == InStore {
+		d.count(PartStored, d.parts) // they count again at the next retry
+	}
+	d.emit(PutBack{Duplicate: d.keptAsSent(), Parts: d.parts})
+	if errors.Is(d.outcome.Err, ports.ErrGateShut) || errors.Is(d.outcome.Err, ports.ErrStopping) || errors.Is(d.outcome.Err, ports.ErrNotLeading) {
+		d.settleFailed(d.outcome.Err)
+	}
+	d.park()
+	d.end(d.outcome)
+}

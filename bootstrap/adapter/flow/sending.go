@@ -1,0 +1,263 @@
+package flow
+
+import (
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// sending gives the remaining batches of a message to one producer. It ends with taken or refused, unless the message is interrupted.
+type sending struct {
+	*Message
+	producer string
+	// onError is zero for the workflow's producer. handler is that of Begin, cause that of Produce.
+	onError Handler
+	handler int
+	cause   *Failure
+	// givenUp is set when the retries are used up after some parts were delivered. The remaining parts are split off with this failure.
+	givenUp *Failure
+	taken   func()
+	refused func(*Failure)
+}
+
+func (s *sending) isOnError() bool { return s.cause != nil }
+
+// deliver gives the message to the workflow's producer.
+func (m *Message) deliver() {
+	s := &sending{Message: m, producer: m.policy.Producer, refused: m.fail, taken: func() {
+		m.note(NoteProduced, nil)
+		m.finish(Outcome{Kind: Done})
+	}}
+	s.start()
+}
+
+// closeProduce ends a produce that has not delivered everything.
+func (m *Message) closeProduce() {
+	if m.spans&SpanProduce != 0 && !m.isWhole() {
+		m.expose(MaybeSent) // the receiver has some of it, and the next attempt may begin anew
+	}
+	m.close(Close{Span: SpanProduce, Failed: true})
+}
+
+// start commits that a receiver may get the message, unless that receiver recognises a repeat, and then sends the batches. A produce to
+// an on-error is always recorded: the failed step may work for the next master, which would then send the message to a second receiver.
+func (s *sending) start() {
+	send := func(Event) {
+		s.begin(Begin{Span: SpanProduce, OnError: s.isOnError(), Handler: s.handler})
+		if s.onError.Original {
+			s.send(0)
+			return
+		}
+		s.nextBatch()
+	}
+	// The commit also covers the results of the services. They decide the numbers of the parts, so a window does not spare it then.
+	needed := s.stage == stageReceived && s.reach(s.isOnError()) == MaybeSent ||
+		s.stage == stageProducing && s.multipart && s.uncommitted
+	if !needed {
+		send(Event{})
+		return
+	}
+	s.await(RecordProducing{}, func(e Event) {
+		if s.uncommitted = false; s.stage != stageProducing {
+			s.become(stageProducing)
+		}
+		send(e)
+	})
+}
+
+// nextBatch begins the next batch, without the parts that an earlier attempt has split off.
+func (s *sending) nextBatch() {
+	for ; s.batch < len(s.sizes); s.passBatch(s.sizes[s.batch]) {
+		if s.numbers == nil {
+			s.numberBatch(s.sizes[s.batch])
+		}
+		if !s.isOnError() && s.leaveOut() && len(s.numbers) == 0 {
+			continue
+		}
+		if s.givenUp != nil {
+			s.splitRest(s.givenUp, nil)
+		} else {
+			s.send(0)
+		}
+		return
+	}
+	s.produced()
+}
+
+// produced ends a produce that has delivered everything.
+func (s *sending) produced() {
+	s.expose(s.reach(s.isOnError()))
+	s.close(Close{Span: SpanProduce})
+	s.taken()
+}
+
+// leaveOut removes the parts from the batch that were split off at the producer before, and reports whether there were any.
+func (s *sending) leaveOut() bool {
+	var known []int
+	for i, number := range s.numbers {
+		if s.splitOff.has(len(s.policy.Services)+1, number) {
+			known = append(known, i)
+		}
+	}
+	s.count(PartRepeated, len(known))
+	s.removeFromBatch(known)
+	return len(known) > 0
+}
+
+// removeFromBatch takes the parts with these indexes, which ascend, out of the batch.
+func (s *sending) removeFromBatch(indexes []int) {
+	if len(indexes) == 0 {
+		return
+	}
+	s.partly = true
+	s.emit(Remove{Batch: s.batch, Parts: indexes})
+	rest := make([]int, 0, len(s.numbers)-len(indexes))
+	for i, number := range s.numbers {
+		if _, removed := slices.BinarySearch(indexes, i); !removed {
+			rest = append(rest, number)
+		}
+	}
+	s.numbers = rest
+}
+
+func (s *sending) batchDone() {
+	s.passBatch(s.sizes[s.batch])
+	s.nextBatch()
+}
+
+// send produces the batch. try is the number of retries so far.
+func (s *sending) send(try int) {
+	r := Produce{
+		Cause: s.cause, Batch: s.batch, ID: batchID(s.id, s.batch+1, s.forms), Forms: s.forms,
+		Duplicate: s.exposure.marks(s.isOnError()), MayLeave: !s.isOnError() && s.mayLeave(), Persistent: s.isPersistent(),
+	}
+	switch {
+	case s.onError.Original:
+		r.Original, r.Batch, r.ID = true, 0, s.id
+	case !s.isOnError() && s.repeatsAt(s.producer):
+		r.ID, r.Place = s.first.MessageID, &s.first.Place
+	case s.isOnError() && s.first != nil && len(s.numbers) == 1: // an on-error gets a split-off part under the part's own id
+		r.Place = &Place{Index: 0, Total: 1}
+	}
+	s.beginTrial(s.producer)
+	s.awaitAny(r, func(e Event) { s.sent(e, try) })
+}
+
+func (s *sending) sent(e Event, try int) {
+	s.close(Close{Span: SpanTrial})
+	s.sentHere = s.sentHere || e.Attempted
+	switch {
+	case e.interrupted():
+		if e.Attempted {
+			s.expose(s.reach(s.isOnError()))
+		}
+		s.interrupt(e)
+	case e.Result == OK && s.onError.OnlyResponds && !s.hasResponse():
+		if s.onError.HasServices {
+			s.expose(MaybeSent)
+		}
+		s.closeProduce()
+		s.refused(&Failure{Step: s.producer, Err: errNobodyToAnswer})
+	case e.Result == OK && s.onError.Original:
+		s.produced()
+	case e.Result == OK, !s.onError.Original && s.owned && e.Result == NobodyWaits:
+		if e.Result != OK {
+			s.emit(Note{Kind: NoteNobodyWaits, Step: s.producer})
+		}
+		if s.isOnError() {
+			s.count(PartOnError, min(len(s.numbers), s.parts)) // parts that a failed service has added were never counted
+		} else {
+			s.count(PartProduced, len(s.numbers))
+		}
+		s.batchDone()
+	case e.Result == Fenced:
+		s.emit(Note{Kind: NoteFenced, Step: s.producer, Err: e.Err})
+		s.conclude(Outcome{Kind: Left, Err: &HaltError{Cause: e.Err, fenced: true}})
+	case !s.isOnError() && s.tracksParts():
+		s.sortParts(&Failure{Step: s.producer, Err: e.Err}, try)
+	default:
+		s.sendFailed(&Failure{Step: s.producer, Err: e.Err}, try)
+	}
+}
+
+// sortParts handles a batch that the receiver has refused in part. Delivered parts are done, parts whose content is at fault are split
+// off if the policy allows it, and the others stay in the batch.
+func (s *sending) sortParts(f *Failure, try int) {
+	var refused []FailedPart
+	var leaving []int
+	stay := &ports.PartErrors{Failed: map[int]error{}}
+	for i, reason := range s.reasons(f.Err) {
+		switch {
+		case reason == nil:
+			leaving = append(leaving, i)
+		case ports.IsContent(reason) && s.splits():
+			leaving, refused = append(leaving, i), append(refused, FailedPart{Number: s.numbers[i], Index: i, Err: reason})
+		default:
+			stay.Failed[len(stay.Failed)] = reason
+		}
+	}
+	allRefused := len(refused) == len(s.numbers) && s.isWhole() && len(s.sizes) == 1
+	noneNamed := len(refused) == 0 && len(stay.Failed) == 0
+	if len(leaving) == 0 || allRefused || noneNamed {
+		s.sendFailed(f, try)
+		return
+	}
+	s.partly = true
+	s.count(PartProduced, len(leaving)-len(refused))
+	s.splitFromBatch(refused, func() {
+		if s.removeFromBatch(leaving); len(s.numbers) == 0 {
+			s.batchDone()
+			return
+		}
+		s.sendFailed(&Failure{Step: s.producer, Err: stay}, try)
+	})
+}
+
+// sendFailed repeats the batch as long as that may help.
+func (s *sending) sendFailed(f *Failure, try int) {
+	// A receiver certainly has nothing only if it has refused the content of every part. An on-error may have got other parts than these.
+	reasons := s.reasons(f.Err)
+	if s.onError.Original || s.onError.HasServices ||
+		slices.ContainsFunc(reasons, func(reason error) bool { return !ports.IsContent(reason) || ports.IsPartlyDelivered(reason) }) {
+		s.expose(s.reach(s.isOnError()))
+	}
+	usedUp := try >= s.policy.Retry.Max
+	switch {
+	case s.isOnError() && !usedUp, !s.isOnError() && s.policy.ShouldRetry(f, try, s.isPersistent()):
+		if usedUp {
+			s.noteFailure(f)
+			s.note(NoteProducerFailed, f)
+		}
+		s.pauseBeforeRetry(f, try, !s.isOnError() && s.mayLeave(), func() { s.send(try + 1) })
+	case s.isOnError(), !s.splits(), s.isWhole():
+		s.closeProduce()
+		s.refused(f)
+	default:
+		s.givenUp = f
+		s.splitRest(f, reasons)
+	}
+}
+
+// splitRest splits off every part of the batch, with its own reason or else that of f.
+func (s *sending) splitRest(f *Failure, reasons []error) {
+	rest := make([]FailedPart, len(s.numbers))
+	for i, number := range s.numbers {
+		if rest[i] = (FailedPart{Number: number, Index: i, Err: f.Err}); reasons != nil && reasons[i] != nil {
+			rest[i].Err = reasons[i]
+		}
+	}
+	s.splitFromBatch(rest, func() { s.batchDone() })
+}
+
+// splitFromBatch splits off parts of the batch, one after the other.
+func (s *sending) splitFromBatch(parts []FailedPart, then func()) {
+	if len(parts) == 0 {
+		then()
+		return
+	}
+	r := SplitOff{Part: parts[0], Batch: s.batch, First: &FirstAttempt{Step: s.producer, MessageID: batchID(s.id, s.batch+1, s.forms)}}
+	s.split(r, &Failure{Step: s.producer, Err: parts[0].Err}, func() { s.splitFromBatch(parts[1:], then) }, func(f *Failure) {
+		s.closeProduce()
+		s.refused(f)
+	})
+}

@@ -1,0 +1,149 @@
+package flow
+
+import (
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+// A part that fails while others do not is split off: it becomes a separate message, with an id that is made of its parent's id and its
+// place. The mirror still has the parent as it was before the failed step. If the parent starts over, the part may pass that step, and
+// would be delivered twice. So the parent leaves it out there.
+
+// separation is a failed part on its way to the on-errors, while its parent waits for it.
+type separation struct {
+	*Message
+	place   PartID
+	failure *Failure
+	// patient says that the parent waits until an on-error takes the part. To fail the parent would send its delivered parts again.
+	patient bool
+	// recorded says that the part has been recorded as split off; withdrawn, that it has returned into its parent since.
+	recorded, withdrawn bool
+}
+
+// split makes a failed part a message of its own, and offers that to the on-errors. gone is called if the part is not the parent's any
+// more, untaken if the parent has failed because it still contains the part.
+func (m *Message) split(r SplitOff, f *Failure, gone func(), untaken func(*Failure)) {
+	part := newSeparation(m, r.Part.Number, f)
+	r.Child = part.Message
+	m.await(r, func(e Event) {
+		if e.Result == Failed { // its payload cannot be encoded
+			untaken(failureOf(f.Step, e.Err))
+			return
+		}
+		o := Outcome{Kind: Repeated}
+		if e.Result == OK {
+			o = part.reportTo(m)
+		}
+		switch o.Kind {
+		case Repeated:
+			m.count(PartRepeated, 1)
+			gone()
+		case Left, Dropped:
+			m.conclude(o)
+		case Returned:
+			untaken(&Failure{Step: f.Step, Err: o.Err, Rewind: true})
+		default:
+			gone()
+		}
+	})
+}
+
+// newSeparation makes a message of a failed part. The mirror gets it first, so that it is not lost with this node.
+func newSeparation(parent *Message, number int, f *Failure) *separation {
+	place, p := PartID{Parent: parent.id, Step: parent.next + 1, Number: number}, parent.policy
+	s := &separation{Message: newMessage(p, place.String(), nil), place: place, failure: f, patient: parent.isPatient()}
+	s.separation, s.owned, s.parts, s.sizes = s, true, 1, []int{1}
+	s.step, s.next, s.forms = parent.step, parent.next, parent.forms
+	if parent.exposure == MaybeSent || ports.IsPartlyDelivered(f.Err) {
+		s.expose(MaybeSent)
+	}
+	s.startWith(func() {
+		r := s.record(cluster.EntryReceived, "")
+		r.Released = p.Source.deliversAgain() && !p.HoldOnTakeover && !p.DropOnTakeover // no source knows its id
+		s.awaitAny(Insert{Record: r}, s.inserted)
+	})
+	return s
+}
+
+func (s *separation) inserted(e Event) {
+	switch e.Result {
+	case OK:
+		s.become(stageReceived)
+	case Refused: // for example, it is too large; then the store alone has it
+	case Repeat:
+		s.end(Outcome{Kind: Repeated})
+		return
+	default:
+		s.end(Outcome{Kind: Left, Err: e.Err})
+		return
+	}
+	s.recorded = true
+	s.emit(RecordSplit{Step: s.failure.Step})
+	s.noteFailure(s.failure)
+	// A part that an on-error takes is not finished here: see finishParts.
+	d := diversion{Message: s.Message, failure: s.failure, taken: s.end, untaken: func(err error) { s.conclude(Outcome{Kind: Returned, Err: err}) }}
+	if s.patient {
+		d.untilTaken(0)
+		return
+	}
+	d.once()
+}
+
+// settle ends a part. One that nothing keeps returns into its parent, and so does one whose parent is dropped.
+func (s *separation) settle(o Outcome) {
+	switch {
+	case o.Kind == Stored, o.Kind == Held:
+		s.end(o)
+		return
+	case o.Kind == Left && s.stage.isMirrored() && !s.facts.Dropping:
+		s.leave(o.Err)
+		return
+	}
+	s.awaitAny(Withdraw{}, func(e Event) {
+		s.withdrawn = true
+		s.emit(RecordSplit{Undo: true})
+		switch {
+		case e.Result == Halted:
+			o = Outcome{Kind: Left, Err: e.Err}
+		case s.facts.Dropping:
+			if o = (Outcome{Kind: Dropped}); s.policy.Errors.HasStore {
+				s.emit(RemoveStored{}) // the store may just have taken it
+			}
+		}
+		s.end(o)
+	})
+}
+
+// reportTo updates the parent after the End of the part, and returns the part's outcome.
+func (s *separation) reportTo(parent *Message) Outcome {
+	end, _ := s.request.(End)
+	if !s.recorded {
+		return end.Outcome
+	}
+	if parent.splitOff.AddFailed(s.place, FailedStep{ID: s.failure.Step}) {
+		parent.expose(MaybeSent)
+	}
+	if s.senderError != nil && parent.senderError == nil {
+		parent.senderError = &partError{number: s.place.Number, err: s.senderError}
+	}
+	if s.withdrawn {
+		parent.splitOff.Remove(s.place)
+		parent.expose(s.exposure) // an on-error may have it
+		return end.Outcome
+	}
+	parent.parts--
+	parent.expose(Deduplicated)
+	if end.Outcome.Kind == OnError && s.stage.isMirrored() {
+		parent.diverted = append(parent.diverted, s.id)
+	}
+	return end.Outcome
+}
+
+// finishParts records the parts that an on-error has taken as done. Until the mirror has their parent without them, their entries are how
+// the next master knows to leave them out.
+func (m *Message) finishParts(contained bool) {
+	if len(m.diverted) > 0 {
+		m.emit(FinishParts{IDs: m.diverted, Contained: contained})
+		m.diverted = nil
+	}
+}

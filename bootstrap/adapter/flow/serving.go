@@ -1,0 +1,177 @@
+package flow
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// serving is one call of the next service, until the mirror has its result or it has failed.
+type serving struct {
+	*Message
+	service *Service
+	// try is the number of retries so far.
+	try int
+}
+
+// attempt returns what the service may pass to its receiver, so that the receiver recognises a repeat.
+func (s serving) attempt() ports.Attempt {
+	a := ports.Attempt{MessageID: s.id, Step: s.service.ID, Repeated: s.replayed || s.served}
+	if s.repeatsAt(s.service.ID) {
+		a.MessageID, a.Before = s.first.MessageID, s.first.Index
+	}
+	return a
+}
+
+// run calls the service.
+func (s serving) run() {
+	s.beginTrial(s.service.ID)
+	s.await(Serve{Service: s.next, Attempt: s.attempt()}, func(e Event) {
+		if e.Result == OK {
+			s.served = true
+			s.review(e.Made)
+			return
+		}
+		f := failureOf(s.service.ID, e.Err)
+		s.served = s.served || !f.ByAgent
+		s.retryOrFail(f)
+	})
+}
+
+// retryOrFail repeats the service as long as that may help.
+func (s serving) retryOrFail(f *Failure) {
+	s.close(Close{Span: SpanTrial})
+	if !s.responded {
+		s.discardResponse()
+	}
+	if !s.policy.ShouldRetry(f, s.try, s.isPersistent()) {
+		s.fail(f)
+		return
+	}
+	s.pauseBeforeRetry(f, s.try, s.mayLeave(), func() { s.rewind(serving{s.Message, s.service, s.try + 1}.run) })
+}
+
+// review decides about the draft of a service: which parts are left out, whether the message has failed as a whole, and which parts are
+// separated from it.
+func (s serving) review(made Made) {
+	s.multipart = s.multipart || made.Parts > 1
+	if known := s.splitOff.upTo(s.next+1, made.Parts); len(known) > 0 {
+		s.resize(made.Parts)
+		s.count(PartRepeated, len(known))
+		s.emit(Remove{Batch: Draft, Parts: known})
+		s.emit(ForgetOriginal{})
+		made.Parts -= len(known)
+		made.Failed = slices.DeleteFunc(slices.Clone(made.Failed), func(p FailedPart) bool { return s.splitOff.has(s.next+1, p.Number) })
+	}
+	if len(made.Failed) > 0 && (!s.splits() || len(made.Failed) == made.Parts && oneKind(made.Failed)) {
+		s.await(Keep{}, func(e Event) { // an on-error gets the parts as the service left them
+			s.sizes = e.Content.Sizes
+			s.retryOrFail(&Failure{Step: s.service.ID, Err: made.Reason()})
+		})
+		return
+	}
+	s.resize(made.Parts)
+	if made.Parts == 0 {
+		s.note(NoteFiltered, nil)
+	}
+	s.separate(made.Failed, 0)
+}
+
+// oneKind reports whether a retry can help either all failed parts or none.
+func oneKind(failed []FailedPart) bool {
+	return !slices.ContainsFunc(failed, func(p FailedPart) bool { return ports.IsContent(p.Err) != ports.IsContent(failed[0].Err) })
+}
+
+// separate takes the failed parts out of the draft, one after the other. A part for which a retry succeeds keeps its place, and the
+// others are split off. partTry counts the retries of the first part.
+func (s serving) separate(failed []FailedPart, partTry int) {
+	if len(failed) == 0 {
+		s.keep()
+		return
+	}
+	part := &failed[0]
+	f := &Failure{Step: s.service.ID, Err: part.Err}
+	if s.policy.ShouldRetry(f, partTry, s.isPersistent()) {
+		s.pauseBeforeRetry(f, partTry, s.mayLeave(), func() {
+			s.await(ServePart{Service: s.next, Attempt: s.attempt(), Part: *part}, func(e Event) {
+				if e.Result == OK {
+					s.separate(failed[1:], 0)
+					return
+				}
+				part.Err = e.Err
+				s.separate(failed, partTry+1)
+			})
+		})
+		return
+	}
+	r := SplitOff{Part: *part, Batch: Draft}
+	if !s.service.Pure {
+		r.First = &FirstAttempt{Step: s.service.ID, MessageID: s.id, Place: Place{Index: part.Index}}
+	}
+	s.split(r, f, func() {
+		s.emit(Remove{Batch: Draft, Parts: []int{part.Number}})
+		s.emit(ForgetOriginal{})
+		s.separate(failed[1:], 0)
+	}, s.retryOrFail)
+}
+
+// keep makes the draft the payload, and records it in the mirror.
+func (s serving) keep() {
+	s.await(Keep{}, func(e Event) {
+		s.sizes = e.Content.Sizes
+		s.resize(sum(s.sizes))
+		if len(s.sizes) == 0 { // the mirror only needs to record that it is done
+			s.close(Close{Span: SpanTrial})
+			s.advance()
+			return
+		}
+		r := Save{Service: s.next, Whole: s.mirrored != payloadCurrent, Wait: s.service.Checkpoint || s.respondsEarly()}
+		s.await(r, func(e Event) { s.saved(e, r.Wait) })
+	})
+}
+
+func (s serving) saved(e Event, waited bool) {
+	switch e.Result {
+	case Failed:
+		s.retryOrFail(failureOf(s.service.ID, e.Err))
+		return
+	case Refused:
+		if s.mirrored = payloadRefused; s.service.Checkpoint {
+			refused := &ports.ContentError{Err: fmt.Errorf("the mirror does not take what it has made: %w", e.Err)}
+			s.retryOrFail(failureOf(s.service.ID, refused))
+			return
+		}
+	default:
+		s.mirrored = payloadCurrent
+		s.finishParts(false)
+		if s.correction != 0 {
+			s.correction = 0
+			s.emit(ForgetCorrection{})
+		}
+	}
+	s.emit(Advance{Step: s.service.ID})
+	s.close(Close{Span: SpanTrial})
+	s.step, s.next, s.served, s.uncommitted = s.service.ID, s.next+1, false, !waited
+	// An earlier master began no later service before this checkpoint was committed. A message from the store starts before its checkpoints.
+	if s.service.Checkpoint && (s.order == nil || s.order.Release) {
+		s.replayed = false
+	}
+	if s.responded = s.facts.Responded; waited && s.mirrored == payloadCurrent && s.respondsEarly() {
+		s.respond()
+		return
+	}
+	s.advance()
+}
+
+// resize counts the difference between the parts that the message had and those that a service has made.
+func (s serving) resize(parts int) {
+	switch {
+	case parts > s.parts:
+		s.count(PartAdded, parts-s.parts)
+	case s.service.Merges && parts > 0:
+		s.count(PartMerged, s.parts-parts)
+	default:
+		s.count(PartFiltered, s.parts-parts)
+	}
+}
