@@ -58,7 +58,7 @@ func (t *task) load(r flow.Load) flow.Event {
 	}
 	t.setScope()
 	loaded := flow.Content{Sizes: sizes(c.batches), Forms: c.forms, FirstAttempt: c.batches[0].Meta(flow.MetaFirstAttempt)}
-	loaded.OriginalLost = !t.loadOriginal()
+	loaded.OriginalLost = !c.loadOriginal(t.loop.Workflow, t.record.Payload)
 	if b, is := c.batches[0].(standIn); is && c.step == "" {
 		loaded.Unreadable, loaded.ByReference = b.Unreadable(), b.ByReference()
 	}
@@ -84,7 +84,7 @@ func (t *task) loadDelivery() (err error) {
 		return fmt.Errorf("encode for the mirror: %w", err)
 	}
 	c.original = c.saved
-	return t.keepOriginal()
+	return c.keepOriginal(t.loop.Workflow)
 }
 
 // begin makes a batch the payload, and takes the first snapshot.

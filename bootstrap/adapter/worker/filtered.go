@@ -15,18 +15,17 @@ const (
 )
 
 // filteredText describes the parts that the current service has removed from a message of which other parts continue.
-func (t *task) filteredText(filtered int) string {
+func (r *trail) filteredText(c *content, filtered int) string {
 	text := fmt.Sprintf("%d filtered", filtered)
-	if keys := t.filteredKeys(); keys != "" {
+	if keys := r.filteredKeys(c); keys != "" {
 		return text + ": " + keys
 	}
 	return text
 }
 
 // filteredKeys returns the business keys that the message had before the current service, and no longer has; "" if that is not known.
-func (t *task) filteredKeys() string {
-	c, tracker := &t.content, t.trail.tracker
-	if tracker == nil || t.trail.found == 0 || c.saved.none() || t.trail.given > maxComparedParts || len(c.saved.encoded) > maxComparedBytes {
+func (r *trail) filteredKeys(c *content) string {
+	if r.tracker == nil || r.found == 0 || c.saved.none() || r.given > maxComparedParts || len(c.saved.encoded) > maxComparedBytes {
 		return ""
 	}
 	defer func() { _ = recover() }() // the history must not fail a message
@@ -34,8 +33,8 @@ func (t *task) filteredKeys() string {
 	if err != nil {
 		return ""
 	}
-	before, _ := tracker.Keys(given, 0)
-	after, _ := tracker.Keys(c.draft.batches, 0)
+	before, _ := r.tracker.Keys(given, 0)
+	after, _ := r.tracker.Keys(c.draft.batches, 0)
 	return missingValues(before, after)
 }
 

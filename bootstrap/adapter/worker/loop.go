@@ -122,6 +122,10 @@ func (l *Loop) Ended() time.Time {
 	return time.Time{}
 }
 
+// countOnly reports whether the reception and the end of a message may skip the gate. Without a mirror these calls only count messages,
+// and the next step asks. A cancelled loop does not skip: its message must not count as done, since the source delivers it again.
+func (l *Loop) countOnly() bool { return l.term.Unmirrored && l.ctx.Err() == nil }
+
 // halted returns why nothing may be done any more, or nil. It asks the gate.
 func (l *Loop) halted() error {
 	if err := l.term.Halted(); err != nil {

@@ -13,8 +13,7 @@ import (
 
 // keepOriginal encodes a message that no service has changed yet, if an on-error wants it. From now on it is a part of every encoded
 // snapshot, so the next master has it too.
-func (t *task) keepOriginal() (err error) {
-	c, w := &t.content, t.loop.Workflow
+func (c *content) keepOriginal(w *Workflow) (err error) {
 	if !w.KeepsOriginal {
 		return nil
 	}
@@ -26,15 +25,14 @@ func (t *task) keepOriginal() (err error) {
 	return err
 }
 
-// loadOriginal is keepOriginal for a record. It returns false if the record does not contain the original.
-func (t *task) loadOriginal() (found bool) {
-	c := &t.content
+// loadOriginal is keepOriginal for the payload of a record. It returns false if that does not contain the original.
+func (c *content) loadOriginal(w *Workflow, payload []byte) (found bool) {
 	codec, able := c.term.Codec.(ports.OriginalCodec)
 	switch {
-	case !t.loop.Workflow.KeepsOriginal:
-	case c.step == "" && t.keepOriginal() == nil:
+	case !w.KeepsOriginal:
+	case c.step == "" && c.keepOriginal(w) == nil:
 	case able:
-		c.forOnError = codec.Original(t.record.Payload)
+		c.forOnError = codec.Original(payload)
 	}
 	return c.forOnError != nil
 }
@@ -61,30 +59,30 @@ func (c *content) originalBatch() (ports.Batch, error) {
 
 // serveAndProduce takes a copy of a batch through the services of an on-error, and gives the result to its producer. The mirror records
 // none of this: if it is repeated, it begins with the first service.
-func (t *task) serveAndProduce(ctx context.Context, r *flow.Produce, given ports.Batch) error {
+func (p produceCall) serveAndProduce(ctx context.Context, given ports.Batch) error {
 	batches := []ports.Batch{given.Copy()}
-	for i := range t.producer.Services {
-		s := &t.producer.Services[i]
-		if err := t.interruptionError(); err != nil {
+	for i := range p.producer.Services {
+		s := &p.producer.Services[i]
+		if err := p.interruptionError(); err != nil {
 			return err
 		}
-		start := t.watch.Start(&s.Probe)
-		made, err := process(ctx, s.Service, ports.Attempt{MessageID: r.ID, Step: s.ID, Repeated: r.Duplicate, Term: t.loop.term.name}, batches, false)
+		start := p.watch.Start(&s.Probe)
+		made, err := process(ctx, s.Service, ports.Attempt{MessageID: p.order.ID, Step: s.ID, Repeated: p.order.Duplicate, Term: p.loop.term.name}, batches, false)
 		if err == nil && len(made.Failed) > 0 {
 			err = made.Reason()
 		}
-		if t.watch.Stop(&s.Probe, start, err != nil); err != nil {
+		if p.watch.Stop(&s.Probe, start, err != nil); err != nil {
 			return fmt.Errorf("%s: %w", s.ID, err)
 		}
 		batches = made.batches
 	}
-	id := idAfterServices(r.ID, given, batches)
+	id := idAfterServices(p.order.ID, given, batches)
 	for i, b := range batches {
-		if err := t.interruptionError(); err != nil {
+		if err := p.interruptionError(); err != nil {
 			return err
 		}
-		t.stamp(b, flow.HandledID(id, i+1, r.Forms), r.Duplicate)
-		if err := t.producer.Produce(ctx, b); err != nil {
+		p.stamp(b, flow.HandledID(id, i+1, p.order.Forms), p.order.Duplicate)
+		if err := p.producer.Produce(ctx, b); err != nil {
 			return err
 		}
 	}
@@ -124,8 +122,8 @@ func lacksParts(b ports.Batch) bool {
 var errInterrupted = errors.New("interrupted")
 
 // interruptionError is interruption within a request, which finds the reason itself.
-func (t *task) interruptionError() error {
-	if t.interruption().Result != flow.OK {
+func (p produceCall) interruptionError() error {
+	if p.interruption().Result != flow.OK {
 		return errInterrupted
 	}
 	return nil

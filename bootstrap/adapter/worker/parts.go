@@ -14,8 +14,8 @@ import (
 
 // prepareEndOfPart is called before a message is recorded as done. If it is a part, each ancestor that the mirror has is also recorded as
 // producing, for masters that do not know these marks. An ancestor that waits for an operator is not: any change would end its hold.
-func (t *task) prepareEndOfPart() {
-	l, id := t.loop, t.id
+func (m *mirrorEntry) prepareEndOfPart() {
+	l, id := m.loop, m.id
 	for part, is := flow.ParsePartID(id); is; part, is = flow.ParsePartID(id) {
 		parent := part.Parent
 		splits, forOperator := l.term.Table.HasSplits(parent)
@@ -34,8 +34,8 @@ func (t *task) prepareEndOfPart() {
 }
 
 // finishParts performs flow.FinishParts.
-func (t *task) finishParts(e flow.FinishParts) {
-	l := t.loop
+func (m *mirrorEntry) finishParts(e flow.FinishParts) {
+	l := m.loop
 	for _, id := range e.IDs {
 		if e.Contained {
 			l.term.markSplit(id)

@@ -9,8 +9,8 @@ import (
 )
 
 // pause performs flow.Pause.
-func (t *task) pause(r flow.Pause) flow.Event {
-	l, w := t.loop, t.worker
+func (w *worker) pause(t *task, r flow.Pause) flow.Event {
+	l := w.loop
 	var completed bool
 	switch r.Kind {
 	case flow.BeforeRetry:
@@ -18,18 +18,18 @@ func (t *task) pause(r flow.Pause) flow.Event {
 		if r.MayLeave {
 			leave = l.waiting.Done()
 		}
-		completed = t.sleep(t.announceRetry(r), leave, nil)
+		completed = w.sleep(w.announceRetry(t, r), leave, nil)
 	case flow.BeforeAttempt:
 		pause := w.nextPause()
 		l.Workflow.Log.Warn("a message failed of which there is no other copy, trying again", "message-id", t.id, "error", r.Err, "pause", pause)
-		completed = t.sleep(pause, l.receiving.Done(), nil)
+		completed = w.sleep(pause, l.receiving.Done(), nil)
 	case flow.BeforeOffer:
 		pause := outagePauses.After(r.Try)
 		l.Workflow.Log.Warn("no on-error takes the failed parts of a message; the message waits", "message-id", t.id, "error", r.Err, "pause", pause)
 		w.triesAgain(r.Err, pause)
-		completed = t.sleep(pause, l.receiving.Done(), l.queue.injected)
+		completed = w.sleep(pause, l.receiving.Done(), l.queue.injected)
 	case flow.BeforeReturn:
-		t.sleep(w.nextPause(), l.receiving.Done(), nil)
+		w.sleep(w.nextPause(), l.receiving.Done(), nil)
 		return halted(l.halted())
 	}
 	if !completed {
@@ -44,21 +44,20 @@ func (w *worker) nextPause() time.Duration {
 }
 
 // announceRetry logs a failure, shows it to operators, and returns the pause before the step is repeated.
-func (t *task) announceRetry(r flow.Pause) time.Duration {
-	w := t.loop.Workflow
+func (w *worker) announceRetry(t *task, r flow.Pause) time.Duration {
 	failure, _ := errors.AsType[*flow.Failure](r.Err)
-	pause := max(w.retryPause(r.Try), ports.RetryAfter(failure))
+	pause := max(w.loop.Workflow.retryPause(r.Try), ports.RetryAfter(failure))
 	what, shown := "the service failed, trying again", r.Err
 	if t.producer != nil {
 		what, shown = "the produce failed, trying again", failure.Err // the status names the step already
 	}
-	w.Log.Warn(what, "message-id", t.id, "step", failure.Step, "error", failure.Text(), "pause", pause)
-	t.worker.triesAgain(shown, pause)
+	w.loop.Workflow.Log.Warn(what, "message-id", t.id, "step", failure.Step, "error", failure.Text(), "pause", pause)
+	w.triesAgain(shown, pause)
 	return pause
 }
 
 // sleep waits, and meanwhile handles the tasks of aside. It returns false if leave is closed first, or the message is cancelled.
-func (t *task) sleep(d time.Duration, leave <-chan struct{}, aside <-chan *task) bool {
+func (w *worker) sleep(d time.Duration, leave <-chan struct{}, aside <-chan *task) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	for {
@@ -66,10 +65,10 @@ func (t *task) sleep(d time.Duration, leave <-chan struct{}, aside <-chan *task)
 		case <-timer.C:
 			return true
 		case other := <-aside:
-			t.worker.handleAside(other)
+			w.handleAside(other)
 		case <-leave:
 			return false
-		case <-t.worker.ctx.Done():
+		case <-w.ctx.Done():
 			return false
 		}
 	}

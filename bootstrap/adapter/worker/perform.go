@@ -5,6 +5,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // perform carries out a request, and returns its result.
@@ -19,40 +20,41 @@ func (t *task) perform(request flow.Request) flow.Event {
 		return t.content.rewind()
 
 	case flow.Receive:
-		return t.receive()
+		return t.mirror.receive(t.entry(cluster.EntryReceived))
 	case flow.ReceiveAtStop:
-		return t.receiveAtStop()
+		return t.mirror.receiveAtStop(t.entry(cluster.EntryReceived))
 	case flow.Insert:
-		return t.insert(r.Record.Entry)
+		e := r.Record.Entry
+		if t.parent != nil {
+			e.WorkflowID, e.Payload, e.Received = l.Workflow.Config.ID, t.content.saved.encoded, t.progress.received()
+		}
+		return t.mirror.insert(e, t.parent == nil, t.retry != nil && t.retry.Was.StoreOnly)
 	case flow.ReadReceipt:
-		return t.readReceipt()
+		return t.mirror.readReceipt()
 	case flow.WriteReceipt:
-		return t.writeReceipt(r.Receipt)
+		return t.mirror.writeReceipt(r.Receipt)
 	case flow.Save:
 		return t.save(r)
 	case flow.RecordProducing:
-		return t.recordProducing()
+		if t.dropping() != nil {
+			return t.interruption()
+		}
+		return t.mirror.producing()
 	case flow.Finish:
-		return t.finish()
+		return t.mirror.finish(t.worker)
 	case flow.Drop:
 		_, err := l.writer.Done(l.ctx, t.id)
 		return halted(err)
 	case flow.Release:
-		if r.AtStop {
-			if e, ok := t.answered(); ok {
-				return e
-			}
-			return t.releaseAtStop()
-		}
-		return halted(l.writer.Release(l.ctx, t.id))
+		return t.mirror.release(r.AtStop)
 	case flow.Withdraw:
-		return t.withdraw()
+		return t.mirror.withdraw()
 	case flow.Hold:
 		return halted(l.writer.Hold(l.ctx, t.id, r.Reason))
 	case flow.HoldFailed:
-		return t.holdFailed(r.Reason)
+		return t.mirror.holdFailed(r.Reason)
 	case flow.Resume:
-		return t.resume(r.Step)
+		return t.mirror.resume(r.Step)
 
 	case flow.Serve:
 		return t.serve(r)
@@ -61,15 +63,15 @@ func (t *task) perform(request flow.Request) flow.Event {
 	case flow.Consult:
 		return t.consult(r)
 	case flow.Produce:
-		return t.produce(&r)
+		return produceCall{t, &r}.produce()
 	case flow.SplitOff:
 		return t.splitOff(&r)
 	case flow.Store:
 		return t.store(&r)
 	case flow.Acknowledge:
-		return t.acknowledge(r)
+		return t.source.acknowledge(r)
 	case flow.Pause:
-		return t.pause(r)
+		return t.worker.pause(t, r)
 	}
 	return halted(fmt.Errorf("unknown request %T", request))
 }
@@ -91,11 +93,11 @@ func (t *task) apply(effect flow.Effect) {
 	case flow.PutBack:
 		t.putBack(e)
 	case flow.Park:
-		table.Park(t.id, l.Workflow.Config.ID, t.takeSettle())
+		table.Park(t.id, l.Workflow.Config.ID, t.source.takeSettle())
 	case flow.GiveBack:
-		t.giveBack(e.Err)
+		t.source.giveBack(e.Err)
 	case flow.DiscardResponse:
-		t.response.made.Store(nil)
+		t.source.response.made.Store(nil)
 	case flow.RememberReturned:
 		table.RememberReturned(t.id)
 	case flow.RecordSplit:
@@ -107,13 +109,13 @@ func (t *task) apply(effect flow.Effect) {
 	case flow.ForgetSplits:
 		l.term.ForgetSplits(t.id)
 	case flow.FinishParts:
-		t.finishParts(e)
+		t.mirror.finishParts(e)
 	case flow.ForgetCorrection:
 		_ = l.term.Writer(l.Workflow.Log).Release(l.term.Work, ports.CorrectionPrefix+t.id) // if this is halted, so is the next step
 	case flow.RemoveStored:
 		t.removeStored()
 	case flow.AwaitStandby:
-		t.awaitStandby()
+		t.worker.awaitStandby(t.id)
 	case flow.ReportDrop:
 		t.reportDrop(e)
 
@@ -136,7 +138,7 @@ func (t *task) beginSpan(e flow.Begin) {
 		t.progress.setStep(&t.producer.ID)
 		t.produceStart = t.watch.Start(&t.producer.Probe)
 	case flow.SpanTrial:
-		t.endTrial = t.beginTrial(e.Step)
+		t.endTrial = t.worker.beginTrial(t.id, e.Step, t.producer)
 	}
 }
 

@@ -9,35 +9,40 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
-// produce performs flow.Produce.
-func (t *task) produce(r *flow.Produce) flow.Event {
-	l, w := t.loop, t.worker
+// produceCall is one call of the producer of the open flow.SpanProduce.
+type produceCall struct {
+	*task
+	order *flow.Produce
+}
+
+func (p produceCall) produce() flow.Event {
+	l, w := p.loop, p.worker
 	if !w.acquireSlot(w.ctx, true) {
-		return t.interruptionOr(halted(l.stopping()))
+		return p.interruptionOr(halted(l.stopping()))
 	}
-	if e := t.interruption(); e.Result != flow.OK {
+	if e := p.interruption(); e.Result != flow.OK {
 		return e
 	}
 	ctx := w.ctx
-	if r.MayLeave {
+	if p.order.MayLeave {
 		ctx = w.leaveCtx
 	}
-	if r.Cause != nil {
+	if p.order.Cause != nil {
 		ctx = ports.WithoutGathering(ctx)
 	} else if l.slots != nil {
-		ctx = ports.WithGathering(ctx, &gathering{worker: w, persistent: r.Persistent}, l.slots.last)
+		ctx = ports.WithGathering(ctx, &gathering{worker: w, persistent: p.order.Persistent}, l.slots.last)
 	}
-	if forms := r.Forms; forms < ports.NewestForms {
+	if forms := p.order.Forms; forms < ports.NewestForms {
 		ctx = ports.WithForms(ctx, func() ports.Forms { return forms })
 	}
-	t.progress.producing.Store(true)
+	p.progress.producing.Store(true)
 	var e flow.Event
-	switch err := t.produceOnce(ctx, r); {
+	switch err := p.produceOnce(ctx); {
 	case errors.Is(err, ports.ErrNotSent):
-		e = t.interruptionOr(halted(l.stopping()))
+		e = p.interruptionOr(halted(l.stopping()))
 	case err != nil:
-		t.producer.Counts.Failed(err)
-		e = t.interruptionOr(produceFailure(err))
+		p.producer.Counts.Failed(err)
+		e = p.interruptionOr(produceFailure(err))
 	}
 	e.Attempted = true
 	return e
@@ -55,66 +60,66 @@ func produceFailure(err error) flow.Event {
 }
 
 // label returns the batch of a produce with the metadata that the engine sets.
-func (t *task) label(r *flow.Produce) (b ports.Batch, err error) {
-	if r.Cause != nil {
-		t.content.unshare() // the metadata for the on-error must not get into the snapshot
+func (p produceCall) label() (b ports.Batch, err error) {
+	if p.order.Cause != nil {
+		p.content.unshare() // the metadata for the on-error must not get into the snapshot
 	}
-	if !r.Original {
-		b = t.content.batches[r.Batch]
-	} else if b, err = t.content.originalBatch(); err != nil {
+	if !p.order.Original {
+		b = p.content.batches[p.order.Batch]
+	} else if b, err = p.content.originalBatch(); err != nil {
 		return nil, err
 	}
-	if r.Place != nil {
-		b.SetPlace(r.Place.Index, r.Place.Total)
+	if p.order.Place != nil {
+		b.SetPlace(p.order.Place.Index, p.order.Place.Total)
 	}
-	t.stamp(b, r.ID, r.Duplicate)
-	if r.Cause != nil {
+	p.stamp(b, p.order.ID, p.order.Duplicate)
+	if p.order.Cause != nil {
 		b.ClearErr()
-		dropCredentials(b, t.loop.Workflow.Credentials.readOnError)
-		b.SetMeta(ports.MetaError, r.Cause.Reason())
-		b.SetMeta(ports.MetaErrorStep, r.Cause.Step)
+		dropCredentials(b, p.loop.Workflow.Credentials.readOnError)
+		b.SetMeta(ports.MetaError, p.order.Cause.Reason())
+		b.SetMeta(ports.MetaErrorStep, p.order.Cause.Step)
 	}
 	return b, nil
 }
 
 // stamp sets the metadata by which a receiver recognises a repeat and an old master.
-func (t *task) stamp(b ports.Batch, id string, duplicate bool) {
+func (p produceCall) stamp(b ports.Batch, id string, duplicate bool) {
 	b.SetMeta(ports.MetaMessageID, id)
-	b.SetMeta(ports.MetaTerm, t.loop.term.name)
+	b.SetMeta(ports.MetaTerm, p.loop.term.name)
 	if duplicate {
 		b.SetMeta(ports.MetaPossibleDuplicate, "true")
 	}
 }
 
-func (t *task) callProducer(ctx context.Context, r *flow.Produce, b ports.Batch) error {
-	if ctx = t.response.in(ctx); len(t.producer.Services) > 0 {
-		return t.serveAndProduce(ctx, r, b)
+func (p produceCall) callProducer(ctx context.Context, b ports.Batch) error {
+	if ctx = p.source.response.in(ctx); len(p.producer.Services) > 0 {
+		return p.serveAndProduce(ctx, b)
 	}
-	return t.producer.Produce(ctx, b)
+	return p.producer.Produce(ctx, b)
 }
 
 // produceOnce calls the producer, for at most retry.timeout.
-func (t *task) produceOnce(ctx context.Context, r *flow.Produce) (err error) {
+func (p produceCall) produceOnce(ctx context.Context) (err error) {
 	defer func() {
 		if fault := recover(); fault != nil {
 			err = fmt.Errorf("panicked: %v", fault)
 		}
 	}()
-	b, err := t.label(r)
+	b, err := p.label()
 	if err != nil {
 		return err
 	}
-	limit := t.loop.Workflow.Config.Retry.Timeout
+	limit := p.loop.Workflow.Config.Retry.Timeout
 	if limit == 0 {
-		return t.callProducer(ctx, r, b)
+		return p.callProducer(ctx, b)
 	}
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	if err = t.callProducer(limited, r, b); err == nil || limited.Err() == nil || ctx.Err() != nil {
+	if err = p.callProducer(limited, b); err == nil || limited.Err() == nil || ctx.Err() != nil {
 		return err
 	}
 	late := fmt.Errorf("not produced within %s, which is retry.timeout", limit)
-	if why := ports.MissingConnection(t.producer.Producer); why != nil {
+	if why := ports.MissingConnection(p.producer.Producer); why != nil {
 		late = fmt.Errorf("%w: no connection: %w", late, why)
 	}
 	parts, named := errors.AsType[*ports.PartErrors](err)

@@ -1,6 +1,10 @@
 package worker
 
 import (
+	"bytes"
+	"errors"
+	"fmt"
+
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
@@ -21,7 +25,7 @@ func (t *task) serve(r flow.Serve) flow.Event {
 	}
 	t.progress.setStep(&s.ID)
 	start := t.watch.Start(&s.Probe)
-	made, err := process(t.response.in(t.worker.ctx), s.Service, t.attempt(r.Service, r.Attempt), c.batches, c.shared)
+	made, err := process(t.source.response.in(t.worker.ctx), s.Service, t.attempt(r.Service, r.Attempt), c.batches, c.shared)
 	if w.Policy.Errors.Pass {
 		made.Failed = nil // failed parts continue with their errors on them
 	}
@@ -56,7 +60,7 @@ func (t *task) servePart(r flow.ServePart) flow.Event {
 	}
 	r.Attempt.Before += r.Part.Index
 	part := []ports.Batch{t.content.failedPart(r.Part.Number)}
-	made, err := process(t.response.in(t.worker.ctx), t.loop.Workflow.Services[r.Service].Service, t.attempt(r.Service, r.Attempt), part, false)
+	made, err := process(t.source.response.in(t.worker.ctx), t.loop.Workflow.Services[r.Service].Service, t.attempt(r.Service, r.Attempt), part, false)
 	if err == nil && len(made.Failed) == 0 {
 		t.content.draft.replace(r.Part.Number, made.batches)
 		return flow.Event{}
@@ -65,6 +69,26 @@ func (t *task) servePart(r flow.ServePart) flow.Event {
 		err = made.Reason()
 	}
 	return t.interruptionOr(failed(err))
+}
+
+// save performs flow.Save.
+func (t *task) save(r flow.Save) flow.Event {
+	l, c, s := t.loop, &t.content, &t.loop.Workflow.Policy.Services[r.Service]
+	// The store keeps no credentials, so an operator's retry cannot begin before the step that has checked them.
+	if l.Workflow.Credentials.dropUnread(r.Service+1, c.batches...) {
+		c.original = snapshot{}
+	}
+	switch err := c.takeSnapshot(); {
+	case errors.Is(err, ports.ErrPayloadTooLarge):
+		return flow.Event{Result: flow.Refused, Err: fmt.Errorf("the result has more than %d bytes with the metadata of its parts", l.term.MaxMirrored)}
+	case err != nil || l.term.Unmirrored:
+		return failed(err)
+	}
+	payload := c.latest.encoded
+	if !r.Whole && bytes.Equal(payload, c.saved.encoded) {
+		payload = nil
+	}
+	return t.mirror.step(s.ID, payload, r.Wait)
 }
 
 // splitOff performs flow.SplitOff.

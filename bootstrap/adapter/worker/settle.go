@@ -9,55 +9,9 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
-// This file has what a task does at the source, the store and the table when its message ends.
-
-// takeSettle returns the function that settles the delivery, which the task does not have any more then.
-func (t *task) takeSettle() inflight.Settle {
-	settle := t.settle
-	t.settle = nil
-	return func(ctx context.Context, failure error) (err error) {
-		defer ports.Recover("settling", &err)
-		if settle == nil {
-			return nil
-		}
-		return settle(ctx, failure)
-	}
-}
-
-// acknowledge performs flow.Acknowledge. If the source cannot be reached, it delivers the message again, and the mirror recognises the id.
-func (t *task) acknowledge(r flow.Acknowledge) flow.Event {
-	l := t.loop
-	// Without a mirror and without redelivery no other node will ever have the message, so the gate need not be asked.
-	if !l.countOnly() || !l.Workflow.Policy.Source.Transient {
-		if err := l.term.Halted(); err != nil {
-			return halted(err)
-		}
-	}
-	ctx, cancel := l.lingering()
-	defer cancel()
-	if r.Response {
-		t.response.send(*t.response.made.Load())
-	}
-	if err := t.takeSettle()(ctx, r.SenderError); err != nil {
-		l.Workflow.Stats.Failure(err)
-		l.Workflow.Log.Warn("a finished message could not be acknowledged to its source", "message-id", t.id, "error", err)
-	}
-	return flow.Event{}
-}
-
-// giveBack fails the delivery. It has time for that even when everything has been cancelled.
-func (t *task) giveBack(failure error) {
-	l := t.loop
-	ctx, cancel := Extended(l.term.Work, l.term.Grace)
-	defer cancel()
-	if err := t.takeSettle()(ctx, failure); err != nil {
-		l.Workflow.Stats.Failure(err)
-		l.Workflow.Log.Warn("a message could not be returned to its source", "message-id", t.id, "error", err)
-	}
-}
+// This file has what a task does at the store and the table when its message ends.
 
 // store performs flow.Store.
 func (t *task) store(r *flow.Store) flow.Event {

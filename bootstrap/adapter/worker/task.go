@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"context"
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
@@ -9,6 +8,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
+	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // task is one message with its state machine. One goroutine at a time runs it; others may only use what inflight.Owner offers.
@@ -26,18 +26,16 @@ type task struct {
 	digest   string
 	// cameFrom is the id of the message that this one came from, for log lines.
 	cameFrom string
-	// settle ends the delivery; nil if there is none, or no longer.
-	settle   inflight.Settle
-	response *response
 
 	message *flow.Message
-	// request is what the message waits for. answer is not nil if that request has been sent to the mirror ahead of its turn.
+	// request is what the message waits for.
 	request flow.Request
-	answer  func(context.Context) (flow.Event, error)
 	// inWindow says that the task has a place in the loop's window. memory is its reservation there after it has left its worker.
 	inWindow bool
 	memory   *budget.Reservation
 
+	source   source
+	mirror   mirrorEntry
 	content  content
 	progress progress
 	spans
@@ -56,7 +54,7 @@ type spans struct {
 }
 
 func (l *Loop) newTask(id string) *task {
-	t := &task{id: id, loop: l}
+	t := &task{id: id, loop: l, source: source{loop: l, id: id}, mirror: mirrorEntry{loop: l, id: id}}
 	t.watch = stats.Stopwatch{MessageID: id, Term: l.term.name}
 	t.content = content{term: l.term, encodes: !l.term.Unmirrored || l.Workflow.Config.Metrics.Slices > 0, rewinds: true}
 	return t
@@ -64,9 +62,9 @@ func (l *Loop) newTask(id string) *task {
 
 func (l *Loop) deliveryTask(d *ports.Delivery) *task {
 	t := l.newTask(d.MessageID)
-	t.delivery, t.digest, t.settle, t.content.rewinds = d, d.Digest, d.Settle, l.rewinds
+	t.delivery, t.digest, t.source.settle, t.content.rewinds = d, d.Digest, d.Settle, l.rewinds
 	if l.Workflow.Responds {
-		t.response = newResponse(d.Batch)
+		t.source.response = newResponse(d.Batch)
 	}
 	return t
 }
@@ -95,11 +93,19 @@ func (t *task) tryClaim() (claimed bool, released <-chan struct{}) {
 }
 
 func (t *task) arrival() flow.Arrival {
-	a := flow.Arrival{ID: t.id, Digest: t.digest, Fault: t.delivery.Fault, Open: t.settle != nil, Redelivered: t.delivery.Redelivered}
+	a := flow.Arrival{ID: t.id, Digest: t.digest, Fault: t.delivery.Fault, Open: t.source.settle != nil, Redelivered: t.delivery.Redelivered}
 	if t.delivery.Batch != nil {
 		a.Parts = t.delivery.Batch.Parts()
 	}
 	return a
+}
+
+// entry returns a new message for the mirror.
+func (t *task) entry(state cluster.EntryState) ports.Entry {
+	return ports.Entry{Entry: cluster.Entry{
+		MessageID: t.id, WorkflowID: t.loop.Workflow.Config.ID, State: state, Payload: t.content.saved.encoded, Received: t.progress.received(),
+		Receipt: t.digest,
+	}}
 }
 
 // begin starts the state machine of a claimed message. It returns false if the delivery has been refused instead.
@@ -107,8 +113,8 @@ func (t *task) begin() bool {
 	policy, table := &t.loop.Workflow.Policy, t.loop.term.Table
 	switch {
 	case t.retry != nil:
-		t.settle = table.Unpark(t.id)
-		t.start(flow.Retried(policy, t.record, table.Splits(t.id), t.retry.Order, t.settle != nil))
+		t.source.settle = table.Unpark(t.id)
+		t.start(flow.Retried(policy, t.record, table.Splits(t.id), t.retry.Order, t.source.settle != nil))
 	case t.delivery == nil:
 		t.start(flow.Replayed(policy, t.record, table.Splits(t.id)))
 	case t.rejectIfReused(): // the first message may have failed since the feeder has asked
@@ -129,31 +135,31 @@ func (t *task) rejectIfReused() bool {
 		return false
 	}
 	t.note(&flow.Note{Kind: flow.NoteReused})
-	if t.openTrail(); t.trail != nil {
+	if t.trail = openTrail(t); t.trail != nil {
 		t.trail.reused = true
-		t.recordEnd(flow.Outcome{Kind: flow.Returned, Err: ports.ErrIDReused})
+		t.trail.recordEnd(t, flow.Outcome{Kind: flow.Returned, Err: ports.ErrIDReused})
 	}
-	t.giveBack(ports.ErrIDReused)
+	t.source.giveBack(ports.ErrIDReused)
 	return true
 }
 
 func (t *task) start(m *flow.Message) {
 	t.message = m
-	t.openTrail()
+	t.trail = openTrail(t)
 	t.step(flow.Event{})
 }
 
 // step gives the state machine a result, and performs its effects.
 func (t *task) step(e flow.Event) {
 	e.Facts = t.facts()
-	t.recordResult(&e)
+	t.trail.recordResult(t, &e)
 	var effects []flow.Effect
 	effects, t.request = t.message.Step(e)
 	for _, effect := range effects {
-		t.recordEffect(effect)
+		t.trail.recordEffect(t, effect)
 		t.apply(effect)
 	}
-	t.recordRequest()
+	t.trail.recordRequest(t)
 }
 
 // run performs requests until the message has ended.
@@ -161,21 +167,6 @@ func (t *task) run() flow.Outcome {
 	for {
 		if end, ended := t.request.(flow.End); ended {
 			return end.Outcome
-		}
-		t.step(t.perform(t.request))
-	}
-}
-
-// runUntilLastCommit is run up to a request that window.finishLater can send. It returns false if there is none.
-func (t *task) runUntilLastCommit() bool {
-	for {
-		switch r := t.request.(type) {
-		case flow.Finish:
-			return t.loop.halted() == nil
-		case flow.Release:
-			return r.AtStop
-		case flow.End:
-			return false
 		}
 		t.step(t.perform(t.request))
 	}
@@ -213,7 +204,7 @@ func (t *task) facts() flow.Facts {
 		Forms: l.term.Understood(), Unmirrored: l.term.Unmirrored,
 		Standby: l.Workflow.Policy.Source.EarlyAck && l.term.hasStandby(), Continues: l.continues(),
 		Idempotent: l.Workflow.Producer.Idempotent(), Dropping: t.dropping() != nil, SentElsewhere: t.claim != nil && t.claim.SentElsewhere(),
-		Responded: t.response.isMade(),
+		Responded: t.source.response.isMade(),
 	}
 	if l.blocked.Load() {
 		f.Blocked = l.stopping()

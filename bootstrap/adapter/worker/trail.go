@@ -12,7 +12,8 @@ import (
 
 // This file translates the requests, results and effects of a task into the events of its history.
 
-// trail is the history of a task. The recorder keeps fates for a while, so this must not refer to the payload.
+// trail is the history of a task. The recorder keeps fates for a while, so this must not refer to the task or its payload.
+// A nil trail records nothing.
 type trail struct {
 	ports.Trail
 	// tracker may be nil. found has a bit for each business key that has a value; uncertain is Description.Uncertain.
@@ -28,11 +29,11 @@ type trail struct {
 	split, reused, held bool
 }
 
-// openTrail begins the history of a task, if its workflow has one.
-func (t *task) openTrail() {
+// openTrail begins the history of a task. It returns nil if its workflow has none.
+func openTrail(t *task) *trail {
 	w, term := t.loop.Workflow, t.loop.term
 	if term.Recorder == nil || w.Config.History == spec.HistoryOff {
-		return
+		return nil
 	}
 	subject := ports.Subject{MessageID: t.id, Workflow: w.Config.ID, Term: term.name, Received: t.progress.received(), Original: t.original}
 	if t.record != nil && !t.record.Received.IsZero() {
@@ -41,19 +42,20 @@ func (t *task) openTrail() {
 	if part, is := flow.ParsePartID(t.id); is {
 		subject.Parent = part.Parent
 	}
-	t.trail = &trail{Trail: term.Recorder.Open(subject), tracker: w.Tracker}
+	r := &trail{Trail: term.Recorder.Open(subject), tracker: w.Tracker}
 	received := ports.Event{Kind: ports.EventReceived, Step: w.Policy.Consumer, Rebuilt: t.record != nil && t.original == ""}
 	switch {
 	case t.parent != nil:
 		received.Step, received.Parts, received.Related = "", 1, subject.Parent
-		t.trail.describe(t.content.batches)
+		r.describe(t.content.batches)
 	case t.original != "":
 		received.Step, received.Related = "", t.original
 	case t.delivery != nil && t.delivery.Batch != nil:
 		received.Parts = t.delivery.Batch.Parts()
-		t.trail.describe([]ports.Batch{t.delivery.Batch})
+		r.describe([]ports.Batch{t.delivery.Batch})
 	}
-	t.trail.Add(received)
+	r.Add(received)
+	return r
 }
 
 // describe records where a message came from, and its business keys.
@@ -91,31 +93,31 @@ func (w *worker) answer(text string) {
 }
 
 // recordRequest records the start of a step, or the end of the task.
-func (t *task) recordRequest() {
-	if t.trail == nil {
+func (r *trail) recordRequest(t *task) {
+	if r == nil {
 		return
 	}
 	w := t.loop.Workflow
-	switch r := t.request.(type) {
+	switch request := t.request.(type) {
 	case flow.Serve:
-		t.trail.given = 0
+		r.given = 0
 		for _, b := range t.content.batches {
-			t.trail.given += b.Parts()
+			r.given += b.Parts()
 		}
-		t.recordStart(ports.Event{Kind: ports.EventService, Step: w.Services[r.Service].ID})
+		r.recordStart(t.worker, ports.Event{Kind: ports.EventService, Step: w.Services[request.Service].ID})
 	case flow.ServePart:
-		t.recordStart(ports.Event{Kind: ports.EventService, Step: w.Services[r.Service].ID, Detail: fmt.Sprintf("part %d", r.Part.Number)})
+		r.recordStart(t.worker, ports.Event{Kind: ports.EventService, Step: w.Services[request.Service].ID, Detail: fmt.Sprintf("part %d", request.Part.Number)})
 	case flow.Produce:
-		t.recordStart(ports.Event{Kind: ports.EventProduce, Step: t.producer.ID, Parts: t.content.batches[r.Batch].Parts(), Duplicate: r.Duplicate})
+		r.recordStart(t.worker, ports.Event{Kind: ports.EventProduce, Step: t.producer.ID, Parts: t.content.batches[request.Batch].Parts(), Duplicate: request.Duplicate})
 	case flow.End:
-		t.recordEnd(r.Outcome)
+		r.recordEnd(t, request.Outcome)
 	}
 }
 
-func (t *task) recordStart(step ports.Event) {
-	t.trail.Add(ports.Event{Kind: ports.EventStarted, Step: step.Step})
-	t.trail.running = step
-	t.worker.answered.Store(t.trail)
+func (r *trail) recordStart(w *worker, step ports.Event) {
+	r.Add(ports.Event{Kind: ports.EventStarted, Step: step.Step})
+	r.running = step
+	w.answered.Store(r)
 }
 
 // recordRetry records an attempt that a component has made, and repeats, within one call.
@@ -128,33 +130,33 @@ func (w *worker) recordRetry(failure error) {
 var errDropped = errors.New("interrupted, because an operator drops the message")
 
 // recordResult records the result of the current request.
-func (t *task) recordResult(e *flow.Event) {
-	if t.trail == nil {
+func (r *trail) recordResult(t *task, e *flow.Event) {
+	if r == nil {
 		return
 	}
-	switch r := t.request.(type) {
+	switch request := t.request.(type) {
 	case flow.Load:
-		if r.FromRecord && e.Result == flow.OK && t.delivery == nil {
-			t.trail.uncertain = t.record.Step != ""
-			t.trail.describe(t.content.batches)
+		if request.FromRecord && e.Result == flow.OK && t.delivery == nil {
+			r.uncertain = t.record.Step != ""
+			r.describe(t.content.batches)
 		}
 	case flow.Keep:
-		t.trail.findKeys(t.content.batches)
+		r.findKeys(t.content.batches)
 	case flow.Serve, flow.ServePart, flow.Produce:
-		t.recordStep(e)
+		r.recordStep(t, e)
 	}
 }
 
-func (t *task) recordStep(e *flow.Event) {
-	event := t.trail.running
+func (r *trail) recordStep(t *task, e *flow.Event) {
+	event := r.running
 	if event.Err, event.Parts = e.Err, max(event.Parts, e.Made.Parts); len(e.Made.Failed) > 0 {
 		if event.Err = e.Made.Failed[0].Err; e.Made.Parts > 1 {
 			event.Detail = fmt.Sprintf("%d of them failed", len(e.Made.Failed))
 		}
 	}
-	if r, is := t.request.(flow.Serve); is && e.Result == flow.OK && e.Made.Parts > 0 && e.Made.Parts < t.trail.given &&
-		!t.loop.Workflow.Policy.Services[r.Service].Merges {
-		event.Detail = strings.TrimPrefix(event.Detail+"; "+t.filteredText(t.trail.given-e.Made.Parts), "; ")
+	if serve, is := t.request.(flow.Serve); is && e.Result == flow.OK && e.Made.Parts > 0 && e.Made.Parts < r.given &&
+		!t.loop.Workflow.Policy.Services[serve.Service].Merges {
+		event.Detail = strings.TrimPrefix(event.Detail+"; "+r.filteredText(&t.content, r.given-e.Made.Parts), "; ")
 	}
 	if e.Result == flow.DropOrdered {
 		event.Err = errDropped
@@ -164,42 +166,42 @@ func (t *task) recordStep(e *flow.Event) {
 		event.Err = errors.New((&flow.Failure{Step: event.Step, Err: event.Err}).Text())
 	}
 	t.worker.answered.Store(nil)
-	t.trail.Add(event)
+	r.Add(event)
 }
 
 // recordEffect records an effect of the state machine.
-func (t *task) recordEffect(effect flow.Effect) {
-	if t.trail == nil {
+func (r *trail) recordEffect(t *task, effect flow.Effect) {
+	if r == nil {
 		return
 	}
 	switch e := effect.(type) {
 	case flow.Count:
-		t.trail.fates[e.Fate] += int32(e.Parts)
+		r.fates[e.Fate] += int32(e.Parts)
 	case flow.Rest:
-		t.trail.held = e.Status == flow.OnHold
+		r.held = e.Status == flow.OnHold
 	case flow.Begin:
 		if e.Span == flow.SpanWork && t.loop.Workflow.Config.History == spec.HistoryPayloads && t.content.step == "" && t.retry == nil {
-			t.keepPayload()
+			r.keepPayload(&t.content)
 		}
 	case flow.Note:
 		switch e.Kind {
 		case flow.NoteReused:
-			t.trail.reused = true
+			r.reused = true
 		case flow.NoteTakenUp:
 			if t.original == "" {
-				t.trail.Add(ports.Event{Kind: ports.EventResumed, Step: e.Step, Duplicate: e.Duplicate})
+				r.Add(ports.Event{Kind: ports.EventResumed, Step: e.Step, Duplicate: e.Duplicate})
 			}
 		case flow.NoteOnErrorFailed:
-			t.trail.Add(ports.Event{Kind: ports.EventNote, Detail: "the on-error " + e.Text + " did not take the message", Err: e.Err})
+			r.Add(ports.Event{Kind: ports.EventNote, Detail: "the on-error " + e.Text + " did not take the message", Err: e.Err})
 		case flow.NoteLost:
-			t.trail.Add(ports.Event{Kind: ports.EventNote, Detail: LostText})
+			r.Add(ports.Event{Kind: ports.EventNote, Detail: LostText})
 		}
 	}
 }
 
 // keepPayload records the message as it was received, without the credentials of its sender.
-func (t *task) keepPayload() {
-	c, from := &t.content, t.content.saved
+func (r *trail) keepPayload(c *content) {
+	from := c.saved
 	if from.none() {
 		from.batches = c.batches
 	}
@@ -208,15 +210,15 @@ func (t *task) keepPayload() {
 		payload, err = codec.WithoutCredentials(payload)
 	}
 	if err != nil {
-		t.trail.Add(ports.Event{Kind: ports.EventNote, Detail: "the payload is not kept", Err: err})
+		r.Add(ports.Event{Kind: ports.EventNote, Detail: "the payload is not kept", Err: err})
 		return
 	}
-	t.trail.Keep(payload)
+	r.Keep(payload)
 }
 
-func (t *task) recordEnd(o flow.Outcome) {
-	outcome := t.outcome(o)
-	t.trail.Add(ports.Event{Kind: ports.EventEnd, Outcome: outcome, Err: o.Err, Fates: t.trail.fates[:]})
+func (r *trail) recordEnd(t *task, o flow.Outcome) {
+	outcome := r.outcome(t, o)
+	r.Add(ports.Event{Kind: ports.EventEnd, Outcome: outcome, Err: o.Err, Fates: r.fates[:]})
 	if t.parent != nil && t.parent.trail != nil && (o.Kind == flow.Stored || o.Kind == flow.OnError || o.Kind == flow.Held) {
 		t.parent.trail.split = true
 		t.parent.trail.Add(ports.Event{Kind: ports.EventSplit, Related: t.id, Detail: string(outcome)})
@@ -224,8 +226,8 @@ func (t *task) recordEnd(o flow.Outcome) {
 }
 
 // outcome returns how a task has ended, in the words of the history.
-func (t *task) outcome(o flow.Outcome) ports.Outcome {
-	switch r := t.trail; {
+func (r *trail) outcome(t *task, o flow.Outcome) ports.Outcome {
+	switch {
 	case r.reused:
 		return ports.OutcomeRefused
 	case o.Kind == flow.Done && (r.split || r.fates[flow.PartRepeated] > 0):

@@ -31,12 +31,12 @@ type trials struct {
 }
 
 // poll waits until ready, for at most trialWait. It returns false after that time. A stop or a drop ends the wait.
-func (t *task) poll(ready func() bool) bool {
+func (w *worker) poll(ready func() bool) bool {
 	for began := time.Now(); !ready(); {
 		if time.Since(began) >= trialWait {
 			return false
 		}
-		if !t.sleep(100*time.Millisecond, t.loop.receiving.Done(), nil) {
+		if !w.sleep(100*time.Millisecond, w.loop.receiving.Done(), nil) {
 			break
 		}
 	}
@@ -44,8 +44,8 @@ func (t *task) poll(ready func() bool) bool {
 }
 
 // awaitStandby performs flow.AwaitStandby.
-func (t *task) awaitStandby() {
-	term := t.loop.term
+func (w *worker) awaitStandby(id string) {
+	term := w.loop.term
 	if term.hasStandby() {
 		term.trials.noStandby.Store(false)
 		return
@@ -53,44 +53,45 @@ func (t *task) awaitStandby() {
 	if term.trials.noStandby.Load() {
 		return
 	}
-	t.loop.Workflow.Log.Warn("a message may be what has ended the masters before, and waits until another node is in sync",
-		"message-id", t.id, "at-most", trialWait)
-	if !t.poll(func() bool { return term.hasStandby() || term.trials.noStandby.Load() }) {
+	w.loop.Workflow.Log.Warn("a message may be what has ended the masters before, and waits until another node is in sync",
+		"message-id", id, "at-most", trialWait)
+	if !w.poll(func() bool { return term.hasStandby() || term.trials.noStandby.Load() }) {
 		term.trials.noStandby.Store(true)
 	}
 }
 
 // beginTrial is called before a component works on a suspect, and before the gate is asked for that. Call end afterwards.
-func (t *task) beginTrial(step string) (end func()) {
-	l, trials := t.loop, &t.loop.term.trials
+// producer is nil for a service.
+func (w *worker) beginTrial(id, step string, producer *Producer) (end func()) {
+	l, trials := w.loop, &w.loop.term.trials
 	// Without a connection the message cannot crash the node, and other suspects can have their trial. It may not need the missing one.
-	if t.producer != nil && t.worker.acquireSlot(t.worker.ctx, true) {
-		t.poll(func() bool { return ports.MissingConnection(t.producer.Producer) == nil })
+	if producer != nil && w.acquireSlot(w.ctx, true) {
+		w.poll(func() bool { return ports.MissingConnection(producer.Producer) == nil })
 	}
 	leave := func() {}
 	select {
 	case trials.turn <- struct{}{}:
 		leave = sync.OnceFunc(func() { <-trials.turn })
 	case <-l.receiving.Done(): // a stop does not wait for the turn
-	case <-t.worker.ctx.Done():
+	case <-w.ctx.Done():
 	}
 	timer := time.AfterFunc(maxTrialTurn, leave)
-	l.Workflow.Log.Warn("a message is tried alone, as it may be what has ended the masters before", "message-id", t.id, "step", step)
+	l.Workflow.Log.Warn("a message is tried alone, as it may be what has ended the masters before", "message-id", id, "step", step)
 	mark := ports.Entry{Entry: cluster.Entry{
-		MessageID: ports.TrialPrefix + t.id, State: cluster.EntryReceived, Received: time.Now(),
+		MessageID: ports.TrialPrefix + id, State: cluster.EntryReceived, Received: time.Now(),
 		Payload: fmt.Appendf(nil, "one master after the other has ended while it had this message, the last one in step %s: %s", step, flow.PoisonReason),
 	}}
 	marked := false
 	// Without the mark the message continues like any other. If the mirror may not be written any more, the next check of the gate detects
 	// that.
-	_ = l.writer.Write(l.ctx, t.id, "on trial", func(ctx context.Context) error {
+	_ = l.writer.Write(l.ctx, id, "on trial", func(ctx context.Context) error {
 		marked = true
 		_, err := l.term.Mirror.Receive(ctx, mark)
 		return err
 	})
 	return func() {
 		if marked { // before the next trial begins, or a crash in that one would be blamed on this message too
-			l.term.EndTrial(l.ctx, t.id)
+			l.term.EndTrial(l.ctx, id)
 		}
 		timer.Stop()
 		leave()

@@ -5,6 +5,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // The round trip to the standbys is most of what a mirror costs, and a message needs three commits: received, producing and done. This
@@ -27,6 +28,31 @@ func (w *worker) lookAhead() {
 		}
 	case w.next = <-l.queue.injected: // or operators would wait for a pause in the work
 	default:
+	}
+}
+
+// receiveAhead loads a new message and sends its reception to the mirror, without waiting for the commit. It does nothing if the id
+// waits in the table.
+func (t *task) receiveAhead(send func(context.Context, ports.Entry) func(context.Context) (bool, error)) {
+	l := t.loop
+	if l.term.Table.Get(t.id).Status != flow.NotWaiting || l.halted() != nil || !t.begin() {
+		return
+	}
+	t.step(t.perform(t.request))
+	r, receives := t.request.(flow.Receive)
+	if !receives {
+		return
+	}
+	state := cluster.EntryReceived
+	if r.Producing {
+		state = cluster.EntryProducing
+	}
+	answer := send(l.ctx, t.entry(state))
+	t.mirror.answer = func(ctx context.Context) (flow.Event, error) {
+		done, err := answer(ctx)
+		e := inserted(done, nil)
+		e.Attempted, e.Producing = true, r.Producing
+		return e, err
 	}
 }
 
@@ -81,15 +107,30 @@ func (w *window) admit(ctx context.Context, t *task) bool {
 
 func (w *window) vacate() { <-w.places }
 
+// runUntilLastCommit is run up to a request that window.finishLater can send. It returns false if there is none.
+func (t *task) runUntilLastCommit() bool {
+	for {
+		switch r := t.request.(type) {
+		case flow.Finish:
+			return t.loop.halted() == nil
+		case flow.Release:
+			return r.AtStop
+		case flow.End:
+			return false
+		}
+		t.step(t.perform(t.request))
+	}
+}
+
 // finishLater sends the end of a message whose request is Finish, or Release at a stop, and takes over its task.
 func (w *window) finishLater(t *task) {
 	if _, releases := t.request.(flow.Release); releases { // a stop has no time for a round trip for each message of the window
 		released := make(chan flow.Event, 1)
-		go func() { released <- t.releaseAtStop() }()
-		t.answer = func(context.Context) (flow.Event, error) { return <-released, nil }
+		go func() { released <- t.mirror.releaseAtStop() }()
+		t.mirror.answer = func(context.Context) (flow.Event, error) { return <-released, nil }
 	} else {
 		committed := w.mirror.SendDone(w.loop.ctx, t.id)
-		t.answer = func(ctx context.Context) (flow.Event, error) { return flow.Event{}, committed(ctx) }
+		t.mirror.answer = func(ctx context.Context) (flow.Event, error) { return flow.Event{}, committed(ctx) }
 	}
 	w.finishing <- t
 }

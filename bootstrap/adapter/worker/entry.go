@@ -1,0 +1,200 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+// mirrorEntry performs the requests of one message to the mirror.
+type mirrorEntry struct {
+	loop *Loop
+	id   string
+	// answer is not nil if the current request has been sent ahead of its turn.
+	answer func(context.Context) (flow.Event, error)
+}
+
+// inserted returns the result of a commit that adds a message to the mirror.
+func inserted(done bool, err error) flow.Event {
+	halt, isHalt := errors.AsType[*flow.HaltError](err)
+	switch {
+	case isHalt && errors.Is(err, ports.ErrRefused):
+		return flow.Event{Result: flow.Refused, Err: halt.Cause}
+	case done && err == nil:
+		return flow.Event{Result: flow.Repeat}
+	}
+	return halted(err)
+}
+
+// answered waits for the result of a request that was sent ahead. ok is false if none was sent, or if it has to be sent again.
+func (m *mirrorEntry) answered() (e flow.Event, ok bool) {
+	answer := m.answer
+	if m.answer = nil; answer == nil {
+		return e, false
+	}
+	ctx, cancel := m.loop.lingering()
+	defer cancel()
+	e, err := answer(ctx)
+	return e, err == nil
+}
+
+func (m *mirrorEntry) receive(entry ports.Entry) flow.Event {
+	l, attempted := m.loop, m.answer != nil
+	if e, ok := m.answered(); ok {
+		return e
+	}
+	var done bool
+	op := func(ctx context.Context) (err error) {
+		attempted = true
+		done, err = l.term.Mirror.Receive(ctx, entry)
+		return err
+	}
+	var err error
+	if !l.countOnly() || op(l.ctx) != nil {
+		err = l.writer.Write(l.ctx, m.id, "received", op)
+	}
+	e := inserted(done, err)
+	e.Attempted = attempted
+	return e
+}
+
+func (m *mirrorEntry) receiveAtStop(entry ports.Entry) flow.Event {
+	term := m.loop.term
+	ctx, cancel := context.WithTimeout(term.Gate.Context(), term.Grace/4) // the stop waits for it
+	defer cancel()
+	return inserted(term.lastWriter().Insert(ctx, entry, false))
+}
+
+func (m *mirrorEntry) release(atStop bool) flow.Event {
+	if !atStop {
+		return halted(m.loop.writer.Release(m.loop.ctx, m.id))
+	}
+	if e, ok := m.answered(); ok {
+		return e
+	}
+	return m.releaseAtStop()
+}
+
+func (m *mirrorEntry) releaseAtStop() flow.Event {
+	l := m.loop
+	return halted(l.term.Writer(l.Workflow.Log).Release(l.term.Work, m.id))
+}
+
+// insert commits an entry that has progress already; see Writer.Insert. storeOnly says that the mirror has lost a failed message.
+func (m *mirrorEntry) insert(e ports.Entry, replace, storeOnly bool) flow.Event {
+	l := m.loop
+	ctx, cancel := outlasting(l.ctx, l.term.Grace/4) // a write that was cut off could leave an entry that this node does not know of
+	defer cancel()
+	writer := l.term.Writer(l.Workflow.Log)
+	var done bool
+	var err error
+	if storeOnly && !l.term.Unmirrored { // a crash must not leave the entry without its step or its exposure
+		done, _, err = writer.InsertFailed(ctx, e)
+	}
+	if err == nil && !done {
+		done, err = writer.Insert(ctx, e, replace)
+	}
+	result := inserted(done, err)
+	if result.Result == flow.Halted {
+		result.Err = cmp.Or(l.halted(), result.Err)
+	}
+	return result
+}
+
+func (m *mirrorEntry) withdraw() flow.Event {
+	l := m.loop
+	ctx, cancel := outlasting(l.ctx, l.term.Grace/4)
+	defer cancel()
+	if err := l.term.Writer(l.Workflow.Log).Release(ctx, m.id); err != nil {
+		return halted(cmp.Or(l.halted(), err))
+	}
+	return flow.Event{}
+}
+
+func (m *mirrorEntry) readReceipt() flow.Event {
+	if m.loop.term.Receipt == nil {
+		return flow.Event{}
+	}
+	receipt, err := m.loop.term.Receipt(m.loop.ctx, m.id)
+	e := failed(err)
+	e.Receipt = flow.Receipt(receipt)
+	return e
+}
+
+func (m *mirrorEntry) writeReceipt(receipt flow.Receipt) flow.Event {
+	l := m.loop
+	entry := ports.Entry{Entry: cluster.Entry{MessageID: m.id, WorkflowID: l.Workflow.Config.ID, Receipt: string(receipt)}}
+	return halted(l.writer.Write(l.ctx, m.id, "receipt", func(ctx context.Context) error {
+		_, err := l.term.Mirror.Receive(ctx, entry)
+		return err
+	}))
+}
+
+// step records the result of a service. payload is nil if it has not changed.
+func (m *mirrorEntry) step(service string, payload []byte, wait bool) flow.Event {
+	l := m.loop
+	refused, err := l.writer.Try(l.ctx, m.id, "stepped", func(ctx context.Context) error {
+		return l.term.Mirror.Step(ctx, m.id, service, payload, wait)
+	})
+	if refused != nil {
+		return flow.Event{Result: flow.Refused, Err: refused}
+	}
+	return halted(err)
+}
+
+func (m *mirrorEntry) producing() flow.Event {
+	l := m.loop
+	if l.term.Unmirrored {
+		return flow.Event{}
+	}
+	return halted(l.writer.Write(l.ctx, m.id, "producing", func(ctx context.Context) error { return l.term.Mirror.Producing(ctx, m.id) }))
+}
+
+// finish commits that the message is done. w is the worker that waits for that.
+func (m *mirrorEntry) finish(w *worker) flow.Event {
+	l := m.loop
+	if e, ok := m.answered(); ok {
+		return e
+	}
+	w.lookAhead()
+	m.prepareEndOfPart()
+	if l.countOnly() && l.term.Mirror.Done(l.ctx, m.id) == nil {
+		return flow.Event{}
+	}
+	_, err := l.writer.Done(l.ctx, m.id)
+	if err != nil && l.ctx.Err() != nil && l.term.Halted() == nil { // only the workflow stops, and the cancelled write may have been committed
+		ctx, cancel := l.lingering()
+		defer cancel()
+		if _, again := l.term.Writer(l.Workflow.Log).Done(ctx, m.id); again == nil {
+			return flow.Event{}
+		}
+	}
+	return halted(err)
+}
+
+func (m *mirrorEntry) holdFailed(reason string) flow.Event {
+	mirrored, err := m.loop.writer.HoldFailed(m.loop.ctx, m.id, reason)
+	if err == nil && !mirrored {
+		return flow.Event{Result: flow.Refused, Err: ports.ErrRefused}
+	}
+	return halted(err)
+}
+
+// resume ends a hold. A mirror that is no Resumer gets the last finished step again or, if there is none, learns of the release with the
+// next change.
+func (m *mirrorEntry) resume(step string) flow.Event {
+	l := m.loop
+	return halted(l.writer.Write(l.ctx, m.id, "resumed", func(ctx context.Context) error {
+		switch err := l.writer.resume(ctx, m.id); {
+		case !errors.Is(err, ports.ErrRefused):
+			return err
+		case step == "":
+			return nil
+		}
+		return l.term.Mirror.Step(ctx, m.id, step, nil, true)
+	}))
+}

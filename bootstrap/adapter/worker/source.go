@@ -1,0 +1,63 @@
+package worker
+
+import (
+	"context"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/inflight"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+)
+
+// source answers the source of one message.
+type source struct {
+	loop *Loop
+	id   string
+	// settle ends the delivery; nil if there is none, or no longer.
+	settle   inflight.Settle
+	response *response
+}
+
+// takeSettle passes the function that settles the delivery on to the caller.
+func (s *source) takeSettle() inflight.Settle {
+	settle := s.settle
+	s.settle = nil
+	return func(ctx context.Context, failure error) (err error) {
+		defer ports.Recover("settling", &err)
+		if settle == nil {
+			return nil
+		}
+		return settle(ctx, failure)
+	}
+}
+
+// acknowledge performs flow.Acknowledge. If the source cannot be reached, it delivers the message again, and the mirror recognises the id.
+func (s *source) acknowledge(r flow.Acknowledge) flow.Event {
+	l := s.loop
+	// Without a mirror and without redelivery no other node will ever have the message, so the gate need not be asked.
+	if !l.countOnly() || !l.Workflow.Policy.Source.Transient {
+		if err := l.term.Halted(); err != nil {
+			return halted(err)
+		}
+	}
+	ctx, cancel := l.lingering()
+	defer cancel()
+	if r.Response {
+		s.response.send(*s.response.made.Load())
+	}
+	if err := s.takeSettle()(ctx, r.SenderError); err != nil {
+		l.Workflow.Stats.Failure(err)
+		l.Workflow.Log.Warn("a finished message could not be acknowledged to its source", "message-id", s.id, "error", err)
+	}
+	return flow.Event{}
+}
+
+// giveBack fails the delivery. It has time for that even when everything has been cancelled.
+func (s *source) giveBack(failure error) {
+	l := s.loop
+	ctx, cancel := Extended(l.term.Work, l.term.Grace)
+	defer cancel()
+	if err := s.takeSettle()(ctx, failure); err != nil {
+		l.Workflow.Stats.Failure(err)
+		l.Workflow.Log.Warn("a message could not be returned to its source", "message-id", s.id, "error", err)
+	}
+}
