@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -81,18 +80,15 @@ type Adapter struct {
 	builder *builder     // guarded by lifecycle
 	weaver  ports.Weaver // nil without
 
-	mu sync.RWMutex
-	// channels, and byID with their workflows, are guarded by mu, and for writing by lifecycle too.
-	channels []*channel
-	byID     map[string]*unit
+	// directory changes only under lifecycle.
+	directory
 	// onError are the adapter's own on-errors, errorNodes their nodes. Guarded by lifecycle.
 	onError    []*errorHandler
 	errorNodes []*node
 
-	// lifecycle is a lock that can be awaited with a context: sending takes it. It serializes changes of state, and guards run and
-	// stuck.
-	lifecycle chan struct{}
-	run       *run
+	// lifecycle serializes changes of state, and guards run and stuck.
+	lifecycle
+	run *run
 	// stuck is why components cannot be closed: work is still under way in them.
 	stuck error
 
@@ -105,20 +101,35 @@ type Adapter struct {
 	draining atomic.Pointer[run]
 }
 
-func (a *Adapter) lock()   { a.lifecycle <- struct{}{} }
-func (a *Adapter) unlock() { <-a.lifecycle }
+// lifecycle is a lock that can be awaited with a context: sending takes it.
+type lifecycle chan struct{}
+
+func (l lifecycle) lock()   { l <- struct{}{} }
+func (l lifecycle) unlock() { <-l }
 
 // lockUntil returns the error of ctx if that ends first.
-func (a *Adapter) lockUntil(ctx context.Context) error {
+func (l lifecycle) lockUntil(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	select {
-	case a.lifecycle <- struct{}{}:
+	case l <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// lockRun takes the lifecycle lock and returns the run. After an error, such as ErrNotRunning, the lock is not held.
+func (a *Adapter) lockRun(ctx context.Context) (*run, error) {
+	if err := a.lockUntil(ctx); err != nil {
+		return nil, err
+	}
+	if a.run == nil || a.stopping() {
+		a.unlock()
+		return nil, ErrNotRunning
+	}
+	return a.run, nil
 }
 
 // Init prepares a start. Nothing is opened.
@@ -149,19 +160,19 @@ func (a *Adapter) Start(ctx context.Context, with ports.Run) error {
 	//nolint:contextcheck // the opening hangs on two contexts: the caller's, and the gate's
 	defer context.AfterFunc(r.Work, func() { cancel(ports.ErrGateShut) })()
 
-	inFlight, onTrial := r.takeMarks(with.InFlight)
+	inherited := newTakeover(r, with.InFlight)
 	if user, is := a.builder.factory.(ports.MemoryUser); is {
 		user.UseMemory(r.memory)
 	}
 	units := a.units()
 	for _, u := range units {
-		if r.stopMarks[u.cfg.ID] || slices.Contains(with.Stopped, u.cfg.ID) {
-			a.leaveStopped(ctx, u)
+		if r.stopMarks.stopped[u.cfg.ID] || slices.Contains(with.Stopped, u.cfg.ID) {
+			u.leaveStopped(ctx)
 			continue
 		}
 		r.prepare(u)
 	}
-	err := r.takeOver(ctx, inFlight, onTrial)
+	err := inherited.decideAll(ctx)
 	if err == nil {
 		err = a.root.start(r.consumerContext(ctx))
 	}
@@ -171,7 +182,7 @@ func (a *Adapter) Start(ctx context.Context, with ports.Run) error {
 	}
 	if err != nil {
 		r.Cancel(ports.ErrStopping)
-		a.forgetLoops(r)
+		r.withdrawAll()
 		return fmt.Errorf("start adapter %s: %w", a.id, err)
 	}
 	a.run = r
@@ -181,17 +192,9 @@ func (a *Adapter) Start(ctx context.Context, with ports.Run) error {
 			r.launch(u) //nolint:contextcheck // a loop has the contexts of its term
 		}
 	}
-	r.afterStart(func() { r.Background.Go(r.watchCorrections) }) // after the store has been compared with the mirror
+	r.afterStart(func() { r.Background.Go(r.corrections.watch) }) // after the store has been compared with the mirror
 	r.runStartupTasks()
 	return nil
-}
-
-func (a *Adapter) forgetLoops(r *run) {
-	for _, u := range a.units() {
-		if u.loop != nil {
-			r.withdraw(u)
-		}
-	}
 }
 
 // Stop stops receiving, in all workflows at once, and finishes what is under way. When ctx ends, or the gate shuts, the rest is cancelled:
@@ -224,7 +227,7 @@ func (a *Adapter) stopLocked(ctx context.Context) error {
 			a.stuck = fmt.Errorf("stop adapter %s: %w", a.id, err)
 			return a.stuck
 		}
-		a.forgetLoops(a.run)
+		a.run.withdrawAll()
 		a.run = nil
 	}
 	if a.root.State() != StateStarted {

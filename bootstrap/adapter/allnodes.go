@@ -78,12 +78,12 @@ var errBeingRetried = errors.New("an operator is retrying an earlier delivery of
 //
 // The message is kept as a possible duplicate: if that acknowledgement is lost, another node gets the message and may deliver it.
 func (a *Adapter) Adopt(ctx context.Context, failed ports.Failed) error {
-	if err := a.lockUntil(ctx); err != nil {
+	r, err := a.lockRun(ctx)
+	if err != nil {
 		return err
 	}
 	defer a.unlock()
-	r := a.run
-	if r == nil || r.Receiving.Err() != nil || r.Store == nil {
+	if r.Store == nil {
 		return ErrNotRunning
 	}
 	claim, _ := r.Table.TryClaim(failed.MessageID)
@@ -93,7 +93,6 @@ func (a *Adapter) Adopt(ctx context.Context, failed ports.Failed) error {
 	defer claim.Release()
 	known := r.Table.Get(failed.MessageID)
 	if known.Status == flow.NotWaiting && r.Receipt != nil {
-		var err error
 		if known.Receipt, err = r.Receipt(ctx, failed.MessageID); err != nil {
 			return err
 		}
@@ -103,7 +102,7 @@ func (a *Adapter) Adopt(ctx context.Context, failed ports.Failed) error {
 	}
 	if known.Status == flow.NotWaiting {
 		failed.PossibleDuplicate, failed.Replace = true, false
-		r.storeScan.noteStored(failed.MessageID)
+		r.storeSync.noteStored(failed.MessageID)
 		if err := r.StoreFailed(ctx, failed); err != nil {
 			return err
 		}
@@ -111,7 +110,7 @@ func (a *Adapter) Adopt(ctx context.Context, failed ports.Failed) error {
 		r.Table.Put(inflight.Waiting{Record: flow.RecordOf(&failed), Status: flow.InStore, StoreOnly: true})
 	}
 	// Only a stop interrupts the commits. If the caller could, the mirror would keep an entry that is not held.
-	r.remirror(r.Receiving, claim, failed.MessageID) //nolint:contextcheck // see above
+	r.storeSync.remirror(r.Receiving, claim, failed.MessageID) //nolint:contextcheck // see above
 	return r.stillRunning()
 }
 

@@ -21,10 +21,10 @@ func (a *Adapter) StopWorkflows(ctx context.Context, id string) ([]WorkflowStatu
 		var errs []error
 		for _, u := range slices.Backward(units) {
 			// The mark comes first, so that the stop survives a takeover in between.
-			if err := r.mark(ctx, u); err != nil {
+			if err := r.stopMarks.mark(ctx, u.cfg.ID); err != nil {
 				errs = append(errs, err)
 			}
-			if err := r.stopUnit(ctx, u); err != nil {
+			if err := u.stop(ctx, r); err != nil {
 				errs = append(errs, fmt.Errorf("stop workflow %s: %w", u.cfg.ID, err))
 				if u.loop != nil {
 					continue // it does not stop
@@ -54,7 +54,7 @@ func (a *Adapter) StartWorkflows(ctx context.Context, id string) ([]WorkflowStat
 		}
 		var errs []error
 		for _, u := range units {
-			if err := r.unmark(ctx, u.cfg.ID); err != nil {
+			if err := r.stopMarks.unmark(ctx, u.cfg.ID); err != nil {
 				errs = append(errs, err)
 			}
 			if u.loop != nil {
@@ -62,7 +62,7 @@ func (a *Adapter) StartWorkflows(ctx context.Context, id string) ([]WorkflowStat
 			}
 			u.budget = restartBudget{}
 			u.stats.ClearFailure() // the operator knows the old error, and wants to see whether there is a new one
-			if err := a.startUnit(ctx, r, u); err != nil {
+			if err := u.start(ctx, r); err != nil {
 				u.stats.Failure(err)
 				u.state.Store(uint32(StateStopped))
 				errs = append(errs, fmt.Errorf("start workflow %s: %w", u.cfg.ID, err))
@@ -82,50 +82,19 @@ func nothing(context.Context) error { return nil }
 func (a *Adapter) control(
 	ctx context.Context, id string, change func(*run, *channel, []*unit) error,
 ) ([]WorkflowStatus, error) {
-	if err := a.lockUntil(ctx); err != nil {
+	r, err := a.lockRun(ctx)
+	if err != nil {
 		return nil, err
 	}
 	defer a.unlock()
-	r := a.run
-	if r == nil || r.Receiving.Err() != nil {
-		return nil, ErrNotRunning
-	}
 	c, units := a.find(id)
 	if len(units) == 0 {
 		return nil, fmt.Errorf("%w: %q; there are %s", ErrNoSuchWorkflow, id, strings.Join(a.names(), ", "))
 	}
-	err := change(r, c, units)
+	err = change(r, c, units)
 	status := make([]WorkflowStatus, len(units))
 	for i, u := range units {
 		status[i] = a.statusOf(u)
 	}
 	return status, err
-}
-
-func (a *Adapter) find(id string) (*channel, []*unit) {
-	if u := a.unit(id); u != nil {
-		return nil, []*unit{u}
-	}
-	a.mu.RLock()
-	defer a.mu.RUnlock()
-	for _, c := range a.channels {
-		if c.id == strings.TrimSuffix(id, "/") {
-			return c, slices.Clone(c.units)
-		}
-	}
-	return nil, nil
-}
-
-// names returns all ids that find knows.
-func (a *Adapter) names() []string {
-	a.mu.RLock()
-	defer a.mu.RUnlock()
-	var names []string
-	for _, c := range a.channels {
-		names = append(names, c.id+"/")
-		for _, u := range c.units {
-			names = append(names, u.cfg.ID)
-		}
-	}
-	return names
 }

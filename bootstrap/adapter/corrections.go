@@ -40,6 +40,7 @@ type correction struct {
 
 // corrections are those of one term, by the ids of their messages. It is safe for concurrent use.
 type corrections struct {
+	*run
 	mu sync.Mutex
 	// all has a payload only for a correction of an earlier master that is not in this node's store yet.
 	all map[string]correction
@@ -66,78 +67,78 @@ func (c *corrections) ids() []string {
 	return slices.Collect(maps.Keys(c.all))
 }
 
-// inheritCorrection notes a mark that another master has written, unless a later correction is known.
-func (r *run) inheritCorrection(id string, mark []byte) {
-	var c correction
+// inherit notes a mark that another master has written, unless a later correction is known.
+func (c *corrections) inherit(id string, mark []byte) {
+	var edit correction
 	header, payload, _ := bytes.Cut(mark, []byte("\n"))
-	if err := json.Unmarshal(header, &c); err != nil {
-		r.Log.Error("the correction of a failed message cannot be read; edit the message again", "message-id", id, "error", err)
+	if err := json.Unmarshal(header, &edit); err != nil {
+		c.Log.Error("the correction of a failed message cannot be read; edit the message again", "message-id", id, "error", err)
 		return
 	}
-	if c.payload = payload; c.Edited > r.corrections.get(id).Edited {
-		r.corrections.set(id, c)
+	if edit.payload = payload; edit.Edited > c.get(id).Edited {
+		c.set(id, edit)
 	}
 }
 
-// applyCorrection gives a record of an earlier term the payload of its correction, if it has one.
-func (r *run) applyCorrection(record *flow.Record) {
-	if c := r.corrections.get(record.MessageID); c.payload != nil {
-		record.Payload, record.Step, record.Correction = c.payload, c.Step, c.Edited
+// apply gives a record of an earlier term the payload of its correction, if it has one.
+func (c *corrections) apply(record *flow.Record) {
+	if edit := c.get(record.MessageID); edit.payload != nil {
+		record.Payload, record.Step, record.Correction = edit.payload, edit.Step, edit.Edited
 	}
 }
 
-// syncCorrection brings the store and the mirror into agreement about the latest correction of a stored message, and returns the message.
+// sync brings the store and the mirror into agreement about the latest correction of a stored message, and returns the message.
 // The caller has its claim, and stores w.
-func (r *run) syncCorrection(ctx context.Context, w *inflight.Waiting) (ports.Failed, error) {
+func (c *corrections) sync(ctx context.Context, w *inflight.Waiting) (ports.Failed, error) {
 	id := w.MessageID
-	f, err := r.Store.Get(ctx, id)
+	f, err := c.Store.Get(ctx, id)
 	if err != nil {
 		return f, err
 	}
-	edited, known := unixNano(f.Edited), r.corrections.get(id)
+	edited, known := unixNano(f.Edited), c.get(id)
 	if known.payload != nil && known.Edited > edited {
 		f.Payload, f.Step, f.Replace = known.payload, known.Step, true
-		if err := r.StoreFailed(ctx, f); err != nil {
+		if err := c.StoreFailed(ctx, f); err != nil {
 			w.Payload, w.Step = f.Payload, f.Step
 			return f, fmt.Errorf("store the correction of message %s: %w", id, err)
 		}
 		edited = 0
 	}
-	c := correction{Edited: max(edited, known.Edited), Step: f.Step, inStore: edited}
+	edit := correction{Edited: max(edited, known.Edited), Step: f.Step, inStore: edited}
 	if known.payload == nil && edited != known.inStore {
-		c.Edited = max(edited, known.Edited+1) // a file that was restored from a backup has an earlier time
+		edit.Edited = max(edited, known.Edited+1) // a file that was restored from a backup has an earlier time
 	}
 	if edited != 0 && edited != known.inStore {
-		r.reportEdit(&f)
+		c.reportEdit(&f)
 	}
-	r.corrections.set(id, c)
-	if c.Edited == w.Correction || w.StoreOnly || r.Unmirrored || r.Understood() < ports.PartForms { // 0.1.0 takes a mark for a message
+	c.set(id, edit)
+	if edit.Edited == w.Correction || w.StoreOnly || c.Unmirrored || c.Understood() < ports.PartForms { // 0.1.0 takes a mark for a message
 		return f, nil
 	}
-	header, err := json.Marshal(c)
+	header, err := json.Marshal(edit)
 	if err != nil {
 		return f, err
 	}
 	mark := ports.CorrectionPrefix + id
-	refused, err := r.writer().Try(ctx, mark, "corrected", func(ctx context.Context) error {
-		return ports.WriteMark(ctx, r.Mirror, mark, string(header)+"\n"+string(f.Payload))
+	refused, err := c.writer().Try(ctx, mark, "corrected", func(ctx context.Context) error {
+		return ports.WriteMark(ctx, c.Mirror, mark, string(header)+"\n"+string(f.Payload))
 	})
 	if err != nil {
 		return f, err
 	}
-	if w.Correction = c.Edited; refused != nil {
-		r.Log.Warn("the correction of a failed message is on this node only; retry it before the role moves", "message-id", id, "error", refused)
-	} else if c.Edited != known.Edited {
-		r.Log.Info("the correction of a failed message is in the mirror", "message-id", id)
+	if w.Correction = edit.Edited; refused != nil {
+		c.Log.Warn("the correction of a failed message is on this node only; retry it before the role moves", "message-id", id, "error", refused)
+	} else if edit.Edited != known.Edited {
+		c.Log.Info("the correction of a failed message is in the mirror", "message-id", id)
 	}
 	return f, nil
 }
 
 // reportEdit passes an edit on to the history.
-func (r *run) reportEdit(f *ports.Failed) {
-	report, u := r.adapter.options.Edited, r.adapter.unit(f.Workflow)
+func (c *corrections) reportEdit(f *ports.Failed) {
+	report, u := c.adapter.options.Edited, c.adapter.unit(f.Workflow)
 	if report != nil && (u == nil || u.cfg.History != spec.HistoryOff) {
-		report(f.MessageID, r.Gate.Term(), slices.MinFunc([]time.Time{f.Edited, time.Now()}, time.Time.Compare))
+		report(f.MessageID, c.Gate.Term(), slices.MinFunc([]time.Time{f.Edited, time.Now()}, time.Time.Compare))
 	}
 }
 
@@ -149,40 +150,40 @@ func unixNano(t time.Time) int64 {
 	return t.UnixNano()
 }
 
-// watchCorrections mirrors the edits in the store until receiving ends, and once more then.
-func (r *run) watchCorrections() {
-	store, editable := r.Store.(ports.EditableStore)
-	if !editable || r.Unmirrored {
+// watch mirrors the edits in the store until receiving ends, and once more then.
+func (c *corrections) watch() {
+	store, editable := c.Store.(ports.EditableStore)
+	if !editable || c.Unmirrored {
 		return
 	}
-	for pause := time.Duration(0); wait.Sleep(r.Receiving, pause); {
+	for pause := time.Duration(0); wait.Sleep(c.Receiving, pause); {
 		began := time.Now()
-		r.syncCorrections(r.Receiving, store)
+		c.syncAll(c.Receiving, store)
 		pause = max(correctionPoll, 50*time.Since(began))
 	}
-	ctx, cancel := context.WithTimeout(r.Work, correctionAtStop)
+	ctx, cancel := context.WithTimeout(c.Work, correctionAtStop)
 	defer cancel()
-	r.syncCorrections(ctx, store)
+	c.syncAll(ctx, store)
 }
 
-func (r *run) syncCorrections(ctx context.Context, store ports.EditableStore) {
+func (c *corrections) syncAll(ctx context.Context, store ports.EditableStore) {
 	edits := store.Edits(ctx)
-	for _, id := range slices.AppendSeq(r.corrections.ids(), maps.Keys(edits)) {
-		if w, c := r.Table.Get(id), r.corrections.get(id); w.Status == flow.InStore && w.Correction != 0 && w.Correction == c.Edited &&
-			c.payload == nil && c.inStore == unixNano(edits[id]) {
+	for _, id := range slices.AppendSeq(c.ids(), maps.Keys(edits)) {
+		if w, edit := c.Table.Get(id), c.get(id); w.Status == flow.InStore && w.Correction != 0 && w.Correction == edit.Edited &&
+			edit.payload == nil && edit.inStore == unixNano(edits[id]) {
 			continue
 		}
-		claim, _ := r.Table.TryClaim(id)
+		claim, _ := c.Table.TryClaim(id)
 		if claim == nil {
 			continue // it is under way
 		}
-		switch w := r.Table.Get(id); w.Status {
+		switch w := c.Table.Get(id); w.Status {
 		case flow.InStore:
-			_, _ = r.syncCorrection(ctx, &w) // a retry reports what is wrong with the files
-			r.Table.Put(w)
+			_, _ = c.sync(ctx, &w) // a retry reports what is wrong with the files
+			c.Table.Put(w)
 		case flow.NotWaiting:
-			if r.corrections.get(id).Edited != 0 && r.writer().Release(ctx, ports.CorrectionPrefix+id) == nil {
-				r.corrections.set(id, correction{})
+			if c.get(id).Edited != 0 && c.writer().Release(ctx, ports.CorrectionPrefix+id) == nil {
+				c.set(id, correction{})
 			}
 		}
 		claim.Release()

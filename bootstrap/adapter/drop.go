@@ -98,6 +98,13 @@ func (r *run) forgetDropped(ctx context.Context, id string, w inflight.Waiting) 
 	return err
 }
 
+// countLeft counts the end of a waiting message. The parts of a stored message have left the account before.
+func (r *run) countLeft(w inflight.Waiting, how flow.Fate) {
+	if u := r.adapter.unit(w.WorkflowID); u != nil && w.Status != flow.InStore {
+		u.stats.Count(how, w.Parts)
+	}
+}
+
 // DropFailed discards a failed message permanently. A redelivery of it counts as done.
 func (a *Adapter) DropFailed(ctx context.Context, id string) error {
 	r := a.current.Load()

@@ -54,7 +54,7 @@ func (a *Adapter) FailedMessages(ctx context.Context) ([]FailedMessage, error) {
 			return cmp.Or(x.Failed.Failed.Compare(y.Failed.Failed), cmp.Compare(x.MessageID, y.MessageID))
 		})
 	}
-	return out, errors.Join(err, r.storeScan.unprovenWarning(func(id string) bool { return r.Table.Get(id).Status.ForOperator() }))
+	return out, errors.Join(err, r.storeSync.unprovenWarning(func(id string) bool { return r.Table.Get(id).Status.ForOperator() }))
 }
 
 // indexOf lists a store, which may be nil.
@@ -125,9 +125,9 @@ func (a *Adapter) EditFailed(ctx context.Context, id string, part int, content [
 		return nil, fmt.Errorf("message %s is held, and only failed messages can be edited: release it or drop it", id)
 	}
 	if m.Payload != nil { // the takeover may not have stored it yet
-		r.copyToStore(&m.Record)
+		r.storeSync.copyToStore(&m.Record)
 	}
-	f, err := r.syncCorrection(ctx, &m.Waiting)
+	f, err := r.corrections.sync(ctx, &m.Waiting)
 	if err == nil {
 		err = check(f.Payload)
 	}
@@ -137,6 +137,6 @@ func (a *Adapter) EditFailed(ctx context.Context, id string, part int, content [
 	if err != nil {
 		return nil, err
 	}
-	f, err = r.syncCorrection(ctx, &m.Waiting)
+	f, err = r.corrections.sync(ctx, &m.Waiting)
 	return f.Payload, err
 }

@@ -52,20 +52,16 @@ func (r *run) recordDrop(w inflight.Waiting, why string) {
 
 // Resend gives a workflow a copy of a message from the history, under a new id. It returns that id when the mirror has the copy.
 func (a *Adapter) Resend(ctx context.Context, workflow, original string, payload []byte) (string, error) {
-	if err := a.lockUntil(ctx); err != nil {
+	r, err := a.lockRun(ctx)
+	if err != nil {
 		return "", err
 	}
 	defer a.unlock()
-	r := a.run
-	if r == nil || r.Receiving.Err() != nil {
-		return "", ErrNotRunning
-	}
 	l := r.loops.get(workflow)
 	if l == nil {
 		return "", fmt.Errorf("workflow %s does not run: start it, then try again", workflow)
 	}
 	entry := ports.Entry{Entry: cluster.Entry{MessageID: uuid.NewString(), WorkflowID: workflow, State: cluster.EntryReceived, Received: time.Now()}}
-	var err error
 	if entry.Payload, err = r.copyOf(payload, entry.MessageID, original); err != nil {
 		return "", fmt.Errorf("the payload of message %s cannot be read: %w", original, err)
 	}

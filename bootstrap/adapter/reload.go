@@ -5,101 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/stats"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/worker"
 )
-
-// Change is what differs between the adapter that was built and another file, by the ids of workflows.
-type Change struct {
-	Unchanged, Changed, Added, Removed []string
-}
-
-// None reports whether no workflow differs.
-func (c Change) None() bool { return len(c.Changed)+len(c.Added)+len(c.Removed) == 0 }
-
-// Compare returns the changes that Reload would make.
-func (a *Adapter) Compare(cfg *spec.Config, factory ports.Factory) Change {
-	a.lock()
-	defer a.unlock()
-	change, _ := a.compare(a.options.view(cfg), a.builder.withFactory(factory))
-	return change
-}
-
-// compare also returns the workflows that can stay, by their ids. b is the builder for cfg.
-func (a *Adapter) compare(cfg *spec.Config, b *builder) (change Change, stay map[string]*unit) {
-	stay = map[string]*unit{}
-	all := !a.sameHandler(a.cfg.OnError, cfg.OnError, b)
-	old := map[string]*unit{}
-	for _, u := range a.units() {
-		old[u.cfg.ID] = u
-	}
-	for i := range cfg.Channels {
-		c := &cfg.Channels[i]
-		for k := range c.Workflows {
-			w := &c.Workflows[k]
-			u := old[w.ID]
-			delete(old, w.ID)
-			switch {
-			case u == nil:
-				change.Added = append(change.Added, w.ID)
-			case !all && u.channel.id == c.ID && a.sameHandler(u.channel.cfg.OnError, c.OnError, b) && a.builder.fingerprint(u.cfg) == b.fingerprint(w):
-				change.Unchanged = append(change.Unchanged, w.ID)
-				stay[w.ID] = u
-			default:
-				change.Changed = append(change.Changed, w.ID)
-			}
-		}
-	}
-	for _, u := range a.units() {
-		if old[u.cfg.ID] != nil {
-			change.Removed = append(change.Removed, u.cfg.ID)
-		}
-	}
-	return change, stay
-}
-
-// fingerprint is the same for workflows that do the same, with the same resources. Where they stand in the file does not count.
-func (b *builder) fingerprint(w *spec.WorkflowConfig) string {
-	var out strings.Builder
-	fmt.Fprintln(&out, w.ID, w.AllNodes, w.Pool, w.Window, w.OnTakeover, w.MaxTakeovers, w.Acknowledge, spec.Canonical(w.Consumer.MessageID), w.Throttle, w.Metrics, w.Retry, w.Restart)
-	fmt.Fprintln(&out, w.History, spec.Canonical(w.Consumer.Track))
-	add := func(s ports.Spec) { fmt.Fprintln(&out, s.ID, s.Type, spec.Canonical(s.Node), b.traits(s)) }
-	add(w.Consumer)
-	for _, s := range w.Services {
-		add(s.Spec)
-		fmt.Fprintln(&out, s.Checkpoint)
-	}
-	add(w.Producer)
-	out.WriteString(b.handlerText(w.OnError))
-	return out.String()
-}
-
-// sameHandler compares an on-error that the adapter has with the on-error that b would build.
-func (a *Adapter) sameHandler(old, new *spec.ErrorHandler, b *builder) bool {
-	return a.builder.handlerText(old) == b.handlerText(new)
-}
-
-func (b *builder) handlerText(h *spec.ErrorHandler) string {
-	switch {
-	case h == nil:
-		return "none"
-	case h.Store:
-		return spec.WordStore
-	case h.Source:
-		return spec.WordSource
-	case h.Pass:
-		return spec.WordPass
-	}
-	lines := []string{fmt.Sprintln(h.Original)}
-	for _, s := range h.Steps() {
-		lines = append(lines, fmt.Sprintln(s.ID, spec.Canonical(s.Node), b.traits(s)))
-	}
-	return strings.Join(lines, "")
-}
 
 // Reload changes what differs between the adapter and cfg, which has been checked. factory was made for cfg. After Reload the caller
 // may close the old factory if there was no error, and else the new one.
@@ -127,19 +38,19 @@ func (a *Adapter) Reload(ctx context.Context, cfg *spec.Config, factory ports.Fa
 	if err != nil {
 		return change, nil, err
 	}
-	failures := a.apply(ctx, n)
+	failures := n.apply(ctx)
 	if a.stopping() {
 		a.log.Info("the adapter stops while it changes over to another file; the next one is built by that", "unfinished", errors.Join(failures...))
 		return n.change, nil, nil
 	}
 	if failed := n.unstarted(); failed != nil {
-		err := a.rollBack(ctx, oldCfg, oldFactory, n)
+		err := n.rollBack(ctx, oldCfg, oldFactory)
 		if err == nil {
 			return change, nil, fmt.Errorf("the adapter works by the file of before again, because the new one does not start: %w", failed)
 		}
 		failures = append(failures, fmt.Errorf("the adapter cannot go back to the file of before: %w", err))
 	}
-	for _, fault := range append(failures, a.finishReload(ctx, n)...) {
+	for _, fault := range append(failures, n.finish(ctx)...) {
 		if fault != nil {
 			faults = append(faults, fault)
 		}
@@ -150,16 +61,17 @@ func (a *Adapter) Reload(ctx context.Context, cfg *spec.Config, factory ports.Fa
 // stopping says whether all workflows are being stopped.
 func (a *Adapter) stopping() bool { return a.run != nil && a.run.Receiving.Err() != nil }
 
-// rollBack undoes a change that has been applied. Old workflows that do not start any more, either, are restarted.
-func (a *Adapter) rollBack(ctx context.Context, cfg *spec.Config, factory ports.Factory, failed *reloadPlan) error {
+// rollBack undoes a plan that has been applied. Old workflows that do not start any more, either, are restarted.
+func (n *reloadPlan) rollBack(ctx context.Context, cfg *spec.Config, factory ports.Factory) error {
+	a := n.adapter
 	ctx, cancel := worker.Extended(ctx, a.options.Grace)
 	defer cancel()
-	n, err := a.plan(ctx, cfg, factory, failed.retired)
+	back, err := a.plan(ctx, cfg, factory, n.retired)
 	if err != nil {
 		return err
 	}
-	n.rollsBack = true
-	if err := errors.Join(append(a.apply(ctx, n), a.finishReload(ctx, n)...)...); err != nil {
+	back.rollsBack = true
+	if err := errors.Join(append(back.apply(ctx), back.finish(ctx)...)...); err != nil {
 		a.log.Warn("not all went well on the way back to the adapter file of before", "error", err)
 	}
 	return nil
@@ -167,7 +79,8 @@ func (a *Adapter) rollBack(ctx context.Context, cfg *spec.Config, factory ports.
 
 // reloadPlan is the adapter as it will be after a reload.
 type reloadPlan struct {
-	change Change
+	adapter *Adapter
+	change  Change
 	// rebuildAll says that the adapter's own on-error differs, which every workflow uses.
 	rebuildAll bool
 	// rollsBack says that the plan undoes another one, so nothing may refuse it.
@@ -202,7 +115,7 @@ func (n *reloadPlan) unstarted() error {
 func (a *Adapter) plan(ctx context.Context, cfg *spec.Config, factory ports.Factory, earlier []*unit) (*reloadPlan, error) {
 	b := a.builder.withFactory(factory)
 	change, stay := a.compare(cfg, b)
-	n := &reloadPlan{change: change, cfg: cfg, builder: b, onError: a.onError, errorNodes: a.errorNodes, failures: map[*unit]error{}}
+	n := &reloadPlan{adapter: a, change: change, cfg: cfg, builder: b, onError: a.onError, errorNodes: a.errorNodes, failures: map[*unit]error{}}
 	n.rebuildAll = !a.sameHandler(a.cfg.OnError, cfg.OnError, b)
 	if n.rebuildAll {
 		holder := &node{at: a.root.at}
@@ -227,7 +140,7 @@ func (a *Adapter) plan(ctx context.Context, cfg *spec.Config, factory ports.Fact
 	}
 	for i := range cfg.Channels {
 		c := &cfg.Channels[i]
-		n.channel(a, c, old[c.ID], stay, counts)
+		n.channel(c, old[c.ID], stay, counts)
 		delete(old, c.ID)
 	}
 	for _, c := range a.channels {
@@ -251,7 +164,8 @@ func (a *Adapter) plan(ctx context.Context, cfg *spec.Config, factory ports.Fact
 }
 
 // channel rebuilds a channel, and reuses the unchanged parts of the old one.
-func (n *reloadPlan) channel(a *Adapter, cfg *spec.ChannelConfig, old *channel, stay map[string]*unit, counts map[string]*stats.Workflow) {
+func (n *reloadPlan) channel(cfg *spec.ChannelConfig, old *channel, stay map[string]*unit, counts map[string]*stats.Workflow) {
+	a := n.adapter
 	var c *channel
 	if old != nil && !n.rebuildAll && a.sameHandler(old.cfg.OnError, cfg.OnError, n.builder) {
 		// Keep the lifecycle node, and with it the open components.
@@ -280,12 +194,13 @@ func (n *reloadPlan) channel(a *Adapter, cfg *spec.ChannelConfig, old *channel, 
 }
 
 // apply stops what the plan retires and starts what it has built. faults may contain nils.
-func (a *Adapter) apply(ctx context.Context, n *reloadPlan) (faults []error) {
+func (n *reloadPlan) apply(ctx context.Context) (faults []error) {
+	a := n.adapter
 	stopped := map[string]bool{}
 	stuck := map[string]*unit{}
 	for _, u := range slices.Backward(n.retired) {
 		stopped[u.cfg.ID] = State(u.state.Load()) == StateStopped
-		if err := a.retire(ctx, u); err != nil {
+		if err := u.retire(ctx, a); err != nil {
 			faults = append(faults, fmt.Errorf("workflow %s: %w", u.cfg.ID, err))
 			if u.loop != nil {
 				stuck[u.cfg.ID] = u
@@ -294,18 +209,18 @@ func (a *Adapter) apply(ctx context.Context, n *reloadPlan) (faults []error) {
 	}
 	for _, u := range n.built { // before they are visible: other nodes follow the state of a workflow with nodes: all
 		// A workflow that is added may have been stopped too: before the reload that is rolled back, or under a master whose file has it.
-		if a.run != nil && (stopped[u.cfg.ID] || a.run.stopMarks[u.cfg.ID]) {
+		if a.run != nil && (stopped[u.cfg.ID] || a.run.stopMarks.stopped[u.cfg.ID]) {
 			stopped[u.cfg.ID] = true
 			u.state.Store(uint32(StateStopped))
 		}
 	}
-	a.swap(n, stuck)
-	faults = append(append(faults, a.dispose(ctx, n.retiredNodes)...), n.builder.factory.ChangeOver(ctx))
+	n.swap(stuck)
+	faults = append(append(faults, n.closeRetiredNodes(ctx)...), n.builder.factory.ChangeOver(ctx))
 	if a.root.State() == StateClosed {
 		return faults
 	}
 	for _, node := range n.newNodes {
-		if err := a.startNode(ctx, node); err != nil && a.run != nil {
+		if err := n.startNode(ctx, node); err != nil && a.run != nil {
 			n.nodeFailures = append(n.nodeFailures, err)
 		} else {
 			faults = append(faults, err)
@@ -325,7 +240,7 @@ func (a *Adapter) apply(ctx context.Context, n *reloadPlan) (faults []error) {
 			n.failures[u] = moved
 		case !stopped[u.cfg.ID]:
 			u.stats.ClearFailure() // it belongs to the old workflow
-			if err := a.startBuilt(ctx, a.run, u); err != nil {
+			if err := u.startBuilt(ctx, a.run); err != nil {
 				n.failures[u] = err
 			}
 		}
@@ -333,9 +248,9 @@ func (a *Adapter) apply(ctx context.Context, n *reloadPlan) (faults []error) {
 	return faults
 }
 
-// finishReload completes a change that is not rolled back. A workflow that did not start is restarted.
-func (a *Adapter) finishReload(ctx context.Context, n *reloadPlan) (faults []error) {
-	r := a.run
+// finish completes a change that is not rolled back. A workflow that did not start is restarted.
+func (n *reloadPlan) finish(ctx context.Context) (faults []error) {
+	r := n.adapter.run
 	if r == nil {
 		return nil
 	}
@@ -346,7 +261,7 @@ func (a *Adapter) finishReload(ctx context.Context, n *reloadPlan) (faults []err
 		}
 		u.stats.Failure(err)
 		u.state.Store(uint32(StateRestarting))
-		r.Background.Go(func() { a.restartUntilStarted(r, u, err) })
+		r.Background.Go(func() { u.restartUntilStarted(r, err) })
 		faults = append(faults, fmt.Errorf("workflow %s does not start, and is tried again: %w", u.cfg.ID, err))
 	}
 	for _, workflow := range n.change.Removed {
@@ -357,18 +272,19 @@ func (a *Adapter) finishReload(ctx context.Context, n *reloadPlan) (faults []err
 }
 
 // retire ends a unit that is not needed any more.
-func (a *Adapter) retire(ctx context.Context, u *unit) error {
+func (u *unit) retire(ctx context.Context, a *Adapter) error {
 	u.state.Store(uint32(StateStopped)) // so that no restart begins
 	if u.loop == nil {
 		return u.workflow.node.close(ctx)
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.options.RestartDrain)
 	defer cancel()
-	return a.run.stopUnit(ctx, u)
+	return u.stop(ctx, a.run)
 }
 
 // swap puts the new channels and workflows in the places of the old ones. Those that cannot be stopped keep theirs.
-func (a *Adapter) swap(n *reloadPlan, stuck map[string]*unit) {
+func (n *reloadPlan) swap(stuck map[string]*unit) {
+	a := n.adapter
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, c := range n.channels {
@@ -389,31 +305,31 @@ func (a *Adapter) swap(n *reloadPlan, stuck map[string]*unit) {
 }
 
 // startNode brings a new on-error, or a new channel without its workflows, to the state of the adapter.
-func (a *Adapter) startNode(ctx context.Context, n *node) error {
-	children := n.children
-	if n.open == nil { // a channel
-		for _, c := range a.channels {
-			if c.node == n {
-				n.children = c.errorNodes
+func (n *reloadPlan) startNode(ctx context.Context, added *node) error {
+	children := added.children
+	if added.open == nil { // a channel
+		for _, c := range n.channels {
+			if c.node == added {
+				added.children = c.errorNodes
 			}
 		}
-		defer func() { n.children = children }()
+		defer func() { added.children = children }()
 	}
-	if err := n.init(ctx); err != nil {
+	if err := added.init(ctx); err != nil {
 		return err
 	}
-	if a.run == nil {
+	if n.adapter.run == nil {
 		return nil
 	}
-	return n.start(ctx)
+	return added.start(ctx)
 }
 
-// dispose closes on-errors that no workflow uses any more.
-func (a *Adapter) dispose(ctx context.Context, nodes []*node) (faults []error) {
-	ctx, cancel := worker.Extended(ctx, a.options.Grace)
+// closeRetiredNodes closes the on-errors that no workflow uses any more.
+func (n *reloadPlan) closeRetiredNodes(ctx context.Context) (faults []error) {
+	ctx, cancel := worker.Extended(ctx, n.adapter.options.Grace)
 	defer cancel()
-	for _, n := range slices.Backward(nodes) {
-		faults = append(faults, n.stop(ctx), n.close(ctx))
+	for _, retired := range slices.Backward(n.retiredNodes) {
+		faults = append(faults, retired.stop(ctx), retired.close(ctx))
 	}
 	return faults
 }

@@ -32,7 +32,8 @@ func (b *restartBudget) next(r *spec.Restart, now time.Time) (time.Duration, boo
 }
 
 // restart rebuilds a broken workflow, unless the run ends or an operator stops the workflow.
-func (a *Adapter) restart(r *run, u *unit, broken *worker.Loop, cause error) {
+func (u *unit) restart(r *run, broken *worker.Loop, cause error) {
+	a := r.adapter
 	if a.lockUntil(r.Receiving) != nil {
 		return
 	}
@@ -41,7 +42,7 @@ func (a *Adapter) restart(r *run, u *unit, broken *worker.Loop, cause error) {
 		return // an operator or a reload has stopped it
 	}
 	ctx, cancel := context.WithTimeout(r.Receiving, a.options.RestartDrain)
-	err := r.stopUnit(ctx, u)
+	err := u.stop(ctx, r)
 	cancel()
 	if r.Receiving.Err() != nil {
 		a.unlock()
@@ -56,13 +57,14 @@ func (a *Adapter) restart(r *run, u *unit, broken *worker.Loop, cause error) {
 	}
 	u.state.Store(uint32(StateRestarting))
 	a.unlock()
-	a.restartUntilStarted(r, u, cause)
+	u.restartUntilStarted(r, cause)
 }
 
 // restartUntilStarted tries to start a restarting workflow until that works, or its budget is used up.
-func (a *Adapter) restartUntilStarted(r *run, u *unit, cause error) {
+func (u *unit) restartUntilStarted(r *run, cause error) {
+	a := r.adapter
 	for {
-		if !a.pauseRestart(r, u, cause) {
+		if !u.pauseRestart(r, cause) {
 			return
 		}
 		if a.lockUntil(r.Receiving) != nil {
@@ -72,7 +74,7 @@ func (a *Adapter) restartUntilStarted(r *run, u *unit, cause error) {
 			a.unlock()
 			return // an operator or a reload has started or stopped it
 		}
-		err := a.startUnit(r.Receiving, r, u)
+		err := u.start(r.Receiving, r)
 		a.unlock()
 		if err == nil {
 			a.log.Info("the workflow works again", "workflow", u.cfg.ID)
@@ -84,7 +86,8 @@ func (a *Adapter) restartUntilStarted(r *run, u *unit, cause error) {
 }
 
 // pauseRestart waits before a restart. It returns false if there will be none.
-func (a *Adapter) pauseRestart(r *run, u *unit, cause error) bool {
+func (u *unit) pauseRestart(r *run, cause error) bool {
+	a := r.adapter
 	if a.lockUntil(r.Receiving) != nil {
 		return false
 	}

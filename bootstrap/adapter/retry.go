@@ -174,7 +174,7 @@ type reserved struct {
 // reserve claims a message that waits for an operator, and ends its wait.
 func (r *run) reserve(ctx context.Context, id string) (reserved, error) {
 	select {
-	case <-r.storeScan.listed:
+	case <-r.storeSync.listed:
 	case <-r.Receiving.Done():
 	case <-ctx.Done():
 		return reserved{}, fmt.Errorf("the failed-message store is still being read: %w", ctx.Err())
@@ -217,7 +217,7 @@ func (r *run) prepareRetry(ctx context.Context, m reserved) (*worker.Loop, *work
 	}
 	record := &retry.Record
 	if m.Status == flow.InStore && r.Store != nil {
-		switch f, err := r.syncCorrection(ctx, &retry.Was); {
+		switch f, err := r.corrections.sync(ctx, &retry.Was); {
 		case err == nil:
 			*record = flow.RecordOf(&f)
 			record.Correction = retry.Was.Correction

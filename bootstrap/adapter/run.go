@@ -18,28 +18,26 @@ type run struct {
 	adapter     *Adapter
 	loops       loopTable
 	startup     startupTasks
-	storeScan   storeScan
+	storeSync   storeSync
 	memory      *ports.Memory
 	corrections corrections
-	// stopMarks are the workflows whose stop the mirror remembers. Guarded by the adapter's lifecycle lock.
-	stopMarks map[string]bool
+	stopMarks   stopMarks
 }
 
 func newRun(a *Adapter, with ports.Run) *run {
-	r := &run{
-		adapter: a, stopMarks: map[string]bool{}, loops: loopTable{byID: map[string]*worker.Loop{}},
-		corrections: corrections{all: map[string]correction{}},
-		storeScan:   storeScan{listed: make(chan struct{}), storedSince: map[string]bool{}, unproven: map[string]bool{}},
-	}
+	r := &run{adapter: a, loops: loopTable{byID: map[string]*worker.Loop{}}}
+	r.stopMarks = stopMarks{run: r, stopped: map[string]bool{}}
+	r.corrections = corrections{run: r, all: map[string]correction{}}
+	r.storeSync = storeSync{run: r, listed: make(chan struct{}), storedSince: map[string]bool{}, unproven: map[string]bool{}}
 	options := worker.Options{
-		Table: &a.table, Codec: a.codec, Log: a.log, Store: a.options.Failed, BeforeStore: r.storeScan.noteStored, Memory: a.options.Memory,
+		Table: &a.table, Codec: a.codec, Log: a.log, Store: a.options.Failed, BeforeStore: r.storeSync.noteStored, Memory: a.options.Memory,
 		MaxMirrored: a.options.MaxMirrored, RedeliveryWait: a.options.RedeliveryWait, Grace: a.options.Grace, Recorder: a.options.Recorder,
 	}
 	if weaver, is := a.weaver.(ports.LogWeaver); is {
 		options.LogContext = weaver.LogContext()
 	}
 	if r.Term = worker.NewTerm(with, options); r.Store == nil {
-		close(r.storeScan.listed)
+		close(r.storeSync.listed)
 	}
 	if !with.Unmirrored {
 		r.memory = ports.NewMemory(with.InFlight, r.Understood, func(ctx context.Context, id, text string) error {
@@ -92,7 +90,7 @@ func (r *run) launch(u *unit) {
 	l := u.loop
 	r.Background.Go(func() {
 		if broken := l.Run(replays, u.limiter, r.checkEnd); broken != nil && r.Receiving.Err() == nil {
-			r.adapter.restart(r, u, l, broken)
+			u.restart(r, l, broken)
 		}
 	})
 }
@@ -102,6 +100,14 @@ func (r *run) withdraw(u *unit) {
 	r.loops.remove(u.loop)
 	u.loop.Cancel()
 	u.loop = nil
+}
+
+func (r *run) withdrawAll() {
+	for _, u := range r.adapter.units() {
+		if u.loop != nil {
+			r.withdraw(u)
+		}
+	}
 }
 
 // drain ends the run: it waits for messages under way until ctx ends, then cancels them. An error means that goroutines are left.

@@ -3,8 +3,8 @@ package adapter
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -19,66 +19,189 @@ import (
 // workflow starts before.
 const takeoverWrites = 256
 
-// takeOver decides what becomes of each message in flight, before anything new can come in. onTrial has the reason for holding each
-// message that the last master left on trial.
-func (r *run) takeOver(ctx context.Context, records []flow.Record, onTrial map[string]string) error {
-	records, err := r.releaseHalfInserted(ctx, records, onTrial)
-	if err != nil {
+// takeover is what a new master has found in flight.
+type takeover struct {
+	*run
+	// records are the messages that are still to be decided about.
+	records []flow.Record
+	// onTrial has the reason for holding each message that the last master left on trial.
+	onTrial map[string]string
+}
+
+// newTakeover separates what was in flight into messages and marks. The stop mark of a workflow that this file does not have stays in the
+// mirror: the next master's file may have it.
+func newTakeover(r *run, entries []ports.Entry) *takeover {
+	t := &takeover{run: r, records: make([]flow.Record, 0, len(entries)), onTrial: map[string]string{}}
+	var split []ports.Entry
+	for _, e := range entries {
+		if workflow, is := ports.StopMark(e.MessageID); is {
+			r.stopMarks.stopped[workflow] = true
+		} else if id, is := strings.CutPrefix(e.MessageID, ports.TrialPrefix); is {
+			t.onTrial[id] = string(e.Payload)
+		} else if id, is := strings.CutPrefix(e.MessageID, ports.CorrectionPrefix); is {
+			r.corrections.inherit(id, e.Payload)
+		} else if strings.HasPrefix(e.MessageID, ports.SplitPrefix) {
+			split = append(split, e)
+		} else if !ports.IsMark(e.MessageID) {
+			t.records = append(t.records, flow.Record{Entry: e})
+		}
+	}
+	t.inheritSplitMarks(split)
+	return t
+}
+
+// inheritSplitMarks notes the parts that have ended before their parents, and removes the marks of those whose parents have ended since.
+func (t *takeover) inheritSplitMarks(marks []ports.Entry) {
+	if len(marks) == 0 {
+		return
+	}
+	inFlight := map[string]bool{}
+	for i := range t.records {
+		inFlight[t.records[i].MessageID] = true
+	}
+	for _, mark := range marks {
+		id := strings.TrimPrefix(mark.MessageID, ports.SplitPrefix)
+		if part, _ := flow.ParsePartID(id); inFlight[part.Parent] {
+			t.inheritSplitMark(id, mark.Payload)
+		} else {
+			t.afterStart(func() { t.ReleaseSplitMark(id) })
+		}
+	}
+}
+
+// decideAll decides what becomes of each message, before anything new can come in.
+func (t *takeover) decideAll(ctx context.Context) error {
+	if err := t.releaseHalfInserted(ctx); err != nil {
 		return err
 	}
-	for i := range records {
-		r.applyCorrection(&records[i])
+	for i := range t.records {
+		t.corrections.apply(&t.records[i])
 	}
-	byID := indexLater(records)
-	failed, records := r.separateFailed(records)
-	if records, err = r.repairParts(ctx, records, byID); err != nil {
+	byID := indexLater(t.records)
+	failed := t.separateFailed()
+	if err := t.repairParts(ctx, byID); err != nil {
 		return err
 	}
-	for i := range records {
-		r.Table.Inherit(&records[i], byID)
+	for i := range t.records {
+		t.Table.Inherit(&t.records[i], byID)
 	}
 	switch {
-	case r.Store == nil:
-	case r.Unmirrored: // only the store can recognize a stored message that its source delivers again, so it is read first
-		r.afterStart(r.takeOverStored(byID()))
+	case t.Store == nil:
+	case t.Unmirrored: // only the store can recognize a stored message that its source delivers again, so it is read first
+		t.afterStart(t.storeSync.takeOverStored(byID()))
 	default:
-		r.afterStart(func() { r.takeOverStored(byID())() })
+		t.afterStart(func() { t.storeSync.takeOverStored(byID())() })
 	}
 	for _, record := range failed {
-		r.Table.Inherit(record, byID)
-		r.Table.Put(inflight.Waiting{Record: *record, Status: flow.InStore})
+		t.Table.Inherit(record, byID)
+		t.Table.Put(inflight.Waiting{Record: *record, Status: flow.InStore})
 	}
-	r.afterStart(func() { r.storeAllAdopted(failed) })
-	if err := r.holdOnTrial(ctx, records, onTrial); err != nil {
+	t.afterStart(func() { t.storeSync.storeAllAdopted(failed) })
+	if err := t.holdOnTrial(ctx); err != nil {
 		return err
 	}
-	r.suspectAll(records)
-	slices.SortStableFunc(records, func(a, b flow.Record) int { return flow.ByArrival(&a, &b) })
+	t.suspectAll()
+	slices.SortStableFunc(t.records, func(a, b flow.Record) int { return flow.ByArrival(&a, &b) })
 	var writing errgroup.Group
 	writing.SetLimit(takeoverWrites)
-	for _, record := range records {
-		if d := r.decide(record); d.verdict.Commits() {
-			writing.Go(func() error { return r.enact(ctx, d) })
-		} else if err := r.enact(ctx, d); err != nil { // replays keep their order
+	for _, record := range t.records {
+		if d := t.decide(record); d.verdict.Commits() {
+			writing.Go(func() error { return t.enact(ctx, d) })
+		} else if err := t.enact(ctx, d); err != nil { // replays keep their order
 			return cmp.Or(writing.Wait(), err)
 		}
 	}
 	return writing.Wait()
 }
 
-// releaseHalfInserted returns the records without the failed messages whose entries are incomplete, and releases those.
-func (r *run) releaseHalfInserted(ctx context.Context, records []flow.Record, onTrial map[string]string) (whole []flow.Record, err error) {
-	if len(onTrial) == 0 {
-		return records, nil
+// releaseHalfInserted releases the failed messages whose entries are incomplete.
+func (t *takeover) releaseHalfInserted(ctx context.Context) error {
+	if len(t.onTrial) == 0 {
+		return nil
 	}
-	for _, record := range records {
-		if !flow.IsHalfInserted(&record.Entry, onTrial[record.MessageID]) {
+	var whole []flow.Record
+	for _, record := range t.records {
+		if !flow.IsHalfInserted(&record.Entry, t.onTrial[record.MessageID]) {
 			whole = append(whole, record)
-		} else if err := r.writer().Release(ctx, record.MessageID); err != nil {
-			return nil, err
+		} else if err := t.writer().Release(ctx, record.MessageID); err != nil {
+			return err
 		}
 	}
-	return whole, nil
+	t.records = whole
+	return nil
+}
+
+// separateFailed takes out the records that remain failed messages. There can be 100,000 of them, so they are
+// neither copied nor sorted while the workflows wait.
+func (t *takeover) separateFailed() (failed []*flow.Record) {
+	var others []flow.Record
+	for i := range t.records {
+		record := &t.records[i]
+		if record.State == cluster.EntryHeld && t.staysFailed(record) {
+			failed = append(failed, record)
+		} else {
+			others = append(others, *record)
+		}
+	}
+	t.records = others
+	return failed
+}
+
+func (t *takeover) staysFailed(record *flow.Record) bool {
+	verdict, _ := flow.TakeOver(record, nil, t.adapter.unit(record.WorkflowID) != nil)
+	return verdict == flow.KeepFailed
+}
+
+// repairParts completes the records of parts, and releases those that cannot be completed.
+func (t *takeover) repairParts(ctx context.Context, byID func() map[string]*ports.Entry) error {
+	var whole []flow.Record
+	for _, record := range t.records {
+		id, isPart := flow.ParsePartID(record.MessageID)
+		if !isPart || byID()[id.Parent] == nil || flow.RepairPart(&record, id, byID()[id.Parent]) {
+			whole = append(whole, record)
+			continue
+		}
+		delete(byID(), record.MessageID)
+		if err := t.writer().Release(ctx, record.MessageID); err != nil {
+			return err
+		}
+	}
+	t.records = whole
+	return nil
+}
+
+// holdOnTrial holds the messages that were on trial when the last term ended, and updates records accordingly.
+func (t *takeover) holdOnTrial(ctx context.Context) error {
+	for i := range t.records {
+		e := &t.records[i].Entry.Entry
+		reason, found := t.onTrial[e.MessageID]
+		if !found || e.State == cluster.EntryHeld || e.FinishedElsewhere {
+			continue
+		}
+		t.Log.Error("a message is held for an operator", "workflow", e.WorkflowID, "message-id", e.MessageID, "reason", reason)
+		if err := t.writer().Hold(ctx, e.MessageID, reason); err != nil {
+			return err
+		}
+		e.PossibleDuplicate = flow.MayBeSent(e)
+		e.State, e.Reason = cluster.EntryHeld, reason
+		t.recordEnd(&t.records[i], ports.OutcomeHeld, reason)
+	}
+	for id := range t.onTrial {
+		t.EndTrial(ctx, id)
+	}
+	return nil
+}
+
+// suspectAll makes all messages in flight suspects if one of them is. The last master had them all, and otherwise the real poison could
+// crash this node while an innocent message is on trial.
+func (t *takeover) suspectAll() {
+	suspected := slices.ContainsFunc(t.records, func(record flow.Record) bool {
+		l := t.loops.get(record.WorkflowID)
+		return l != nil && record.State != cluster.EntryHeld && l.Workflow.Policy.IsSuspect(&record)
+	})
+	for i := range t.records {
+		t.records[i].Suspect = suspected && t.records[i].State != cluster.EntryHeld
+	}
 }
 
 // indexLater returns a function that indexes records by their ids when it is first called. Most takeovers need that only after the
@@ -91,179 +214,4 @@ func indexLater(records []flow.Record) func() map[string]*ports.Entry {
 		}
 		return byID
 	})
-}
-
-// separateFailed returns the records that remain failed messages, and copies of the others. There can be 100,000 of the first kind, so
-// they are neither copied nor sorted while the workflows wait.
-func (r *run) separateFailed(records []flow.Record) (failed []*flow.Record, others []flow.Record) {
-	for i := range records {
-		record := &records[i]
-		if record.State == cluster.EntryHeld && r.staysFailed(record) {
-			failed = append(failed, record)
-		} else {
-			others = append(others, *record)
-		}
-	}
-	return failed, others
-}
-
-func (r *run) staysFailed(record *flow.Record) bool {
-	verdict, _ := flow.TakeOver(record, nil, r.adapter.unit(record.WorkflowID) != nil)
-	return verdict == flow.KeepFailed
-}
-
-// repairParts returns the records without the parts whose entries are incomplete, and releases those.
-func (r *run) repairParts(ctx context.Context, records []flow.Record, byID func() map[string]*ports.Entry) (whole []flow.Record, err error) {
-	for _, record := range records {
-		id, isPart := flow.ParsePartID(record.MessageID)
-		if !isPart || byID()[id.Parent] == nil || flow.RepairPart(&record, id, byID()[id.Parent]) {
-			whole = append(whole, record)
-			continue
-		}
-		delete(byID(), record.MessageID)
-		if err := r.writer().Release(ctx, record.MessageID); err != nil {
-			return nil, err
-		}
-	}
-	return whole, nil
-}
-
-// decision is the verdict on one message of an earlier term. unit is nil if the adapter file lacks its workflow.
-type decision struct {
-	record  flow.Record
-	unit    *unit
-	verdict flow.Verdict
-	reason  string
-}
-
-// decide asks the core about a message, and counts its parts. Those of a failed message count when it is tried again.
-func (r *run) decide(record flow.Record) decision {
-	d := decision{record: record, unit: r.adapter.unit(record.WorkflowID)}
-	var policy *flow.Policy
-	if l := r.loops.get(record.WorkflowID); l != nil {
-		policy = &l.Workflow.Policy
-	}
-	d.verdict, d.reason = flow.TakeOver(&record, policy, d.unit != nil)
-	if d.unit != nil && record.Parts == 0 && d.verdict != flow.KeepFailed && d.verdict != flow.Conclude {
-		d.record.Parts = r.Codec.Parts(record.Payload)
-		d.unit.stats.Count(flow.PartReceived, d.record.Parts)
-	}
-	return d
-}
-
-// waitsAs is the status of a message after each verdict that does not end it. A replay waits for the launch of its loop.
-var waitsAs = map[flow.Verdict]flow.Status{
-	flow.Replay: flow.Leftover, flow.AwaitSource: flow.Awaited, flow.AwaitStart: flow.Undecided, flow.KeepFailed: flow.InStore,
-	flow.KeepHeld: flow.OnHold, flow.PutOnHold: flow.OnHold,
-}
-
-// enact carries out a decision. The caller has the message's claim, or no worker runs yet.
-func (r *run) enact(ctx context.Context, d decision) error {
-	record, id := d.record, d.record.MessageID
-	log := r.Log.With("workflow", record.WorkflowID)
-	switch d.verdict {
-	case flow.Conclude:
-		log.Warn("a message in flight is done: another node had finished it independently", "message-id", id, "step", record.Step,
-			"possible-duplicate", record.PossibleDuplicate)
-		_, err := r.Writer(log).Done(ctx, id)
-		return err
-	case flow.Discard:
-		log.Warn("a message in flight is dropped, as on-takeover says", "message-id", id, "step", record.Step)
-		d.unit.stats.Count(flow.PartDropped, record.Parts)
-		_, err := r.Writer(log).Done(ctx, id)
-		if r.ForgetSplits(id); err == nil {
-			r.recordEnd(&record, ports.OutcomeDropped, "on-takeover: drop")
-		}
-		return err
-	case flow.PutOnHold:
-		if d.unit == nil {
-			log.Error("a message is held for an operator", "message-id", id, "reason", d.reason)
-		} else {
-			log.Warn("a message in flight is held for an operator", "message-id", id, "reason", d.reason)
-		}
-		if err := r.Writer(log).Hold(ctx, id, d.reason); err != nil {
-			return err
-		}
-		record.Reason = d.reason
-		r.recordEnd(&record, ports.OutcomeHeld, d.reason)
-	}
-	r.Table.Put(inflight.Waiting{Record: record, Status: waitsAs[d.verdict]})
-	if d.verdict == flow.KeepFailed {
-		r.afterStart(func() { r.storeAdopted(&record) })
-	}
-	return nil
-}
-
-// decideUndecided decides about the messages that were in flight while a workflow was stopped, before its loop is launched.
-func (r *run) decideUndecided(u *unit) {
-	for _, id := range r.Table.Pending(u.cfg.ID, flow.Undecided) {
-		r.withWaiting(id, flow.Undecided, func(w inflight.Waiting) {
-			if err := r.enact(r.Work, r.decide(w.Record)); err != nil {
-				u.workflow.Log.Info("a message is left as it is", "message-id", id, "reason", err)
-			}
-		})
-	}
-}
-
-// withWaiting claims a message and, if it still has this status, ends its wait and calls do.
-func (r *run) withWaiting(id string, status flow.Status, do func(inflight.Waiting)) {
-	claim := r.Table.Claim(r.Receiving, id)
-	if claim == nil {
-		return
-	}
-	defer claim.Release()
-	if w, found := claim.Take(status); found {
-		do(w)
-	}
-}
-
-// holdOnTrial holds the messages that were on trial when the last term ended, and updates records accordingly.
-func (r *run) holdOnTrial(ctx context.Context, records []flow.Record, onTrial map[string]string) error {
-	for i := range records {
-		e := &records[i].Entry.Entry
-		reason, found := onTrial[e.MessageID]
-		if !found || e.State == cluster.EntryHeld || e.FinishedElsewhere {
-			continue
-		}
-		r.Log.Error("a message is held for an operator", "workflow", e.WorkflowID, "message-id", e.MessageID, "reason", reason)
-		if err := r.writer().Hold(ctx, e.MessageID, reason); err != nil {
-			return err
-		}
-		e.PossibleDuplicate = flow.MayBeSent(e)
-		e.State, e.Reason = cluster.EntryHeld, reason
-		r.recordEnd(&records[i], ports.OutcomeHeld, reason)
-	}
-	for id := range onTrial {
-		r.EndTrial(ctx, id)
-	}
-	return nil
-}
-
-// suspectAll makes all messages in flight suspects if one of them is. The last master had them all, and otherwise the real poison could
-// crash this node while an innocent message is on trial.
-func (r *run) suspectAll(records []flow.Record) {
-	suspected := slices.ContainsFunc(records, func(record flow.Record) bool {
-		l := r.loops.get(record.WorkflowID)
-		return l != nil && record.State != cluster.EntryHeld && l.Workflow.Policy.IsSuspect(&record)
-	})
-	for i := range records {
-		records[i].Suspect = suspected && records[i].State != cluster.EntryHeld
-	}
-}
-
-// holdLeftovers keeps, for an operator, the messages that a removed workflow has left unfinished.
-func (r *run) holdLeftovers(ctx context.Context, workflow string) {
-	if err := r.unmark(ctx, workflow); err != nil {
-		r.Log.Warn("a mark of a removed workflow stays in the mirror", "workflow", workflow, "error", err)
-	}
-	for _, status := range []flow.Status{flow.Leftover, flow.Undecided, flow.Awaited} {
-		for _, id := range r.Table.Pending(workflow, status) {
-			r.withWaiting(id, status, func(w inflight.Waiting) {
-				w.Status, w.Reason = flow.OnHold, fmt.Sprintf("the workflow %q was removed", workflow)
-				r.Table.Put(w)
-				r.recordEnd(&w.Record, ports.OutcomeHeld, w.Reason)
-				r.Log.Warn("a message is held for an operator", "message-id", id, "reason", w.Reason, "error", r.writer().Hold(ctx, id, w.Reason))
-			})
-		}
-	}
 }

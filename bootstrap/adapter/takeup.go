@@ -17,18 +17,15 @@ import (
 // possible duplicate is taken over. TakeUp returns when each message has been decided about, not when it is done. An error names the
 // messages that could not be resumed; the others are still resumed.
 func (a *Adapter) TakeUp(ctx context.Context, entries []ports.Entry) error {
-	if err := a.lockUntil(ctx); err != nil {
+	r, err := a.lockRun(ctx)
+	if err != nil {
 		return err
 	}
 	defer a.unlock()
-	r := a.run
-	if r == nil || r.Receiving.Err() != nil {
-		return ErrNotRunning
-	}
 	onTrial := map[string]string{}
 	for _, e := range entries { // these marks count before their messages are replayed
 		if id, is := strings.CutPrefix(e.MessageID, ports.CorrectionPrefix); is {
-			r.inheritCorrection(id, e.Payload)
+			r.corrections.inherit(id, e.Payload)
 		} else if id, is := strings.CutPrefix(e.MessageID, ports.SplitPrefix); is {
 			r.inheritSplitMark(id, e.Payload)
 		} else if id, is := strings.CutPrefix(e.MessageID, ports.TrialPrefix); is {
@@ -39,7 +36,7 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []ports.Entry) error {
 	awaiting := map[*worker.Loop]bool{}
 	for _, e := range entries {
 		if ports.IsMark(e.MessageID) {
-			r.takeUpMark(ctx, e.MessageID)
+			r.stopMarks.takeUp(ctx, e.MessageID)
 			continue
 		}
 		if err := r.takeUp(ctx, e, onTrial[e.MessageID]); err != nil {
@@ -61,13 +58,9 @@ func (a *Adapter) TakeUp(ctx context.Context, entries []ports.Entry) error {
 	return errors.Join(faults...)
 }
 
-// takeUpMark removes the mark of a stop on a node that led alone: it does not count here.
-func (r *run) takeUpMark(ctx context.Context, mark string) {
-	if workflow, is := ports.StopMark(mark); is && r.adapter.unit(workflow) != nil && !r.stopMarks[workflow] {
-		r.stopMarks[workflow] = true
-		err := r.unmark(ctx, workflow)
-		r.Log.Warn("a workflow was stopped by an operator on a node that led alone; it is not stopped here", "workflow", workflow, "error", err)
-	}
+func (r *run) inheritSplitMark(id string, mark []byte) {
+	r.Table.AddPart(id, flow.ParseFailedStep(string(mark)))
+	r.Table.AddSplitMark(id)
 }
 
 // takeUp decides about one message. trialMark is the text of its trial mark, if it has one.
@@ -95,7 +88,7 @@ func (r *run) takeUp(ctx context.Context, e ports.Entry, trialMark string) error
 		return nil
 	}
 	record := flow.Record{Entry: e}
-	r.applyCorrection(&record)
+	r.corrections.apply(&record)
 	if known, found := claim.Take(flow.Awaited, flow.OnHold, flow.InStore, flow.Leftover, flow.Undecided); found {
 		record.Parts, record.PossibleDuplicate = known.Parts, flow.MayBeSent(&known.Entry.Entry)
 	}

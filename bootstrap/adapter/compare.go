@@ -1,0 +1,97 @@
+package adapter
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/spec"
+)
+
+// Change is what differs between the adapter that was built and another file, by the ids of workflows.
+type Change struct {
+	Unchanged, Changed, Added, Removed []string
+}
+
+// None reports whether no workflow differs.
+func (c Change) None() bool { return len(c.Changed)+len(c.Added)+len(c.Removed) == 0 }
+
+// Compare returns the changes that Reload would make.
+func (a *Adapter) Compare(cfg *spec.Config, factory ports.Factory) Change {
+	a.lock()
+	defer a.unlock()
+	change, _ := a.compare(a.options.view(cfg), a.builder.withFactory(factory))
+	return change
+}
+
+// compare also returns the workflows that can stay, by their ids. b is the builder for cfg.
+func (a *Adapter) compare(cfg *spec.Config, b *builder) (change Change, stay map[string]*unit) {
+	stay = map[string]*unit{}
+	all := !a.sameHandler(a.cfg.OnError, cfg.OnError, b)
+	old := map[string]*unit{}
+	for _, u := range a.units() {
+		old[u.cfg.ID] = u
+	}
+	for i := range cfg.Channels {
+		c := &cfg.Channels[i]
+		for k := range c.Workflows {
+			w := &c.Workflows[k]
+			u := old[w.ID]
+			delete(old, w.ID)
+			switch {
+			case u == nil:
+				change.Added = append(change.Added, w.ID)
+			case !all && u.channel.id == c.ID && a.sameHandler(u.channel.cfg.OnError, c.OnError, b) && a.builder.fingerprint(u.cfg) == b.fingerprint(w):
+				change.Unchanged = append(change.Unchanged, w.ID)
+				stay[w.ID] = u
+			default:
+				change.Changed = append(change.Changed, w.ID)
+			}
+		}
+	}
+	for _, u := range a.units() {
+		if old[u.cfg.ID] != nil {
+			change.Removed = append(change.Removed, u.cfg.ID)
+		}
+	}
+	return change, stay
+}
+
+// fingerprint is the same for workflows that do the same, with the same resources. Where they stand in the file does not count.
+func (b *builder) fingerprint(w *spec.WorkflowConfig) string {
+	var out strings.Builder
+	fmt.Fprintln(&out, w.ID, w.AllNodes, w.Pool, w.Window, w.OnTakeover, w.MaxTakeovers, w.Acknowledge, spec.Canonical(w.Consumer.MessageID), w.Throttle, w.Metrics, w.Retry, w.Restart)
+	fmt.Fprintln(&out, w.History, spec.Canonical(w.Consumer.Track))
+	add := func(s ports.Spec) { fmt.Fprintln(&out, s.ID, s.Type, spec.Canonical(s.Node), b.traits(s)) }
+	add(w.Consumer)
+	for _, s := range w.Services {
+		add(s.Spec)
+		fmt.Fprintln(&out, s.Checkpoint)
+	}
+	add(w.Producer)
+	out.WriteString(b.handlerText(w.OnError))
+	return out.String()
+}
+
+// sameHandler compares an on-error that the adapter has with the on-error that b would build.
+func (a *Adapter) sameHandler(old, new *spec.ErrorHandler, b *builder) bool {
+	return a.builder.handlerText(old) == b.handlerText(new)
+}
+
+func (b *builder) handlerText(h *spec.ErrorHandler) string {
+	switch {
+	case h == nil:
+		return "none"
+	case h.Store:
+		return spec.WordStore
+	case h.Source:
+		return spec.WordSource
+	case h.Pass:
+		return spec.WordPass
+	}
+	lines := []string{fmt.Sprintln(h.Original)}
+	for _, s := range h.Steps() {
+		lines = append(lines, fmt.Sprintln(s.ID, spec.Canonical(s.Node), b.traits(s)))
+	}
+	return strings.Join(lines, "")
+}

@@ -1,0 +1,85 @@
+package adapter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
+)
+
+// A workflow that an operator has stopped stays stopped under every master. So the mirror has a mark for each such workflow: an entry
+// without a workflow, under an id that no message has. Marks go where messages go: to every standby, into snapshots, onto disk with
+// cachesync.store=disk. Without a mirror the stop ends with the term.
+
+// stopMarks are those of one run. The adapter's lifecycle lock guards them.
+type stopMarks struct {
+	*run
+	stopped map[string]bool
+}
+
+// mark lets the mirror remember that a workflow is stopped.
+func (s stopMarks) mark(ctx context.Context, workflow string) error {
+	id := ports.StopPrefix + workflow
+	if s.stopped[workflow] {
+		return nil
+	}
+	ctx, cancel := s.writeContext(ctx)
+	defer cancel()
+	err := s.writer().Write(ctx, id, "stopped", func(ctx context.Context) error {
+		_, err := s.Mirror.Receive(ctx, ports.Entry{Entry: cluster.Entry{
+			MessageID: id, State: cluster.EntryReceived, Payload: []byte{}, Received: time.Now(),
+		}})
+		if err != nil {
+			return err
+		}
+		// Hold the mark so that operators can see it. If the mirror refuses the hold, it either has the mark anyway or stores nothing.
+		err = s.Mirror.Hold(ctx, id, "an operator has stopped the workflow "+workflow+"; bootstrap workflow start "+workflow+" ends this")
+		if errors.Is(err, ports.ErrRefused) {
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("workflow %s: the mirror could not record that it is stopped, so the next master would start it: %w", workflow, err)
+	}
+	s.stopped[workflow] = true
+	return nil
+}
+
+// unmark lets the mirror forget the stop of a workflow.
+func (s stopMarks) unmark(ctx context.Context, workflow string) error {
+	if !s.stopped[workflow] {
+		return nil
+	}
+	ctx, cancel := s.writeContext(ctx)
+	defer cancel()
+	id := ports.StopPrefix + workflow
+	err := s.writer().Release(ctx, id)
+	if err != nil {
+		return fmt.Errorf("workflow %s: the mirror could not record that it is started, so the next master would not start it: %w", workflow, err)
+	}
+	delete(s.stopped, workflow)
+	return nil
+}
+
+// writeContext returns a context for writing a stop mark. That must be tried even if ctx has ended, and has a short time of its own.
+func (s stopMarks) writeContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.Grace)
+	stop := context.AfterFunc(s.Receiving, cancel)
+	return ctx, func() {
+		stop()
+		cancel()
+	}
+}
+
+// takeUp removes the mark of a stop on a node that led alone: it does not count here.
+func (s stopMarks) takeUp(ctx context.Context, mark string) {
+	if workflow, is := ports.StopMark(mark); is && s.adapter.unit(workflow) != nil && !s.stopped[workflow] {
+		s.stopped[workflow] = true
+		err := s.unmark(ctx, workflow)
+		s.Log.Warn("a workflow was stopped by an operator on a node that led alone; it is not stopped here", "workflow", workflow, "error", err)
+	}
+}
