@@ -35,7 +35,7 @@ func (s *failedStore) Put(_ context.Context, f ports.Failed) error {
 	}
 	s.world.mu.Lock()
 	defer s.world.mu.Unlock()
-	if old, found := s.items[f.MessageID]; found {
+	if old, found := s.items[f.MessageID]; found && !f.Replace {
 		f.Payload, f.Step = old.Payload, old.Step
 	}
 	s.items[f.MessageID] = f

@@ -162,6 +162,12 @@ func TestStopDuringARetry(t *testing.T) {
 	})
 }
 
+// refusingFirst is a service that fails the first part.
+func refusingFirst(_ context.Context, b *batch) ([]ports.Batch, error) {
+	b.bad = map[int]error{0: errContent}
+	return []ports.Batch{b}, nil
+}
+
 // A receiver knows the parts of a message by their numbers. They stay the same when the workflow is stopped, also if a service would take out
 // another part now.
 func TestStopLeavesNumbersOfParts(t *testing.T) {
@@ -175,13 +181,42 @@ func TestStopLeavesNumbersOfParts(t *testing.T) {
 		synctest.Wait()
 		restart(t, a, func() {
 			w.plan("")
-			w.factory.services["check"] = refusing(errContent)
+			w.factory.services["check"] = refusingFirst
 			w.deliverText("m", "a|b|c")
 		})
 		for _, part := range []string{"b as m!0.2", "c as m!0.3"} {
 			if !w.has("produce files/w/producer " + part + " possible-duplicate=true") {
 				t.Errorf("no %s: %q", part, w.calls())
 			}
+		}
+		stop(t, a)
+	})
+}
+
+// The same holds when the stop interrupts an operator's retry, which has begun with the message as it was received.
+func TestStopDuringARetryLeavesNumbersOfParts(t *testing.T) {
+	scenario(t, func(t *testing.T, w *world) {
+		w.failed, w.factory.idempotent["files/w/producer"] = newFailedStore(w), true
+		bad := func(context.Context, *batch) ([]ports.Batch, error) { return nil, errContent }
+		w.factory.services = map[string]serviceFunc{"check": bad, "each": each}
+		w.deliverText("m", "a|b|c")
+		a := w.start(t, workflowText("retry: {max: 999, delay: 10ms, max-delay: 10ms}", "services: [{id: check, do: x}, {id: each, do: x}]"))
+		synctest.Wait()
+		restart(t, a, func() { delete(w.factory.services, "check") })
+		w.plan("produce files/w/producer b as m!0.2", always(errors.New("no answer"))...)
+		w.plan("produce files/w/producer b as m!0.2 possible-duplicate=true", always(errors.New("no answer"))...)
+		if o, err := a.RetryFailed(within(t, 20*time.Millisecond), "m"); o.State != adapter.RetryUnderWay {
+			t.Fatal(o, err, w.calls())
+		}
+		restart(t, a, func() {
+			w.plan("")
+			w.factory.services["check"] = refusingFirst
+		})
+		if o, err := a.RetryFailed(within(t, time.Second), "m"); o.State != adapter.RetryDone {
+			t.Error(o, err)
+		}
+		if !w.has("produce files/w/producer c as m!0.3 possible-duplicate=true") || w.has("produce files/w/producer c as m!0.2 possible-duplicate=true") {
+			t.Errorf("c does not have the key m!0.3, so the receiver may take it for b: %q", w.calls())
 		}
 		stop(t, a)
 	})

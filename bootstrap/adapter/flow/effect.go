@@ -35,11 +35,12 @@ type (
 		// StoreOnly says that the mirror does not have the message.
 		StoreOnly bool
 	}
-	// PutBack makes a message wait as it did before an operator sent it. Parts is its share of the parts in flight.
+	// PutBack makes a message wait as it did before an operator sent it. Parts is its share of the parts in flight. With AfterServices
+	// the last snapshot replaces the message in the store, as in the request Store.
 	PutBack struct {
 		effect
-		Duplicate bool
-		Parts     int
+		Duplicate, AfterServices bool
+		Parts                    int
 	}
 	// Park keeps the delivery open until an operator decides.
 	Park struct{ effect }

@@ -79,7 +79,33 @@ func (t *task) putBack(e flow.PutBack) {
 		t.rest(&flow.Rest{Record: was.Record, Status: flow.OnHold})
 		return
 	}
+	if e.AfterServices && t.record.Step != t.content.step {
+		if err := t.storeProgress(); err != nil {
+			t.loop.Workflow.Log.Error("the failed-message store could not record that a retry has sent parts; "+
+				"the next retry may give them other keys, so ask the receiver first", "message-id", t.id, "error", err)
+		}
+	}
 	t.loop.term.Table.Put(was)
+}
+
+// storeProgress replaces a stored message by its last snapshot, although its workflow stops. If the gate has shut, it does nothing: the next
+// master continues from the mirror.
+func (t *task) storeProgress() error {
+	term, c := t.loop.term, &t.content
+	if open := term.Gate.Check() == nil; !open {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(term.Gate.Context(), term.Grace/4) // the stop waits for it
+	defer cancel()
+	f, err := term.Store.Get(ctx, t.id)
+	if err != nil {
+		return err
+	}
+	if f.Payload, err = c.encode(c.saved); err != nil {
+		return err
+	}
+	f.Step, f.PossibleDuplicate, f.Replace = c.step, true, true
+	return term.StoreFailed(ctx, f)
 }
 
 // reportDrop performs flow.ReportDrop. A message that another node has finished is a duplicate only if this node has produced it too.
