@@ -212,6 +212,10 @@ FUZZTIME ?= 10s
 fuzz: ## every fuzz target, FUZZTIME=10s each
 	.ci/fuzz $(FUZZTIME)
 
+.PHONY: tools
+tools: $(TEST_TOOLS) $(GOLANGCI_LINT) $(BUF) $(ACTIONLINT) $(PROTOC_GEN_GO) $(PROTOC_GEN_GO_GRPC) $(PROTOC_GEN_VTPROTO) $(NFPM) ## install the tools of make check into .tools/
+	go -C packaging/tool mod download
+
 .PHONY: lint
 lint: $(GOLANGCI_LINT) $(BUF) $(ACTIONLINT) ## golangci-lint with go vet, buf lint, actionlint
 	$(GOLANGCI_LINT) run ./...
