@@ -62,7 +62,7 @@ func TestContractOfBinary(t *testing.T) {
 	}
 	e := testserver.StartEtcd(t, 1)
 	binary := filepath.Join(t.TempDir(), "etcd")
-	build := exec.Command("go", "build", "-o", binary, ".")
+	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", binary, ".")
 	build.Stderr = os.Stderr
 	if err := build.Run(); err != nil {
 		t.Fatal(err)

@@ -69,7 +69,7 @@ func TestContractOfBinary(t *testing.T) {
 		t.Skip("builds the plugin")
 	}
 	binary := filepath.Join(t.TempDir(), "nats")
-	build := exec.Command("go", "build", "-o", binary, ".")
+	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", binary, ".")
 	build.Stderr = os.Stderr
 	if err := build.Run(); err != nil {
 		t.Fatal(err)

@@ -53,7 +53,7 @@ func TestContractOfBinary(t *testing.T) {
 		t.Skip("the loopback interface is named lo only on Linux")
 	}
 	binary := filepath.Join(t.TempDir(), name)
-	build := exec.Command("go", "build", "-o", binary, "..")
+	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", binary, "..")
 	build.Stderr = os.Stderr
 	if err := build.Run(); err != nil {
 		t.Fatal(err)

@@ -62,7 +62,7 @@ func TestSuiteOfTheBinary(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		path += ".exe"
 	}
-	if out, err := exec.Command("go", "build", "-o", path, "..").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", path, "..").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	contracttest.RunBinary(t, path, contracttest.Config{Options: nobody})

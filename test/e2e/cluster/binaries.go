@@ -96,7 +96,7 @@ func BuildCommand(ctx context.Context, file, path string) error {
 }
 
 func build(ctx context.Context, file, path string, flags ...string) error {
-	args := append([]string{"build", "-trimpath", "-o", file + exeSuffix()}, flags...)
+	args := append([]string{"build", "-trimpath", "-ldflags=-s -w", "-o", file + exeSuffix()}, flags...)
 	cmd := exec.CommandContext(ctx, "go", append(args, path)...)
 	if output, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build %s: %w\n%s", path, err, output)

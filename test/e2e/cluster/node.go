@@ -13,8 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protojson"
-
 	controlv1 "github.com/understudy-ha/understudy/proto/gen/understudy/control/v1"
 	failoverv1 "github.com/understudy-ha/understudy/proto/gen/understudy/failover/v1"
 )
@@ -190,18 +188,6 @@ func (n *Node) Command(ctx context.Context, args ...string) (stdout string, err 
 	return string(out), nil
 }
 
-// Status asks the node how it is, with bootstrap status.
-func (n *Node) Status(ctx context.Context) (*controlv1.StatusResponse, error) {
-	out, err := n.Command(ctx, "status", "-o", "json")
-	if err != nil {
-		return nil, err
-	}
-	status := &controlv1.StatusResponse{}
-	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal([]byte(out), status); err != nil {
-		return nil, fmt.Errorf("%s: status: %w", n.ID, err)
-	}
-	return status, nil
-}
 
 // PluginProcess returns the process of one of the node's plugins.
 func (n *Node) PluginProcess(ctx context.Context, name string) (*os.Process, error) {
