@@ -106,7 +106,7 @@ func printComponent(w io.Writer, entry catalog.Entry, separated bool) error {
 		head.WriteString("\n")
 	}
 	fmt.Fprintf(&head, "%s %s: %s\n", entry.Kind, entry.Name, entry.Summary)
-	if guarantees := catalog.Guarantees(entry.Capabilities); len(guarantees) > 0 {
+	if guarantees := catalog.Guarantees(entry.Spec); len(guarantees) > 0 {
 		fmt.Fprintf(&head, "guarantees: %s\n", strings.Join(guarantees, "; "))
 	}
 	if entry.Value != component.TypeObject {

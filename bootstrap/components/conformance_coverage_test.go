@@ -12,6 +12,7 @@ import (
 
 // conformanceRuns has the file and the function that run the suite for each type, except for those of serviceCases.
 var conformanceRuns = map[string]string{
+	"all producer":         "fanout/conformance_test.go TestConformance",
 	"amqp consumer":        "amqp/artemis_test.go testConsumerConformance",
 	"amqp producer":        "amqp/artemis_test.go testProducerConformance",
 	"cron consumer":        "cron/conformance_test.go TestConformance",
@@ -30,8 +31,8 @@ var conformanceRuns = map[string]string{
 	"memory_cache service": "memorycache/memorycache_test.go TestConformance",
 	"message_id service":   "messageid/conformance_test.go TestConformance",
 	"produce service":      "conformance_produce_test.go TestProduceConformance",
-	"reply producer":       "reply/conformance_test.go TestProducerConformance",
-	"reply service":        "reply/conformance_test.go TestServiceConformance",
+	"reply producer":       "reply/conformance_test.go TestConformance",
+	"reply service":        "reply/conformance_test.go TestConformance",
 	"s3 consumer":          "s3/conformance_test.go (s *store) testConformance",
 	"s3 producer":          "s3/conformance_test.go (s *store) testConformance",
 	"sftp consumer":        "sftp/conformance_test.go TestConformance",
@@ -43,7 +44,6 @@ var conformanceRuns = map[string]string{
 
 // withoutConformance has the reason for each type of this project that the suite does not run.
 var withoutConformance = map[string]string{
-	"all producer":        "it is part of the engine, which records what each of its producers has received; package fanout tests it",
 	"subprocess consumer": "it is an input of Benthos, and has no definition; package subprocess tests it",
 	"subprocess producer": "it is an output of Benthos, and has no definition; package subprocess tests it",
 }

@@ -19,11 +19,11 @@ type ConnectionTest struct {
 	Run func(ctx context.Context) error
 }
 
-// ConnectionTests returns a test for a component that has passed Check. For an all it returns one for each member, and for a component
-// of Benthos one for each registered service and HTTP client inside it, if there are any.
+// ConnectionTests returns a test for a component that has passed Check. For a producer with members it returns one for each, and for a
+// component of Benthos one for each registered service and HTTP client inside it, if there are any.
 func (f *Factory) ConnectionTests(spec ports.Spec) (tests []ConnectionTest) {
 	specs := []ports.Spec{spec}
-	if isAll(spec) {
+	if f.hasMembers(spec) {
 		specs, _ = f.members(spec) // Check has reported the faults
 	}
 	for _, spec := range specs {

@@ -17,13 +17,10 @@ func (f *Factory) Catalog() ([]catalog.Entry, error) {
 	for _, definition := range f.registry.Definitions() {
 		if definition.Spec.Name != typeHTTP { // see below
 			entries = append(entries, catalog.Entry{
-				Spec: definition.Spec, Value: component.TypeObject, Registered: true, Benthos: f.inBenthos(definition.Spec.Kind, definition.Spec.Name),
+				Spec: definition.Spec, Value: catalog.ValueOf(definition.Spec), Registered: true, Benthos: f.inBenthos(definition.Spec.Kind, definition.Spec.Name),
 			})
 		}
 	}
-	entries = append(entries, catalog.Entry{Value: catalog.TypeProducers, Spec: component.Spec{
-		Kind: component.KindProducer, Name: typeAll, Summary: "Gives each message to a list of producers, in order. A retry resumes at the one that failed.",
-	}})
 	for _, kind := range []profiler.Kind{profiler.KindConsumer, profiler.KindService, profiler.KindProducer} {
 		described, err := f.runtime.Describe(kinds[kind].benthos)
 		if err != nil {

@@ -1,5 +1,5 @@
 // Package components makes the consumers, services and producers of an adapter. A type is either in the registry of the public API
-// (registry.go, and package bridge), or it runs in Benthos (package benthos), or it is the producer that combines others (all.go).
+// (registry.go, and package bridge), or it runs in Benthos (package benthos).
 package components
 
 import (
@@ -156,8 +156,8 @@ func (f *Factory) source(file string) document.Source {
 
 // Check reports the errors in a component, including paths on the shared HTTP server that conflict with a component checked earlier.
 func (f *Factory) Check(spec ports.Spec) []error {
-	if isAll(spec) {
-		return f.checkAll(spec)
+	if f.hasMembers(spec) {
+		return f.checkWithMembers(spec)
 	}
 	config, faults := f.read(spec)
 	faults = append(faults, f.checkTrack(spec)...)
@@ -233,8 +233,8 @@ func (f *Factory) readIdentity(source document.Source, spec ports.Spec) (*bentho
 
 // Traits returns the properties of a component that follow from its configuration.
 func (f *Factory) Traits(spec ports.Spec) ports.Traits {
-	if isAll(spec) {
-		return f.traitsOfAll(spec)
+	if f.hasMembers(spec) {
+		return f.traitsWithMembers(spec)
 	}
 	node, _ := f.resolve(spec)
 	if definition, registered := f.definition(spec); registered {
@@ -322,8 +322,8 @@ func (f *Factory) Service(spec ports.Spec) (ports.Service, error) {
 
 // Producer makes a producer.
 func (f *Factory) Producer(spec ports.Spec) (ports.Producer, error) {
-	if isAll(spec) {
-		return f.producerOfAll(spec)
+	if f.hasMembers(spec) {
+		return f.producerWithMembers(spec)
 	}
 	producer, err := f.producer(spec)
 	if err == nil {

@@ -20,7 +20,7 @@ func (f *Factory) Inspect(spec ports.Spec) ports.Inspection {
 	node, _ := f.resolve(spec)
 	found := ports.Inspection{Names: map[string]bool{}}
 	configurations := []*yaml.Node{node}
-	if definition, registered := f.definition(spec); registered {
+	if definition, registered := f.definition(spec); registered && !definition.Spec.HasMembers { // members may use resources
 		found.SelfContained = spec.Kind == profiler.KindService && definition.Spec.Capabilities.Pure
 	} else {
 		layout, inside := f.layout(spec, node)

@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/cron"
 	"github.com/understudy-ha/understudy/bootstrap/components/csv"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
+	"github.com/understudy-ha/understudy/bootstrap/components/fanout"
 	"github.com/understudy-ha/understudy/bootstrap/components/formats"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 	"github.com/understudy-ha/understudy/bootstrap/components/ftp"
@@ -46,7 +47,7 @@ func bridged() []component.Definition {
 		kafka.Components(), s3.Components(), sftp.Components(), sql.Components(),
 	)
 	services := slices.Concat(javascript.Components(), jolt.Components(), memorycache.Components(), messageid.Components(), reply.Components())
-	return append(slices.Concat(connectors, services), produce.Definition(connectors))
+	return append(slices.Concat(connectors, services), produce.Definition(connectors), fanout.Definition())
 }
 
 // nativeServices returns the built-in services that run as processors; see package native.
@@ -92,13 +93,9 @@ func (f *Factory) fillRegistry() (faults []error) {
 	return faults
 }
 
-// unregisteredTypes are the types that Benthos runs, and the producer that combines others.
+// unregisteredTypes are the types that Benthos runs.
 func (f *Factory) unregisteredTypes(kind profiler.Kind) []string {
-	names := slices.DeleteFunc(f.runtime.Names(kinds[kind].benthos), func(name string) bool { return f.inBenthos(kinds[kind].public, name) })
-	if kind == profiler.KindProducer {
-		names = append(names, typeAll)
-	}
-	return names
+	return slices.DeleteFunc(f.runtime.Names(kinds[kind].benthos), func(name string) bool { return f.inBenthos(kinds[kind].public, name) })
 }
 
 // Types are those that a kind of component can have.
@@ -172,8 +169,8 @@ func (f *Factory) registeredTraits(definition component.Definition, spec ports.S
 	config := f.parse(definition, spec, node)
 	declared := bridge.TraitsOf(definition, config)
 	traits.Streams, traits.Gathers = declared.Streams, declared.Gathers
-	traits.Answers, traits.Responds = definition.Spec.Capabilities.Replies, declared.Responds
-	traits.OnlyResponds = declared.Responds && spec.Kind == profiler.KindProducer
+	traits.Answers, traits.Responds = definition.Spec.Capabilities.Replies, definition.Spec.Responds
+	traits.OnlyResponds = traits.Responds && spec.Kind == profiler.KindProducer
 	config.Walk(func(_ string, option component.Option, owner *component.Config) {
 		if option.Type == component.TypeFile {
 			traits.Uses += f.content(owner.String(option.Name), 1)

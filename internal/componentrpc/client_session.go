@@ -24,6 +24,8 @@ type clientSession struct {
 	// hosts has the Host of each call in progress, by id. openHost answers for all others.
 	hosts    table[component.Host]
 	openHost component.Host
+	// forwarders has those of the calls in progress that have members, by id.
+	forwarders table[*forwarder]
 	// reservations are those that the plugin holds, by handle.
 	reservations table[component.Reservation]
 
@@ -74,6 +76,13 @@ func (s *clientSession) call(ctx context.Context, call *componentv1.Call) (*comp
 	id, host := s.link.newID(), component.HostFrom(ctx)
 	s.hosts.put(id, host)
 	defer s.hosts.take(id)
+	if members := host.Members(); len(members) > 0 && call.GetProduce() != nil {
+		f := &forwarder{call: ctx, members: members, turn: make(chan struct{}, 1)}
+		call.Members = f.describe()
+		s.forwarders.put(id, f)
+		defer s.forwarders.take(id)
+		defer f.end()
+	}
 	call.SentUnixNanos, call.Draining, call.MessageFormat = time.Now().UnixNano(), host.Draining(), uint32(host.Format())
 	if deadline, limited := ctx.Deadline(); limited {
 		call.TimeoutNanos = max(1, int64(time.Until(deadline)))
@@ -81,7 +90,11 @@ func (s *clientSession) call(ctx context.Context, call *componentv1.Call) (*comp
 	returned := make(chan struct{})
 	defer close(returned)
 	defer context.AfterFunc(ctx, func() { s.killUnless(returned) })()
-	return s.link.call(ctx, id, call, host.Stopping().Done())
+	answer, err := s.link.call(ctx, id, call, host.Stopping().Done())
+	if response := answer.GetResponse(); response != nil {
+		host.Respond(decodeResponse(response))
+	}
+	return answer, err
 }
 
 // killUnless waits in several steps, for the reason given at probes.
@@ -146,6 +159,11 @@ func (s *clientSession) askHost(ctx context.Context, host component.Host, call *
 		answer.Texts, err = render(host, method.Render)
 	case *componentv1.Call_AddReply:
 		err = host.Reply(decodeParts(method.AddReply))
+	case *componentv1.Call_Forward:
+		err = errNoMember
+		if f, found := s.forwarders.get(call.GetParent()); found {
+			err = f.forward(ctx, method.Forward)
+		}
 	default:
 		err = errUnknownCall
 	}

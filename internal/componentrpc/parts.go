@@ -34,7 +34,7 @@ func encodePart(part *component.Message) (*componentv1.Part, error) {
 	out := &componentv1.Part{
 		Content: part.Content, Metadata: metadata, Id: []byte(part.ID), Key: []byte(part.Key), Index: int64(part.Index), Total: int64(part.Total),
 		Term: encodeTerm(part.Term), PossibleDuplicate: part.PossibleDuplicate, Origin: int64(part.Origin),
-		Field: []byte(part.Field), Failure: encodeFailure(part.Err),
+		Field: []byte(part.Field), Failure: encodeFailure(part.Err), Receipt: encodeReceipt(part.Receipt),
 	}
 	if len(part.Evaluated) > 0 {
 		out.Evaluated = make(map[string]*componentv1.Evaluation, len(part.Evaluated))
@@ -61,13 +61,29 @@ func decodePart(part *componentv1.Part) *component.Message {
 	out := &component.Message{
 		Content: part.GetContent(), Metadata: decodeFields(part.GetMetadata()), ID: string(part.GetId()), Key: string(part.GetKey()),
 		Index: int(part.GetIndex()), Total: int(part.GetTotal()), Term: decodeTerm(part.GetTerm()), PossibleDuplicate: part.GetPossibleDuplicate(),
-		Origin: int(part.GetOrigin()), Field: string(part.GetField()), Err: decodeFailure(part.GetFailure()),
+		Origin: int(part.GetOrigin()), Field: string(part.GetField()), Err: decodeFailure(part.GetFailure()), Receipt: decodeReceipt(part.GetReceipt()),
 	}
 	if len(part.GetEvaluated()) > 0 {
 		out.Evaluated = make(map[string]component.Evaluation, len(part.GetEvaluated()))
 	}
 	for option, result := range part.GetEvaluated() {
 		out.Evaluated[option] = component.Evaluation{Values: decodeValues(result.GetValues()), Err: decodeFailure(result.GetFailure())}
+	}
+	return out
+}
+
+func encodeResponse(response component.Response) *componentv1.Response {
+	out := &componentv1.Response{Status: int32(response.Status), Content: response.Content}
+	for name, value := range response.Headers {
+		out.Headers = append(out.Headers, &componentv1.Header{Name: []byte(name), Value: []byte(value)})
+	}
+	return out
+}
+
+func decodeResponse(response *componentv1.Response) component.Response {
+	out := component.Response{Status: int(response.GetStatus()), Headers: map[string]string{}, Content: response.GetContent()}
+	for _, header := range response.GetHeaders() {
+		out.Headers[string(header.GetName())] = string(header.GetValue())
 	}
 	return out
 }

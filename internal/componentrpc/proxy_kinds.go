@@ -48,15 +48,23 @@ func (c consumerProxy) receive(ctx context.Context) (*component.Delivery, error)
 		},
 	}
 	delivery.Redelivered = from.GetRedelivered()
+	pass := func(ctx context.Context, reply *componentv1.Reply, err error) {
+		if err == nil {
+			_, err = session.call(ctx, &componentv1.Call{Method: &componentv1.Call_Reply{Reply: reply}})
+		}
+		if err != nil {
+			c.log.Warn("a reply could not be passed to its consumer", "error", err)
+		}
+	}
 	if from.GetReplies() {
 		delivery.Reply = func(ctx context.Context, parts []*component.Message) {
 			encoded, err := encodeParts(parts)
-			if err == nil {
-				_, err = session.call(ctx, &componentv1.Call{Method: &componentv1.Call_Reply{Reply: &componentv1.Reply{Handle: handle, Parts: encoded}}})
-			}
-			if err != nil {
-				c.log.Warn("a reply could not be passed to its consumer", "error", err)
-			}
+			pass(ctx, &componentv1.Reply{Handle: handle, Parts: encoded}, err)
+		}
+	}
+	if from.GetResponds() {
+		delivery.Respond = func(ctx context.Context, response component.Response) {
+			pass(ctx, &componentv1.Reply{Handle: handle, Response: encodeResponse(response)}, nil)
 		}
 	}
 	delivery.Reservation, _ = session.reservations.take(from.GetReservation())
@@ -108,7 +116,9 @@ func (p producerProxy) Produce(ctx context.Context, parts []*component.Message) 
 	if err != nil {
 		return err
 	}
-	answer, err := session.call(ctx, &componentv1.Call{Method: &componentv1.Call_Produce{Produce: encoded}})
+	call := &componentv1.Call{Method: &componentv1.Call_Produce{Produce: encoded}}
+	answer, err := session.call(ctx, call)
+	updateReceipts(parts, answer.GetReceipts(), len(call.GetMembers()))
 	for i, text := range answer.GetReceiverAnswers() {
 		if i < len(parts) {
 			parts[i].Answer = string(text)

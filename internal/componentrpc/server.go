@@ -17,6 +17,8 @@ import (
 	componentv1 "github.com/understudy-ha/understudy/proto/gen/understudy/component/v1"
 )
 
+var discard = slog.New(slog.DiscardHandler)
+
 // Server serves the components of a registry.
 type Server struct {
 	componentv1.UnimplementedComponentServiceServer
@@ -47,9 +49,8 @@ func (s *Server) Describe(context.Context, *componentv1.DescribeRequest) (*compo
 // Check implements componentv1.ComponentServiceServer.
 func (s *Server) Check(_ context.Context, request *componentv1.CheckRequest) (*componentv1.CheckResponse, error) {
 	response := &componentv1.CheckResponse{}
-	log := slog.New(slog.DiscardHandler)
-	err := protect(log, func() error {
-		made, err := s.build(request.GetInstance(), log)
+	err := protect(discard, func() error {
+		made, err := s.build(request.GetInstance(), discard)
 		if err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package componentrpc
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -17,6 +18,9 @@ type remoteHost struct {
 	// format is the format at the time of the call. fixedFormat is set if it belongs to a message, and so cannot change.
 	format      component.Format
 	fixedFormat bool
+	members     []*componentv1.Member
+	// response travels in the answer to the call, so that it cannot be lost while the call succeeds.
+	response atomic.Pointer[componentv1.Response]
 }
 
 var _ component.Host = (*remoteHost)(nil)
@@ -99,6 +103,17 @@ func (h *remoteHost) Reply(parts []*component.Message) error {
 		_, err = h.ask(context.Background(), &componentv1.Call{Method: &componentv1.Call_AddReply{AddReply: encoded}})
 	}
 	return err
+}
+
+func (h *remoteHost) Respond(response component.Response) {
+	h.response.CompareAndSwap(nil, encodeResponse(response))
+}
+
+func (h *remoteHost) Members() (members []component.Member) {
+	for i, described := range h.members {
+		members = append(members, remoteMember{host: h, index: i, described: described})
+	}
+	return members
 }
 
 // remoteReservation stands for a reservation in the node.

@@ -67,13 +67,14 @@ func (s *serverSession) accept(ctx context.Context, id uint64, call *componentv1
 	stopping, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s.stopping.put(id, stop)
 	host := &remoteHost{session: s, id: id, stopping: stopping, draining: call.GetDraining(), format: component.Format(call.GetMessageFormat())}
-	host.fixedFormat = call.GetProduce() != nil || call.GetProcess() != nil
+	host.fixedFormat, host.members = call.GetProduce() != nil || call.GetProcess() != nil, call.GetMembers()
 	return func() {
 		defer s.stopping.take(id)
 		ctx, cancel := withTimeout(component.WithHost(ctx, host), time.Duration(call.GetTimeoutNanos()))
 		defer cancel()
 		answer := &componentv1.Answer{}
 		answer.Failure = encodeFailure(protect(s.log, func() error { return s.dispatch(ctx, call, answer) }))
+		answer.Response = host.response.Load()
 		s.reportStatus()
 		if err := s.link.answer(id, answer); err != nil && answer.GetDelivery() != nil {
 			s.refuse(ctx, answer.GetDelivery().GetHandle(), err)
@@ -106,9 +107,7 @@ func (s *serverSession) dispatch(ctx context.Context, call *componentv1.Call, an
 		return s.settle(ctx, settle.GetHandle(), decodeFailure(settle.GetFailure()))
 	}
 	if reply := call.GetReply(); reply != nil {
-		if delivery, found := s.unsettled.get(reply.GetHandle()); found && delivery.Reply != nil {
-			delivery.Reply(ctx, decodeParts(reply.GetParts()))
-		}
+		s.reply(ctx, reply)
 		return nil
 	}
 	if test := call.GetTestConnection(); test != nil { // a standby tests too
@@ -135,6 +134,9 @@ func (s *serverSession) dispatch(ctx context.Context, call *componentv1.Call, an
 		err := producer.Produce(ctx, parts)
 		for _, part := range parts {
 			answer.ReceiverAnswers = append(answer.ReceiverAnswers, []byte(part.Answer))
+			if part.Receipt != nil {
+				answer.Receipts = append(answer.Receipts, encodeReceipt(part.Receipt))
+			}
 		}
 		return err
 	}
@@ -199,7 +201,7 @@ func (s *serverSession) receive(ctx context.Context, consumer component.Consumer
 	if delivery == nil {
 		return nil, errors.New("the consumer returned no message and no error")
 	}
-	handle := s.unsettled.add(&component.Delivery{Settle: delivery.Settle, Reply: delivery.Reply, Reservation: delivery.Reservation})
+	handle := s.unsettled.add(&component.Delivery{Settle: delivery.Settle, Reply: delivery.Reply, Respond: delivery.Respond, Reservation: delivery.Reservation})
 	parts, err := encodeParts(delivery.Parts)
 	if err != nil {
 		s.refuse(ctx, handle, err)
@@ -208,11 +210,21 @@ func (s *serverSession) receive(ctx context.Context, consumer component.Consumer
 	out := &componentv1.Delivery{
 		Handle: handle, Id: []byte(delivery.ID), Parts: parts, Digest: []byte(delivery.Digest), Fault: encodeFailure(delivery.Fault),
 	}
-	out.Replies, out.Redelivered = delivery.Reply != nil, delivery.Redelivered
+	out.Replies, out.Responds, out.Redelivered = delivery.Reply != nil, delivery.Respond != nil, delivery.Redelivered
 	if reservation, is := delivery.Reservation.(*remoteReservation); is {
 		out.Reservation = reservation.handle
 	}
 	return out, nil
+}
+
+func (s *serverSession) reply(ctx context.Context, reply *componentv1.Reply) {
+	switch delivery, found := s.unsettled.get(reply.GetHandle()); {
+	case !found:
+	case reply.GetResponse() != nil && delivery.Respond != nil:
+		delivery.Respond(ctx, decodeResponse(reply.GetResponse()))
+	case delivery.Reply != nil:
+		delivery.Reply(ctx, decodeParts(reply.GetParts()))
+	}
 }
 
 func (s *serverSession) settle(ctx context.Context, handle uint64, failure error) error {

@@ -56,9 +56,8 @@ type Delivery struct {
 	// Reply, if not nil, takes the reply that the workflow has made for the sender, as with sync_response. It is called before an
 	// acknowledgement, and not at all without a reply. [Render] works for the parts during the call.
 	Reply func(ctx context.Context, parts []*Message)
-	// Respond, if not nil, is called in place of Reply if a step has made a [Response]. Without it, Reply gets the content of that. The
-	// node does not call it in a plugin.
-	Respond func(Response)
+	// Respond, if not nil, is called in place of Reply if a step has made a [Response]. Without it, Reply gets the content of that.
+	Respond func(ctx context.Context, response Response)
 	// Reservation is the result of [Host.Reserve] for this message, or nil. The node releases it.
 	Reservation Reservation
 }

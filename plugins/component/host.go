@@ -74,6 +74,12 @@ type Host interface {
 	// Reply adds parts to the reply for the sender of the message in Process or Produce. They are parts of this call, or made with
 	// [Message.Derive]. It fails if the message has no sender that waits.
 	Reply(parts []*Message) error
+	// Respond sets the response to the message in Process or Produce; see Spec.Responds. It does nothing if the message has one already,
+	// or has no sender that waits. The node sends it when the mirror has the result of the step, and discards it if the step fails.
+	Respond(response Response)
+	// Members returns the members in the order of the adapter file, in Produce of a producer with Spec.HasMembers. They are valid until
+	// that call returns.
+	Members() []Member
 
 	// Format returns the newest data format that all nodes can read. In Produce it is the format of the message.
 	Format() Format
@@ -87,6 +93,15 @@ type Host interface {
 	LoadState(ctx context.Context) (string, error)
 	// SaveState stores a short text, such as a read position, and returns when the standbys have it. Without a mirror it does nothing.
 	SaveState(ctx context.Context, state string) error
+}
+
+// Response is a complete answer to the sender of a message.
+type Response struct {
+	// Status is an HTTP status code.
+	Status int
+	// Headers has canonical names. An empty value suppresses a header that would be sent by default.
+	Headers map[string]string
+	Content []byte
 }
 
 // Awaiter is implemented by the Host of a consumer that runs in the node's process. It serves a source whose messages have no ids.
@@ -182,6 +197,12 @@ func (Standalone) Render(template string, _ []*Message, n int) ([]string, error)
 
 // Reply fails.
 func (Standalone) Reply([]*Message) error { return errors.New("no sender waits for a reply") }
+
+// Respond does nothing.
+func (Standalone) Respond(Response) {}
+
+// Members returns nil.
+func (Standalone) Members() []Member { return nil }
 
 // Format returns [FormatNewest].
 func (Standalone) Format() Format { return FormatNewest }

@@ -41,6 +41,8 @@ type Message struct {
 	Evaluated map[string]Evaluation
 	// Origin is the index, in the argument of Process, of the part that this one is or was derived from. Do not change it.
 	Origin int
+	// Receipt is set for a producer with Spec.HasMembers, which may change what it points to.
+	Receipt *Receipt
 
 	// A service may set the following fields.
 

@@ -35,6 +35,11 @@ type Spec struct {
 	RendersTemplates bool `json:"rendersTemplates,omitempty"`
 	// Merges is set for a service that combines parts. The node then counts the parts that it leaves out as merged, not as filtered.
 	Merges bool `json:"merges,omitempty"`
+	// Responds is set for a service or a producer that calls [Host.Respond]. Such a producer writes the message nowhere else.
+	Responds bool `json:"responds,omitempty"`
+	// HasMembers is set for a producer that passes messages on to other producers; see [Member]. The adapter file has a list of these in
+	// place of options. The producer has a capability only if it declares it and all members have it.
+	HasMembers bool `json:"hasMembers,omitempty"`
 	// KeyMetadata is the name of a metadata value under which the templates and expressions of a producer find Message.Key.
 	KeyMetadata string `json:"keyMetadata,omitempty"`
 	// QualifiedIDs is set for a consumer whose ids differ from those of every other consumer of the adapter. Otherwise the node puts
@@ -142,6 +147,9 @@ func (s Spec) Validate() error {
 	}
 	if !validName.MatchString(s.Name) {
 		errs = append(errs, errors.New("the name must consist of lower-case letters, digits, - and _"))
+	}
+	if s.HasMembers && (s.Kind != KindProducer || len(s.Options) > 0) {
+		errs = append(errs, errors.New("only a producer without options can have members"))
 	}
 	errs = append(errs, validateOptions(s.Options, s.Kind != KindConsumer, s.RendersTemplates)...)
 	if err := errors.Join(errs...); err != nil {

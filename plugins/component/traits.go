@@ -14,24 +14,6 @@ type Traits struct {
 	Streams bool
 	// Gathers is how many messages may have to wait in a producer until it can write them together; see [Gathering].
 	Gathers int
-	// Responds is set for a service or a producer that uses the [Responder] of its Host. Such a producer writes the message nowhere else.
-	Responds bool
-}
-
-// Response is a complete answer to the sender of a message.
-type Response struct {
-	// Status is an HTTP status code.
-	Status int
-	// Headers has canonical names. An empty value suppresses a header that would be sent by default.
-	Headers map[string]string
-	Content []byte
-}
-
-// Responder is implemented by the Host of a service or a producer that runs in the node's process; see Traits.Responds.
-type Responder interface {
-	// Respond sets the response to the message in Process or Produce. It does nothing if the message has one already, or has no sender
-	// that waits. The node sends it when the mirror has the result of the step, and discards it if the step fails.
-	Respond(response Response)
 }
 
 // Stream is content that stays in its source, and is read by the producer. It is valid until its delivery is settled.

@@ -114,7 +114,7 @@ func (c *consumer) replier(
 		switch response, messages := made.Load(), slices.Concat(replies.Read()...); {
 		case failure != nil:
 		case response != nil && respond != nil:
-			respond(component.Response(*response))
+			respond(ctx, component.Response(*response))
 		case response != nil:
 			reply(c.in.Export(ctx, service.MessageBatch{service.NewMessage(response.Content)}))
 		case len(messages) > 0 && reply != nil:

@@ -20,13 +20,13 @@ func (e *alsoError) Unwrap() error { return e.err }
 
 func (e *alsoError) Is(target error) bool { return target == e.sentinel }
 
-// failure converts the error of a component for the engine, and makes sure that it names the component.
+// failure converts the error of a component for the engine, and makes sure that it names the component. Members name themselves.
 func (p port) failure(err error) error {
 	if err == nil {
 		return nil
 	}
 	interrupted := errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
-	if !interrupted && !strings.Contains(err.Error(), p.in.env.Path) {
+	if !interrupted && !p.in.Spec.HasMembers && !strings.Contains(err.Error(), p.in.env.Path) {
 		err = fmt.Errorf("%s: %w", p.in.env.Path, err)
 	}
 	switch {
@@ -67,6 +67,35 @@ func (p port) produceFailure(err error, parts int) error {
 		return failed[0]
 	}
 	return &ports.PartErrors{Failed: failed}
+}
+
+// memberFailure converts the result of a member's Produce for the component that has called it.
+func memberFailure(err error) error {
+	if named, is := errors.AsType[*ports.PartErrors](err); is {
+		failed := make(map[int]error, len(named.Failed))
+		for i, reason := range named.Failed {
+			failed[i] = memberFailure(reason)
+		}
+		return &component.PartErrors{Failed: failed}
+	}
+	if after := ports.RetryAfter(err); after > 0 {
+		err = &component.RetryError{After: after, Err: err}
+	}
+	switch {
+	case errors.Is(err, ports.ErrFenced):
+		public := &component.FencedError{Err: err}
+		if fenced, is := errors.AsType[*ports.FencedError](err); is {
+			public.By = component.Term(fenced.By)
+		}
+		return public
+	case errors.Is(err, ports.ErrGateShut):
+		return &alsoError{err, component.ErrNotLeading}
+	case errors.Is(err, ports.ErrNotSent):
+		return &alsoError{err, component.ErrNotSent}
+	case ports.IsContent(err):
+		return component.Content(err)
+	}
+	return err
 }
 
 // settlement converts the reason why the engine returns a message to its source.

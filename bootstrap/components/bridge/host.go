@@ -66,7 +66,6 @@ func (h *host) Reply(parts []*component.Message) error {
 	return batch.AddSyncResponse()
 }
 
-// Respond implements component.Responder.
 func (h *host) Respond(response component.Response) { ports.Respond(h.call, ports.Response(response)) }
 
 func (h *host) Retrying(failure error, pause time.Duration) {

@@ -36,8 +36,20 @@ const (
 	TypeProducers component.Type = "producers"
 )
 
+// ValueOf returns Entry.Value for a registered type.
+func ValueOf(spec component.Spec) component.Type {
+	if spec.HasMembers {
+		return TypeProducers
+	}
+	return component.TypeObject
+}
+
 // Guarantees returns the declared capabilities in words.
-func Guarantees(can component.Capabilities) (words []string) {
+func Guarantees(spec component.Spec) (words []string) {
+	can, condition := spec.Capabilities, ""
+	if spec.HasMembers {
+		condition = " if all of its producers do"
+	}
 	for _, capability := range []struct {
 		declared bool
 		text     string
@@ -46,8 +58,8 @@ func Guarantees(can component.Capabilities) (words []string) {
 		{can.Requeues, "requeues a failed message"},
 		{can.SenderWaits, "its sender waits for the result"},
 		{can.SharesWork, "can run on all nodes"},
-		{can.RemovesDuplicates, "removes duplicates"},
-		{can.Fences, "fences old masters"},
+		{can.RemovesDuplicates, "removes duplicates" + condition},
+		{can.Fences, "fences old masters" + condition},
 		{can.Pure, "has no side effects"},
 		{can.Replies, "replies to the sender"},
 	} {

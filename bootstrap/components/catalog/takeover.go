@@ -13,10 +13,15 @@ func guaranteeTable(entries []Entry) string {
 	var table strings.Builder
 	table.WriteString("| component | kind | declares | what a takeover can cause | what an old master can cause |\n|---|---|---|---|---|\n")
 	for _, entry := range entries {
-		if entry.Registered {
-			fmt.Fprintf(&table, "| `%s` | %s | %s | %s | %s |\n", entry.Name, entry.Kind, cmp.Or(strings.Join(Guarantees(entry.Capabilities), "; "), "nothing"),
-				afterTakeover(entry.Kind, entry.Capabilities), byOldMaster(entry.Kind, entry.Capabilities))
+		if !entry.Registered {
+			continue
 		}
+		takeover, oldMaster := afterTakeover(entry.Kind, entry.Capabilities), byOldMaster(entry.Kind, entry.Capabilities)
+		if entry.HasMembers {
+			takeover, oldMaster = "the same as for each of its producers", "the same as for each of its producers"
+		}
+		declares := cmp.Or(strings.Join(Guarantees(entry.Spec), "; "), "nothing")
+		fmt.Fprintf(&table, "| `%s` | %s | %s | %s | %s |\n", entry.Name, entry.Kind, declares, takeover, oldMaster)
 	}
 	return table.String()
 }

@@ -3,61 +3,53 @@ package fanout
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"slices"
-	"strconv"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // attempt is one call of Produce.
 type attempt struct {
-	*Producer
-	batch   ports.Batch
-	records []*progress
-	// failed has the failures by index in batch.
+	members []component.Member
+	parts   []*component.Message
+	// failed has the failures by index in parts.
 	failed map[int]error
-	// unanswered is the ErrNobodyWaits of a member. The engine would end the message at once, so it is held back until all have it.
-	unanswered error
 }
 
 // produceTo gives a member the parts whose turn it is. It returns the first failure that is not a refusal of content.
 func (a *attempt) produceTo(ctx context.Context, index int) (stuck error) {
-	batch, due := a.batchFor(index) //nolint:contextcheck // parts have contexts of their own
+	given, due := a.partsFor(index)
 	if len(due) == 0 {
 		return nil
 	}
-	if err := cmp.Or(ctx.Err(), ports.StillLeads(ctx)); err != nil {
+	if err := cmp.Or(ctx.Err(), component.HostFrom(ctx).Leads()); err != nil {
 		return err
 	}
 	member := a.members[index]
-	before := make([]bool, len(due))
-	for at, i := range due { // set in advance, because the engine recovers from a panic and tries again
-		before[at] = a.records[i].uncertain
-		a.records[i].uncertain = before[at] || !member.Idempotent()
+	before := make([]int, len(due))
+	for at, part := range given { // raised in advance, because the node recovers from a panic and tries again
+		if before[at] = part.Receipt.Exposed; !member.RemovesDuplicates() {
+			part.Receipt.Exposed = max(before[at], index+1)
+		}
 	}
-	err := member.Produce(ctx, batch)
-	if errors.Is(err, ports.ErrNobodyWaits) {
-		a.unanswered, err = err, nil
-	}
-	parts, named := errors.AsType[*ports.PartErrors](err)
+	err := member.Produce(ctx, given)
+	failures, named := errors.AsType[*component.PartErrors](err)
 	for at, i := range due {
-		reason, record := err, a.records[i]
+		reason, receipt := err, a.parts[i].Receipt
 		if named {
-			reason = parts.Failed[at]
+			reason = failures.Failed[at]
 		}
 		switch {
 		case reason == nil:
-			record.next, record.uncertain = index+1, false
-		case ports.IsContent(reason):
-			record.uncertain = before[at]
-			if a.failed[i] = reason; index > 0 {
-				a.failed[i] = &partlyDeliveredError{reason}
-			}
+			receipt.Accepted = index + 1
+		case component.IsContent(reason):
+			receipt.Exposed, a.failed[i] = before[at], reason
 		default:
-			if errors.Is(reason, ports.ErrNotSent) {
-				record.uncertain = before[at]
+			if errors.Is(reason, component.ErrNotSent) {
+				receipt.Exposed = before[at]
 			}
 			stuck = cmp.Or(stuck, reason)
 		}
@@ -65,65 +57,65 @@ func (a *attempt) produceTo(ctx context.Context, index int) (stuck error) {
 	return stuck
 }
 
-// batchFor returns the batch for a member, and the indexes that its parts have in the whole batch.
-func (a *attempt) batchFor(index int) (batch ports.Batch, due []int) {
-	removed, marked := map[int][]ports.Batch{}, false
-	for i, record := range a.records {
-		if record.next != index {
-			removed[i] = nil
-			continue
+// partsFor returns copies of the parts that a member gets next, and their indexes.
+func (a *attempt) partsFor(index int) (given []*component.Message, due []int) {
+	suffix, marked := a.keySuffix(index), false
+	for i, part := range a.parts {
+		if part.Receipt.Accepted == index {
+			own := *part
+			own.Key += suffix
+			given, due, marked = append(given, &own), append(due, i), marked || part.Receipt.Exposed > index
 		}
-		due, marked = append(due, i), marked || record.marked || record.uncertain
 	}
-	if len(due) == 0 {
-		return nil, nil
+	for _, part := range given {
+		part.PossibleDuplicate = marked
 	}
-	own, _ := message.Own(a.batch.Copy()) // Records has checked it
-	if len(removed) > 0 {
-		own.Replace(removed)
+	return given, due
+}
+
+// keySuffix distinguishes the members of one type. They may write to one database or stream, which would drop the second write as a
+// repeat of the first. Receivers store the result, so it must never change.
+func (a *attempt) keySuffix(index int) string {
+	position := 1
+	for _, member := range a.members[:index] {
+		if member.Type() == a.members[index].Type() {
+			position++
+		}
 	}
-	if marked {
-		own.SetMeta(ports.MetaPossibleDuplicate, "true")
-	} else if own.Meta(ports.MetaPossibleDuplicate) != "" {
-		own.RemoveMeta(ports.MetaPossibleDuplicate)
+	if position == 1 {
+		return ""
 	}
-	// Two members of one type may write to one database or stream, which would drop the second write as a repeat of the first.
-	if twins := a.twins[index]; twins > 0 {
-		own.ExtendKeys("producer " + strconv.Itoa(twins+1))
-	}
-	return own, due
+	sum := sha256.Sum256(fmt.Append(nil, "producer ", position))
+	return fmt.Sprintf("+%x", sum[:16])
 }
 
 // failRest ends the attempt: each part that is neither delivered nor refused fails with stuck.
 func (a *attempt) failRest(stuck error) error {
-	if errors.Is(stuck, ports.ErrNotSent) {
-		if !slices.ContainsFunc(a.records, func(r *progress) bool { return !idempotent(a.members[:r.next]) }) {
+	if errors.Is(stuck, component.ErrNotSent) {
+		if !slices.ContainsFunc(a.parts, a.repeatDuplicates) {
 			return stuck
 		}
 		stuck = errors.New("the workflow stopped before all producers had the message")
 	}
-	for i, record := range a.records {
-		if a.failed[i] == nil && record.next < len(a.members) {
+	for i, part := range a.parts {
+		if a.failed[i] == nil && part.Receipt.Accepted < len(a.members) {
 			a.failed[i] = stuck
 		}
 	}
 	return a.result()
 }
 
-// result returns one failure for the batch if all parts have failed alike, and else the failure of each.
+// repeatDuplicates reports whether a member has accepted a part, and would not recognize a repeat.
+func (a *attempt) repeatDuplicates(part *component.Message) bool {
+	return slices.ContainsFunc(a.members[:part.Receipt.Accepted], func(member component.Member) bool { return !member.RemovesDuplicates() })
+}
+
+// result returns one failure for the call if all parts have failed alike, and else the failure of each.
 func (a *attempt) result() error {
-	for i := range a.records {
+	for i := range a.parts {
 		if a.failed[i] == nil || a.failed[i].Error() != a.failed[0].Error() {
-			return &ports.PartErrors{Failed: a.failed}
+			return &component.PartErrors{Failed: a.failed}
 		}
 	}
 	return a.failed[0]
 }
-
-// partlyDeliveredError is the refusal of a part that an earlier member has accepted.
-type partlyDeliveredError struct{ error }
-
-func (e *partlyDeliveredError) Unwrap() error { return e.error }
-
-// PartlyDelivered makes the engine mark an operator's retry as a possible duplicate.
-func (*partlyDeliveredError) PartlyDelivered() bool { return true }

@@ -11,8 +11,11 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/fanout"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // receiver records each part that it is given.
@@ -58,12 +61,20 @@ func once(part string, err error) func(string) error {
 	}
 }
 
-func all(receivers ...*receiver) *fanout.Producer {
-	var members []fanout.Member
+func all(receivers ...*receiver) ports.Producer {
+	var members []bridge.Member
 	for i, r := range receivers {
-		members = append(members, fanout.Member{Producer: r, Type: strconv.Itoa(i)})
+		members = append(members, bridge.Member{Producer: r, Type: strconv.Itoa(i)})
 	}
-	return fanout.New(members)
+	return allOf(members)
+}
+
+func allOf(members []bridge.Member) ports.Producer {
+	instance, err := bridgetest.Try(fanout.Definition(), component.Env{Path: "a/c/w/producer"}, "{}")
+	if err != nil {
+		panic(err)
+	}
+	return instance.ProducerOf(members)
 }
 
 func batchOf(contents ...string) *message.Batch {
@@ -155,7 +166,7 @@ func TestNotSentOnlyIfARepeatIsHarmless(t *testing.T) {
 
 func TestProducersOfOneTypeGetDifferentKeys(t *testing.T) {
 	first, second := &receiver{}, &receiver{}
-	if err := fanout.New([]fanout.Member{{Producer: first, Type: "sql"}, {Producer: second, Type: "sql"}}).Produce(t.Context(), batchOf("a")); err != nil {
+	if err := allOf([]bridge.Member{{Producer: first, Type: "sql"}, {Producer: second, Type: "sql"}}).Produce(t.Context(), batchOf("a")); err != nil {
 		t.Fatal(err)
 	}
 	// The second key is stored by receivers, so it must never change.

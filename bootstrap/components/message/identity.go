@@ -43,13 +43,14 @@ type joinedKey struct{}
 // extensionKey is the key of what ExtendKeys adds to the PartID of a part.
 type extensionKey struct{}
 
-// ExtendKeys adds a name to the PartID of each part.
-func (b *Batch) ExtendKeys(name string) {
-	extension, messages := hashSuffix([]byte(name)), make(service.MessageBatch, len(b.messages))
-	for i, m := range b.messages {
-		messages[i] = withValue(m, extensionKey{}, extension)
+// ExtendKeys adds its suffix to the PartID of each part.
+func (b *Batch) ExtendKeys(suffixes []string) {
+	b.messages = slices.Clone(b.messages)
+	for i, suffix := range suffixes {
+		if suffix != "" {
+			b.messages[i] = withValue(b.messages[i], extensionKey{}, suffix)
+		}
 	}
-	b.messages = messages
 }
 
 // repackedKey is the key of the mark that Repacked sets.

@@ -22,7 +22,7 @@ var connectionHeaders = []string{"Connection", "Content-Length", "Keep-Alive", "
 // Components returns the service and the producer.
 func Components() []component.Definition {
 	spec := component.Spec{
-		Name: "reply", Summary: "Responds to the sender of the message.", RendersTemplates: true,
+		Name: "reply", Summary: "Responds to the sender of the message.", RendersTemplates: true, Responds: true,
 		Options: []component.Option{
 			{Name: "status", Type: component.TypeTemplate, Default: "200", Doc: "The status code, from 200 to 599."},
 			{Name: "headers", Type: component.TypeTemplates, Doc: "The headers. One with an empty value is not sent."},
@@ -32,10 +32,7 @@ func Components() []component.Definition {
 	}
 	producer := component.DefineProducer(spec, newReply)
 	spec.Summary, spec.Capabilities.Pure = "Responds to the sender of the message, and passes the message on.", true
-	service := component.DefineService(spec, newReply)
-	service.Traits = func(*component.Config) component.Traits { return component.Traits{Responds: true} }
-	producer.Traits = service.Traits
-	return []component.Definition{service, producer}
+	return []component.Definition{component.DefineService(spec, newReply), producer}
 }
 
 // reply is both the service and the producer. Its texts are templates.
@@ -96,9 +93,7 @@ func (r *reply) Produce(ctx context.Context, parts []*component.Message) error {
 	if err != nil {
 		return component.Content(err)
 	}
-	if responder, is := component.HostFrom(ctx).(component.Responder); is {
-		responder.Respond(response)
-	}
+	component.HostFrom(ctx).Respond(response)
 	return nil
 }
 

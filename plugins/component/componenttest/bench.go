@@ -29,8 +29,11 @@ type bench struct {
 	// patienceFor returns the bound for a wait.
 	patienceFor func(what string) time.Duration
 
-	nodes  []*node
-	mirror mirror
+	nodes   []*node
+	mirror  mirror
+	senders senders
+	// memberSecrets are the values of the secret options of members.
+	memberSecrets []string
 	// shown has the errors and the log, from which the node removes known secrets. carried has ids and metadata, which it passes on.
 	shown, carried transcript
 }
@@ -58,6 +61,10 @@ func (b *bench) run(c check) {
 		}
 	}()
 	switch kind := b.definition.Spec.Kind; {
+	case b.definition.Spec.Responds && b.Response == nil:
+		b.Fatalf("the fixture of a component that responds needs Response")
+	case b.definition.Spec.Responds && kind == component.KindProducer:
+		b.Received = b.senders.received
 	case kind == component.KindProducer && b.Received == nil:
 		b.Fatalf("the fixture of a producer needs Received")
 	case kind == component.KindService && b.Result == nil && b.Merged == nil:

@@ -57,7 +57,12 @@ func (b *bench) build(definition component.Definition, options string) (*node, e
 		AllNodes: b.allNodes,
 		Logger:   slog.New(slog.NewTextHandler(&b.shown, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}
-	if n.instance, err = definition.Build(parsed, env); err != nil {
+	if definition.Spec.HasMembers {
+		n.instance, err = b.buildGroup(definition, parsed, env)
+	} else {
+		n.instance, err = definition.Build(parsed, env)
+	}
+	if err != nil {
 		return nil, b.show(err)
 	}
 	b.nodes = append(b.nodes, n)

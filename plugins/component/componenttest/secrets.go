@@ -37,6 +37,7 @@ func checkSecrets(b *bench) {
 // findSecrets fails the check if a secret is left after the node has removed those that it detects.
 func (b *bench) findSecrets() {
 	var hidden redact.Secrets
+	hidden.Add(b.memberSecrets...)
 	for _, options := range []string{b.Options, b.Denied} {
 		if node, err := component.ParseYAML(options); err == nil {
 			hidden.Add(component.Parse(b.definition.Spec.Options, node, "").Secrets()...)

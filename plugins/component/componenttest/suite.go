@@ -29,6 +29,9 @@ import (
 type Fixture struct {
 	// Options are the component's options, as YAML. Choose short intervals for polling and reconnecting.
 	Options string
+	// Members are the definitions of the producers in Options, which is a list for a producer with Spec.HasMembers. They run in the
+	// test's process, and get the results of Evaluate.
+	Members []component.Definition
 	// Shared replaces Options where a consumer that declares SharesWork runs on all nodes. Optional.
 	Shared string
 	// SharedBy replaces Shared if each node needs other options, such as a port. Nodes count from 1 to 4. Optional.
@@ -44,6 +47,8 @@ type Fixture struct {
 	Atomic bool
 	// Evaluate returns the values of the template and expression options for a part, by option name. It replaces the node's evaluation.
 	Evaluate func(part *component.Message) map[string][]any
+	// Render returns the text of a template for a part. It replaces the node's evaluation for a component with Spec.RendersTemplates.
+	Render func(template string, part *component.Message) string
 
 	// Put adds a message to the source of a consumer. It is nil only if the consumer generates its messages.
 	Put func(content []byte) error
@@ -56,6 +61,9 @@ type Fixture struct {
 	Result func(content []byte) [][]byte
 	// Merged replaces Result for a service that combines the parts of one call.
 	Merged func(contents [][]byte) [][]byte
+	// Response returns the response to a message whose first part has this content. It is required with Spec.Responds, and replaces
+	// Received for a producer.
+	Response func(content []byte) component.Response
 
 	// Outage makes the server unreachable until end is called. See [Proxy]. Optional.
 	Outage func() (end func())

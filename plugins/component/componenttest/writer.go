@@ -29,7 +29,7 @@ func (n *node) parts(id int, contents ...[]byte) []*component.Message {
 				part.Evaluated[option] = component.Evaluation{Values: values}
 			}
 		}
-		if n.spec.IgnoresContent {
+		if n.spec.IgnoresContent && !n.spec.HasMembers {
 			part.Content = nil
 		}
 		parts[i] = part
@@ -57,28 +57,42 @@ func clone(parts []*component.Message) []*component.Message {
 // send makes one call with copies of the parts, and returns the contents that a service has made. Parts that a service has failed are
 // reported like those of a producer. It may run in any goroutine.
 func (n *node) send(ctx context.Context, parts []*component.Message) ([][]byte, error) {
-	given := clone(parts)
-	if n.spec.Kind == component.KindService {
-		return n.callService(ctx, parts, given)
+	switch {
+	case n.spec.Kind == component.KindService:
+		return n.callService(ctx, parts)
+	case n.spec.Responds: // a response answers a whole message, so each part gets its own sender
+		return nil, component.InTurn(parts, func(part *component.Message) error { return n.callProducer(ctx, []*component.Message{part}) })
 	}
+	return nil, n.callProducer(ctx, parts)
+}
+
+func (n *node) callProducer(ctx context.Context, parts []*component.Message) error {
+	if g, is := n.instance.(*group); is {
+		g.addReceipts(parts)
+	}
+	given, host := clone(parts), &call{node: n, given: parts}
 	producer, _ := n.instance.(component.Producer)
-	err := producer.Produce(n.with(ctx), given)
+	err := producer.Produce(host.in(ctx), given)
 	for _, part := range given {
 		part.Answer = "" // the one field that a producer may set
 	}
 	if !reflect.DeepEqual(given, parts) { //nolint:govet // an error that Produce has set is a change too
-		return nil, violationError("Produce has changed its parts, which the node may need for another attempt")
+		return violationError("Produce has changed its parts, which the node may need for another attempt")
 	}
-	return nil, err
+	if err != nil {
+		return err
+	}
+	return host.checkResponse()
 }
 
-func (n *node) callService(ctx context.Context, parts, given []*component.Message) ([][]byte, error) {
+func (n *node) callService(ctx context.Context, parts []*component.Message) ([][]byte, error) {
+	given, host := clone(parts), &call{node: n, given: parts}
 	shared := make([][]byte, len(given))
 	for i, part := range given {
 		shared[i] = part.Content
 	}
 	service, _ := n.instance.(component.Service)
-	results, err := service.Process(n.with(ctx), given)
+	results, err := service.Process(host.in(ctx), given)
 	for i, part := range parts {
 		if !bytes.Equal(shared[i], part.Content) {
 			return nil, violationError("Process has written into the Content of a part, which other messages may share")
@@ -103,7 +117,7 @@ func (n *node) callService(ctx context.Context, parts, given []*component.Messag
 	if len(failed) > 0 {
 		return contents, &component.PartErrors{Failed: failed}
 	}
-	return contents, nil
+	return contents, host.checkResponse()
 }
 
 // persistently sends parts until all have succeeded or one fails for good. It may run in any goroutine.

@@ -39,7 +39,7 @@ type exchange struct {
 	memory component.Reservation
 	// reply and respond are those of the Delivery. What they store may be read after the exchange is settled.
 	reply    func(ctx context.Context, parts []*component.Message)
-	respond  func(component.Response)
+	respond  func(context.Context, component.Response)
 	response *response
 	settled  chan error
 }
@@ -123,7 +123,7 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	}
 	x := &exchange{memory: memory, settled: make(chan error, 1)}
 	x.reply = func(ctx context.Context, parts []*component.Message) { x.response = e.render(ctx, parts) }
-	x.respond = func(made component.Response) { x.response = responseOf(made) }
+	x.respond = func(_ context.Context, made component.Response) { x.response = responseOf(made) }
 	if !e.read(w, request, x) || !e.offer(w, request, x) { //nolint:contextcheck // a sender that goes ends its body
 		memory.Release()
 	}

@@ -955,6 +955,7 @@ type Call struct {
 	//	*Call_Retrying
 	//	*Call_Render
 	//	*Call_AddReply
+	//	*Call_Forward
 	Method isCall_Method `protobuf_oneof:"method"`
 	// From the plugin: the id of the node's call whose Host is meant. If that call has ended, the Host of open answers.
 	Parent uint64 `protobuf:"varint,15,opt,name=parent,proto3" json:"parent,omitempty"`
@@ -965,7 +966,9 @@ type Call struct {
 	Draining      bool   `protobuf:"varint,18,opt,name=draining,proto3" json:"draining,omitempty"`
 	MessageFormat uint32 `protobuf:"varint,19,opt,name=message_format,json=messageFormat,proto3" json:"message_format,omitempty"`
 	// Set if the context had ended before the call: the reason, as in Frame.cancel.
-	Canceled      *Failure `protobuf:"bytes,20,opt,name=canceled,proto3" json:"canceled,omitempty"`
+	Canceled *Failure `protobuf:"bytes,20,opt,name=canceled,proto3" json:"canceled,omitempty"`
+	// Host.Members, for produce.
+	Members       []*Member `protobuf:"bytes,22,rep,name=members,proto3" json:"members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1187,6 +1190,15 @@ func (x *Call) GetAddReply() *Parts {
 	return nil
 }
 
+func (x *Call) GetForward() *Forward {
+	if x != nil {
+		if x, ok := x.Method.(*Call_Forward); ok {
+			return x.Forward
+		}
+	}
+	return nil
+}
+
 func (x *Call) GetParent() uint64 {
 	if x != nil {
 		return x.Parent
@@ -1225,6 +1237,13 @@ func (x *Call) GetMessageFormat() uint32 {
 func (x *Call) GetCanceled() *Failure {
 	if x != nil {
 		return x.Canceled
+	}
+	return nil
+}
+
+func (x *Call) GetMembers() []*Member {
+	if x != nil {
+		return x.Members
 	}
 	return nil
 }
@@ -1316,6 +1335,10 @@ type Call_AddReply struct {
 	AddReply *Parts `protobuf:"bytes,34,opt,name=add_reply,json=addReply,proto3,oneof"` // failure
 }
 
+type Call_Forward struct {
+	Forward *Forward `protobuf:"bytes,35,opt,name=forward,proto3,oneof"` // failure
+}
+
 func (*Call_Open) isCall_Method() {}
 
 func (*Call_Close) isCall_Method() {}
@@ -1356,6 +1379,166 @@ func (*Call_Render) isCall_Method() {}
 
 func (*Call_AddReply) isCall_Method() {}
 
+func (*Call_Forward) isCall_Method() {}
+
+type Member struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Type              string                 `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"`
+	RemovesDuplicates bool                   `protobuf:"varint,2,opt,name=removes_duplicates,json=removesDuplicates,proto3" json:"removes_duplicates,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *Member) Reset() {
+	*x = Member{}
+	mi := &file_understudy_component_v1_component_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Member) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Member) ProtoMessage() {}
+
+func (x *Member) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_component_v1_component_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Member.ProtoReflect.Descriptor instead.
+func (*Member) Descriptor() ([]byte, []int) {
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Member) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *Member) GetRemovesDuplicates() bool {
+	if x != nil {
+		return x.RemovesDuplicates
+	}
+	return false
+}
+
+// Forward is Member.Produce.
+type Forward struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The index in Call.members.
+	Member        uint32 `protobuf:"varint,1,opt,name=member,proto3" json:"member,omitempty"`
+	Parts         *Parts `protobuf:"bytes,2,opt,name=parts,proto3" json:"parts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Forward) Reset() {
+	*x = Forward{}
+	mi := &file_understudy_component_v1_component_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Forward) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Forward) ProtoMessage() {}
+
+func (x *Forward) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_component_v1_component_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Forward.ProtoReflect.Descriptor instead.
+func (*Forward) Descriptor() ([]byte, []int) {
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Forward) GetMember() uint32 {
+	if x != nil {
+		return x.Member
+	}
+	return 0
+}
+
+func (x *Forward) GetParts() *Parts {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
+type Receipt struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Accepted      uint32                 `protobuf:"varint,1,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	Exposed       uint32                 `protobuf:"varint,2,opt,name=exposed,proto3" json:"exposed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Receipt) Reset() {
+	*x = Receipt{}
+	mi := &file_understudy_component_v1_component_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Receipt) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Receipt) ProtoMessage() {}
+
+func (x *Receipt) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_component_v1_component_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
+func (*Receipt) Descriptor() ([]byte, []int) {
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Receipt) GetAccepted() uint32 {
+	if x != nil {
+		return x.Accepted
+	}
+	return 0
+}
+
+func (x *Receipt) GetExposed() uint32 {
+	if x != nil {
+		return x.Exposed
+	}
+	return 0
+}
+
 type Open struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Instance *Instance              `protobuf:"bytes,1,opt,name=instance,proto3" json:"instance,omitempty"`
@@ -1370,7 +1553,7 @@ type Open struct {
 
 func (x *Open) Reset() {
 	*x = Open{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[12]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1382,7 +1565,7 @@ func (x *Open) String() string {
 func (*Open) ProtoMessage() {}
 
 func (x *Open) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[12]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1395,7 +1578,7 @@ func (x *Open) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Open.ProtoReflect.Descriptor instead.
 func (*Open) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{12}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Open) GetInstance() *Instance {
@@ -1437,7 +1620,7 @@ type Settle struct {
 
 func (x *Settle) Reset() {
 	*x = Settle{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[13]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1449,7 +1632,7 @@ func (x *Settle) String() string {
 func (*Settle) ProtoMessage() {}
 
 func (x *Settle) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[13]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1462,7 +1645,7 @@ func (x *Settle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settle.ProtoReflect.Descriptor instead.
 func (*Settle) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{13}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Settle) GetHandle() uint64 {
@@ -1479,18 +1662,19 @@ func (x *Settle) GetFailure() *Failure {
 	return nil
 }
 
-// Reply is Delivery.Reply.
+// Reply is Delivery.Respond if it has a response, and else Delivery.Reply.
 type Reply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Handle        uint64                 `protobuf:"varint,1,opt,name=handle,proto3" json:"handle,omitempty"`
 	Parts         *Parts                 `protobuf:"bytes,2,opt,name=parts,proto3" json:"parts,omitempty"`
+	Response      *Response              `protobuf:"bytes,3,opt,name=response,proto3" json:"response,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[14]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1502,7 +1686,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[14]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1515,7 +1699,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{14}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Reply) GetHandle() uint64 {
@@ -1532,6 +1716,125 @@ func (x *Reply) GetParts() *Parts {
 	return nil
 }
 
+func (x *Reply) GetResponse() *Response {
+	if x != nil {
+		return x.Response
+	}
+	return nil
+}
+
+type Response struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Status        int32                  `protobuf:"varint,1,opt,name=status,proto3" json:"status,omitempty"`
+	Headers       []*Header              `protobuf:"bytes,2,rep,name=headers,proto3" json:"headers,omitempty"`
+	Content       []byte                 `protobuf:"bytes,3,opt,name=content,proto3" json:"content,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Response) Reset() {
+	*x = Response{}
+	mi := &file_understudy_component_v1_component_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Response) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Response) ProtoMessage() {}
+
+func (x *Response) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_component_v1_component_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Response.ProtoReflect.Descriptor instead.
+func (*Response) Descriptor() ([]byte, []int) {
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Response) GetStatus() int32 {
+	if x != nil {
+		return x.Status
+	}
+	return 0
+}
+
+func (x *Response) GetHeaders() []*Header {
+	if x != nil {
+		return x.Headers
+	}
+	return nil
+}
+
+func (x *Response) GetContent() []byte {
+	if x != nil {
+		return x.Content
+	}
+	return nil
+}
+
+type Header struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          []byte                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Value         []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Header) Reset() {
+	*x = Header{}
+	mi := &file_understudy_component_v1_component_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Header) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Header) ProtoMessage() {}
+
+func (x *Header) ProtoReflect() protoreflect.Message {
+	mi := &file_understudy_component_v1_component_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Header.ProtoReflect.Descriptor instead.
+func (*Header) Descriptor() ([]byte, []int) {
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *Header) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *Header) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
 type Grow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Reservation   uint64                 `protobuf:"varint,1,opt,name=reservation,proto3" json:"reservation,omitempty"`
@@ -1542,7 +1845,7 @@ type Grow struct {
 
 func (x *Grow) Reset() {
 	*x = Grow{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[15]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1554,7 +1857,7 @@ func (x *Grow) String() string {
 func (*Grow) ProtoMessage() {}
 
 func (x *Grow) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[15]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1567,7 +1870,7 @@ func (x *Grow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grow.ProtoReflect.Descriptor instead.
 func (*Grow) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{15}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Grow) GetReservation() uint64 {
@@ -1594,7 +1897,7 @@ type Retrying struct {
 
 func (x *Retrying) Reset() {
 	*x = Retrying{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[16]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1606,7 +1909,7 @@ func (x *Retrying) String() string {
 func (*Retrying) ProtoMessage() {}
 
 func (x *Retrying) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[16]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1619,7 +1922,7 @@ func (x *Retrying) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retrying.ProtoReflect.Descriptor instead.
 func (*Retrying) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{16}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Retrying) GetFailure() *Failure {
@@ -1648,7 +1951,7 @@ type Render struct {
 
 func (x *Render) Reset() {
 	*x = Render{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[17]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1660,7 +1963,7 @@ func (x *Render) String() string {
 func (*Render) ProtoMessage() {}
 
 func (x *Render) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[17]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1673,7 +1976,7 @@ func (x *Render) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Render.ProtoReflect.Descriptor instead.
 func (*Render) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{17}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Render) GetTemplate() []byte {
@@ -1709,13 +2012,17 @@ type Answer struct {
 	Texts  [][]byte `protobuf:"bytes,15,rep,name=texts,proto3" json:"texts,omitempty"`
 	// The result of produce: what the receiver answered, by the index of the part. It may be shorter than the list of parts.
 	ReceiverAnswers [][]byte `protobuf:"bytes,7,rep,name=receiver_answers,json=receiverAnswers,proto3" json:"receiver_answers,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The result of produce with members: the receipt of each part, also after a failure.
+	Receipts []*Receipt `protobuf:"bytes,8,rep,name=receipts,proto3" json:"receipts,omitempty"`
+	// The argument of the first Host.Respond during process or produce.
+	Response      *Response `protobuf:"bytes,9,opt,name=response,proto3" json:"response,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[18]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1727,7 +2034,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[18]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1740,7 +2047,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{18}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Answer) GetFailure() *Failure {
@@ -1799,6 +2106,20 @@ func (x *Answer) GetReceiverAnswers() [][]byte {
 	return nil
 }
 
+func (x *Answer) GetReceipts() []*Receipt {
+	if x != nil {
+		return x.Receipts
+	}
+	return nil
+}
+
+func (x *Answer) GetResponse() *Response {
+	if x != nil {
+		return x.Response
+	}
+	return nil
+}
+
 type Status struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// component.Capabilities as JSON. The node ignores any that the Spec does not declare.
@@ -1814,7 +2135,7 @@ type Status struct {
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[19]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1826,7 +2147,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[19]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1839,7 +2160,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{19}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Status) GetCapabilities() string {
@@ -1881,7 +2202,7 @@ type Backlog struct {
 
 func (x *Backlog) Reset() {
 	*x = Backlog{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[20]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1893,7 +2214,7 @@ func (x *Backlog) String() string {
 func (*Backlog) ProtoMessage() {}
 
 func (x *Backlog) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[20]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1906,7 +2227,7 @@ func (x *Backlog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backlog.ProtoReflect.Descriptor instead.
 func (*Backlog) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{20}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Backlog) GetMessages() int64 {
@@ -1934,7 +2255,7 @@ type LogRecord struct {
 
 func (x *LogRecord) Reset() {
 	*x = LogRecord{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[21]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1946,7 +2267,7 @@ func (x *LogRecord) String() string {
 func (*LogRecord) ProtoMessage() {}
 
 func (x *LogRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[21]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1959,7 +2280,7 @@ func (x *LogRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRecord.ProtoReflect.Descriptor instead.
 func (*LogRecord) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{21}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *LogRecord) GetLevel() int32 {
@@ -1994,15 +2315,17 @@ type Delivery struct {
 	// 0 means none.
 	Reservation uint64 `protobuf:"varint,6,opt,name=reservation,proto3" json:"reservation,omitempty"`
 	// The delivery takes a reply.
-	Replies       bool `protobuf:"varint,15,opt,name=replies,proto3" json:"replies,omitempty"`
-	Redelivered   bool `protobuf:"varint,16,opt,name=redelivered,proto3" json:"redelivered,omitempty"`
+	Replies     bool `protobuf:"varint,15,opt,name=replies,proto3" json:"replies,omitempty"`
+	Redelivered bool `protobuf:"varint,16,opt,name=redelivered,proto3" json:"redelivered,omitempty"`
+	// The delivery takes a response.
+	Responds      bool `protobuf:"varint,17,opt,name=responds,proto3" json:"responds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Delivery) Reset() {
 	*x = Delivery{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[22]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2014,7 +2337,7 @@ func (x *Delivery) String() string {
 func (*Delivery) ProtoMessage() {}
 
 func (x *Delivery) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[22]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2027,7 +2350,7 @@ func (x *Delivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delivery.ProtoReflect.Descriptor instead.
 func (*Delivery) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{22}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Delivery) GetHandle() uint64 {
@@ -2086,6 +2409,13 @@ func (x *Delivery) GetRedelivered() bool {
 	return false
 }
 
+func (x *Delivery) GetResponds() bool {
+	if x != nil {
+		return x.Responds
+	}
+	return false
+}
+
 type Parts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Parts         []*Part                `protobuf:"bytes,1,rep,name=parts,proto3" json:"parts,omitempty"`
@@ -2095,7 +2425,7 @@ type Parts struct {
 
 func (x *Parts) Reset() {
 	*x = Parts{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[23]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2107,7 +2437,7 @@ func (x *Parts) String() string {
 func (*Parts) ProtoMessage() {}
 
 func (x *Parts) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[23]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2120,7 +2450,7 @@ func (x *Parts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parts.ProtoReflect.Descriptor instead.
 func (*Parts) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{23}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Parts) GetParts() []*Part {
@@ -2145,13 +2475,14 @@ type Part struct {
 	Origin            int64                  `protobuf:"varint,10,opt,name=origin,proto3" json:"origin,omitempty"`
 	Field             []byte                 `protobuf:"bytes,11,opt,name=field,proto3" json:"field,omitempty"`
 	Failure           *Failure               `protobuf:"bytes,12,opt,name=failure,proto3" json:"failure,omitempty"`
+	Receipt           *Receipt               `protobuf:"bytes,13,opt,name=receipt,proto3" json:"receipt,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[24]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2163,7 +2494,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[24]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2176,7 +2507,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{24}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Part) GetContent() []byte {
@@ -2263,6 +2594,13 @@ func (x *Part) GetFailure() *Failure {
 	return nil
 }
 
+func (x *Part) GetReceipt() *Receipt {
+	if x != nil {
+		return x.Receipt
+	}
+	return nil
+}
+
 type Term struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
@@ -2273,7 +2611,7 @@ type Term struct {
 
 func (x *Term) Reset() {
 	*x = Term{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[25]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2285,7 +2623,7 @@ func (x *Term) String() string {
 func (*Term) ProtoMessage() {}
 
 func (x *Term) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[25]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2298,7 +2636,7 @@ func (x *Term) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Term.ProtoReflect.Descriptor instead.
 func (*Term) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{25}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Term) GetNumber() uint64 {
@@ -2325,7 +2663,7 @@ type Evaluation struct {
 
 func (x *Evaluation) Reset() {
 	*x = Evaluation{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[26]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2337,7 +2675,7 @@ func (x *Evaluation) String() string {
 func (*Evaluation) ProtoMessage() {}
 
 func (x *Evaluation) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[26]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2350,7 +2688,7 @@ func (x *Evaluation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evaluation.ProtoReflect.Descriptor instead.
 func (*Evaluation) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{26}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Evaluation) GetValues() []*Value {
@@ -2390,7 +2728,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[27]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2402,7 +2740,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[27]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2415,7 +2753,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{27}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Value) GetKind() isValue_Kind {
@@ -2604,7 +2942,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[28]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2616,7 +2954,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[28]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2629,7 +2967,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{28}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *List) GetValues() []*Value {
@@ -2648,7 +2986,7 @@ type Object struct {
 
 func (x *Object) Reset() {
 	*x = Object{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[29]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2660,7 +2998,7 @@ func (x *Object) String() string {
 func (*Object) ProtoMessage() {}
 
 func (x *Object) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[29]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2673,7 +3011,7 @@ func (x *Object) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Object.ProtoReflect.Descriptor instead.
 func (*Object) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{29}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Object) GetFields() []*Field {
@@ -2693,7 +3031,7 @@ type Field struct {
 
 func (x *Field) Reset() {
 	*x = Field{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[30]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2705,7 +3043,7 @@ func (x *Field) String() string {
 func (*Field) ProtoMessage() {}
 
 func (x *Field) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[30]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2718,7 +3056,7 @@ func (x *Field) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Field.ProtoReflect.Descriptor instead.
 func (*Field) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{30}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Field) GetName() []byte {
@@ -2748,7 +3086,7 @@ type Time struct {
 
 func (x *Time) Reset() {
 	*x = Time{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[31]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2760,7 +3098,7 @@ func (x *Time) String() string {
 func (*Time) ProtoMessage() {}
 
 func (x *Time) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[31]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2773,7 +3111,7 @@ func (x *Time) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Time.ProtoReflect.Descriptor instead.
 func (*Time) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{31}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Time) GetUnixSeconds() int64 {
@@ -2823,7 +3161,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_understudy_component_v1_component_proto_msgTypes[32]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2835,7 +3173,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_understudy_component_v1_component_proto_msgTypes[32]
+	mi := &file_understudy_component_v1_component_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2848,7 +3186,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{32}
+	return file_understudy_component_v1_component_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Failure) GetText() []byte {
@@ -2961,8 +3299,7 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\x05Piece\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\bR\x04last\"\a\n" +
-	"\x05Empty\"\x8d\n" +
-	"\n" +
+	"\x05Empty\"\x86\v\n" +
 	"\x04Call\x123\n" +
 	"\x04open\x18\x01 \x01(\v2\x1d.understudy.component.v1.OpenH\x00R\x04open\x126\n" +
 	"\x05close\x18\x02 \x01(\v2\x1e.understudy.component.v1.EmptyH\x00R\x05close\x12:\n" +
@@ -2986,14 +3323,25 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\x04grow\x18\x1f \x01(\v2\x1d.understudy.component.v1.GrowH\x00R\x04grow\x12?\n" +
 	"\bretrying\x18  \x01(\v2!.understudy.component.v1.RetryingH\x00R\bretrying\x129\n" +
 	"\x06render\x18! \x01(\v2\x1f.understudy.component.v1.RenderH\x00R\x06render\x12=\n" +
-	"\tadd_reply\x18\" \x01(\v2\x1e.understudy.component.v1.PartsH\x00R\baddReply\x12\x16\n" +
+	"\tadd_reply\x18\" \x01(\v2\x1e.understudy.component.v1.PartsH\x00R\baddReply\x12<\n" +
+	"\aforward\x18# \x01(\v2 .understudy.component.v1.ForwardH\x00R\aforward\x12\x16\n" +
 	"\x06parent\x18\x0f \x01(\x04R\x06parent\x12&\n" +
 	"\x0fsent_unix_nanos\x18\x10 \x01(\x03R\rsentUnixNanos\x12#\n" +
 	"\rtimeout_nanos\x18\x11 \x01(\x03R\ftimeoutNanos\x12\x1a\n" +
 	"\bdraining\x18\x12 \x01(\bR\bdraining\x12%\n" +
 	"\x0emessage_format\x18\x13 \x01(\rR\rmessageFormat\x12<\n" +
-	"\bcanceled\x18\x14 \x01(\v2 .understudy.component.v1.FailureR\bcanceledB\b\n" +
-	"\x06method\"\xd5\x01\n" +
+	"\bcanceled\x18\x14 \x01(\v2 .understudy.component.v1.FailureR\bcanceled\x129\n" +
+	"\amembers\x18\x16 \x03(\v2\x1f.understudy.component.v1.MemberR\amembersB\b\n" +
+	"\x06method\"K\n" +
+	"\x06Member\x12\x12\n" +
+	"\x04type\x18\x01 \x01(\tR\x04type\x12-\n" +
+	"\x12removes_duplicates\x18\x02 \x01(\bR\x11removesDuplicates\"W\n" +
+	"\aForward\x12\x16\n" +
+	"\x06member\x18\x01 \x01(\rR\x06member\x124\n" +
+	"\x05parts\x18\x02 \x01(\v2\x1e.understudy.component.v1.PartsR\x05parts\"?\n" +
+	"\aReceipt\x12\x1a\n" +
+	"\baccepted\x18\x01 \x01(\rR\baccepted\x12\x18\n" +
+	"\aexposed\x18\x02 \x01(\rR\aexposed\"\xd5\x01\n" +
 	"\x04Open\x12=\n" +
 	"\binstance\x18\x01 \x01(\v2!.understudy.component.v1.InstanceR\binstance\x12\x1b\n" +
 	"\tlog_level\x18\x02 \x01(\x11R\blogLevel\x12D\n" +
@@ -3001,10 +3349,18 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\x11takeover_mirrored\x18\x04 \x01(\bR\x10takeoverMirrored\"\\\n" +
 	"\x06Settle\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\x04R\x06handle\x12:\n" +
-	"\afailure\x18\x02 \x01(\v2 .understudy.component.v1.FailureR\afailure\"U\n" +
+	"\afailure\x18\x02 \x01(\v2 .understudy.component.v1.FailureR\afailure\"\x94\x01\n" +
 	"\x05Reply\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\x04R\x06handle\x124\n" +
-	"\x05parts\x18\x02 \x01(\v2\x1e.understudy.component.v1.PartsR\x05parts\">\n" +
+	"\x05parts\x18\x02 \x01(\v2\x1e.understudy.component.v1.PartsR\x05parts\x12=\n" +
+	"\bresponse\x18\x03 \x01(\v2!.understudy.component.v1.ResponseR\bresponse\"w\n" +
+	"\bResponse\x12\x16\n" +
+	"\x06status\x18\x01 \x01(\x05R\x06status\x129\n" +
+	"\aheaders\x18\x02 \x03(\v2\x1f.understudy.component.v1.HeaderR\aheaders\x12\x18\n" +
+	"\acontent\x18\x03 \x01(\fR\acontent\"2\n" +
+	"\x06Header\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\fR\x04name\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\">\n" +
 	"\x04Grow\x12 \n" +
 	"\vreservation\x18\x01 \x01(\x04R\vreservation\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"g\n" +
@@ -3015,7 +3371,7 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\x06Render\x12\x1a\n" +
 	"\btemplate\x18\x01 \x01(\fR\btemplate\x12\x18\n" +
 	"\aorigins\x18\x02 \x03(\x03R\aorigins\x12\x14\n" +
-	"\x05count\x18\x03 \x01(\x03R\x05count\"\xba\x02\n" +
+	"\x05count\x18\x03 \x01(\x03R\x05count\"\xb7\x03\n" +
 	"\x06Answer\x12:\n" +
 	"\afailure\x18\x01 \x01(\v2 .understudy.component.v1.FailureR\afailure\x12=\n" +
 	"\bdelivery\x18\x02 \x01(\v2!.understudy.component.v1.DeliveryR\bdelivery\x124\n" +
@@ -3024,7 +3380,9 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\x04flag\x18\x05 \x01(\bR\x04flag\x12\x12\n" +
 	"\x04text\x18\x06 \x01(\fR\x04text\x12\x14\n" +
 	"\x05texts\x18\x0f \x03(\fR\x05texts\x12)\n" +
-	"\x10receiver_answers\x18\a \x03(\fR\x0freceiverAnswers\"\xca\x01\n" +
+	"\x10receiver_answers\x18\a \x03(\fR\x0freceiverAnswers\x12<\n" +
+	"\breceipts\x18\b \x03(\v2 .understudy.component.v1.ReceiptR\breceipts\x12=\n" +
+	"\bresponse\x18\t \x01(\v2!.understudy.component.v1.ResponseR\bresponse\"\xca\x01\n" +
 	"\x06Status\x12\"\n" +
 	"\fcapabilities\x18\x01 \x01(\tR\fcapabilities\x12B\n" +
 	"\vunconnected\x18\x02 \x01(\v2 .understudy.component.v1.FailureR\vunconnected\x12\x1c\n" +
@@ -3038,7 +3396,7 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\amessage\x18\x02 \x01(\fR\amessage\x12>\n" +
 	"\n" +
 	"attributes\x18\x03 \x03(\v2\x1e.understudy.component.v1.FieldR\n" +
-	"attributes\"\x96\x02\n" +
+	"attributes\"\xb2\x02\n" +
 	"\bDelivery\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\x04R\x06handle\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x124\n" +
@@ -3047,9 +3405,10 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\x05fault\x18\x05 \x01(\v2 .understudy.component.v1.FailureR\x05fault\x12 \n" +
 	"\vreservation\x18\x06 \x01(\x04R\vreservation\x12\x18\n" +
 	"\areplies\x18\x0f \x01(\bR\areplies\x12 \n" +
-	"\vredelivered\x18\x10 \x01(\bR\vredelivered\"<\n" +
+	"\vredelivered\x18\x10 \x01(\bR\vredelivered\x12\x1a\n" +
+	"\bresponds\x18\x11 \x01(\bR\bresponds\"<\n" +
 	"\x05Parts\x123\n" +
-	"\x05parts\x18\x01 \x03(\v2\x1d.understudy.component.v1.PartR\x05parts\"\xb6\x04\n" +
+	"\x05parts\x18\x01 \x03(\v2\x1d.understudy.component.v1.PartR\x05parts\"\xf2\x04\n" +
 	"\x04Part\x12\x1d\n" +
 	"\acontent\x18\x01 \x01(\fH\x00R\acontent\x88\x01\x01\x12:\n" +
 	"\bmetadata\x18\x02 \x03(\v2\x1e.understudy.component.v1.FieldR\bmetadata\x12\x0e\n" +
@@ -3063,7 +3422,8 @@ const file_understudy_component_v1_component_proto_rawDesc = "" +
 	"\x06origin\x18\n" +
 	" \x01(\x03R\x06origin\x12\x14\n" +
 	"\x05field\x18\v \x01(\fR\x05field\x12:\n" +
-	"\afailure\x18\f \x01(\v2 .understudy.component.v1.FailureR\afailure\x1aa\n" +
+	"\afailure\x18\f \x01(\v2 .understudy.component.v1.FailureR\afailure\x12:\n" +
+	"\areceipt\x18\r \x01(\v2 .understudy.component.v1.ReceiptR\areceipt\x1aa\n" +
 	"\x0eEvaluatedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x129\n" +
 	"\x05value\x18\x02 \x01(\v2#.understudy.component.v1.EvaluationR\x05value:\x028\x01B\n" +
@@ -3148,7 +3508,7 @@ func file_understudy_component_v1_component_proto_rawDescGZIP() []byte {
 }
 
 var file_understudy_component_v1_component_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_understudy_component_v1_component_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_understudy_component_v1_component_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_understudy_component_v1_component_proto_goTypes = []any{
 	(Condition)(0),           // 0: understudy.component.v1.Condition
 	(*DescribeRequest)(nil),  // 1: understudy.component.v1.DescribeRequest
@@ -3163,103 +3523,116 @@ var file_understudy_component_v1_component_proto_goTypes = []any{
 	(*Piece)(nil),            // 10: understudy.component.v1.Piece
 	(*Empty)(nil),            // 11: understudy.component.v1.Empty
 	(*Call)(nil),             // 12: understudy.component.v1.Call
-	(*Open)(nil),             // 13: understudy.component.v1.Open
-	(*Settle)(nil),           // 14: understudy.component.v1.Settle
-	(*Reply)(nil),            // 15: understudy.component.v1.Reply
-	(*Grow)(nil),             // 16: understudy.component.v1.Grow
-	(*Retrying)(nil),         // 17: understudy.component.v1.Retrying
-	(*Render)(nil),           // 18: understudy.component.v1.Render
-	(*Answer)(nil),           // 19: understudy.component.v1.Answer
-	(*Status)(nil),           // 20: understudy.component.v1.Status
-	(*Backlog)(nil),          // 21: understudy.component.v1.Backlog
-	(*LogRecord)(nil),        // 22: understudy.component.v1.LogRecord
-	(*Delivery)(nil),         // 23: understudy.component.v1.Delivery
-	(*Parts)(nil),            // 24: understudy.component.v1.Parts
-	(*Part)(nil),             // 25: understudy.component.v1.Part
-	(*Term)(nil),             // 26: understudy.component.v1.Term
-	(*Evaluation)(nil),       // 27: understudy.component.v1.Evaluation
-	(*Value)(nil),            // 28: understudy.component.v1.Value
-	(*List)(nil),             // 29: understudy.component.v1.List
-	(*Object)(nil),           // 30: understudy.component.v1.Object
-	(*Field)(nil),            // 31: understudy.component.v1.Field
-	(*Time)(nil),             // 32: understudy.component.v1.Time
-	(*Failure)(nil),          // 33: understudy.component.v1.Failure
-	nil,                      // 34: understudy.component.v1.Part.EvaluatedEntry
-	nil,                      // 35: understudy.component.v1.Failure.PartsEntry
+	(*Member)(nil),           // 13: understudy.component.v1.Member
+	(*Forward)(nil),          // 14: understudy.component.v1.Forward
+	(*Receipt)(nil),          // 15: understudy.component.v1.Receipt
+	(*Open)(nil),             // 16: understudy.component.v1.Open
+	(*Settle)(nil),           // 17: understudy.component.v1.Settle
+	(*Reply)(nil),            // 18: understudy.component.v1.Reply
+	(*Response)(nil),         // 19: understudy.component.v1.Response
+	(*Header)(nil),           // 20: understudy.component.v1.Header
+	(*Grow)(nil),             // 21: understudy.component.v1.Grow
+	(*Retrying)(nil),         // 22: understudy.component.v1.Retrying
+	(*Render)(nil),           // 23: understudy.component.v1.Render
+	(*Answer)(nil),           // 24: understudy.component.v1.Answer
+	(*Status)(nil),           // 25: understudy.component.v1.Status
+	(*Backlog)(nil),          // 26: understudy.component.v1.Backlog
+	(*LogRecord)(nil),        // 27: understudy.component.v1.LogRecord
+	(*Delivery)(nil),         // 28: understudy.component.v1.Delivery
+	(*Parts)(nil),            // 29: understudy.component.v1.Parts
+	(*Part)(nil),             // 30: understudy.component.v1.Part
+	(*Term)(nil),             // 31: understudy.component.v1.Term
+	(*Evaluation)(nil),       // 32: understudy.component.v1.Evaluation
+	(*Value)(nil),            // 33: understudy.component.v1.Value
+	(*List)(nil),             // 34: understudy.component.v1.List
+	(*Object)(nil),           // 35: understudy.component.v1.Object
+	(*Field)(nil),            // 36: understudy.component.v1.Field
+	(*Time)(nil),             // 37: understudy.component.v1.Time
+	(*Failure)(nil),          // 38: understudy.component.v1.Failure
+	nil,                      // 39: understudy.component.v1.Part.EvaluatedEntry
+	nil,                      // 40: understudy.component.v1.Failure.PartsEntry
 }
 var file_understudy_component_v1_component_proto_depIdxs = []int32{
 	6,  // 0: understudy.component.v1.CheckRequest.instance:type_name -> understudy.component.v1.Instance
 	8,  // 1: understudy.component.v1.CheckResponse.errors:type_name -> understudy.component.v1.OptionError
-	20, // 2: understudy.component.v1.CheckResponse.status:type_name -> understudy.component.v1.Status
+	25, // 2: understudy.component.v1.CheckResponse.status:type_name -> understudy.component.v1.Status
 	5,  // 3: understudy.component.v1.CheckResponse.findings:type_name -> understudy.component.v1.Finding
 	7,  // 4: understudy.component.v1.Instance.options:type_name -> understudy.component.v1.Node
 	7,  // 5: understudy.component.v1.Node.items:type_name -> understudy.component.v1.Node
 	12, // 6: understudy.component.v1.Frame.call:type_name -> understudy.component.v1.Call
-	19, // 7: understudy.component.v1.Frame.answer:type_name -> understudy.component.v1.Answer
-	33, // 8: understudy.component.v1.Frame.cancel:type_name -> understudy.component.v1.Failure
+	24, // 7: understudy.component.v1.Frame.answer:type_name -> understudy.component.v1.Answer
+	38, // 8: understudy.component.v1.Frame.cancel:type_name -> understudy.component.v1.Failure
 	11, // 9: understudy.component.v1.Frame.stopping:type_name -> understudy.component.v1.Empty
-	20, // 10: understudy.component.v1.Frame.status:type_name -> understudy.component.v1.Status
-	22, // 11: understudy.component.v1.Frame.log:type_name -> understudy.component.v1.LogRecord
+	25, // 10: understudy.component.v1.Frame.status:type_name -> understudy.component.v1.Status
+	27, // 11: understudy.component.v1.Frame.log:type_name -> understudy.component.v1.LogRecord
 	10, // 12: understudy.component.v1.Frame.piece:type_name -> understudy.component.v1.Piece
-	13, // 13: understudy.component.v1.Call.open:type_name -> understudy.component.v1.Open
+	16, // 13: understudy.component.v1.Call.open:type_name -> understudy.component.v1.Open
 	11, // 14: understudy.component.v1.Call.close:type_name -> understudy.component.v1.Empty
 	11, // 15: understudy.component.v1.Call.receive:type_name -> understudy.component.v1.Empty
-	14, // 16: understudy.component.v1.Call.settle:type_name -> understudy.component.v1.Settle
-	24, // 17: understudy.component.v1.Call.process:type_name -> understudy.component.v1.Parts
-	24, // 18: understudy.component.v1.Call.produce:type_name -> understudy.component.v1.Parts
-	13, // 19: understudy.component.v1.Call.test_connection:type_name -> understudy.component.v1.Open
-	15, // 20: understudy.component.v1.Call.reply:type_name -> understudy.component.v1.Reply
+	17, // 16: understudy.component.v1.Call.settle:type_name -> understudy.component.v1.Settle
+	29, // 17: understudy.component.v1.Call.process:type_name -> understudy.component.v1.Parts
+	29, // 18: understudy.component.v1.Call.produce:type_name -> understudy.component.v1.Parts
+	16, // 19: understudy.component.v1.Call.test_connection:type_name -> understudy.component.v1.Open
+	18, // 20: understudy.component.v1.Call.reply:type_name -> understudy.component.v1.Reply
 	11, // 21: understudy.component.v1.Call.leads:type_name -> understudy.component.v1.Empty
 	11, // 22: understudy.component.v1.Call.format:type_name -> understudy.component.v1.Empty
 	11, // 23: understudy.component.v1.Call.load_state:type_name -> understudy.component.v1.Empty
-	16, // 24: understudy.component.v1.Call.grow:type_name -> understudy.component.v1.Grow
-	17, // 25: understudy.component.v1.Call.retrying:type_name -> understudy.component.v1.Retrying
-	18, // 26: understudy.component.v1.Call.render:type_name -> understudy.component.v1.Render
-	24, // 27: understudy.component.v1.Call.add_reply:type_name -> understudy.component.v1.Parts
-	33, // 28: understudy.component.v1.Call.canceled:type_name -> understudy.component.v1.Failure
-	6,  // 29: understudy.component.v1.Open.instance:type_name -> understudy.component.v1.Instance
-	32, // 30: understudy.component.v1.Open.takeover_since:type_name -> understudy.component.v1.Time
-	33, // 31: understudy.component.v1.Settle.failure:type_name -> understudy.component.v1.Failure
-	24, // 32: understudy.component.v1.Reply.parts:type_name -> understudy.component.v1.Parts
-	33, // 33: understudy.component.v1.Retrying.failure:type_name -> understudy.component.v1.Failure
-	33, // 34: understudy.component.v1.Answer.failure:type_name -> understudy.component.v1.Failure
-	23, // 35: understudy.component.v1.Answer.delivery:type_name -> understudy.component.v1.Delivery
-	24, // 36: understudy.component.v1.Answer.parts:type_name -> understudy.component.v1.Parts
-	33, // 37: understudy.component.v1.Status.unconnected:type_name -> understudy.component.v1.Failure
-	21, // 38: understudy.component.v1.Status.backlog:type_name -> understudy.component.v1.Backlog
-	32, // 39: understudy.component.v1.Backlog.oldest:type_name -> understudy.component.v1.Time
-	31, // 40: understudy.component.v1.LogRecord.attributes:type_name -> understudy.component.v1.Field
-	24, // 41: understudy.component.v1.Delivery.parts:type_name -> understudy.component.v1.Parts
-	33, // 42: understudy.component.v1.Delivery.fault:type_name -> understudy.component.v1.Failure
-	25, // 43: understudy.component.v1.Parts.parts:type_name -> understudy.component.v1.Part
-	31, // 44: understudy.component.v1.Part.metadata:type_name -> understudy.component.v1.Field
-	26, // 45: understudy.component.v1.Part.term:type_name -> understudy.component.v1.Term
-	34, // 46: understudy.component.v1.Part.evaluated:type_name -> understudy.component.v1.Part.EvaluatedEntry
-	33, // 47: understudy.component.v1.Part.failure:type_name -> understudy.component.v1.Failure
-	28, // 48: understudy.component.v1.Evaluation.values:type_name -> understudy.component.v1.Value
-	33, // 49: understudy.component.v1.Evaluation.failure:type_name -> understudy.component.v1.Failure
-	32, // 50: understudy.component.v1.Value.time:type_name -> understudy.component.v1.Time
-	29, // 51: understudy.component.v1.Value.list:type_name -> understudy.component.v1.List
-	30, // 52: understudy.component.v1.Value.object:type_name -> understudy.component.v1.Object
-	28, // 53: understudy.component.v1.List.values:type_name -> understudy.component.v1.Value
-	31, // 54: understudy.component.v1.Object.fields:type_name -> understudy.component.v1.Field
-	28, // 55: understudy.component.v1.Field.value:type_name -> understudy.component.v1.Value
-	26, // 56: understudy.component.v1.Failure.fenced:type_name -> understudy.component.v1.Term
-	0,  // 57: understudy.component.v1.Failure.conditions:type_name -> understudy.component.v1.Condition
-	35, // 58: understudy.component.v1.Failure.parts:type_name -> understudy.component.v1.Failure.PartsEntry
-	27, // 59: understudy.component.v1.Part.EvaluatedEntry.value:type_name -> understudy.component.v1.Evaluation
-	33, // 60: understudy.component.v1.Failure.PartsEntry.value:type_name -> understudy.component.v1.Failure
-	1,  // 61: understudy.component.v1.ComponentService.Describe:input_type -> understudy.component.v1.DescribeRequest
-	3,  // 62: understudy.component.v1.ComponentService.Check:input_type -> understudy.component.v1.CheckRequest
-	9,  // 63: understudy.component.v1.ComponentService.Session:input_type -> understudy.component.v1.Frame
-	2,  // 64: understudy.component.v1.ComponentService.Describe:output_type -> understudy.component.v1.DescribeResponse
-	4,  // 65: understudy.component.v1.ComponentService.Check:output_type -> understudy.component.v1.CheckResponse
-	9,  // 66: understudy.component.v1.ComponentService.Session:output_type -> understudy.component.v1.Frame
-	64, // [64:67] is the sub-list for method output_type
-	61, // [61:64] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	21, // 24: understudy.component.v1.Call.grow:type_name -> understudy.component.v1.Grow
+	22, // 25: understudy.component.v1.Call.retrying:type_name -> understudy.component.v1.Retrying
+	23, // 26: understudy.component.v1.Call.render:type_name -> understudy.component.v1.Render
+	29, // 27: understudy.component.v1.Call.add_reply:type_name -> understudy.component.v1.Parts
+	14, // 28: understudy.component.v1.Call.forward:type_name -> understudy.component.v1.Forward
+	38, // 29: understudy.component.v1.Call.canceled:type_name -> understudy.component.v1.Failure
+	13, // 30: understudy.component.v1.Call.members:type_name -> understudy.component.v1.Member
+	29, // 31: understudy.component.v1.Forward.parts:type_name -> understudy.component.v1.Parts
+	6,  // 32: understudy.component.v1.Open.instance:type_name -> understudy.component.v1.Instance
+	37, // 33: understudy.component.v1.Open.takeover_since:type_name -> understudy.component.v1.Time
+	38, // 34: understudy.component.v1.Settle.failure:type_name -> understudy.component.v1.Failure
+	29, // 35: understudy.component.v1.Reply.parts:type_name -> understudy.component.v1.Parts
+	19, // 36: understudy.component.v1.Reply.response:type_name -> understudy.component.v1.Response
+	20, // 37: understudy.component.v1.Response.headers:type_name -> understudy.component.v1.Header
+	38, // 38: understudy.component.v1.Retrying.failure:type_name -> understudy.component.v1.Failure
+	38, // 39: understudy.component.v1.Answer.failure:type_name -> understudy.component.v1.Failure
+	28, // 40: understudy.component.v1.Answer.delivery:type_name -> understudy.component.v1.Delivery
+	29, // 41: understudy.component.v1.Answer.parts:type_name -> understudy.component.v1.Parts
+	15, // 42: understudy.component.v1.Answer.receipts:type_name -> understudy.component.v1.Receipt
+	19, // 43: understudy.component.v1.Answer.response:type_name -> understudy.component.v1.Response
+	38, // 44: understudy.component.v1.Status.unconnected:type_name -> understudy.component.v1.Failure
+	26, // 45: understudy.component.v1.Status.backlog:type_name -> understudy.component.v1.Backlog
+	37, // 46: understudy.component.v1.Backlog.oldest:type_name -> understudy.component.v1.Time
+	36, // 47: understudy.component.v1.LogRecord.attributes:type_name -> understudy.component.v1.Field
+	29, // 48: understudy.component.v1.Delivery.parts:type_name -> understudy.component.v1.Parts
+	38, // 49: understudy.component.v1.Delivery.fault:type_name -> understudy.component.v1.Failure
+	30, // 50: understudy.component.v1.Parts.parts:type_name -> understudy.component.v1.Part
+	36, // 51: understudy.component.v1.Part.metadata:type_name -> understudy.component.v1.Field
+	31, // 52: understudy.component.v1.Part.term:type_name -> understudy.component.v1.Term
+	39, // 53: understudy.component.v1.Part.evaluated:type_name -> understudy.component.v1.Part.EvaluatedEntry
+	38, // 54: understudy.component.v1.Part.failure:type_name -> understudy.component.v1.Failure
+	15, // 55: understudy.component.v1.Part.receipt:type_name -> understudy.component.v1.Receipt
+	33, // 56: understudy.component.v1.Evaluation.values:type_name -> understudy.component.v1.Value
+	38, // 57: understudy.component.v1.Evaluation.failure:type_name -> understudy.component.v1.Failure
+	37, // 58: understudy.component.v1.Value.time:type_name -> understudy.component.v1.Time
+	34, // 59: understudy.component.v1.Value.list:type_name -> understudy.component.v1.List
+	35, // 60: understudy.component.v1.Value.object:type_name -> understudy.component.v1.Object
+	33, // 61: understudy.component.v1.List.values:type_name -> understudy.component.v1.Value
+	36, // 62: understudy.component.v1.Object.fields:type_name -> understudy.component.v1.Field
+	33, // 63: understudy.component.v1.Field.value:type_name -> understudy.component.v1.Value
+	31, // 64: understudy.component.v1.Failure.fenced:type_name -> understudy.component.v1.Term
+	0,  // 65: understudy.component.v1.Failure.conditions:type_name -> understudy.component.v1.Condition
+	40, // 66: understudy.component.v1.Failure.parts:type_name -> understudy.component.v1.Failure.PartsEntry
+	32, // 67: understudy.component.v1.Part.EvaluatedEntry.value:type_name -> understudy.component.v1.Evaluation
+	38, // 68: understudy.component.v1.Failure.PartsEntry.value:type_name -> understudy.component.v1.Failure
+	1,  // 69: understudy.component.v1.ComponentService.Describe:input_type -> understudy.component.v1.DescribeRequest
+	3,  // 70: understudy.component.v1.ComponentService.Check:input_type -> understudy.component.v1.CheckRequest
+	9,  // 71: understudy.component.v1.ComponentService.Session:input_type -> understudy.component.v1.Frame
+	2,  // 72: understudy.component.v1.ComponentService.Describe:output_type -> understudy.component.v1.DescribeResponse
+	4,  // 73: understudy.component.v1.ComponentService.Check:output_type -> understudy.component.v1.CheckResponse
+	9,  // 74: understudy.component.v1.ComponentService.Session:output_type -> understudy.component.v1.Frame
+	72, // [72:75] is the sub-list for method output_type
+	69, // [69:72] is the sub-list for method input_type
+	69, // [69:69] is the sub-list for extension type_name
+	69, // [69:69] is the sub-list for extension extendee
+	0,  // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_understudy_component_v1_component_proto_init() }
@@ -3297,9 +3670,10 @@ func file_understudy_component_v1_component_proto_init() {
 		(*Call_Retrying)(nil),
 		(*Call_Render)(nil),
 		(*Call_AddReply)(nil),
+		(*Call_Forward)(nil),
 	}
-	file_understudy_component_v1_component_proto_msgTypes[24].OneofWrappers = []any{}
-	file_understudy_component_v1_component_proto_msgTypes[27].OneofWrappers = []any{
+	file_understudy_component_v1_component_proto_msgTypes[29].OneofWrappers = []any{}
+	file_understudy_component_v1_component_proto_msgTypes[32].OneofWrappers = []any{
 		(*Value_Text)(nil),
 		(*Value_Binary)(nil),
 		(*Value_Flag)(nil),
@@ -3318,7 +3692,7 @@ func file_understudy_component_v1_component_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_understudy_component_v1_component_proto_rawDesc), len(file_understudy_component_v1_component_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   35,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
