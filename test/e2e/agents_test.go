@@ -88,7 +88,7 @@ func TestExampleAgents(t *testing.T) {
 			if err := os.WriteFile(hold, []byte("the disk is being replaced\n"), 0o644); err != nil {
 				t.Fatal(err)
 			}
-			if err := node.Start("-agent:" + name + "=slow=1ms,stamp=stamp,late=fail,wait=60000ms,hold=" + hold); err != nil {
+			if err := node.Start("-Dplugin.start.timeout=1m", "-agent:"+name+"=slow=1ms,stamp=stamp,late=fail,wait=60000ms,hold="+hold); err != nil {
 				t.Fatal(err)
 			}
 			says(t, node, "the disk is being replaced (remove "+hold+" to go on)")
