@@ -29,7 +29,7 @@ func (f *Factory) checkOnAllNodes(spec ports.Spec, config part) []error {
 	instance := config.instance
 	if instance == nil {
 		var err error
-		if instance, err = f.direct(f.http.Server, spec, config.node); err != nil {
+		if instance, err = f.direct(spec, config.node); err != nil {
 			return []error{err}
 		}
 	}

@@ -16,6 +16,7 @@ var conformanceRuns = map[string]string{
 	"amqp consumer":        "amqp/artemis_test.go testConsumerConformance",
 	"amqp producer":        "amqp/artemis_test.go testProducerConformance",
 	"cron consumer":        "cron/conformance_test.go TestConformance",
+	"file producer":        "conformance_wrapped_test.go TestFileConformance",
 	"format_csv service":   "conformance_test.go TestFormatCSVConformance",
 	"fs consumer":          "fs/conformance_test.go TestConsumerConformance",
 	"fs producer":          "fs/conformance_test.go TestProducerConformance",
@@ -24,6 +25,7 @@ var conformanceRuns = map[string]string{
 	"http consumer":        "conformance_test.go TestHTTPConformance",
 	"http producer":        "conformance_test.go TestHTTPConformance",
 	"http service":         "conformance_test.go TestHTTPConformance",
+	"http_client consumer": "conformance_wrapped_test.go TestHTTPClientConformance",
 	"jetstream consumer":   "jetstream/conformance_test.go TestConsumerConformance",
 	"jetstream producer":   "jetstream/conformance_test.go TestProducerConformance",
 	"kafka consumer":       "kafka/main_test.go TestBroker",
@@ -40,15 +42,11 @@ var conformanceRuns = map[string]string{
 	"sql consumer":         "sql/conformance_test.go TestConformance",
 	"sql producer":         "sql/conformance_test.go TestConformance",
 	"sql service":          "sql/conformance_test.go TestConformance",
+	"subprocess consumer":  "conformance_wrapped_test.go TestSubprocessConsumerConformance",
+	"subprocess producer":  "conformance_wrapped_test.go TestSubprocessProducerConformance",
 }
 
-// withoutConformance has the reason for each type of this project that the suite does not run.
-var withoutConformance = map[string]string{
-	"subprocess consumer": "it is an input of Benthos, and has no definition; package subprocess tests it",
-	"subprocess producer": "it is an output of Benthos, and has no definition; package subprocess tests it",
-}
-
-// TestEveryBuiltinHasAConformanceRun fails for a registered type with neither a run nor a reason, and for an entry that is out of date.
+// TestEveryBuiltinHasAConformanceRun fails for a registered type without a run, and for an entry that is out of date.
 func TestEveryBuiltinHasAConformanceRun(t *testing.T) {
 	var existing []string
 	f := factory(t, components.Options{})
@@ -70,12 +68,6 @@ func TestEveryBuiltinHasAConformanceRun(t *testing.T) {
 		}
 		covered[name] = true
 	}
-	for name, reason := range withoutConformance {
-		if covered[name] || reason == "" {
-			t.Errorf("%s: want either a run or a reason", name)
-		}
-		covered[name] = true
-	}
 	for name := range covered {
 		if !slices.Contains(existing, name) {
 			t.Errorf("%s does not exist; remove its entry", name)
@@ -83,7 +75,7 @@ func TestEveryBuiltinHasAConformanceRun(t *testing.T) {
 	}
 	for _, definition := range components.Builtin() {
 		if name := fmt.Sprintf("%s %s", definition.Spec.Name, definition.Spec.Kind); !covered[name] {
-			t.Errorf("%s has no conformance run; add one to conformanceRuns or serviceCases, or a reason to withoutConformance", name)
+			t.Errorf("%s has no conformance run; add one to conformanceRuns or serviceCases", name)
 		}
 	}
 }

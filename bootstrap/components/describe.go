@@ -1,7 +1,6 @@
 package components
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -15,11 +14,9 @@ import (
 func (f *Factory) Catalog() ([]catalog.Entry, error) {
 	var entries []catalog.Entry
 	for _, definition := range f.registry.Definitions() {
-		if definition.Spec.Name != typeHTTP { // see below
-			entries = append(entries, catalog.Entry{
-				Spec: definition.Spec, Value: catalog.ValueOf(definition.Spec), Registered: true, Benthos: f.inBenthos(definition.Spec.Kind, definition.Spec.Name),
-			})
-		}
+		entries = append(entries, catalog.Entry{
+			Spec: definition.Spec, Value: catalog.ValueOf(definition.Spec), Registered: true, Benthos: f.inBenthos(definition.Spec.Kind, definition.Spec.Name),
+		})
 	}
 	for _, kind := range []profiler.Kind{profiler.KindConsumer, profiler.KindService, profiler.KindProducer} {
 		described, err := f.runtime.Describe(kinds[kind].benthos)
@@ -28,16 +25,11 @@ func (f *Factory) Catalog() ([]catalog.Entry, error) {
 		}
 		for _, entry := range described {
 			entry.Kind = kinds[kind].public
-			if entry.Name == cmp.Or(aliases[kind], typeHTTP) {
-				definition, _ := f.registry.Lookup(entry.Kind, typeHTTP)
-				registered := withOptions(entry, definition.Spec)
-				registered.Name, registered.Capabilities, registered.Registered = typeHTTP, definition.Spec.Capabilities, true
-				entries = append(entries, registered)
-			}
-			for _, spec := range f.http.Described() {
-				if spec.Kind == entry.Kind && spec.Name == entry.Name {
-					entry = withOptions(entry, spec)
-				}
+			if of, is := f.wrapped.Find(entry.Kind, entry.Name); is {
+				spec := of.Registered().Spec
+				registered := &entries[slices.IndexFunc(entries, func(e catalog.Entry) bool { return e.Kind == spec.Kind && e.Name == spec.Name })]
+				registered.Options = withOptions(entry, spec).Options
+				entry = withOptions(entry, of.Spec)
 			}
 			if !f.inBenthos(entry.Kind, entry.Name) {
 				entries = append(entries, entry)

@@ -2,7 +2,6 @@ package components_test
 
 import (
 	"errors"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -44,7 +43,7 @@ func TestStopDrainsInput(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				source, w, log := &line{sent: make(chan string, c.count)}, &lineWorkflow{}, &logBuffer{}
 				w.runtime = benthos.NewRuntime(benthos.Config{
-					Logger: log.logger(), Mux: &httpserver.Mux{}, Extend: func(environment *service.Environment, _ fs.FS) error {
+					Logger: log.logger(), Mux: &httpserver.Mux{}, Extend: func(environment *service.Environment) error {
 						return environment.RegisterInput("socket", service.NewConfigSpec(), func(*service.ParsedConfig, *service.Resources) (service.Input, error) {
 							return service.AutoRetryNacks(source), nil
 						})

@@ -18,13 +18,12 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/child"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
-	"github.com/understudy-ha/understudy/bootstrap/components/fs/fileoutput"
 	"github.com/understudy-ha/understudy/bootstrap/components/guard"
-	"github.com/understudy-ha/understudy/bootstrap/components/http/httpbenthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpclient"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
 	"github.com/understudy-ha/understudy/bootstrap/components/secrets"
+	"github.com/understudy-ha/understudy/bootstrap/components/wrapped"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -52,7 +51,7 @@ type Options struct {
 	TokenDir string
 	// Registry has components beside the built-in ones and those of component.Default, such as those of plugins. It may be nil.
 	Registry *component.Registry
-	// Launcher starts the programs of workflows. Default: without a shim.
+	// Launcher starts the programs of workflows. Default: without a shim. A factory with After keeps the launcher of that.
 	Launcher child.Launcher
 	// Secrets are hidden in errors and logs, in addition to those that the factory finds.
 	Secrets []string
@@ -70,10 +69,9 @@ type Factory struct {
 	options  Options
 	runtime  *benthos.Runtime
 	registry component.Registry
-	// native are the services in the registry that the runtime runs.
-	native []component.Definition
-	// http has the HTTP components under their names in Benthos.
-	http httpbenthos.Types
+	// shared are the definitions in the registry that Benthos knows too: the native and the wrapped ones.
+	shared  []component.Definition
+	wrapped wrapped.Types
 	// process is shared with the factories of earlier and later files; scope is that of this file.
 	process *component.Scope
 	scope   component.Scope
@@ -112,7 +110,9 @@ func New(options Options) (*Factory, error) {
 		options.LookupEnv = os.LookupEnv
 	}
 	factory := &Factory{options: options, process: &component.Scope{}, mux: options.Mux, secrets: &secrets.Secrets{}}
-	factory.native, factory.http = nativeServices(options.Launcher), httpbenthos.NewTypes()
+	natives := nativeServices()
+	factory.wrapped = wrappedTypes(options.Memory)
+	factory.shared = append(factory.wrapped.Definitions(), natives...)
 	factory.clients = &httpclient.Shared{TokenDir: options.TokenDir, Hide: factory.secrets.Error}
 	var before *benthos.Runtime
 	if after := options.After; after != nil {
@@ -129,11 +129,12 @@ func New(options Options) (*Factory, error) {
 	}
 	component.Shared(factory.process, func() *httpserver.Mux { return factory.mux })
 	component.Shared(factory.process, func() *httpclient.Shared { return factory.clients })
+	child.Share(factory.process, options.Launcher)
 	faults := factory.readHTTP(options.After)
 	config := benthos.Config{
 		Source: factory.source(options.File), Logger: options.Logger, Dir: options.Dir, Mux: factory.mux,
-		Served: options.Mux != nil || factory.server != nil, Native: factory.native, Extend: factory.register,
-		Wrapped: factory.http.Specs(), Registry: &factory.registry,
+		Served: options.Mux != nil || factory.server != nil, Native: natives, Extend: extend,
+		Wrapped: factory.wrapped, Env: factory.env(ports.Spec{}), Registry: &factory.registry,
 	}
 	if options.Resources != nil {
 		var wrong []error
@@ -354,14 +355,11 @@ func (f *Factory) producer(spec ports.Spec) (ports.Producer, error) {
 
 // output makes a producer that Benthos describes, and that does not gather messages.
 func (f *Factory) output(spec ports.Spec, node *yaml.Node, served bool) (ports.Producer, error) {
-	checked := guard.Interpolations(node)
-	if instance, err := f.direct(f.http.Client, spec, checked); err != nil {
+	if instance, err := f.direct(spec, guard.Interpolations(node)); err != nil {
 		return nil, err
 	} else if instance != nil {
-		return instance.Producer(), nil
-	}
-	if options, alone := f.alone(checked, "file"); alone {
-		return fileoutput.NewProducer(spec.Path, options, benthos.Files(f.options.Dir))
+		of, _ := f.wrappedType(spec)
+		return of.Producer(instance, spec.Path), nil
 	}
 	producer, err := benthos.NewProducer(f.runtime, spec.Path, node)
 	if err != nil {

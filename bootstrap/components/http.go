@@ -2,37 +2,21 @@ package components
 
 import (
 	"context"
-	"errors"
 	"slices"
 
-	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
-	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
-	"github.com/understudy-ha/understudy/bootstrap/components/fs/fileoutput"
-	"github.com/understudy-ha/understudy/bootstrap/components/http/httpbenthos"
-	"github.com/understudy-ha/understudy/bootstrap/components/http/httpclient"
-	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
-	"github.com/understudy-ha/understudy/bootstrap/components/processors"
-	"github.com/understudy-ha/understudy/bootstrap/components/subflow"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
-
-// The HTTP components are in the registry, and Benthos has them too (package httpbenthos). Their options are checked by Benthos, because
-// they may include its rate limits, batching and processors. A consumer or a producer that uses none of these runs without a stream.
 
 // typeHTTP is the consumer, the service and the producer for HTTP. aliases has the names of the first and the last in Benthos.
 const typeHTTP = "http"
 
 var aliases = map[profiler.Kind]string{profiler.KindConsumer: "http_server", profiler.KindProducer: "http_client"}
-
-func httpComponents() []component.Definition {
-	return append(httpclient.Components(), httpserver.Definition(true))
-}
 
 // typeOf is the type of a component as its resolved node has it.
 func typeOf(spec ports.Spec) string {
@@ -72,15 +56,6 @@ func renameOutputs(key string, node *yaml.Node) {
 	}
 }
 
-// extend replaces some Benthos components with this project's.
-func (f *Factory) extend(environment *service.Environment, env component.Env) error {
-	return errors.Join(
-		processors.Register(environment, f.options.Launcher),
-		subflow.Register(environment),
-		fileoutput.Register(environment),
-		f.http.Register(environment, env, f.options.Memory))
-}
-
 var _ ports.MemoryUser = (*Factory)(nil)
 
 // UseMemory lets the HTTP clients pass their OAuth 2 refresh tokens on to the next master.
@@ -98,7 +73,7 @@ func (f *Factory) input(spec ports.Spec, node *yaml.Node) (ports.Consumer, error
 		unpack(node.Content[1])
 	}
 	named := spec.Type == typeHTTP && spec.MessageID == nil
-	instance, err := f.direct(f.http.Server, spec, node)
+	instance, err := f.direct(spec, node)
 	switch {
 	case err != nil:
 		return nil, err
@@ -113,32 +88,12 @@ func (f *Factory) input(spec ports.Spec, node *yaml.Node) (ports.Consumer, error
 	return benthos.Named{Consumer: consumer, Path: spec.Path}, nil
 }
 
-// direct builds a component of an HTTP type if it can run without a stream. Otherwise it returns nil.
-func (f *Factory) direct(of httpbenthos.Type, spec ports.Spec, node *yaml.Node) (*bridge.Instance, error) {
-	options, alone := f.alone(node, of.Spec.Name, "rate_limit", "batching")
-	if !alone {
-		return nil, nil
-	}
-	instance, err := of.Parse(options, f.env(spec))
-	if err != nil {
-		return nil, f.source(spec.File).Fault(node.Line, "%s: %v", spec.Path, err)
-	}
-	return instance, nil
-}
-
 // httpTests returns a connection test for each HTTP client in a service or a producer.
 func (f *Factory) httpTests(spec ports.Spec, node *yaml.Node) (tests []func(context.Context) error) {
-	of := f.http.Service
-	if spec.Kind == profiler.KindProducer {
-		of = f.http.Client
-	}
+	of, _ := f.wrappedType(ports.Spec{Kind: spec.Kind, Type: typeHTTP})
 	for _, options := range benthos.OptionsOf(of.Spec.Name, node) {
 		tests = append(tests, func(ctx context.Context) error {
-			text, err := yaml.Marshal(options)
-			if err != nil {
-				return err
-			}
-			instance, err := of.Parse(string(text), f.env(spec))
+			instance, err := of.Parse(options, f.env(spec))
 			if err != nil {
 				return err
 			}
@@ -158,19 +113,4 @@ func unpack(options *yaml.Node) {
 	if options.Kind == yaml.MappingNode {
 		options.Content = append(options.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: "decompress"}, &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
 	}
-}
-
-// alone returns the options of a component as YAML if it is of this type and has nothing beside it, and none of the options that need
-// Benthos's resources.
-func (f *Factory) alone(node *yaml.Node, name string, without ...string) (options string, alone bool) {
-	if node.Kind != yaml.MappingNode || len(node.Content) != 2 || node.Content[0].Value != name {
-		return "", false
-	}
-	for key, value := range document.Pairs(node.Content[1]) {
-		if set := value.Value != "" || len(value.Content) > 0; set && slices.Contains(without, key.Value) {
-			return "", false
-		}
-	}
-	text, err := yaml.Marshal(node.Content[1])
-	return string(text), err == nil
 }

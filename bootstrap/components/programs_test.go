@@ -75,9 +75,10 @@ func TestWrongExitCodesAreRefused(t *testing.T) {
 func TestRetryOfAllStepsIncludesPrograms(t *testing.T) {
 	skipWithoutShell(t)
 	const command = `command: {name: sh, args_mapping: '["-c", "mkdir DIR/tried && exit 7; cat"]'`
+	const server = `subprocess: {name: sh, args: [-c, 'read -r line; echo busy >&2; cat']}`
 	for step, retried := range map[string]bool{
 		command + "}": true, "try: [{" + command + "}}]": true, command + ", temporary_exit_codes: []}": false,
-		`subprocess: {name: sh, args: [-c, 'read -r line; echo busy >&2; cat']}`: true,
+		server: true, "try: [{" + server + "}]": true,
 	} {
 		w := run(t, workflow("retry: {max: 2, delay: 1ms, steps: all}", `consumer: {generate: {mapping: 'root = "x"', count: 1, interval: ""}}`,
 			"services: [{"+step+"}]", "producer: {file: {path: DIR/out, codec: lines}}", "on-error: {file: {path: DIR/refused}}"))

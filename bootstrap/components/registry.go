@@ -10,12 +10,9 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/amqp"
 	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
-	"github.com/understudy-ha/understudy/bootstrap/components/child"
 	"github.com/understudy-ha/understudy/bootstrap/components/cron"
-	"github.com/understudy-ha/understudy/bootstrap/components/csv"
 	"github.com/understudy-ha/understudy/bootstrap/components/document"
 	"github.com/understudy-ha/understudy/bootstrap/components/fanout"
-	"github.com/understudy-ha/understudy/bootstrap/components/formats"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs"
 	"github.com/understudy-ha/understudy/bootstrap/components/ftp"
 	"github.com/understudy-ha/understudy/bootstrap/components/javascript"
@@ -30,14 +27,13 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/s3"
 	"github.com/understudy-ha/understudy/bootstrap/components/sftp"
 	"github.com/understudy-ha/understudy/bootstrap/components/sql"
-	"github.com/understudy-ha/understudy/bootstrap/components/xml"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
 
 // Builtin returns the definitions of the built-in components. To add one, add its package to bridged.
 func Builtin() []component.Definition {
-	return slices.Concat(bridged(), httpComponents(), nativeServices(child.Direct()))
+	return slices.Concat(bridged(), wrappedTypes(nil).Definitions(), nativeServices())
 }
 
 // bridged returns the built-in components that run through package bridge, like those of users.
@@ -48,16 +44,6 @@ func bridged() []component.Definition {
 	)
 	services := slices.Concat(javascript.Components(), jolt.Components(), memorycache.Components(), messageid.Components(), reply.Components())
 	return append(slices.Concat(connectors, services), produce.Definition(connectors), fanout.Definition())
-}
-
-// nativeServices returns the built-in services that run as processors; see package native.
-func nativeServices(launcher child.Launcher) []component.Definition {
-	return slices.Concat(csv.Components(), formats.Components(), xml.Components(launcher))
-}
-
-// inBenthos reports whether Benthos has a registered type too, and checks its options.
-func (f *Factory) inBenthos(kind component.Kind, name string) bool {
-	return name == typeHTTP || slices.ContainsFunc(f.native, func(d component.Definition) bool { return d.Spec.Kind == kind && d.Spec.Name == name })
 }
 
 // kinds has the names that the public API and Benthos use for each kind of component.
@@ -72,7 +58,7 @@ var kinds = map[profiler.Kind]struct {
 
 // fillRegistry registers the built-in components, those that are compiled into the program, and those of Options.Registry.
 func (f *Factory) fillRegistry() (faults []error) {
-	definitions := slices.Concat(bridged(), httpComponents(), f.native, component.Default.Definitions())
+	definitions := slices.Concat(bridged(), f.shared, component.Default.Definitions())
 	if extra := f.options.Registry; extra != nil && extra != component.Default {
 		definitions = append(definitions, extra.Definitions()...)
 	}

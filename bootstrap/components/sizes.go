@@ -27,8 +27,8 @@ func (f *Factory) maxContent() int64 { return max(f.options.MaxMirrored-metadata
 func (f *Factory) surveySizes(source document.Source, spec ports.Spec, node *yaml.Node) (warnings []error) {
 	sizes := statedSizes(node)
 	definition, registered := f.definition(spec)
-	if typeOf(spec) == f.http.Server.Spec.Name {
-		definition, registered = f.http.Server.Definition, true
+	if of, is := f.wrappedType(spec); is {
+		definition, registered = of.Definition, true
 	}
 	if registered && len(sizes) == 0 {
 		for _, option := range definition.Spec.Options {

@@ -3,7 +3,6 @@ package components_test
 import (
 	"context"
 	"errors"
-	"io/fs"
 	"log/slog"
 	"math/rand/v2"
 	"os"
@@ -83,7 +82,7 @@ func TestStopTakesWhatWasSent(t *testing.T) {
 		source := &line{sent: make(chan string, 100)}
 		w := &lineWorkflow{}
 		w.runtime = benthos.NewRuntime(benthos.Config{
-			Logger: slog.New(slog.DiscardHandler), Mux: &httpserver.Mux{}, Extend: func(environment *service.Environment, _ fs.FS) error {
+			Logger: slog.New(slog.DiscardHandler), Mux: &httpserver.Mux{}, Extend: func(environment *service.Environment) error {
 				return environment.RegisterInput("socket", service.NewConfigSpec(), func(*service.ParsedConfig, *service.Resources) (service.Input, error) {
 					return service.AutoRetryNacks(source), nil
 				})

@@ -204,10 +204,13 @@ func (r *Runtime) standaloneFault(kind Kind, reason string) string {
 			!slices.Contains(words, name) {
 			continue
 		}
+		if _, known := r.config.Wrapped.Find(of, name); known {
+			continue
+		}
 		var names []string
-		for _, spec := range r.config.Wrapped {
-			if (spec.Kind == of || kind == "") && strings.HasPrefix(spec.Name, name+"_") {
-				names = append(names, spec.Name)
+		for _, t := range r.config.Wrapped {
+			if (t.Spec.Kind == of || kind == "") && t.Alias != nil && t.Alias.Spec.Name == name {
+				names = append(names, t.Spec.Name)
 			}
 		}
 		if len(names) > 0 {

@@ -1,8 +1,14 @@
 package benthos
 
-import "github.com/understudy-ha/understudy/bootstrap/components/nested"
+import (
+	"maps"
 
-// trait is a property of a type of Benthos that the engine relies on. A registered component declares its own in component.Spec.
+	"github.com/understudy-ha/understudy/bootstrap/components/nested"
+	"github.com/understudy-ha/understudy/bootstrap/components/wrapped"
+	"github.com/understudy-ha/understudy/plugins/component"
+)
+
+// trait is a property of a type of Benthos that the engine relies on. Those of a registered component follow from what it declares.
 type trait uint16
 
 const (
@@ -25,6 +31,8 @@ const (
 	idleUntilWrite
 	// holdsUntilConnected: as long as the output has no connection, nothing of its current message has been sent (AsyncWriter).
 	holdsUntilConnected
+	// stopsOnCancel: the output ends a write when it is cancelled, and reports which parts the receiver has.
+	stopsOnCancel
 )
 
 // declarations has the traits of the types of Benthos v4.60.0. An input, a processor and an output of one name share a row.
@@ -32,24 +40,50 @@ var declarations = map[string]trait{
 	"cache":            failsOutside | idleUntilWrite,
 	"cached":           failsOutside,
 	"catch":            handlesFailures,
-	"command":          failsOutside,
 	"csv":              losesReturned | rereadsSource,
 	"dedupe":           failsOutside,
 	"dynamic":          losesReturned | isPushed, // its inputs are not known
-	"file":             losesReturned | rereadsSource | idleUntilWrite,
+	"file":             losesReturned | rereadsSource,
 	"generate":         losesReturned | makesMessages,
-	"http_client":      losesReturned | isPushed,
 	"rate_limit":       failsOutside,
 	"reject_errored":   handlesFailures,
 	"socket":           losesReturned | isPushed | idleUntilWrite | holdsUntilConnected,
 	"socket_server":    losesReturned | isPushed,
 	"stdin":            losesReturned | isPushed,
 	"stdout":           idleUntilWrite,
-	"subprocess":       losesReturned | makesMessages | rereadsSource | failsOutside,
 	"sync_response":    answersSender,
 	"websocket":        losesReturned | isPushed | idleUntilWrite | holdsUntilConnected,
 	nested.Placeholder: failsOutside,
 }
 
-// of reports whether a type has the trait.
-func (t trait) of(name string) bool { return declarations[name]&t != 0 }
+// withDeclared returns the declarations together with the traits of registered components.
+func withDeclared(natives []component.Definition, types wrapped.Types) map[string]trait {
+	all := maps.Clone(declarations)
+	add := func(spec component.Spec, declared wrapped.Traits) {
+		can := spec.Capabilities
+		for t, holds := range map[trait]bool{
+			losesReturned:                 spec.Kind == component.KindConsumer && !can.Requeues && !can.SenderWaits,
+			failsOutside:                  spec.Kind == component.KindService && !can.Pure,
+			isPushed:                      declared.Pushed,
+			makesMessages | rereadsSource: declared.Reruns,
+			idleUntilWrite:                declared.IdleUntilWrite,
+			stopsOnCancel:                 declared.StopsOnCancel,
+		} {
+			if holds {
+				all[spec.Name] |= t
+			}
+		}
+	}
+	for _, definition := range natives {
+		add(definition.Spec, wrapped.Traits{})
+	}
+	for _, t := range types {
+		add(t.Spec, t.Traits)
+	}
+	return all
+}
+
+// is returns a function that reports whether a type has the trait.
+func (r *Runtime) is(t trait) func(name string) bool {
+	return func(name string) bool { return r.traits[name]&t != 0 }
+}

@@ -27,23 +27,8 @@ func (r *Runtime) declared(kind component.Kind, name string) component.Spec {
 			return definition.Spec
 		}
 	}
-	for _, spec := range r.config.Wrapped {
-		if spec.Kind == kind && spec.Name == name {
-			return spec
-		}
-	}
-	return component.Spec{}
-}
-
-// isProducer reports whether an output is a producer of the API, which connects only in Open and ends a write when it is cancelled.
-func (r *Runtime) isProducer(name string) bool {
-	return r.declared(component.KindProducer, name).Name != ""
-}
-
-// worksOutside reports whether a type of processor can fail for a reason other than the message.
-func (r *Runtime) worksOutside(name string) bool {
-	spec := r.declared(component.KindService, name)
-	return failsOutside.of(name) || spec.Name != "" && !spec.Capabilities.Pure
+	found, _ := r.config.Wrapped.Find(kind, name)
+	return found.Spec
 }
 
 // reach classifies whether a component can fail for a reason other than the message.
@@ -60,13 +45,10 @@ const (
 
 // processorReach returns the reach of a processor.
 func (r *Runtime) processorReach(node *yaml.Node) reach {
-	if r.Has(node, "subprocess") {
-		return reachSome // a reply on standard error rejects the content; isExternal knows the other failures
-	}
-	if r.worksOutside(onlyKey(node)) {
+	if r.is(failsOutside)(onlyKey(node)) {
 		return reachAll
 	}
-	if r.uses(node, "", map[string]bool{}, r.worksOutside) {
+	if r.uses(node, "", map[string]bool{}, r.is(failsOutside)) {
 		return reachSome
 	}
 	return reachNothing
@@ -155,7 +137,7 @@ func asBatchError(err error) error {
 
 // Catches reports whether a processor or an output, or a component inside of it, looks at the failures that parts carry.
 func (r *Runtime) Catches(node *yaml.Node) bool {
-	return r.uses(node, "", map[string]bool{}, handlesFailures.of) ||
+	return r.uses(node, "", map[string]bool{}, r.is(handlesFailures)) ||
 		slices.ContainsFunc(r.withResources(node), asksForErrors)
 }
 

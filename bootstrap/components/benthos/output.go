@@ -53,7 +53,7 @@ func NewProducer(runtime *Runtime, path string, node *yaml.Node) (*Producer, err
 func (r *Runtime) Construct(path string, node *yaml.Node) (faults []error) {
 	for key, value := range document.Pairs(node) {
 		switch {
-		case (idleUntilWrite.of(key.Value) || r.isProducer(key.Value)) && value.Kind == yaml.MappingNode:
+		case r.is(idleUntilWrite)(key.Value) && value.Kind == yaml.MappingNode:
 			one := &yaml.Node{Kind: yaml.MappingNode, Line: key.Line, Content: []*yaml.Node{key, value}}
 			if r.Has(one, "processors") { // they may have an effect
 				continue

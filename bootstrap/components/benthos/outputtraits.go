@@ -29,7 +29,7 @@ type outputTraits struct {
 
 func (r *Runtime) outputTraits(node *yaml.Node) outputTraits {
 	return outputTraits{
-		writes: outputWrites(node), reach: r.outputReach(node), withdrawable: isWithdrawable(node), stopsOnCancel: r.stopsOnCancel(node),
+		writes: outputWrites(node), reach: r.outputReach(node), withdrawable: r.isWithdrawable(node), stopsOnCancel: r.stopsOnCancel(node),
 		failsWhole: r.mergesParts(node) || slices.ContainsFunc(r.withResources(node), isSequential),
 		repacks:    r.mergesParts(node) || r.Has(node, "unarchive"), receipts: r.receiptUse(node), drops: onlyKey(node) == "drop",
 	}
@@ -71,11 +71,11 @@ func retriesForEver(node *yaml.Node) bool {
 	return false
 }
 
-// stopsOnCancel reports whether an output is a producer of the API, or a broker that gives each message to one such producer and does not
+// stopsOnCancel reports whether an output has that trait, or is a broker that gives each message to one such output and does not
 // repeat it.
 func (r *Runtime) stopsOnCancel(node *yaml.Node) bool {
 	switch name := onlyKey(node); {
-	case r.isProducer(name):
+	case r.is(stopsOnCancel)(name):
 		return true
 	case name == "broker":
 		toOne := false

@@ -28,8 +28,6 @@ type Service struct {
 	ignoresCancel bool
 	merges        bool
 	reach         reach
-	// subprocess says that the processor itself is of that type.
-	subprocess bool
 }
 
 var (
@@ -50,7 +48,7 @@ func NewService(runtime *Runtime, path string, node *yaml.Node) (*Service, error
 		writes: processorWrites(node), maps: isMapping(node),
 		pure:          onlyMaps(node) || runtime.declared(component.KindService, onlyKey(node)).Capabilities.Pure,
 		ignoresCancel: runtime.Has(node, "http"),
-		merges:        runtime.mergesParts(node), reach: runtime.processorReach(node), subprocess: onlyKey(node) == "subprocess",
+		merges:        runtime.mergesParts(node), reach: runtime.processorReach(node),
 	}, nil
 }
 
@@ -65,11 +63,7 @@ func (s *Service) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.path, err)
 	}
-	reach := s.reach
-	if s.subprocess && ports.RetriesServices(ctx) {
-		reach = reachAll
-	}
-	message.Trace(results, given, reach.classify) //nolint:contextcheck // parts have contexts of their own
+	message.Trace(results, given, s.reach.classify) //nolint:contextcheck // parts have contexts of their own
 	if len(results) == 1 && len(results[0]) > 0 {
 		return own.Become(results[0]), nil
 	}

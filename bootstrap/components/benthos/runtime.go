@@ -14,7 +14,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
@@ -30,6 +29,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
 	"github.com/understudy-ha/understudy/bootstrap/components/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/nested"
+	"github.com/understudy-ha/understudy/bootstrap/components/wrapped"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -51,17 +51,20 @@ type Config struct {
 	Served bool
 	// Native are registered services that run as processors; see package native.
 	Native []component.Definition
-	// Wrapped describes the registered components that Extend adds, under their names in Benthos.
-	Wrapped []component.Spec
+	// Wrapped are the other registered components that Benthos knows. Both get Env.
+	Wrapped wrapped.Types
+	Env     component.Env
 	// Registry has the types that cannot be nested in Benthos components. It may be nil.
 	Registry *component.Registry
-	// Extend, if not nil, replaces some Benthos components with this project's. Relative paths are resolved through files.
-	Extend func(environment *service.Environment, files fs.FS) error
+	// Extend, if not nil, replaces some Benthos components with this project's.
+	Extend func(environment *service.Environment) error
 }
 
 // Runtime builds the components of one version of a file. It is safe for concurrent use.
 type Runtime struct {
 	config Config
+	// traits has those of each type, by its name.
+	traits map[string]trait
 	// plain is the environment that adapter files can use. running is that of the streams, which has our own plugins as well.
 	plain, running *service.Environment
 	guards         *guard.Rewriter
@@ -78,12 +81,12 @@ type Runtime struct {
 // NewRuntime returns a Runtime; nothing is started. In a reload, before is the Runtime of the previous file, whose resources are taken
 // over; else it is nil.
 func NewRuntime(config Config, before *Runtime) *Runtime {
-	r := &Runtime{config: config, plain: service.NewEnvironment(), users: 1}
-	if err := native.Register(r.plain, config.Dir, config.Native...); err != nil {
-		panic(fmt.Sprintf("add services: %v", err)) // only a description could be wrong
+	r := &Runtime{config: config, plain: service.NewEnvironment(), users: 1, traits: withDeclared(config.Native, config.Wrapped)}
+	if err := errors.Join(native.Register(r.plain, config.Env, config.Native...), config.Wrapped.Register(r.plain, config.Env)); err != nil {
+		panic(fmt.Sprintf("add components: %v", err)) // only a description could be wrong
 	}
 	if config.Extend != nil {
-		if err := config.Extend(r.plain, files{dir: config.Dir}); err != nil {
+		if err := config.Extend(r.plain); err != nil {
 			panic(fmt.Sprintf("extend: %v", err)) // only a name could be wrong
 		}
 	}

@@ -25,7 +25,7 @@ func (r *Runtime) Rereads(node *yaml.Node) string {
 	var name string
 	if r.uses(node, "processors", map[string]bool{}, func(key string) bool {
 		name = key
-		return rereadsSource.of(key)
+		return r.is(rereadsSource)(key)
 	}) {
 		return name
 	}
@@ -47,12 +47,12 @@ func hasCount(node *yaml.Node) bool {
 }
 
 func (r *Runtime) reads(node *yaml.Node, t trait) bool {
-	return r.uses(node, "processors", map[string]bool{}, t.of)
+	return r.uses(node, "processors", map[string]bool{}, r.is(t))
 }
 
 // Answers reports whether a processor or an output, or a component inside of it, answers a request.
 func (r *Runtime) Answers(node *yaml.Node) bool {
-	return r.uses(node, "", map[string]bool{}, answersSender.of) || slices.ContainsFunc(r.withResources(node), propagates)
+	return r.uses(node, "", map[string]bool{}, r.is(answersSender)) || slices.ContainsFunc(r.withResources(node), propagates)
 }
 
 func propagates(node *yaml.Node) (enabled bool) {

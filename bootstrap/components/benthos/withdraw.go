@@ -15,8 +15,8 @@ import (
 
 // isWithdrawable reports whether an output is known to hold a message unsent while it has no connection, and is not nested in another
 // output.
-func isWithdrawable(node *yaml.Node) bool {
-	return node.Kind == yaml.MappingNode && len(node.Content) == 2 && holdsUntilConnected.of(node.Content[0].Value)
+func (r *Runtime) isWithdrawable(node *yaml.Node) bool {
+	return node.Kind == yaml.MappingNode && len(node.Content) == 2 && r.is(holdsUntilConnected)(node.Content[0].Value)
 }
 
 // pollInterval is the pause between two checks of a connection that a message waits for.

@@ -73,7 +73,7 @@ func TestManualIsCurrent(t *testing.T) {
 	}
 	for _, definition := range components.Builtin() {
 		for _, option := range catalog.Flatten(definition.Spec.Options) {
-			if option.Doc == "" || definition.Spec.Name != "http" && !strings.Contains(all.String(), strings.ReplaceAll(option.Doc, "|", `\|`)) {
+			if option.Doc == "" || !strings.HasPrefix(definition.Spec.Name, "http") && !strings.Contains(all.String(), strings.ReplaceAll(option.Doc, "|", `\|`)) {
 				t.Errorf("%s %s: the manual does not describe %s", definition.Spec.Kind, definition.Spec.Name, option.Name)
 			}
 		}
@@ -87,8 +87,8 @@ func TestManualNamesEveryOptionOfHTTP(t *testing.T) {
 	page := pages(t)[filepath.Join(root, "docs", "components", "http.md")]
 	for _, entry := range entries {
 		for _, option := range entry.Options {
-			if entry.Name == "http" && !strings.Contains(page, "`"+option.Name) {
-				t.Errorf("%s http: the manual does not name %s", entry.Kind, option.Name)
+			if strings.HasPrefix(entry.Name, "http") && entry.Registered && !strings.Contains(page, "`"+option.Name) {
+				t.Errorf("%s %s: the manual does not name %s", entry.Kind, entry.Name, option.Name)
 			}
 		}
 	}

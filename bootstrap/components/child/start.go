@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/understudy-ha/understudy/bootstrap/supervisor"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // Launcher starts programs. In a node it is the shim that ends them with the term.
@@ -54,4 +55,19 @@ func closeFiles(files ...*os.File) {
 	for _, f := range files {
 		_ = f.Close() // it may be nil, or closed already
 	}
+}
+
+// shared is the launcher of a process.
+type shared struct{ Launcher }
+
+// Share makes a launcher that of all components with this Env.Process, unless they have one.
+func Share(process *component.Scope, launcher Launcher) {
+	component.Shared(process, func() *shared { return &shared{launcher} })
+}
+
+// LauncherOf returns the launcher for a component, or Direct outside of a node. It prepares the launcher, so that the first start is quick.
+func LauncherOf(env component.Env) Launcher {
+	launcher := component.Shared(env.Process, func() *shared { return &shared{Direct()} }).Launcher
+	launcher.Prepare()
+	return launcher
 }

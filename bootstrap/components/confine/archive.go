@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
+
+	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 )
 
 // Register replaces the file cache and the archive processor of an environment.
@@ -33,7 +35,7 @@ func registerArchive(environment *service.Environment) error {
 type archive struct {
 	inner *service.OwnedProcessor
 	// path is nil for a format without names.
-	path *Path
+	path *BatchPath
 }
 
 func newArchive(parsed *service.ParsedConfig, original *service.Environment) (*archive, error) {
@@ -78,3 +80,38 @@ func (a *archive) ProcessBatch(ctx context.Context, batch service.MessageBatch) 
 
 // Close implements service.BatchProcessor.
 func (a *archive) Close(ctx context.Context) error { return a.inner.Close(ctx) }
+
+// TrustField is TrustOption for a component of Benthos.
+func TrustField() *service.ConfigField {
+	return service.NewBoolField(trustField).Default(false).Description(TrustOption().Doc)
+}
+
+// BatchPath is the Path of a component of Benthos.
+type BatchPath struct {
+	*Path
+	// parsed has the path and its leading expression, by their text.
+	parsed map[string]*service.InterpolatedString
+}
+
+// ReadPath reads the options path and trust_path.
+func ReadPath(parsed *service.ParsedConfig) (*BatchPath, error) {
+	text, err1 := parsed.FieldString("path")
+	whole, err2 := parsed.FieldInterpolatedString("path")
+	trusted, err3 := parsed.FieldBool(trustField)
+	p := NewPath(text, trusted)
+	lead, err4 := service.NewInterpolatedString(p.leadText)
+	templates := map[string]*service.InterpolatedString{text: whole}
+	if p.leadText != text {
+		templates[p.leadText] = lead
+	}
+	return &BatchPath{p, templates}, errors.Join(err1, err2, err3, err4)
+}
+
+// For returns the path for part i of a batch. The error is a ports.ContentError.
+func (p *BatchPath) For(batch service.MessageBatch, i int) (string, error) {
+	name, err := p.Render(func(template string) (string, error) { return batch.TryInterpolatedString(i, p.parsed[template]) })
+	if err != nil {
+		return "", &ports.ContentError{Err: err}
+	}
+	return name, nil
+}

@@ -13,9 +13,9 @@ import (
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/internal/osfile"
 	"github.com/understudy-ha/understudy/internal/redact"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 const (
@@ -35,89 +35,81 @@ var (
 	literal    = regexp.MustCompile(`"([^"]*)"`)
 )
 
-// TrustField is the option of a component with a Path.
-func TrustField() *service.ConfigField {
-	return service.NewBoolField(trustField).Default(false).
-		Description("Whether expressions in path may give any path, also an absolute one or one with `..`.")
+// TrustOption is the option of a component with a Path.
+func TrustOption() component.Option {
+	return component.Option{
+		Name: trustField, Type: component.TypeBool, Default: "false",
+		Doc: "Whether expressions in `path` may give any path, also an absolute one or one with `..`.",
+	}
 }
 
 // Path is an interpolated path whose expressions cannot lead out of the folder that precedes them.
 type Path struct {
-	whole *service.InterpolatedString
-	// unchecked says that the path has no expression, or is trusted.
-	unchecked bool
+	text string
+	// dynamic says that the path has an expression.
+	dynamic, trusted bool
 	// folder is the configured text up to the last separator before the first expression.
 	folder string
 	// parents is how many ".." elements the configured text has after folder.
 	parents int
-	// lead is the expression with which the path begins, and leadText its source. lead is nil if the path begins with plain text.
-	lead     *service.InterpolatedString
+	// leadText is the expression with which the path begins, or "" if it begins with plain text.
 	leadText string
 }
 
-// ReadPath reads the options path and trust_path.
-func ReadPath(parsed *service.ParsedConfig) (*Path, error) {
-	text, err1 := parsed.FieldString("path")
-	whole, err2 := parsed.FieldInterpolatedString("path")
-	trusted, err3 := parsed.FieldBool(trustField)
-	if err := errors.Join(err1, err2, err3); err != nil {
-		return nil, err
-	}
+// NewPath takes the options path and trust_path.
+func NewPath(text string, trusted bool) *Path {
 	before, _, dynamic := strings.Cut(text, expressionStart)
-	p := &Path{whole: whole, unchecked: trusted || !dynamic, folder: before[:strings.LastIndexAny(before, `/\`)+1]}
-	p.parents = countParents(text[len(p.folder):])
-	p.lead, p.leadText = leadingExpression(text)
-	return p, nil
+	p := &Path{text: text, dynamic: dynamic, trusted: trusted, folder: before[:strings.LastIndexAny(before, `/\`)+1]}
+	p.parents, p.leadText = countParents(text[len(p.folder):]), leadingExpression(text)
+	return p
 }
 
-// leadingExpression returns the expression with which a text begins, or nil. It ends at the first brace at which it parses.
-func leadingExpression(text string) (expression *service.InterpolatedString, source string) {
+// leadingExpression returns the expression with which a text begins, or "". It ends at the first brace at which it parses.
+func leadingExpression(text string) string {
 	if !strings.HasPrefix(text, expressionStart) {
-		return nil, ""
+		return ""
 	}
 	for i, r := range text {
 		if r != '}' {
 			continue
 		}
-		if parsed, err := service.NewInterpolatedString(text[:i+1]); err == nil {
-			return parsed, text[:i+1]
+		if _, err := service.NewInterpolatedString(text[:i+1]); err == nil {
+			return text[:i+1]
 		}
 	}
-	return nil, ""
+	return ""
 }
 
 // TakesFolderFromMetadata reports whether metadata can make an interpolated path absolute.
 func TakesFolderFromMetadata(path string) bool {
-	_, source := leadingExpression(path)
+	source := leadingExpression(path)
 	return fromMetadata.MatchString(source) && !fromSender.MatchString(source)
 }
 
 // Static reports whether the path is the same for every message.
-func (p *Path) Static() bool {
-	_, static := p.whole.Static()
-	return static
-}
+func (p *Path) Static() bool { return !p.dynamic }
 
-// For returns the path for part i of a batch. The error is an ports.ContentError.
-func (p *Path) For(batch service.MessageBatch, i int) (string, error) {
-	name, err := batch.TryInterpolatedString(i, p.whole)
-	if err == nil && !p.unchecked {
-		if err = p.check(name, batch, i); err != nil {
+// Render returns the path for a part. render evaluates the path, or its leading expression, for that part. Every error is caused by the
+// content.
+func (p *Path) Render(render func(template string) (string, error)) (string, error) {
+	name, err := render(p.text)
+	if err == nil && p.dynamic && !p.trusted {
+		if err = p.check(name, render); err != nil {
 			err = fmt.Errorf("%q %w", redact.Shorten(name, redact.MaxName), err)
 		}
 	}
 	if err != nil {
-		return "", &ports.ContentError{Err: fmt.Errorf("path: %w", err)}
+		return "", fmt.Errorf("path: %w", err)
 	}
 	return name, nil
 }
 
 var errEscapes = errors.New("leads out of its folder; if messages may choose any path, set " + trustField + ": true")
 
-func (p *Path) check(name string, batch service.MessageBatch, i int) error {
+func (p *Path) check(name string, render func(string) (string, error)) error {
 	rest := strings.TrimPrefix(name, p.folder)
-	if p.lead != nil && (isAbsolute(name) || countParents(name) > p.parents) {
-		start, _ := batch.TryInterpolatedString(i, p.lead) // it has just been evaluated as a part of the whole
+	if p.leadText != "" && (isAbsolute(name) || countParents(name) > p.parents) {
+		start, _ := render(p.leadText) // it has just been evaluated as a part of the whole
 		root := p.root(start)
 		if rest = strings.TrimPrefix(name, root); root == "" && isAbsolute(name) {
 			return errEscapes

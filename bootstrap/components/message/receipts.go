@@ -10,7 +10,7 @@ import (
 )
 
 // When one of several outputs fails, Benthos gives the whole batch to that output again, and the workflow gives it to all of them again.
-// Receipts let our own outputs, file and http_client, skip the parts that they have written. They live as long as the message stays with
+// Receipts let our own outputs skip the parts that they have written. They live as long as the message stays with
 // its worker: after a takeover every output gets it again, marked.
 
 // receipts records which outputs have dealt with one part. It is safe for concurrent use.

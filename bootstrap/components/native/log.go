@@ -7,10 +7,12 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 )
 
-// logHandler writes to the logger of a processor, which adds the processor's place in the adapter file. That logger has no groups.
+// LogHandler writes to the logger of a component of Benthos, which adds the component's place in the adapter file. It has no groups.
+func LogHandler(to *service.Logger) slog.Handler { return logHandler{to} }
+
 type logHandler struct{ to *service.Logger }
 
-// Enabled leaves the decision to the processor's logger.
+// Enabled leaves the decision to that logger.
 func (logHandler) Enabled(context.Context, slog.Level) bool { return true }
 
 // Handle implements slog.Handler.

@@ -1,4 +1,4 @@
-// Package native defines registered services that work on the engine's own messages: xml, xsd, xslt, csv, format_csv and charset.
+// Package native defines registered services that work on the engine's own messages: xml, xsd, xslt, csv, format_csv, charset and command.
 //
 // Such a service has a component.Spec and a constructor like any other. A workflow runs it as a processor of Benthos (see Register), so
 // it can stand wherever a processor can, and parsed content reaches it without being encoded. Through component.Service, as the

@@ -39,6 +39,8 @@ func fields(options []component.Option) (all []*service.ConfigField, err error) 
 			return nil, err
 		case len(option.Choices) > 0:
 			field = service.NewStringEnumField(option.Name, option.Choices...)
+		case option.Type == component.TypeString && strings.HasSuffix(option.Name, "_mapping"): // Benthos's convention; it lints the mapping
+			field = service.NewBloblangField(option.Name)
 		case option.Type == component.TypeObject:
 			field = service.NewObjectField(option.Name, children...)
 		case option.Type == component.TypeObjects:

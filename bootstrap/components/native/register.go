@@ -11,13 +11,15 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Register adds definitions of this package to an environment, as processors. Relative paths in their options start at dir.
-func Register(environment *service.Environment, dir string, definitions ...component.Definition) error {
+// Register adds definitions of this package to an environment, as processors. Each instance gets env, with the logger of its processor.
+func Register(environment *service.Environment, env component.Env, definitions ...component.Definition) error {
 	var errs []error
 	for _, d := range definitions {
 		spec, err := ConfigSpec(d.Spec)
 		build := func(parsed *service.ParsedConfig, resources *service.Resources) (*Service, error) {
-			return Build(d, parsed, component.Env{Dir: dir, Logger: slog.New(logHandler{resources.Logger()})})
+			own := env
+			own.Logger = slog.New(LogHandler(resources.Logger()))
+			return Build(d, parsed, own)
 		}
 		switch {
 		case err != nil:

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
@@ -14,7 +16,9 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/child"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/native"
 	"github.com/understudy-ha/understudy/internal/oserr"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // command replaces Benthos's processor of that name, which collects any amount of output and does not say whether a retry can help.
@@ -32,51 +36,62 @@ type command struct {
 var alwaysTemporary = []int{75, 126, 127, 130, 137, 143}
 
 const (
-	temporaryField = "temporary_exit_codes"
+	temporaryOption = "temporary_exit_codes"
 	// maxQuotedStderr is how much of the standard error a failure has in its text.
 	maxQuotedStderr = 64 << 10
 )
 
-func commandSpec() *service.ConfigSpec {
-	return service.NewConfigSpec().Fields(service.NewInterpolatedStringField("name"), service.NewBloblangField("args_mapping").Optional(),
-		service.NewAnyField(temporaryField).Optional())
+// Command returns the definition of the service command.
+func Command() component.Definition {
+	return native.Define(component.Spec{
+		Name: "command", Summary: "Runs a program for each part, and replaces the content with its standard output.",
+		Options: []component.Option{
+			{Name: "name", Type: component.TypeTemplate, Required: true, Example: "sort", Doc: "The program, as a path or as a name on the `PATH`."},
+			{Name: "args_mapping", Type: component.TypeString, Doc: "A Bloblang mapping that returns the list of arguments."},
+			{Name: temporaryOption, Type: component.TypeAny, Doc: "The exit codes after which a retry can help: a list, or `all`."},
+		},
+	}, newCommand)
 }
 
-func newCommand(parsed *service.ParsedConfig, launcher child.Launcher) (service.Processor, error) {
-	launcher.Prepare()
-	c := &command{launcher: launcher}
-	var nameErr, argsErr, codesErr error
-	c.name, nameErr = parsed.FieldInterpolatedString("name")
-	if parsed.Contains("args_mapping") {
-		c.args, argsErr = parsed.FieldBloblang("args_mapping")
+func newCommand(config *component.Config, env component.Env) (native.Each, error) {
+	c := &command{launcher: child.LauncherOf(env)}
+	var err error
+	if c.name, err = service.NewInterpolatedString(config.String("name")); err != nil {
+		config.Errorf("name", "%v", err)
 	}
-	if parsed.Contains(temporaryField) {
-		c.temporary, codesErr = temporaryCodes(parsed)
+	if config.Has("args_mapping") {
+		imports := bloblang.GlobalEnvironment().WithCustomImporter(func(name string) ([]byte, error) {
+			if !filepath.IsAbs(name) {
+				name = filepath.Join(env.Dir, name)
+			}
+			return os.ReadFile(name)
+		})
+		if c.args, err = imports.Parse(config.String("args_mapping")); err != nil {
+			config.Errorf("args_mapping", "%v", err)
+		}
 	}
-	return c, errors.Join(nameErr, argsErr, codesErr)
+	if config.Has(temporaryOption) {
+		if c.temporary = temporaryCodes(config.Any(temporaryOption).Value()); c.temporary == nil {
+			config.Errorf(temporaryOption, "want all, or a list of exit codes other than 0, such as [6, 7]")
+		}
+	}
+	return c.process, nil
 }
 
-func temporaryCodes(parsed *service.ParsedConfig) (func(int) bool, error) {
-	value, err := parsed.FieldAny(temporaryField)
-	if err != nil {
-		return nil, err
+// temporaryCodes returns nil for an invalid value.
+func temporaryCodes(value any) func(int) bool {
+	if value == "all" {
+		return func(int) bool { return true }
 	}
 	var node yaml.Node
-	if err := node.Encode(value); err != nil {
-		return nil, err
-	}
-	if node.Value == "all" {
-		return func(int) bool { return true }, nil
-	}
 	var codes []int
-	if node.Decode(&codes) != nil || slices.Contains(codes, 0) {
-		return nil, errors.New(temporaryField + ": want all, or a list of exit codes other than 0, such as [6, 7]")
+	if node.Encode(value) != nil || node.Decode(&codes) != nil || slices.Contains(codes, 0) {
+		return nil
 	}
-	return func(code int) bool { return slices.Contains(codes, code) }, nil
+	return func(code int) bool { return slices.Contains(codes, code) }
 }
 
-// Process implements service.Processor.
-func (c *command) Process(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
+func (c *command) process(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
 	run, err := c.commandFor(m)
 	if err != nil {
 		return nil, &ports.ContentError{Err: err}
@@ -163,6 +178,3 @@ func (c *command) failure(ctx context.Context, result child.Result, err error) e
 	}
 	return &message.ExternalError{Err: err}
 }
-
-// Close implements service.Processor.
-func (*command) Close(context.Context) error { return nil }

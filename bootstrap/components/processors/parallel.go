@@ -9,8 +9,6 @@ import (
 	"sync"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
-
-	"github.com/understudy-ha/understudy/bootstrap/components/child"
 )
 
 // parallel replaces Benthos's processor of that name, which never returns if it is interrupted while more messages wait than its cap lets
@@ -24,15 +22,12 @@ type parallel struct {
 const defaultCap = 4096
 
 // Register puts them in the places of Benthos's.
-func Register(environment *service.Environment, launcher child.Launcher) error {
+func Register(environment *service.Environment) error {
 	parallel := service.NewConfigSpec().Fields(service.NewIntField("cap").Default(0), service.NewProcessorListField("processors"))
 	return errors.Join(
 		environment.RegisterBatchProcessor("parallel", parallel, newParallel),
 		environment.RegisterBatchProcessor("decompress", service.NewConfigSpec().Field(service.NewStringField("algorithm")), newDecompress),
 		environment.RegisterBatchProcessor("unarchive", service.NewConfigSpec().Field(service.NewStringField("format")), newUnarchive),
-		environment.RegisterProcessor("command", commandSpec(), func(parsed *service.ParsedConfig, _ *service.Resources) (service.Processor, error) {
-			return newCommand(parsed, launcher)
-		}),
 		registerScanners(environment),
 		environment.RegisterBatchProcessor("log", logSpec(), newLogging))
 }

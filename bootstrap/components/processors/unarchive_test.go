@@ -19,8 +19,9 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/budget"
-	"github.com/understudy-ha/understudy/bootstrap/components/child"
+	"github.com/understudy-ha/understudy/bootstrap/components/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/processors"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func must[T any](value T, err error) T {
@@ -32,7 +33,7 @@ func must[T any](value T, err error) T {
 
 func ours() *service.Environment {
 	environment := service.NewEnvironment()
-	return must(environment, processors.Register(environment, child.Direct()))
+	return must(environment, errors.Join(processors.Register(environment), native.Register(environment, component.Env{}, processors.Command())))
 }
 
 func processor(t *testing.T, environment *service.Environment, config string) *service.OwnedProcessor {

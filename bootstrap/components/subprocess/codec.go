@@ -29,18 +29,8 @@ func frame(codec string, content []byte) []byte {
 	}
 }
 
-// splitter returns the function that decodes a stream.
-func splitter(codec string) (bufio.SplitFunc, error) {
-	switch codec {
-	case codecLines:
-		return bufio.ScanLines, nil
-	case codecPrefixed:
-		return splitPrefixed, nil
-	case codecNetstring:
-		return splitNetstring, nil
-	}
-	return nil, fmt.Errorf("unknown codec %q; want %s, %s or %s", codec, codecLines, codecPrefixed, codecNetstring)
-}
+// splitters has the functions that decode a stream.
+var splitters = map[string]bufio.SplitFunc{codecLines: bufio.ScanLines, codecPrefixed: splitPrefixed, codecNetstring: splitNetstring}
 
 func splitPrefixed(data []byte, _ bool) (advance int, token []byte, err error) {
 	const prefix = 4

@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/supervisor"
 )
 
-// process is one run of the program of an input or processor, with its output split into records.
+// process is one run of the program of a consumer or a service, with its output split into records.
 type process struct {
 	*child.Piped
 	// stdout and stderr are closed at the end of their streams. readErr is set before stdout is closed.
@@ -52,7 +52,7 @@ func (c command) start(ctx context.Context, split bufio.SplitFunc, maxBuffer int
 		defer close(p.stderr)
 		// A line that is too long ends the scan. The rest of it is read as another line.
 		for errors.Is(p.read(p.Stderr, p.stderr, bufio.ScanLines, max(maxBuffer, bufio.MaxScanTokenSize)), bufio.ErrTooLong) {
-			c.log.Warnf("%s: a line on standard error is too long, and was cut", c.job.Name)
+			c.log.Warn(c.about("a line on standard error is too long, and was cut"))
 		}
 	})
 	return p, nil

@@ -1,56 +1,72 @@
-// Package subprocess replaces Benthos's input, processor and output of that name. It has the same options, but starts the program through
-// the node's launcher, so that the program runs only on the master and ends with the term.
+// Package subprocess has the consumer, the service and the producer of that name. They have the options of Benthos's, but start the program
+// through the node's launcher, so that it runs only on the master and ends with the term.
 package subprocess
 
 import (
 	"bufio"
 	"errors"
-
-	"github.com/redpanda-data/benthos/v4/public/service"
+	"log/slog"
+	"strconv"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/child"
 	"github.com/understudy-ha/understudy/bootstrap/supervisor"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-const name = "subprocess"
+// None of the three declares a capability: a pipe has no acknowledgements, keys or terms.
 
-// Register adds the three components.
-func Register(environment *service.Environment, launcher child.Launcher) error {
-	maxBuffer := func() *service.ConfigField { return service.NewIntField("max_buffer").Default(bufio.MaxScanTokenSize) }
-	codec := func(field string, others ...string) *service.ConfigField {
-		return service.NewStringEnumField(field, append([]string{codecLines}, others...)...).Default(codecLines)
-	}
-	return errors.Join(
-		environment.RegisterInput(name, spec(codec("codec"), service.NewBoolField("restart_on_exit").Default(false), maxBuffer()),
-			func(parsed *service.ParsedConfig, resources *service.Resources) (service.Input, error) {
-				return newInput(parsed, launcher, resources.Logger())
-			}),
-		environment.RegisterProcessor(name,
-			spec(maxBuffer(), codec("codec_send", codecPrefixed, codecNetstring), codec("codec_recv", codecPrefixed, codecNetstring)),
-			func(parsed *service.ParsedConfig, resources *service.Resources) (service.Processor, error) {
-				return newProcessor(parsed, launcher, resources.Logger())
-			}),
-		environment.RegisterBatchOutput(name, spec(codec("codec")),
-			func(parsed *service.ParsedConfig, resources *service.Resources) (service.BatchOutput, service.BatchPolicy, int, error) {
-				out, err := newOutput(parsed, launcher, resources.Logger())
-				return out, service.BatchPolicy{}, 1, err
-			}))
+// Consumer returns the definition of the consumer.
+func Consumer() component.Definition {
+	return component.DefineConsumer(spec("Runs a program, and makes a message of each line on its standard output.",
+		codecOption("codec", "What separates the messages."),
+		component.Option{Name: "restart_on_exit", Type: component.TypeBool, Default: "false", Doc: "Start the program again when it exits."},
+		maxBufferOption("The longest line in bytes. A longer one is logged as an error, and stops the program."),
+	), newConsumer)
 }
 
-func spec(fields ...*service.ConfigField) *service.ConfigSpec {
-	return service.NewConfigSpec().Fields(service.NewStringField("name"), service.NewStringListField("args").Default([]any{})).Fields(fields...)
+// Service returns the definition of the service.
+func Service() component.Definition {
+	return component.DefineService(spec("Sends each part to a program that keeps running, and replaces its content with the response.",
+		maxBufferOption("The longest response in bytes."),
+		codecOption("codec_send", "What separates the requests. With `lines`, each line of a part is a request.", codecPrefixed, codecNetstring),
+		codecOption("codec_recv", "What separates the responses.", codecPrefixed, codecNetstring),
+	), newService)
 }
+
+// Producer returns the definition of the producer.
+func Producer() component.Definition {
+	return component.DefineProducer(spec("Writes each part as a line to the standard input of a program that keeps running.",
+		codecOption("codec", "What separates the messages."),
+	), newProducer)
+}
+
+func spec(summary string, more ...component.Option) component.Spec {
+	return component.Spec{Name: "subprocess", Summary: summary, Options: append([]component.Option{
+		{Name: "name", Type: component.TypeString, Required: true, Example: "cat", Doc: "The program, as a path or as a name on the `PATH`."},
+		{Name: "args", Type: component.TypeStrings, Doc: "The arguments of the program."},
+	}, more...)}
+}
+
+func codecOption(name, doc string, others ...string) component.Option {
+	return component.Option{Name: name, Type: component.TypeString, Choices: append([]string{codecLines}, others...), Default: codecLines, Doc: doc}
+}
+
+func maxBufferOption(doc string) component.Option {
+	return component.Option{Name: "max_buffer", Type: component.TypeInt, Default: strconv.Itoa(bufio.MaxScanTokenSize), Doc: doc}
+}
+
+var errNotRunning = errors.New("the program is not running")
 
 // command is the program of a component.
 type command struct {
 	launcher child.Launcher
 	job      supervisor.Job
-	log      *service.Logger
+	log      *slog.Logger
 }
 
-func newCommand(parsed *service.ParsedConfig, launcher child.Launcher, log *service.Logger) (command, error) {
-	launcher.Prepare()
-	program, nameErr := parsed.FieldString("name")
-	args, argsErr := parsed.FieldStringList("args")
-	return command{launcher: launcher, job: supervisor.Job{Name: program, Args: args}, log: log}, errors.Join(nameErr, argsErr)
+func newCommand(config *component.Config, env component.Env) command {
+	return command{launcher: child.LauncherOf(env), job: supervisor.Job{Name: config.String("name"), Args: config.Strings("args")}, log: env.Logger}
 }
+
+// about returns a line for the log.
+func (c command) about(text string) string { return c.job.Name + ": " + text }

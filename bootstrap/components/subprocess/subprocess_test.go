@@ -4,6 +4,7 @@ package subprocess_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -16,8 +17,9 @@ import (
 	_ "github.com/redpanda-data/benthos/v4/public/components/pure"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/child"
 	"github.com/understudy-ha/understudy/bootstrap/components/subprocess"
+	"github.com/understudy-ha/understudy/bootstrap/components/wrapped"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func must(t *testing.T, err error) {
@@ -30,7 +32,8 @@ func must(t *testing.T, err error) {
 func ours(t *testing.T) *service.Environment {
 	t.Helper()
 	environment := service.NewEnvironment()
-	must(t, subprocess.Register(environment, child.Direct()))
+	types := wrapped.Types{{Definition: subprocess.Consumer()}, {Definition: subprocess.Service()}, {Definition: subprocess.Producer()}}
+	must(t, types.Register(environment, component.Env{}))
 	return environment
 }
 
@@ -99,5 +102,39 @@ func TestOutputIsReadToTheEnd(t *testing.T) {
 	for text := []byte(nil); strings.Join(strings.Fields(string(text)), " ") != "1 2 3"; text, _ = os.ReadFile(file) {
 		must(t, ctx.Err())
 		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// The program reads nothing until the call has been cancelled and the producer closed. It must still get the whole line.
+func TestCancelledWriteLeavesNoHalfLine(t *testing.T) {
+	dir := t.TempDir()
+	const script = `cd "$0" && dd bs=1 count=1 of=first 2>/dev/null; until [ -e go ]; do sleep 0.01; done; cat first - > tmp && mv tmp out`
+	options, err := component.ParseYAML(fmt.Sprintf("{name: sh, args: [-c, %q, %q]}", script, dir))
+	must(t, err)
+	built, err := subprocess.Producer().Build(options, component.Env{})
+	must(t, err)
+	await := func(name string) (text []byte) {
+		for limit := time.Now().Add(time.Minute); len(text) == 0; text, _ = os.ReadFile(filepath.Join(dir, name)) {
+			if time.Sleep(5 * time.Millisecond); time.Now().After(limit) {
+				t.Fatalf("the program has not written %s", name)
+			}
+		}
+		return text
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	line, result := strings.Repeat("x", 2<<20), make(chan error, 1) // more than a pipe holds
+	go func() {
+		result <- built.(component.Producer).Produce(ctx, []*component.Message{component.NewMessage([]byte(line))})
+	}()
+	await("first")
+	cancel()
+	if err := <-result; !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want the cancellation", err)
+	}
+	must(t, built.Close(t.Context()))
+	must(t, os.WriteFile(filepath.Join(dir, "go"), nil, 0o600))
+	if got := await("out"); string(got) != line+"\n" {
+		t.Errorf("the program has read %d bytes of %d", len(got), len(line)+1)
 	}
 }

@@ -51,20 +51,16 @@ var xsltSpec = component.Spec{
 	}),
 }
 
-// programs makes the services that run a program.
-type programs struct{ launcher child.Launcher }
-
-// config returns an error if any option has one, so that no program is started for it.
-func (p programs) config(options *component.Config, env component.Env) (program.Config, error) {
+// programConfig returns an error if any option has one, so that no program is started for it.
+func programConfig(options *component.Config, env component.Env) (program.Config, error) {
 	if options.Duration("timeout") <= 0 {
 		options.Errorf("timeout", "must be positive")
 	}
-	p.launcher.Prepare()
-	return program.Config{Dir: env.Dir, Launcher: p.launcher, Program: options.String("program"), Timeout: options.Duration("timeout")}, options.Err()
+	return program.Config{Dir: env.Dir, Launcher: child.LauncherOf(env), Program: options.String("program"), Timeout: options.Duration("timeout")}, options.Err()
 }
 
-func (p programs) newXSD(options *component.Config, env component.Env) (native.Each, error) {
-	config, err := p.config(options, env)
+func newXSD(options *component.Config, env component.Env) (native.Each, error) {
+	config, err := programConfig(options, env)
 	if err != nil {
 		return nil, err
 	}
@@ -94,8 +90,8 @@ type transformer struct {
 	filter bool
 }
 
-func (p programs) newXSLT(options *component.Config, env component.Env) (native.Each, error) {
-	config, err := p.config(options, env)
+func newXSLT(options *component.Config, env component.Env) (native.Each, error) {
+	config, err := programConfig(options, env)
 	if err != nil {
 		return nil, err
 	}

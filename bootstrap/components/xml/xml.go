@@ -5,16 +5,14 @@ package xml
 import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/child"
 	"github.com/understudy-ha/understudy/bootstrap/components/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/xml/dom"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Components returns the definitions of the services. launcher starts xmllint and xsltproc.
-func Components(launcher child.Launcher) []component.Definition {
-	run := programs{launcher}
-	return []component.Definition{native.Define(xmlSpec, newXML), native.Define(xsdSpec, run.newXSD), native.Define(xsltSpec, run.newXSLT)}
+// Components returns the definitions of the services.
+func Components() []component.Definition {
+	return []component.Definition{native.Define(xmlSpec, newXML), native.Define(xsdSpec, newXSD), native.Define(xsltSpec, newXSLT)}
 }
 
 // parseMessage decodes the content of a message and parses it.

@@ -10,7 +10,6 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/bloblang"
 	"github.com/redpanda-data/benthos/v4/public/service"
 
-	"github.com/understudy-ha/understudy/bootstrap/components/child"
 	"github.com/understudy-ha/understudy/bootstrap/components/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/native/nativetest"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -35,7 +34,7 @@ func run(t *testing.T, config, content string) []string {
 // build makes a service as it is written in an adapter file.
 func build(dir, config string) (native.Each, error) {
 	name, options, _ := strings.Cut(config, ": ")
-	built, err := nativetest.Build(Components(child.Direct()), name, options, component.Env{Dir: dir})
+	built, err := nativetest.Build(Components(), name, options, component.Env{Dir: dir})
 	if err != nil {
 		return nil, err
 	}

@@ -57,6 +57,9 @@ type Fixture struct {
 	// Received returns the content of all that the receiver has, in any order, with repeats. It is required for a producer, and for a
 	// service that removes duplicates or fences.
 	Received func() ([][]byte, error)
+	// Lags is set if a successful write only hands the content on, as into a pipe. The suite then waits for Received, also before it
+	// crashes a process. Such a producer can lose messages, and its documentation must say so.
+	Lags bool
 	// Result returns the contents that a service must make of one part. It is required for a service.
 	Result func(content []byte) [][]byte
 	// Merged replaces Result for a service that combines the parts of one call.

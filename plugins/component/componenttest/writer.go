@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"slices"
+	"time"
 
 	"github.com/understudy-ha/understudy/plugins/component"
 )
@@ -163,11 +165,19 @@ func (b *bench) expectReceived(when string, want [][]byte, repeats bool) {
 	if b.Received == nil {
 		return
 	}
-	got, err := b.Received()
-	if err != nil {
-		b.Fatalf("the fixture's Received failed: %v", err)
+	need := count(want)
+	for limit := time.Now().Add(patience); ; time.Sleep(pollInterval) {
+		got, err := b.Received()
+		if err != nil {
+			b.Fatalf("the fixture's Received failed: %v", err)
+		}
+		have := count(got)
+		missing := slices.ContainsFunc(want, func(content []byte) bool { return have[string(content)] < need[string(content)] })
+		if !b.Lags || !missing || time.Now().After(limit) {
+			b.compare("the receiver "+when, got, want, repeats)
+			return
+		}
 	}
-	b.compare("the receiver "+when, got, want, repeats)
 }
 
 // expectResults compares the results of one call of a service with the fixture's. It does nothing for a producer.

@@ -31,6 +31,9 @@ func checkRepeatAfterCrash(b *bench) {
 	old.write(old.parts(1, want[0]))
 	old.write(old.parts(2, want[1:]...)[:1])
 	removes := old.capabilities().RemovesDuplicates
+	if b.Lags {
+		b.expectReceived("before a crash", want[:2], false)
+	}
 	old.crash()
 	b.expectReceived("after a crash", want[:2], false)
 

@@ -218,7 +218,7 @@ func TestXMLEqualsTheService(t *testing.T) {
 		`<orders a="1" a="2"><order/></orders>`, `text`, ``, `<`, `<>`, `</a>`, `<orders><order/></orders>text`,
 	} {
 		got := split(t, newFormat(t, "records: xml, element: /orders/order", nil), content)
-		want, err := whole(t, xml.Components(nil), "xml", "operator: split, path: /orders/order", content)
+		want, err := whole(t, xml.Components(), "xml", "operator: split, path: /orders/order", content)
 		if err != nil && !failed(got) || err == nil && !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, but the service gives %q, %v", content, got, want, err)
 		}

@@ -12,13 +12,15 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/components/fs/fileoutput"
+	"github.com/understudy-ha/understudy/bootstrap/components/wrapped"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // What is written after a file was moved or deleted is in the one that stands there now.
 func TestRotation(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "logs", "all.csv")
 	environment := service.NewEnvironment()
-	if err := fileoutput.Register(environment); err != nil {
+	if err := (wrapped.Types{{Definition: fileoutput.Definition()}}).Register(environment, component.Env{}); err != nil {
 		t.Fatal(err)
 	}
 	builder := environment.NewStreamBuilder()

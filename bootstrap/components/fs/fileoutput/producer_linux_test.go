@@ -7,9 +7,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
-	"github.com/understudy-ha/understudy/bootstrap/components/fs/fileoutput"
 )
 
 // A named pipe that nobody reads holds up a produce no longer than its time.
@@ -18,10 +15,7 @@ func TestPipeThatNobodyReads(t *testing.T) {
 	if err := syscall.Mkfifo(filepath.Join(dir, "pipe"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p, err := fileoutput.NewProducer("a/b/c/out", "{path: pipe}", benthos.Files(dir))
-	if err != nil {
-		t.Fatal(err)
-	}
+	p := build(t, dir, "{path: pipe}").Producer()
 	defer p.Close(context.Background())
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()

@@ -2,7 +2,6 @@ package fileoutput_test
 
 import (
 	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -11,9 +10,11 @@ import (
 	"github.com/redpanda-data/benthos/v4/public/service"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
-	"github.com/understudy-ha/understudy/bootstrap/components/benthos"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge/bridgetest"
 	"github.com/understudy-ha/understudy/bootstrap/components/fs/fileoutput"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 func batch(parts ...string) ports.Batch {
@@ -24,14 +25,16 @@ func batch(parts ...string) ports.Batch {
 	return message.NewBatch(messages)
 }
 
+func build(t *testing.T, dir, options string) *bridge.Instance {
+	t.Helper()
+	return bridgetest.Build(t, fileoutput.Definition(), component.Env{Dir: dir}, options)
+}
+
 // A part whose path cannot be made out fails by itself, and for good.
 func TestProducer(t *testing.T) {
 	dir := t.TempDir()
-	p, err := fileoutput.NewProducer("a/b/c/out", `{path: '${! json("to").not_empty() }.txt', codec: lines}`, benthos.Files(dir))
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = p.Produce(t.Context(), batch(`{"to":"a"}`, `{"to":""}`, `{"to":"b"}`, `{"to":"a","n":2}`))
+	p := build(t, dir, `{path: '${! json("to").not_empty() }.txt', codec: lines}`).Producer()
+	err := p.Produce(t.Context(), batch(`{"to":"a"}`, `{"to":""}`, `{"to":"b"}`, `{"to":"a","n":2}`))
 	parts, named := err.(*ports.PartErrors) //nolint:errorlint // the engine gets it as it is
 	if !named || len(parts.Failed) != 1 || !ports.IsContent(parts.Failed[1]) {
 		t.Errorf("%v; want the second part to fail for its content", err)
@@ -46,43 +49,12 @@ func TestProducer(t *testing.T) {
 	}
 }
 
-// fullDisk has room for half of the first text that is written to a file.
-type fullDisk struct {
-	fs.FS
-	dir  string
-	full bool
-}
-
-type halfFile struct {
-	*os.File
-	disk *fullDisk
-}
-
-func (d *fullDisk) OpenFile(name string, flag int, perm fs.FileMode) (fs.File, error) {
-	file, err := os.OpenFile(filepath.Join(d.dir, name), flag, perm)
-	return halfFile{file, d}, err
-}
-
-func (f halfFile) Write(p []byte) (int, error) {
-	if !f.disk.full {
-		return f.File.Write(p)
-	}
-	f.disk.full = false
-	n, _ := f.File.Write(p[:len(p)/2])
-	return n, syscall.ENOSPC
-}
-
-func (d *fullDisk) Stat(name string) (fs.FileInfo, error) { return os.Stat(filepath.Join(d.dir, name)) }
-func (d *fullDisk) Remove(string) error                   { return fs.ErrInvalid }
-func (d *fullDisk) MkdirAll(string, fs.FileMode) error    { return nil }
-
 // A line for which the disk has no room leaves no half of itself, and no later line passes it.
 func TestFullDisk(t *testing.T) {
 	dir := t.TempDir()
-	p, err := fileoutput.NewProducer("a/b/c/out", "{path: all.txt}", &fullDisk{FS: os.DirFS(dir), dir: dir, full: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	instance := build(t, dir, "{path: all.txt}")
+	fileoutput.FillDiskOnce(instance.Component)
+	p := instance.Producer()
 	lines := batch("first", "second")
 	if err := p.Produce(t.Context(), lines); !errors.Is(err, syscall.ENOSPC) {
 		t.Error(err)

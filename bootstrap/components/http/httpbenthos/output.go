@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpclient"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/wrapped"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -18,11 +19,15 @@ type output struct {
 	multipart bool
 }
 
-func newOutput(instance *bridge.Instance) (service.BatchOutput, error) {
+func newOutput(instance *bridge.Instance, parsed *service.ParsedConfig) (service.BatchOutput, service.BatchPolicy, int, error) {
 	if producer, is := instance.Component.(*httpclient.Producer); is {
 		producer.FailOver()
 	}
-	return &output{instance, instance.Config.Bool("batch_as_multipart")}, instance.Component.Open(context.Background()) // it only reads files
+	batching, err := parsed.FieldBatchPolicy("batching")
+	if err == nil {
+		err = instance.Component.Open(context.Background()) // it only reads files
+	}
+	return &output{instance, instance.Config.Bool("batch_as_multipart")}, batching, instance.Config.Int("max_in_flight"), err
 }
 
 // Connect does nothing.
@@ -66,7 +71,7 @@ func (o *output) request(ctx context.Context, messages service.MessageBatch, key
 		name string
 	}
 	repeated := message.IsRepeat(request{o, name}, messages[0])
-	return external(o.instance.Write(ctx, messages, func(part *component.Message) {
+	return wrapped.External(o.instance.Write(ctx, messages, func(part *component.Message) {
 		part.Key, part.PossibleDuplicate = keys[part.Origin], part.PossibleDuplicate || repeated
 	}))
 }

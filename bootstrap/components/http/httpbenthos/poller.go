@@ -7,7 +7,6 @@ import (
 	"io"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"github.com/redpanda-data/benthos/v4/public/service/codec"
@@ -18,23 +17,21 @@ import (
 	"github.com/understudy-ha/understudy/internal/wait"
 )
 
-func pollerType() Type {
+func pollerFields() []*service.ConfigField {
 	stream := append([]*service.ConfigField{
 		service.NewBoolField("enabled").Default(false),
 		service.NewBoolField("reconnect").Default(true),
 	}, codec.DeprecatedCodecFields("lines")...)
-	return newType("http_client", httpclient.PollerDefinition(),
-		service.NewBoolField("drop_empty_bodies").Default(true),
+	return []*service.ConfigField{
 		service.NewObjectField("stream", stream...).Description("Read the answer piece by piece, as long as it lasts.").Optional(),
 		service.NewAutoRetryNacksToggleField(),
-	)
+	}
 }
 
-// poller is the input http_client: each answer is a message.
+// poller adapts the consumer http_client to Benthos, and renders its templates.
 type poller struct {
-	instance  *bridge.Instance
-	client    *httpclient.Poller
-	dropEmpty bool
+	instance *bridge.Instance
+	client   *httpclient.Poller
 	// previous is what the expressions of the next request read: the last messages, or an empty one. Benthos connects and reads from one
 	// goroutine.
 	previous service.MessageBatch
@@ -43,16 +40,13 @@ type poller struct {
 func newPoller(instance *bridge.Instance, parsed *service.ParsedConfig) (made service.BatchInput, err error) {
 	p := &poller{instance: instance, previous: service.MessageBatch{service.NewMessage(nil)}}
 	p.client, _ = instance.Component.(*httpclient.Poller)
-	if p.dropEmpty, err = parsed.FieldBool("drop_empty_bodies"); err != nil {
-		return nil, err
-	}
 	if err := p.client.Open(context.Background()); err != nil || !parsed.Contains("stream") { // it only reads files
 		return p, err
 	}
 	if streams, err := parsed.FieldBool("stream", "enabled"); err != nil || !streams {
 		return p, err
 	}
-	s := &streamer{poller: p}
+	s := &streamer{poller: p, dropEmpty: instance.Config.Bool("drop_empty_bodies")}
 	if s.reconnect, err = parsed.FieldBool("stream", "reconnect"); err != nil {
 		return nil, err
 	}
@@ -63,45 +57,25 @@ func newPoller(instance *bridge.Instance, parsed *service.ParsedConfig) (made se
 // Connect has nothing to do.
 func (p *poller) Connect(context.Context) error { return nil }
 
-// The pauses after empty answers grow from firstIdlePause to maxIdlePause.
-const firstIdlePause, maxIdlePause = 100 * time.Millisecond, time.Second
-
-// ReadBatch sends requests until an answer has a message. Benthos pauses after an error.
+// ReadBatch waits for the next message. Benthos pauses after an error.
 func (p *poller) ReadBatch(ctx context.Context) (service.MessageBatch, service.AckFunc, error) {
-	for pause := firstIdlePause; ; pause = min(2*pause, maxIdlePause) {
-		parts, err := p.client.Process(p.instance.Export(ctx, p.previous))
-		if err != nil {
-			return nil, nil, err
-		}
-		if messages := p.take(bridge.Import(parts)); messages != nil {
-			return messages, func(context.Context, error) error { return nil }, nil
-		}
-		if !wait.Sleep(ctx, pause) {
-			return nil, nil, ctx.Err()
-		}
+	ctx, _ = p.instance.Export(ctx, p.previous)
+	delivery, err := p.client.Receive(ctx)
+	if err != nil {
+		return nil, nil, err
 	}
-}
-
-// take returns the messages to pass on; nil if they are dropped as empty.
-func (p *poller) take(messages service.MessageBatch) service.MessageBatch {
-	if len(messages) == 0 {
-		return nil
-	}
-	if content, _ := messages[0].AsBytes(); p.dropEmpty && len(messages) == 1 && len(content) == 0 { // bytes are always there
-		return nil
-	}
-	p.previous = messages
-	return messages.Copy()
+	p.previous = bridge.Import(delivery.Parts)
+	return p.previous.Copy(), func(context.Context, error) error { return nil }, nil
 }
 
 // Close ends the connections.
 func (p *poller) Close(ctx context.Context) error { return p.client.Close(ctx) }
 
-// streamer is the input http_client with stream enabled: a scanner cuts one long answer into messages.
+// streamer is http_client with stream enabled: a scanner of Benthos cuts one long answer into messages.
 type streamer struct {
 	*poller
-	reconnect bool
-	scanners  codec.DeprecatedFallbackCodec
+	reconnect, dropEmpty bool
+	scanners             codec.DeprecatedFallbackCodec
 
 	mu sync.Mutex
 	// scanner reads body, and hangUp ends its request. They are nil without an answer. Guarded by mu.
@@ -152,11 +126,17 @@ func (s *streamer) ReadBatch(ctx context.Context) (service.MessageBatch, service
 		if err != nil {
 			return nil, nil, s.endLocked(ctx, err)
 		}
-		if messages = s.take(messages); messages != nil {
-			return messages, ack, nil
+		if len(messages) > 1 || len(messages) == 1 && (!s.dropEmpty || !isEmpty(messages[0])) {
+			s.previous = messages
+			return messages.Copy(), ack, nil
 		}
 		_ = ack(ctx, nil) // it reaches no source
 	}
+}
+
+func isEmpty(m *service.Message) bool {
+	content, _ := m.AsBytes() // bytes are always there
+	return len(content) == 0
 }
 
 // endLocked closes an answer that has ended with this error, and returns the error for Benthos.
@@ -166,7 +146,7 @@ func (s *streamer) endLocked(ctx context.Context, err error) error {
 	case !errors.Is(err, io.EOF):
 		return err
 	case s.reconnect:
-		wait.Sleep(ctx, firstIdlePause)
+		wait.Sleep(ctx, httpclient.FirstIdlePause)
 		return cmp.Or(ctx.Err(), service.ErrNotConnected)
 	}
 	return service.ErrEndOfInput

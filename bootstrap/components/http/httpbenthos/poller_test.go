@@ -19,12 +19,16 @@ func inputOn(t *testing.T, options string, handler http.HandlerFunc) service.Bat
 	t.Helper()
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
-	polling := pollerType()
-	parsed, err := polling.described.ParseYAML("timeout: 1m\n"+strings.ReplaceAll(options, "URL", server.URL), nil)
+	polling := typeOf(component.KindConsumer, "http_client")
+	described, err := polling.ConfigSpec()
 	if err != nil {
 		t.Fatal(err)
 	}
-	instance, err := polling.build(parsed, component.Env{})
+	parsed, err := described.ParseYAML("timeout: 1m\n"+strings.ReplaceAll(options, "URL", server.URL), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	instance, err := polling.Build(parsed, component.Env{})
 	if err != nil {
 		t.Fatal(err)
 	}

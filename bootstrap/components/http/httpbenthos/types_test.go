@@ -5,13 +5,29 @@ import (
 	"testing"
 
 	_ "github.com/redpanda-data/benthos/v4/public/components/pure"
+	"gopkg.in/yaml.v3"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/bridge"
+	"github.com/understudy-ha/understudy/bootstrap/components/wrapped"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
+func typeOf(kind component.Kind, name string) wrapped.Type {
+	found, _ := Types(nil).Find(kind, name)
+	return found
+}
+
+func parse(kind component.Kind, name, options string) (*bridge.Instance, error) {
+	var document yaml.Node
+	if err := yaml.Unmarshal([]byte(options), &document); err != nil {
+		return nil, err
+	}
+	return typeOf(kind, name).Parse(document.Content[0], component.Env{})
+}
+
 // Released files were read by Benthos, so its spellings stay valid, and options that are not set keep their defaults.
 func TestSpellingsOfBenthos(t *testing.T) {
-	instance, err := NewTypes().Client.Parse(`
+	instance, err := parse(component.KindProducer, "http_client", `
 url: http://there
 follow_redirects: no
 retries: 0x10
@@ -20,7 +36,7 @@ compression: ""
 dump_request_log_level: debug
 basic_auth: {enabled: yes, username: u, password: 0123}
 jwt: {claims: {exp: 123, sub: "123"}}
-`, component.Env{})
+`)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +53,7 @@ jwt: {claims: {exp: 123, sub: "123"}}
 		"sync_response: {headers: {}}":   "[POST] map[]",
 		"{allowed_verbs: [GET], cors: }": "[GET] map[Content-Type:application/octet-stream]",
 	} {
-		instance, err := NewTypes().Server.Parse(options, component.Env{})
+		instance, err := parse(component.KindConsumer, "http_server", options)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -87,11 +87,6 @@ func securityOptions() []component.Option {
 	}
 }
 
-// Components returns the service and the producer.
-func Components() []component.Definition {
-	return []component.Definition{ServiceDefinition(), ProducerDefinition()}
-}
-
 // ProducerDefinition returns the producer. It does not declare RemovesDuplicates: not every receiver looks at the Idempotency-Key.
 func ProducerDefinition() component.Definition {
 	template := func(name, doc string) component.Option {
@@ -122,10 +117,11 @@ func ServiceDefinition() component.Definition {
 	}, newService)
 }
 
-// PollerDefinition returns the requests of the input http_client; see Poller.
+// PollerDefinition returns the consumer http_client. It declares no capability: the server gets no acknowledgement.
 func PollerDefinition() component.Definition {
-	return component.DefineService(component.Spec{
+	return component.DefineConsumer(component.Spec{
 		Name: "http_client", Summary: "Polls a URL. Each response is a message.", RendersTemplates: true,
-		Options: optionsWith(http.MethodGet, component.Option{Name: "payload", Type: component.TypeTemplate, Doc: "The body of each request."}),
+		Options: optionsWith(http.MethodGet, component.Option{Name: "payload", Type: component.TypeTemplate, Doc: "The body of each request."},
+			component.Option{Name: "drop_empty_bodies", Type: component.TypeBool, Default: "true", Doc: "An empty response produces no message."}),
 	}, newPoller)
 }

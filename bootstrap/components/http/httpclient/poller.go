@@ -4,36 +4,105 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"time"
 
+	"github.com/understudy-ha/understudy/internal/wait"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // MaxAnswer is how long an answer may be, in bytes, before and after decoding: the mirror takes no larger message.
 const MaxAnswer = 64 << 20
 
-// Poller makes the requests of the input http_client. Their templates read the previous message.
-type Poller struct{ base }
+// The pauses after empty answers grow from FirstIdlePause to maxIdlePause.
+const FirstIdlePause, maxIdlePause = 100 * time.Millisecond, time.Second
+
+// Poller is the consumer http_client: each answer is a message. Its templates read the previous message, so the Host of Receive must
+// render them for the parts of the last delivery, or at first for one empty part.
+type Poller struct {
+	base
+	dropEmpty bool
+	previous  []*component.Message
+	// pending is the request that has not been received yet, or nil.
+	pending *poll
+}
+
+// poll is one request. It outlives a cancelled Receive, because the server may not send the same answer again.
+type poll struct {
+	cancel context.CancelFunc
+	// done is closed when parts and err are set.
+	done  chan struct{}
+	parts []*component.Message
+	err   error
+}
 
 func newPoller(options *component.Config, env component.Env) (*Poller, error) {
-	p := &Poller{}
+	p := &Poller{dropEmpty: options.Bool("drop_empty_bodies"), previous: []*component.Message{component.NewMessage(nil)}}
 	err := p.init(options, env)
 	p.config.polls, p.config.payload = true, options.String("payload")
 	p.config.wantsBody, p.config.redirectIsAnswer = true, !p.config.followRedirects
 	return p, err
 }
 
-// Process returns the next message.
-func (p *Poller) Process(ctx context.Context, previous []*component.Message) ([]*component.Message, error) {
+// Receive sends requests until an answer has a message.
+func (p *Poller) Receive(ctx context.Context) (*component.Delivery, error) {
+	for pause := FirstIdlePause; ctx.Err() == nil; pause = min(2*pause, maxIdlePause) {
+		if p.pending == nil {
+			p.pending = p.begin(ctx)
+		}
+		got := p.pending
+		select {
+		case <-got.done:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+		if p.pending = nil; got.err != nil {
+			return nil, got.err
+		}
+		if len(got.parts) > 1 || len(got.parts) == 1 && (len(got.parts[0].Content) > 0 || !p.dropEmpty) {
+			p.previous = make([]*component.Message, len(got.parts))
+			for i, part := range got.parts {
+				p.previous[i] = part.Derive(part.Content)
+				p.previous[i].Origin = i
+			}
+			return &component.Delivery{Parts: got.parts}, nil
+		}
+		wait.Sleep(ctx, pause)
+	}
+	return nil, ctx.Err()
+}
+
+func (p *Poller) begin(ctx context.Context) *poll {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	request := &poll{cancel: cancel, done: make(chan struct{})}
+	go func() { // Receive or Close waits for it
+		defer close(request.done)
+		defer cancel()
+		request.parts, request.err = p.request(ctx)
+	}()
+	return request
+}
+
+func (p *Poller) request(ctx context.Context) ([]*component.Message, error) {
 	client, err := p.client()
 	if err != nil {
 		return nil, err
 	}
-	got, err := client.send(ctx, previous, delivery{})
+	got, err := client.send(ctx, p.previous, delivery{})
 	if err != nil {
 		return nil, err
 	}
 	p.shared.holds.note(got.address, got.header, p.config.maxPause) // a server may set the pace of polling with any status
 	return client.messages([]*component.Message{component.NewMessage(nil)}, got)
+}
+
+// Close ends a request in progress, and the connections.
+func (p *Poller) Close(ctx context.Context) error {
+	if request := p.pending; request != nil {
+		request.cancel()
+		<-request.done
+		p.pending = nil
+	}
+	return p.base.Close(ctx)
 }
 
 // Stream returns the next answer unread. It lasts as long as ctx, and the caller closes it.

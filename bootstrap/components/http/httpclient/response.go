@@ -61,6 +61,9 @@ func (c *Client) read(ctx context.Context, response *http.Response) (*answer, er
 	switch {
 	case err == nil && used:
 		got.body, err = httpbody.Read(body, length, limit, func(bytes int64) error {
+			if c.polls {
+				return nil // the node reserves the message when it is delivered
+			}
 			_, err := component.HostFrom(ctx).Reserve(ctx, bytes) // the node releases it with the message
 			return err
 		})

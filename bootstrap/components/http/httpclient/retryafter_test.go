@@ -78,14 +78,15 @@ func TestRetryAfterOfTheTokenEndpoint(t *testing.T) {
 // pollerOn returns a function that returns the content of the next answer.
 func pollerOn(t *testing.T, to http.RoundTripper, options string) func() (string, error) {
 	t.Helper()
-	made := openSender(t, PollerDefinition(), &Shared{}, "retries: 0\n"+options)
+	made := openSender(t, PollerDefinition(), &Shared{}, "retries: 0\ndrop_empty_bodies: false\n"+options)
 	made.http.Transport = to
 	return func() (string, error) {
-		parts, err := made.instance.Component.(*Poller).Process(made.instance.Export(t.Context(), service.MessageBatch{service.NewMessage(nil)}))
+		ctx, _ := made.instance.Export(t.Context(), service.MessageBatch{service.NewMessage(nil)})
+		delivery, err := made.instance.Component.(*Poller).Receive(ctx)
 		if err != nil {
 			return "", err
 		}
-		return string(parts[0].Content), nil
+		return string(delivery.Parts[0].Content), nil
 	}
 }
 

@@ -10,10 +10,7 @@ import (
 	"os/exec"
 	"time"
 
-	"github.com/redpanda-data/benthos/v4/public/service"
-
-	"github.com/understudy-ha/understudy/bootstrap/components/child"
-	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // rejectionTime is how long further lines on standard error belong to a rejection.
@@ -22,8 +19,8 @@ const rejectionTime = time.Second
 // maxReason bounds the text of a rejection.
 const maxReason = 64 << 10
 
-// processor sends each message to a program that keeps running, and reads its answer. The first message starts the program.
-type processor struct {
+// service sends each message to a program that keeps running, and reads its answer. The first message starts the program.
+type service struct {
 	command
 	send      string
 	split     bufio.SplitFunc
@@ -32,65 +29,69 @@ type processor struct {
 	turn chan *process
 }
 
-func newProcessor(parsed *service.ParsedConfig, launcher child.Launcher, log *service.Logger) (*processor, error) {
-	p := &processor{turn: make(chan *process, 1)}
-	p.turn <- nil
-	var errs [7]error
-	p.command, errs[0] = newCommand(parsed, launcher, log)
-	p.maxBuffer, errs[1] = parsed.FieldInt("max_buffer")
-	p.send, errs[2] = parsed.FieldString("codec_send")
-	_, errs[3] = splitter(p.send)
-	var receive string
-	receive, errs[4] = parsed.FieldString("codec_recv")
-	p.split, errs[5] = splitter(receive)
-	_, errs[6] = exec.LookPath(p.job.Name)
-	return p, errors.Join(errs[:]...)
+func newService(config *component.Config, env component.Env) (*service, error) {
+	s := &service{
+		command: newCommand(config, env), send: config.String("codec_send"), split: splitters[config.String("codec_recv")],
+		maxBuffer: config.Int("max_buffer"), turn: make(chan *process, 1),
+	}
+	s.turn <- nil
+	if _, err := exec.LookPath(s.job.Name); err != nil {
+		config.Errorf("name", "%v", err)
+	}
+	return s, nil
 }
 
-// Process implements service.Processor.
-func (p *processor) Process(ctx context.Context, m *service.Message) (service.MessageBatch, error) {
-	content, err := m.AsBytes()
-	if err != nil {
-		return nil, err
+// Open starts nothing.
+func (*service) Open(context.Context) error { return nil }
+
+// Process implements component.Service.
+func (s *service) Process(ctx context.Context, parts []*component.Message) ([]*component.Message, error) {
+	for _, part := range parts {
+		if result, err := s.ask(ctx, part.Content); err != nil {
+			part.Err = err
+		} else {
+			part.Content = result
+		}
 	}
+	return parts, nil
+}
+
+// ask waits until the program is free, and returns its answer.
+func (s *service) ask(ctx context.Context, content []byte) (result []byte, err error) {
 	var running *process
 	select {
-	case running = <-p.turn:
+	case running = <-s.turn:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	defer func() { p.turn <- running }()
+	defer func() { s.turn <- running }()
 	if running != nil && running.hasExited() {
-		p.log.Warnf("%s has exited (%s), and is started again", p.job.Name, running.exit)
+		s.log.Warn(fmt.Sprintf("%s has exited (%s), and is started again", s.job.Name, running.exit))
 		_ = running.stop(ctx) // it has exited
 		running = nil
 	}
 	if running == nil {
-		if running, err = p.start(ctx, p.split, p.maxBuffer); err != nil {
-			return nil, &message.ExternalError{Err: err}
+		if running, err = s.start(ctx, s.split, s.maxBuffer); err != nil {
+			return nil, err
 		}
 	}
 	// The program is killed when the step is interrupted, because its late answer would be taken for that of the next message.
 	current := running
 	uninterrupted := context.AfterFunc(ctx, func() { _ = current.stop(ctx) })
-	result, err := p.exchange(running, content)
+	result, err = s.exchange(running, content)
 	_, rejected := errors.AsType[rejection](err)
 	if !uninterrupted() || err != nil && !rejected {
 		_ = running.stop(ctx) // it exits without being waited for
 		running = nil
-		return nil, &message.ExternalError{Err: fmt.Errorf("%s: %w", p.job.Name, cmp.Or(ctx.Err(), err))}
+		return nil, fmt.Errorf("%s: %w", s.job.Name, cmp.Or(ctx.Err(), err))
 	}
-	if err != nil {
-		return nil, err
-	}
-	m.SetBytes(result)
-	return service.MessageBatch{m}, nil
+	return result, component.Content(err)
 }
 
 // exchange returns the answer to a message. With the codec lines, each line of the message is a request, and a final line break is kept.
-func (p *processor) exchange(running *process, content []byte) ([]byte, error) {
-	if p.send != codecLines {
-		return request(running, frame(p.send, content))
+func (s *service) exchange(running *process, content []byte) ([]byte, error) {
+	if s.send != codecLines {
+		return request(running, frame(s.send, content))
 	}
 	body, terminated := bytes.CutSuffix(content, []byte{'\n'})
 	var result []byte
@@ -153,11 +154,11 @@ func readRejection(running *process, reason []byte) error {
 	}
 }
 
-// Close implements service.Processor.
-func (p *processor) Close(ctx context.Context) error {
+// Close kills the program.
+func (s *service) Close(ctx context.Context) error {
 	select {
-	case running := <-p.turn:
-		p.turn <- nil
+	case running := <-s.turn:
+		s.turn <- nil
 		if running == nil {
 			return nil
 		}
