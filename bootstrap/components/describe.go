@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-ha/understudy/bootstrap/components/catalog"
 	"github.com/understudy-ha/understudy/bootstrap/components/http/httpserver"
+	"github.com/understudy-ha/understudy/bootstrap/components/native"
 	"github.com/understudy-ha/understudy/plugins/component"
 	"github.com/understudy-ha/understudy/profiler"
 )
@@ -15,7 +16,7 @@ func (f *Factory) Catalog() ([]catalog.Entry, error) {
 	var entries []catalog.Entry
 	for _, definition := range f.registry.Definitions() {
 		entries = append(entries, catalog.Entry{
-			Spec: definition.Spec, Value: catalog.ValueOf(definition.Spec), Registered: true, Benthos: f.inBenthos(definition.Spec.Kind, definition.Spec.Name),
+			Spec: f.typed(definition.Spec), Value: catalog.ValueOf(definition.Spec), Registered: true, Benthos: f.inBenthos(definition.Spec.Kind, definition.Spec.Name),
 		})
 	}
 	for _, kind := range []profiler.Kind{profiler.KindConsumer, profiler.KindService, profiler.KindProducer} {
@@ -38,6 +39,16 @@ func (f *Factory) Catalog() ([]catalog.Entry, error) {
 	}
 	slices.SortStableFunc(entries, func(a, b catalog.Entry) int { return strings.Compare(a.Name, b.Name) })
 	return entries, nil
+}
+
+// typed returns a Spec in which the processors of a native container have their type.
+func (f *Factory) typed(spec component.Spec) component.Spec {
+	i := slices.IndexFunc(spec.Options, func(option component.Option) bool { return option.Name == native.ProcessorsOption })
+	if i >= 0 && f.inBenthos(spec.Kind, spec.Name) {
+		spec.Options = slices.Clone(spec.Options)
+		spec.Options[i].Type = catalog.TypeProcessor + "s"
+	}
+	return spec
 }
 
 // withOptions returns an entry of Benthos with the options of a Spec in place of its own of the same names, which lack the defaults.

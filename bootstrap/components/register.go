@@ -40,12 +40,12 @@ func wrappedTypes(memory *budget.Budget) wrapped.Types {
 
 // nativeServices returns the registered services that run as processors; see package native.
 func nativeServices() []component.Definition {
-	return append(slices.Concat(csv.Components(), formats.Components(), xml.Components()), processors.Command())
+	return append(slices.Concat(csv.Components(), formats.Components(), xml.Components()), processors.Command(), subflow.Definition())
 }
 
-// extend adds the components that are not in the registry.
+// extend replaces some of Benthos's own types with repaired ones.
 func extend(environment *service.Environment) error {
-	return errors.Join(csv.Register(environment), processors.Register(environment), confine.Register(environment), subflow.Register(environment))
+	return errors.Join(csv.Register(environment), processors.Register(environment), confine.Register(environment))
 }
 
 // inBenthos reports whether Benthos has a registered type too.

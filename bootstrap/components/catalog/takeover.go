@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -17,10 +18,13 @@ func guaranteeTable(entries []Entry) string {
 			continue
 		}
 		takeover, oldMaster := afterTakeover(entry.Kind, entry.Capabilities), byOldMaster(entry.Kind, entry.Capabilities)
+		declares := cmp.Or(strings.Join(Guarantees(entry.Spec), "; "), "nothing")
 		if entry.HasMembers {
 			takeover, oldMaster = "the same as for each of its producers", "the same as for each of its producers"
 		}
-		declares := cmp.Or(strings.Join(Guarantees(entry.Spec), "; "), "nothing")
+		if slices.ContainsFunc(entry.Options, func(option component.Option) bool { return option.Type == TypeProcessor+"s" }) {
+			declares, takeover, oldMaster = "what its processors declare", "the same as for each of its processors", "the same as for each of its processors"
+		}
 		fmt.Fprintf(&table, "| `%s` | %s | %s | %s | %s |\n", entry.Name, entry.Kind, declares, takeover, oldMaster)
 	}
 	return table.String()

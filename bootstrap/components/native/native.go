@@ -1,4 +1,5 @@
-// Package native defines registered services that work on the engine's own messages: xml, xsd, xslt, csv, format_csv, charset and command.
+// Package native defines registered services that work on the engine's own messages: xml, xsd, xslt, csv, format_csv, charset, command and
+// subflow.
 //
 // Such a service has a component.Spec and a constructor like any other. A workflow runs it as a processor of Benthos (see Register), so
 // it can stand wherever a processor can, and parsed content reaches it without being encoded. Through component.Service, as the
@@ -15,7 +16,7 @@ import (
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
-// Each handles one part. It is called concurrently. It has no connection, so nothing is opened or closed.
+// Each handles one part. It is called concurrently.
 type Each func(context.Context, *service.Message) (service.MessageBatch, error)
 
 // Merge makes one part of one or more. The result is a copy of the first. It is called concurrently.
@@ -43,13 +44,25 @@ type Service struct {
 	Each  Each
 	Merge Merge
 	pure  bool
+	// container is nil unless the service has processors.
+	container *container
 }
 
 // Open implements component.Service.
-func (*Service) Open(context.Context) error { return nil }
+func (s *Service) Open(context.Context) (err error) {
+	if s.container != nil {
+		s.Each, err = s.container.open()
+	}
+	return err
+}
 
 // Close implements component.Service.
-func (*Service) Close(context.Context) error { return nil }
+func (s *Service) Close(ctx context.Context) error {
+	if s.container == nil {
+		return nil
+	}
+	return s.container.close(ctx)
+}
 
 // Process implements component.Service.
 func (s *Service) Process(ctx context.Context, parts []*component.Message) (results []*component.Message, err error) {

@@ -37,6 +37,8 @@ func fields(options []component.Option) (all []*service.ConfigField, err error) 
 		switch {
 		case err != nil:
 			return nil, err
+		case option.Name == ProcessorsOption:
+			field = service.NewProcessorListField(option.Name)
 		case len(option.Choices) > 0:
 			field = service.NewStringEnumField(option.Name, option.Choices...)
 		case option.Type == component.TypeString && strings.HasSuffix(option.Name, "_mapping"): // Benthos's convention; it lints the mapping

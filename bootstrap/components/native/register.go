@@ -53,7 +53,10 @@ func Build(definition component.Definition, parsed *service.ParsedConfig, env co
 	if !is {
 		return nil, fmt.Errorf("service %s was not defined with package native", definition.Spec.Name)
 	}
-	return instance, nil
+	if instance.container != nil {
+		instance.Each, err = instance.container.build(parsed)
+	}
+	return instance, err
 }
 
 // processor is a Service as Benthos calls it.

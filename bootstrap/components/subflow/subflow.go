@@ -1,4 +1,4 @@
-// Package subflow has the processor subflow, which runs processors on a copy of a message, or on each of its pieces, and then continues
+// Package subflow has the service subflow, which runs processors on a copy of a message, or on each of its pieces, and then continues
 // with the original.
 package subflow
 
@@ -14,7 +14,9 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/budget"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
+	"github.com/understudy-ha/understudy/bootstrap/components/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/nested"
+	"github.com/understudy-ha/understudy/plugins/component"
 )
 
 // metaResults is the metadata through which join_mapping gets the results.
@@ -27,35 +29,46 @@ type subflow struct {
 	processors          []*service.OwnedProcessor
 }
 
-// Register adds the processor to an environment.
-func Register(environment *service.Environment) error {
-	return environment.RegisterProcessor("subflow", service.NewConfigSpec().
-		Summary("Runs processors on a copy of the message, or on each of its pieces, and continues with the original.").
-		Fields(
-			service.NewBloblangField("split_mapping").Description("Returns a list with the content of each piece.").Optional(),
-			service.NewStringField("number_key").Description("The metadata for the number of a piece, from 1.").Default(""),
-			service.NewStringField("count_key").Description("The metadata of the original for the number of pieces.").Default(""),
-			service.NewProcessorListField("processors"),
-			service.NewBloblangField("join_mapping").Description("A mapping of the original that can read `@"+metaResults+"`.").Optional(),
-		), newSubflow)
+// Definition returns the service.
+func Definition() component.Definition {
+	return native.DefineContainer(component.Spec{
+		Name: "subflow", Summary: "Runs processors on a copy of the message, or on each of its pieces, and continues with the original.",
+		Capabilities: component.Capabilities{Pure: true},
+		Options: []component.Option{
+			{Name: native.ProcessorsOption, Type: component.TypeAny, Required: true, Example: "[{mapping: root = this}]", Doc: "What runs for each piece."},
+			{
+				Name: "split_mapping", Type: component.TypeString,
+				Doc: "A mapping that returns a list with the content of each piece. Without it, the only piece is a copy of the message.",
+			},
+			{Name: "number_key", Type: component.TypeString, Doc: "The metadata for the number of a piece, from 1."},
+			{Name: "count_key", Type: component.TypeString, Doc: "The metadata of the original for the number of pieces."},
+			{
+				Name: "join_mapping", Type: component.TypeString,
+				Doc: "A mapping of the original, in which `@" + metaResults + "` is a list of objects with the `content` and `metadata` of each result.",
+			},
+		},
+	}, newSubflow)
 }
 
-func newSubflow(parsed *service.ParsedConfig, _ *service.Resources) (service.Processor, error) {
-	s, errs := &subflow{}, make([]error, 5)
+func newSubflow(parsed *service.ParsedConfig, processors []*service.OwnedProcessor) (native.Each, error) {
+	s, errs := &subflow{processors: processors}, make([]error, 4)
 	if parsed.Contains("split_mapping") {
 		s.split, errs[0] = parsed.FieldBloblang("split_mapping")
 	}
 	if parsed.Contains("join_mapping") {
 		s.join, errs[1] = parsed.FieldBloblang("join_mapping")
 	}
-	s.numberKey, errs[2] = parsed.FieldString("number_key")
-	s.countKey, errs[3] = parsed.FieldString("count_key")
-	s.processors, errs[4] = parsed.FieldProcessorList("processors")
-	return s, errors.Join(errs...)
+	if parsed.Contains("number_key") {
+		s.numberKey, errs[2] = parsed.FieldString("number_key")
+	}
+	if parsed.Contains("count_key") {
+		s.countKey, errs[3] = parsed.FieldString("count_key")
+	}
+	return s.process, errors.Join(errs...)
 }
 
-// Process implements service.Processor. The first piece that fails ends the subflow, and fails the original.
-func (s *subflow) Process(ctx context.Context, original *service.Message) (service.MessageBatch, error) {
+// process is a native.Each. The first piece that fails ends the subflow, and fails the original.
+func (s *subflow) process(ctx context.Context, original *service.Message) (service.MessageBatch, error) {
 	contents, err := s.contents(original)
 	if err != nil {
 		return nil, &ports.ContentError{Err: fmt.Errorf("split_mapping: %w", err)}
@@ -162,13 +175,4 @@ func appendResults(ctx context.Context, results []any, made service.MessageBatch
 		results = append(results, map[string]any{"content": content, "metadata": metadata})
 	}
 	return results, nil
-}
-
-// Close implements service.Processor.
-func (s *subflow) Close(ctx context.Context) error {
-	var errs []error
-	for _, processor := range s.processors {
-		errs = append(errs, processor.Close(ctx))
-	}
-	return errors.Join(errs...)
 }
