@@ -45,6 +45,7 @@ type publicStep struct {
 }
 
 func (s *publicStep) Open(ctx context.Context) (err error) {
+	//nolint:contextcheck // building takes no context
 	if s.factory, err = components.New(components.Options{File: "adapter.yaml", Dir: s.env.Dir, Logger: s.env.Logger}); err != nil {
 		return err
 	}

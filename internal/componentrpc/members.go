@@ -47,6 +47,7 @@ func (f *forwarder) describe() (described []*componentv1.Member) {
 	return described
 }
 
+//nolint:contextcheck // the member needs the values of the call, and ctx ends it too
 func (f *forwarder) forward(ctx context.Context, request *componentv1.Forward) error {
 	select {
 	case f.turn <- struct{}{}:
@@ -60,7 +61,7 @@ func (f *forwarder) forward(ctx context.Context, request *componentv1.Forward) e
 	running, cancel := context.WithCancel(f.call)
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
-	return protect(discard, func() error { //nolint:contextcheck // ctx ends it
+	return protect(discard, func() error {
 		return f.members[request.GetMember()].Produce(running, decodeParts(request.GetParts()))
 	})
 }

@@ -188,7 +188,6 @@ func (n *Node) Command(ctx context.Context, args ...string) (stdout string, err 
 	return string(out), nil
 }
 
-
 // PluginProcess returns the process of one of the node's plugins.
 func (n *Node) PluginProcess(ctx context.Context, name string) (*os.Process, error) {
 	status, err := n.Status(ctx)

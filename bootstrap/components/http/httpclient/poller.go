@@ -13,8 +13,10 @@ import (
 // MaxAnswer is how long an answer may be, in bytes, before and after decoding: the mirror takes no larger message.
 const MaxAnswer = 64 << 20
 
-// The pauses after empty answers grow from FirstIdlePause to maxIdlePause.
-const FirstIdlePause, maxIdlePause = 100 * time.Millisecond, time.Second
+// FirstIdlePause follows the first empty answer. The pauses after further ones grow to maxIdlePause.
+const FirstIdlePause = 100 * time.Millisecond
+
+const maxIdlePause = time.Second
 
 // Poller is the consumer http_client: each answer is a message. Its templates read the previous message, so the Host of Receive must
 // render them for the parts of the last delivery, or at first for one empty part.
