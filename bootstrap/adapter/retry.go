@@ -219,6 +219,9 @@ func (r *run) prepareRetry(ctx context.Context, m reserved) (*worker.Loop, *work
 	if m.Status == flow.InStore && r.Store != nil {
 		switch f, err := r.corrections.sync(ctx, &retry.Was); {
 		case err == nil:
+			if retry.StoreBehind = r.storeSync.isBehind(&f, &m.Waiting); retry.StoreBehind {
+				f.Payload, f.Step, f.PossibleDuplicate = m.Payload, m.Step, true
+			}
 			*record = flow.RecordOf(&f)
 			record.Correction = retry.Was.Correction
 			record.Receipt, retry.Order.Stored, retry.Order.Attempts = cmp.Or(m.Receipt, f.Receipt), true, f.Attempts

@@ -124,8 +124,7 @@ func (s *storeSync) copyToStore(record *flow.Record) {
 		adopted.Channel = u.channel.id
 	}
 	if known, err := s.Store.Get(s.Receiving, record.MessageID); err != nil || known.Attempts < adopted.Attempts {
-		// This node's copy is from an earlier attempt. If a receiver may have parts since, they must keep their numbers.
-		adopted.Replace = known.Step != adopted.Step && known.Edited.IsZero() && adopted.PossibleDuplicate && s.Codec.Parts(adopted.Payload) > 1
+		adopted.Replace = s.replaces(&adopted, &known)
 		if err := s.StoreFailed(s.Receiving, adopted); err != nil {
 			s.Log.Error("a failed message of another node could not be stored here, the mirror alone has it",
 				"workflow", record.WorkflowID, "message-id", record.MessageID, "error", err)
@@ -133,6 +132,21 @@ func (s *storeSync) copyToStore(record *flow.Record) {
 		}
 	}
 	s.Table.DropPayload(record.MessageID)
+}
+
+// replaces reports whether the payload of a later attempt has to replace the stored one: a receiver may have its parts, which must keep
+// their numbers.
+func (s *storeSync) replaces(later, stored *ports.Failed) bool {
+	return stored.Step != later.Step && stored.Edited.IsZero() && later.PossibleDuplicate && s.Codec.Parts(later.Payload) > 1
+}
+
+// isBehind reports whether a waiting message has such a payload, and the store has not taken it yet. A later edit takes precedence.
+func (s *storeSync) isBehind(stored *ports.Failed, w *inflight.Waiting) bool {
+	if w.Payload == nil || stored.Step == w.Step {
+		return false
+	}
+	later := failedMessage(*w).Failed
+	return stored.Edited.Before(w.Unstored) || stored.Attempts < later.Attempts && s.replaces(later, stored)
 }
 
 // withStored runs do with the claim of a message, if the message is still stored.

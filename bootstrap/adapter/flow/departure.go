@@ -128,7 +128,7 @@ func (d departure) putBack() {
 	if d.order.From == InStore {
 		d.count(PartStored, d.parts) // they count again at the next retry
 	}
-	d.emit(PutBack{Duplicate: d.keptAsSent(), AfterServices: d.isFromStore() && d.mustKeepParts(), Parts: d.parts})
+	d.emit(PutBack{Duplicate: d.keptAsSent(), AfterServices: d.order.From == InStore && d.mustKeepParts(), Parts: d.parts})
 	if errors.Is(d.outcome.Err, ports.ErrGateShut) || errors.Is(d.outcome.Err, ports.ErrStopping) || errors.Is(d.outcome.Err, ports.ErrNotLeading) {
 		d.settleFailed(d.outcome.Err)
 	}

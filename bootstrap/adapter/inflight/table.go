@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 )
@@ -45,6 +46,8 @@ type Waiting struct {
 	Status flow.Status
 	// StoreOnly says that the failed-message store has the message, and the mirror does not.
 	StoreOnly bool
+	// Unstored is when the store failed to take the payload, of which a receiver may have parts. It is zero otherwise.
+	Unstored time.Time
 	// arrived says that its source has delivered it, and the delivery is on its way to a worker.
 	arrived bool
 	number  int

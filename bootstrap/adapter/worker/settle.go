@@ -24,20 +24,28 @@ func (t *task) store(r *flow.Store) flow.Event {
 	from := c.original
 	if from.none() || r.AfterServices {
 		from, f.Step = c.saved, c.step
-		f.Replace = r.AfterServices && t.retry != nil && t.record.Step != c.step
+		f.Replace = r.AfterServices && t.isAheadOfStore()
 	}
 	var err error
 	if f.Payload, err = c.encode(from); err != nil || f.Payload == nil {
 		return failed(fmt.Errorf("the failed-message store cannot have it: %w", cmp.Or(err, errors.New("it is not known any more what it was"))))
 	}
 	l.term.BeforeStore(t.id)
-	if err := l.term.StoreFailed(l.ctx, f); err != nil {
+	if err = l.term.StoreFailed(l.ctx, f); f.Replace {
+		t.retry.StoreBehind = err != nil
+	}
+	if err != nil {
 		if why := l.halted(); why != nil {
 			return halted(why)
 		}
 		return failed(fmt.Errorf("the failed-message store could not take it: %w", err))
 	}
 	return flow.Event{}
+}
+
+// isAheadOfStore reports whether the store has an earlier state of a retried message than the last snapshot.
+func (t *task) isAheadOfStore() bool {
+	return t.retry != nil && (t.retry.StoreBehind || t.record.Step != t.content.step)
 }
 
 // removeStored performs flow.RemoveStored. If it fails, the message is removed in this node's next term: the mirror knows that it is done.
@@ -61,10 +69,15 @@ func (t *task) rest(e *flow.Rest) {
 	if from.none() { // it has passed all services, and the producer changes nothing
 		from.batches = c.batches
 	}
-	var err error
 	if e.Status == flow.InStore {
-		w.Changed = time.Now()
-	} else if w.Payload, err = c.encode(from); err != nil {
+		if w.Changed = time.Now(); t.retry == nil || !t.retry.StoreBehind {
+			l.term.Table.Put(w)
+			return
+		}
+		w.Unstored = w.Changed
+	}
+	var err error
+	if w.Payload, err = c.encode(from); err != nil {
 		l.Workflow.Log.Error("a message cannot be encoded, and starts from the beginning if it is delivered again", "message-id", t.id, "error", err)
 	}
 	l.term.Table.Put(w)
@@ -79,10 +92,15 @@ func (t *task) putBack(e flow.PutBack) {
 		t.rest(&flow.Rest{Record: was.Record, Status: flow.OnHold})
 		return
 	}
-	if e.AfterServices && t.record.Step != t.content.step {
+	if e.AfterServices && t.isAheadOfStore() {
 		if err := t.storeProgress(); err != nil {
 			t.loop.Workflow.Log.Error("the failed-message store could not record that a retry has sent parts; "+
-				"the next retry may give them other keys, so ask the receiver first", "message-id", t.id, "error", err)
+				"retry the message before this node stops, or they may get other keys", "message-id", t.id, "error", err)
+			if payload, err := t.content.encode(t.content.saved); err == nil {
+				was.Payload, was.Step, was.Unstored = payload, t.content.step, time.Now()
+			}
+		} else if t.retry.Order.Stored {
+			was.Payload, was.Unstored = nil, time.Time{}
 		}
 	}
 	t.loop.term.Table.Put(was)
@@ -94,6 +112,9 @@ func (t *task) storeProgress() error {
 	term, c := t.loop.term, &t.content
 	if open := term.Gate.Check() == nil; !open {
 		return nil
+	}
+	if term.Store == nil {
+		return errors.New("this node has no store")
 	}
 	ctx, cancel := context.WithTimeout(term.Gate.Context(), term.Grace/4) // the stop waits for it
 	defer cancel()
