@@ -89,21 +89,18 @@ func TrustField() *service.ConfigField {
 // BatchPath is the Path of a component of Benthos.
 type BatchPath struct {
 	*Path
-	// parsed has the path and its leading expression, by their text.
+	// parsed has the two pieces of the path, by their text.
 	parsed map[string]*service.InterpolatedString
 }
 
 // ReadPath reads the options path and trust_path.
 func ReadPath(parsed *service.ParsedConfig) (*BatchPath, error) {
 	text, err1 := parsed.FieldString("path")
-	whole, err2 := parsed.FieldInterpolatedString("path")
-	trusted, err3 := parsed.FieldBool(trustField)
+	trusted, err2 := parsed.FieldBool(trustField)
 	p := NewPath(text, trusted)
-	lead, err4 := service.NewInterpolatedString(p.leadText)
-	templates := map[string]*service.InterpolatedString{text: whole}
-	if p.leadText != text {
-		templates[p.leadText] = lead
-	}
+	lead, err3 := service.NewInterpolatedString(p.leadText)
+	rest, err4 := service.NewInterpolatedString(p.restText)
+	templates := map[string]*service.InterpolatedString{p.leadText: lead, p.restText: rest}
 	return &BatchPath{p, templates}, errors.Join(err1, err2, err3, err4)
 }
 

@@ -62,6 +62,7 @@ func TestPath(t *testing.T) {
 		{`${! env("CONFINE_UNSET").or("") + this.x }`, "/etc/x", refused},
 		{`${! (@target + ".done").string() }`, "/data/a", "/data/a.done"},
 		{"${! @target }", "/data/a", "/data/a"},
+		{`${! "/data/" + counter().string() }-${! {"a": {"b": this.x}}.a.b }`, "a", "/data/1-a"},
 		{"${! @target }", "/data/../a", refused},
 		{"${! @target }/a.json", "", refused},
 		{"${! @archive_filename }", "/etc/x", refused},
@@ -118,5 +119,17 @@ func TestArchiveNames(t *testing.T) {
 	}
 	if err := processor.Close(t.Context()); err != nil {
 		t.Error(err)
+	}
+}
+
+// The check of an absolute path does not advance a counter in it.
+func TestPathIsEvaluatedOnce(t *testing.T) {
+	var evaluated []string
+	got, err := confine.NewPath(`${! "/data/" + count("n").string() }.txt`, false).Render(func(template string) (string, error) {
+		evaluated = append(evaluated, template)
+		return strings.Replace(template, `${! "/data/" + count("n").string() }`, "/data/1", 1), nil
+	})
+	if got != "/data/1.txt" || err != nil || strings.Count(strings.Join(evaluated, ""), "count") != 1 {
+		t.Errorf("%q, %v from %q", got, err, evaluated)
 	}
 }

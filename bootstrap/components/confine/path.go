@@ -45,22 +45,23 @@ func TrustOption() component.Option {
 
 // Path is an interpolated path whose expressions cannot lead out of the folder that precedes them.
 type Path struct {
-	text string
 	// dynamic says that the path has an expression.
 	dynamic, trusted bool
 	// folder is the configured text up to the last separator before the first expression.
 	folder string
 	// parents is how many ".." elements the configured text has after folder.
 	parents int
-	// leadText is the expression with which the path begins, or "" if it begins with plain text.
-	leadText string
+	// leadText is the expression with which the path begins, or "" if it begins with plain text. restText is what follows. The two pieces
+	// are evaluated separately, because the check needs the first, and a second evaluation would advance a counter in it.
+	leadText, restText string
 }
 
 // NewPath takes the options path and trust_path.
 func NewPath(text string, trusted bool) *Path {
 	before, _, dynamic := strings.Cut(text, expressionStart)
-	p := &Path{text: text, dynamic: dynamic, trusted: trusted, folder: before[:strings.LastIndexAny(before, `/\`)+1]}
+	p := &Path{dynamic: dynamic, trusted: trusted, folder: before[:strings.LastIndexAny(before, `/\`)+1]}
 	p.parents, p.leadText = countParents(text[len(p.folder):]), leadingExpression(text)
+	p.restText = text[len(p.leadText):]
 	return p
 }
 
@@ -89,12 +90,18 @@ func TakesFolderFromMetadata(path string) bool {
 // Static reports whether the path is the same for every message.
 func (p *Path) Static() bool { return !p.dynamic }
 
-// Render returns the path for a part. render evaluates the path, or its leading expression, for that part. Every error is caused by the
-// content.
+// Render returns the path for a part. render evaluates one of the two pieces for that part. Every error is caused by the content.
 func (p *Path) Render(render func(template string) (string, error)) (string, error) {
-	name, err := render(p.text)
-	if err == nil && p.dynamic && !p.trusted {
-		if err = p.check(name, render); err != nil {
+	var name, start string
+	var err error
+	if p.leadText != "" {
+		start, err = render(p.leadText)
+	}
+	if err == nil {
+		name, err = render(p.restText)
+	}
+	if name = start + name; err == nil && p.dynamic && !p.trusted {
+		if err = p.check(name, start); err != nil {
 			err = fmt.Errorf("%q %w", redact.Shorten(name, redact.MaxName), err)
 		}
 	}
@@ -106,10 +113,10 @@ func (p *Path) Render(render func(template string) (string, error)) (string, err
 
 var errEscapes = errors.New("leads out of its folder; if messages may choose any path, set " + trustField + ": true")
 
-func (p *Path) check(name string, render func(string) (string, error)) error {
+// check takes the path, and the value of its leading expression.
+func (p *Path) check(name, start string) error {
 	rest := strings.TrimPrefix(name, p.folder)
 	if p.leadText != "" && (isAbsolute(name) || countParents(name) > p.parents) {
-		start, _ := render(p.leadText) // it has just been evaluated as a part of the whole
 		root := p.root(start)
 		if rest = strings.TrimPrefix(name, root); root == "" && isAbsolute(name) {
 			return errEscapes
