@@ -95,3 +95,24 @@ func TestInputStreams(t *testing.T) {
 		}
 	}
 }
+
+// With auto_replay_nacks, Benthos closes the input without waiting for the read that it has cancelled.
+func TestInputClosesDuringARead(t *testing.T) {
+	asked := make(chan struct{}, 1)
+	input := inputOn(t, "url: URL", func(_ http.ResponseWriter, r *http.Request) {
+		asked <- struct{}{}
+		<-r.Context().Done()
+	})
+	read := make(chan error)
+	go func() {
+		_, err := firstContent(t, input)
+		read <- err
+	}()
+	<-asked
+	if err := input.Close(t.Context()); err != nil {
+		t.Error(err)
+	}
+	if err := <-read; err == nil {
+		t.Error("the read has succeeded")
+	}
+}

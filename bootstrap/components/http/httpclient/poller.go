@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/understudy-ha/understudy/internal/wait"
@@ -24,7 +25,10 @@ type Poller struct {
 	base
 	dropEmpty bool
 	previous  []*component.Message
-	// pending is the request that has not been received yet, or nil.
+
+	// Benthos closes an input while a read that it has cancelled may still run.
+	mu sync.Mutex
+	// pending is the request that has not been received yet, or nil. Guarded by mu.
 	pending *poll
 }
 
@@ -48,16 +52,16 @@ func newPoller(options *component.Config, env component.Env) (*Poller, error) {
 // Receive sends requests until an answer has a message.
 func (p *Poller) Receive(ctx context.Context) (*component.Delivery, error) {
 	for pause := FirstIdlePause; ctx.Err() == nil; pause = min(2*pause, maxIdlePause) {
-		if p.pending == nil {
-			p.pending = p.begin(ctx)
-		}
-		got := p.pending
+		got := p.current(ctx)
 		select {
 		case <-got.done:
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-		if p.pending = nil; got.err != nil {
+		p.mu.Lock()
+		p.pending = nil
+		p.mu.Unlock()
+		if got.err != nil {
 			return nil, got.err
 		}
 		if len(got.parts) > 1 || len(got.parts) == 1 && (len(got.parts[0].Content) > 0 || !p.dropEmpty) {
@@ -73,7 +77,13 @@ func (p *Poller) Receive(ctx context.Context) (*component.Delivery, error) {
 	return nil, ctx.Err()
 }
 
-func (p *Poller) begin(ctx context.Context) *poll {
+// current returns the pending request, and begins one if there is none.
+func (p *Poller) current(ctx context.Context) *poll {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.pending != nil {
+		return p.pending
+	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	request := &poll{cancel: cancel, done: make(chan struct{})}
 	go func() { // Receive or Close waits for it
@@ -81,6 +91,7 @@ func (p *Poller) begin(ctx context.Context) *poll {
 		defer cancel()
 		request.parts, request.err = p.request(ctx)
 	}()
+	p.pending = request
 	return request
 }
 
@@ -99,6 +110,8 @@ func (p *Poller) request(ctx context.Context) ([]*component.Message, error) {
 
 // Close ends a request in progress, and the connections.
 func (p *Poller) Close(ctx context.Context) error {
+	p.mu.Lock()
+	defer p.mu.Unlock() // a request that begins later finds no client
 	if request := p.pending; request != nil {
 		request.cancel()
 		<-request.done
