@@ -92,7 +92,7 @@ func (c *Config) parseValue(option Option, node Node) any {
 		return c.parseInts(option, node)
 	case option.Type == TypeObject && node.Shape == ShapeMapping:
 		return c.nested(option, node, false)
-	case option.Required && empty && (list || node.Shape == ShapeScalar):
+	case option.Required && !option.MayBeEmpty && empty && (list || node.Shape == ShapeScalar):
 		c.errorAt(node.Line, option.Name, "must not be empty; for example, "+cmp.Or(option.Example, expected[option.Type]))
 	case option.Type == TypeObjects && node.Shape == ShapeList:
 		var objects []*Config

@@ -124,6 +124,8 @@ type Option struct {
 	Example string `json:"example,omitempty"`
 	// Required options must be present and not empty.
 	Required bool `json:"required,omitempty"`
+	// MayBeEmpty lets a required option be empty.
+	MayBeEmpty bool `json:"mayBeEmpty,omitempty"`
 	// Secret values are removed from errors and logs.
 	Secret bool `json:"secret,omitempty"`
 	// Choices, if not empty, are the values that a string may have.

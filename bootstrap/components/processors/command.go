@@ -46,7 +46,10 @@ func Command() component.Definition {
 	return native.Define(component.Spec{
 		Name: "command", Summary: "Runs a program for each part, and replaces the content with its standard output.",
 		Options: []component.Option{
-			{Name: "name", Type: component.TypeTemplate, Required: true, Example: "sort", Doc: "The program, as a path or as a name on the `PATH`."},
+			{
+				Name: "name", Type: component.TypeTemplate, Required: true, Example: "sort", Doc: "The program, as a path or as a name on the `PATH`.",
+				MayBeEmpty: true, // in a branch that is not used
+			},
 			{Name: "args_mapping", Type: component.TypeString, Doc: "A Bloblang mapping that returns the list of arguments."},
 			{Name: temporaryOption, Type: component.TypeAny, Doc: "The exit codes after which a retry can help: a list, or `all`."},
 		},

@@ -42,7 +42,10 @@ func Producer() component.Definition {
 
 func spec(summary string, more ...component.Option) component.Spec {
 	return component.Spec{Name: "subprocess", Summary: summary, Options: append([]component.Option{
-		{Name: "name", Type: component.TypeString, Required: true, Example: "cat", Doc: "The program, as a path or as a name on the `PATH`."},
+		{
+			Name: "name", Type: component.TypeString, Required: true, Example: "cat", Doc: "The program, as a path or as a name on the `PATH`.",
+			MayBeEmpty: true, // in a branch that is not used
+		},
 		{Name: "args", Type: component.TypeStrings, Doc: "The arguments of the program."},
 	}, more...)}
 }
