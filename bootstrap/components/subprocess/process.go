@@ -94,6 +94,16 @@ func (p *process) wasKilled() bool {
 	}
 }
 
+// takeOutput discards a record that is waiting on standard output, and reports whether there was one.
+func (p *process) takeOutput() bool {
+	select {
+	case _, ok := <-p.stdout:
+		return ok
+	default:
+		return false
+	}
+}
+
 func (p *process) hasExited() bool {
 	select {
 	case <-p.exited:

@@ -16,6 +16,9 @@ import (
 // rejectionTime is how long further lines on standard error belong to a rejection.
 const rejectionTime = time.Second
 
+// alsoAnswered ends the reason if a program has used both streams, as it does when it logs a warning.
+const alsoAnswered = " (the program has also answered on standard output; if this is no rejection, keep it off standard error)"
+
 // maxReason bounds the text of a rejection.
 const maxReason = 64 << 10
 
@@ -68,6 +71,12 @@ func (s *service) ask(ctx context.Context, content []byte) (result []byte, err e
 	if running != nil && running.hasExited() {
 		s.log.Warn(fmt.Sprintf("%s has exited (%s), and is started again", s.job.Name, running.exit))
 		_ = running.stop(ctx) // it has exited
+		running = nil
+	}
+	if running != nil && running.takeOutput() {
+		s.log.Warn(s.job.Name + " has written to standard output without a request, and is started again; check the results of the " +
+			"last messages, and let the program answer each request exactly once")
+		_ = running.stop(ctx) // it exits without being waited for
 		running = nil
 	}
 	if running == nil {
@@ -135,7 +144,8 @@ func request(running *process, data []byte) ([]byte, error) {
 	}
 }
 
-// readRejection collects the rest of a reason. A program that exits meanwhile has not rejected the message, but failed.
+// readRejection collects the rest of a reason. A program that exits meanwhile has not rejected the message, but failed. An answer that
+// arrives meanwhile is discarded, because it would be taken for that of the next message.
 func readRejection(running *process, reason []byte) error {
 	over := time.NewTimer(rejectionTime)
 	defer over.Stop()
@@ -149,6 +159,9 @@ func readRejection(running *process, reason []byte) error {
 				reason = append(reason, more...)
 			}
 		case <-over.C:
+			if running.takeOutput() {
+				reason = append(reason, alsoAnswered...)
+			}
 			return rejection(reason)
 		}
 	}
