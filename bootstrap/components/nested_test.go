@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -250,4 +251,16 @@ func TestDeclarationsOfNestedServices(t *testing.T) {
 	if len(uses) != 2 {
 		t.Error("a reload would not detect the changed file")
 	}
+}
+
+// A pure step gets no message id, so a request inside it would have a new idempotency key in each attempt.
+func TestSubflowWithARequestIsNotPure(t *testing.T) {
+	factory, err := components.New(components.Options{File: "adapter.yaml", Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)})
+	must(t, err)
+	step, err := factory.Service(specOf(profiler.KindService, tryParse(`subflow: {processors: [{http: {url: "http://127.0.0.1:1/"}}]}`)))
+	must(t, err)
+	if pure, declares := step.(ports.PureService); declares && pure.Pure() {
+		t.Error("the step is pure")
+	}
+	must(t, errors.Join(step.Close(t.Context()), factory.Close(t.Context())))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/redpanda-data/benthos/v4/public/service"
 	"gopkg.in/yaml.v3"
@@ -22,6 +23,11 @@ func DefineContainer(spec component.Spec, create func(*service.ParsedConfig, []*
 	return component.DefineService(spec, func(config *component.Config, _ component.Env) (*Service, error) {
 		return &Service{pure: spec.Capabilities.Pure, container: &container{spec: spec, options: config.Node(), create: create}}, nil
 	})
+}
+
+// IsContainer reports whether a Spec is that of a container.
+func IsContainer(spec component.Spec) bool {
+	return slices.ContainsFunc(spec.Options, func(option component.Option) bool { return option.Name == ProcessorsOption })
 }
 
 type container struct {
