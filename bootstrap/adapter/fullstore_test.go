@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/understudy-ha/understudy/bootstrap/adapter"
+	"github.com/understudy-ha/understudy/bootstrap/adapter/flow"
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
+	"github.com/understudy-ha/understudy/internal/cluster"
 )
 
 // A retry has sent parts, and the store cannot record that. They keep their keys at the next retry all the same.
@@ -46,6 +48,41 @@ func TestFullStoreLeavesNumbersOfParts(t *testing.T) {
 				}
 				if w.number("process check a|b|c") != served || w.number(again) != sent+1 {
 					t.Errorf("the receiver gets other parts under the same keys: %q", w.calls())
+				}
+				stop(t, a)
+			})
+		})
+	}
+}
+
+// The store has a copy from an earlier term. Another master has retried the message since, and has sent parts.
+func TestStaleCopyAfterTakeover(t *testing.T) {
+	const sent, edited = "produce files/w/producer a|b|c as m possible-duplicate=true", "process check edited"
+	for name, test := range map[string]struct {
+		put    []error
+		edited bool
+		want   string
+	}{
+		"the copy is replaced":     {want: sent},
+		"the store is full":        {put: always(errDisk), want: sent},
+		"the copy has been edited": {put: always(errDisk), edited: true, want: edited},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(t *testing.T, w *world) {
+				w.failed, w.factory.idempotent["files/w/producer"] = newFailedStore(w), true
+				w.factory.services = map[string]serviceFunc{"check": refusingFirst}
+				stale := ports.Failed{MessageID: "m", Workflow: "w", Payload: encode("a|b|c"), ErrorStep: "check", Error: "no", Attempts: 1}
+				if test.edited {
+					stale.Payload, stale.Edited = encode("edited"), time.Now()
+				}
+				w.failed.items["m"] = stale
+				w.plan("store put m", test.put...)
+				later := entry("m", cluster.EntryHeld, "check", "a|b|c")
+				later.Reason, later.PossibleDuplicate = flow.FailedReason{Step: "producer", Text: "no answer", Attempts: 2}.String(), true
+				a := w.start(t, workflowText("services: [{id: check, do: x}]"), later)
+				synctest.Wait()
+				if _, err := a.RetryFailed(within(t, time.Second), "m"); err != nil || !w.has(test.want) || w.has("process check a|b|c") {
+					t.Errorf("%v, want %q in %q", err, test.want, w.calls())
 				}
 				stop(t, a)
 			})

@@ -208,8 +208,12 @@ func (s *storeSync) putStored(f *ports.Failed, mirrored bool) bool {
 		return false
 	}
 	defer claim.Release()
-	s.countLeft(s.Table.Get(f.MessageID), flow.PartStored)
-	s.Table.Put(inflight.Waiting{Record: flow.RecordOf(f), Status: flow.InStore, StoreOnly: !mirrored})
+	was, record := s.Table.Get(f.MessageID), flow.RecordOf(f)
+	s.countLeft(was, flow.PartStored)
+	if mirrored && was.Status == flow.InStore && failedMessage(was).Attempts > f.Attempts { // a retry may need it before the store has it
+		record.Payload, record.Step, record.Reason = was.Payload, was.Step, was.Reason
+	}
+	s.Table.Put(inflight.Waiting{Record: record, Status: flow.InStore, StoreOnly: !mirrored})
 	return true
 }
 
