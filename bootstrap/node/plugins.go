@@ -471,6 +471,9 @@ func (set *plugins) stop(ctx context.Context) error {
 	return errors.Join(append(faults, set.library.Close())...)
 }
 
+// flushTime is how long the last lifecycle events may take to reach an observer. The rest of the time for the stop is the plugin's own.
+const flushTime = 3 * time.Second
+
 func (p *pluginProcess) stop(ctx context.Context) error {
 	running := p.first
 	if p.supervisor != nil {
@@ -480,7 +483,9 @@ func (p *pluginProcess) stop(ctx context.Context) error {
 		return nil
 	}
 	if p.link != nil {
-		p.link.Flush(ctx)
+		flushing, cancel := context.WithTimeout(ctx, flushTime)
+		p.link.Flush(flushing)
+		cancel()
 	}
 	err := running.Stop(ctx)
 	if p.components != nil {
