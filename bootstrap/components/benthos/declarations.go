@@ -3,6 +3,7 @@ package benthos
 import (
 	"maps"
 
+	"github.com/understudy-ha/understudy/bootstrap/components/native"
 	"github.com/understudy-ha/understudy/bootstrap/components/nested"
 	"github.com/understudy-ha/understudy/bootstrap/components/wrapped"
 	"github.com/understudy-ha/understudy/plugins/component"
@@ -63,7 +64,7 @@ func withDeclared(natives []component.Definition, types wrapped.Types) map[strin
 		can := spec.Capabilities
 		for t, holds := range map[trait]bool{
 			losesReturned:                 spec.Kind == component.KindConsumer && !can.Requeues && !can.SenderWaits,
-			failsOutside:                  spec.Kind == component.KindService && !can.Pure,
+			failsOutside:                  spec.Kind == component.KindService && !can.Pure && !native.IsContainer(spec), // its processors decide
 			isPushed:                      declared.Pushed,
 			makesMessages | rereadsSource: declared.Reruns,
 			idleUntilWrite:                declared.IdleUntilWrite,

@@ -11,7 +11,6 @@ import (
 	"github.com/understudy-ha/understudy/bootstrap/adapter/ports"
 	"github.com/understudy-ha/understudy/bootstrap/components/guard"
 	"github.com/understudy-ha/understudy/bootstrap/components/message"
-	"github.com/understudy-ha/understudy/bootstrap/components/native"
 	"github.com/understudy-ha/understudy/plugins/component"
 )
 
@@ -47,14 +46,11 @@ func NewService(runtime *Runtime, path string, node *yaml.Node) (*Service, error
 	return &Service{
 		path: path, processor: processor, guard: guard.ForProcessor(node, Files(runtime.config.Dir)), release: release,
 		writes: processorWrites(node), maps: isMapping(node),
-		pure:          onlyMaps(node) || isPure(runtime.declared(component.KindService, onlyKey(node))),
+		pure:          onlyMaps(node) || runtime.declared(component.KindService, onlyKey(node)).Capabilities.Pure,
 		ignoresCancel: runtime.Has(node, "http"),
 		merges:        runtime.mergesParts(node), reach: runtime.processorReach(node),
 	}, nil
 }
-
-// isPure reports whether a step of a registered type is pure. The Spec of a container says nothing about the processors inside it.
-func isPure(spec component.Spec) bool { return spec.Capabilities.Pure && !native.IsContainer(spec) }
 
 // Process runs the processor. An error means that ctx has ended; the processor's own failures are attached to the returned batches.
 func (s *Service) Process(ctx context.Context, batch ports.Batch) ([]ports.Batch, error) {

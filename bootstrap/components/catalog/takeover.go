@@ -23,7 +23,7 @@ func guaranteeTable(entries []Entry) string {
 			takeover, oldMaster = "the same as for each of its producers", "the same as for each of its producers"
 		}
 		if slices.ContainsFunc(entry.Options, func(option component.Option) bool { return option.Type == TypeProcessor+"s" }) {
-			declares, takeover, oldMaster = "what its processors declare", "the same as for each of its processors", "the same as for each of its processors"
+			takeover, oldMaster = "the same as for each of its processors", "the same as for each of its processors"
 		}
 		fmt.Fprintf(&table, "| `%s` | %s | %s | %s | %s |\n", entry.Name, entry.Kind, declares, takeover, oldMaster)
 	}

@@ -15,13 +15,13 @@ import (
 // ProcessorsOption is the option of a container that has its processors.
 const ProcessorsOption = "processors"
 
-// DefineContainer returns the definition of a service that runs other processors. Its Spec has ProcessorsOption, of component.TypeAny, and
-// declares what the service itself does: a workflow adds the traits of the processors.
+// DefineContainer returns the definition of a service that runs other processors. Its Spec has ProcessorsOption, of component.TypeAny. It
+// declares no capability, because the processors may have any effect.
 //
 // In a workflow, Benthos builds them with the resources of the adapter file. Anywhere else Open builds them, without resources.
 func DefineContainer(spec component.Spec, create func(*service.ParsedConfig, []*service.OwnedProcessor) (Each, error)) component.Definition {
 	return component.DefineService(spec, func(config *component.Config, _ component.Env) (*Service, error) {
-		return &Service{pure: spec.Capabilities.Pure, container: &container{spec: spec, options: config.Node(), create: create}}, nil
+		return &Service{container: &container{spec: spec, options: config.Node(), create: create}}, nil
 	})
 }
 

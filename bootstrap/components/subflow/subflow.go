@@ -33,7 +33,6 @@ type subflow struct {
 func Definition() component.Definition {
 	return native.DefineContainer(component.Spec{
 		Name: "subflow", Summary: "Runs processors on a copy of the message, or on each of its pieces, and continues with the original.",
-		Capabilities: component.Capabilities{Pure: true},
 		Options: []component.Option{
 			{Name: native.ProcessorsOption, Type: component.TypeAny, Required: true, Example: "[{mapping: root = this}]", Doc: "What runs for each piece."},
 			{
