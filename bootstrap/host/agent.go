@@ -24,10 +24,6 @@ const (
 // timeout.
 const leaveAlone = time.Minute
 
-// startPause is how long an observer gets no events after the adapter has begun to start. That start has two for each component, and their
-// delivery would take processor time from the takeover.
-const startPause = 500 * time.Millisecond
-
 // AgentLink is the weaver's connection to one agent. It is a lifecycle hook and a target for step events, and stays valid across restarts
 // of the plugin process.
 type AgentLink struct {
@@ -74,9 +70,6 @@ func (a *AgentLink) Before(ctx context.Context, at profiler.Joinpoint) error {
 			a.log.Warn("an agent that only observes has refused a change, and was ignored", "component", at.Path, "error", err)
 		}
 	})
-	if at.Kind == profiler.KindAdapter && at.Transition == profiler.TransitionStart {
-		a.events.pause(startPause) //nolint:contextcheck // it outlasts the call
-	}
 	return nil
 }
 

@@ -210,33 +210,6 @@ func TestObserverIsNotWaitedFor(t *testing.T) {
 	})
 }
 
-func TestObserverGetsNoEventsDuringATakeover(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		interests := []contract.Interest{{Kind: profiler.KindAdapter, Lifecycle: true, Observes: true}, {Kind: profiler.KindService, Lifecycle: true, Observes: true}}
-		link := host.NewAgentLink("observer", interests, slog.New(slog.DiscardHandler))
-		began, arrivals := time.Now(), make(chan time.Duration, 4)
-		link.Up(beforeAgent{before: func(context.Context, profiler.Joinpoint) error {
-			arrivals <- time.Since(began)
-			return nil
-		}})
-		start := func() {
-			for _, kind := range []profiler.Kind{profiler.KindAdapter, profiler.KindService} {
-				if err := link.Before(t.Context(), profiler.Joinpoint{Kind: kind, Transition: profiler.TransitionStart}); err != nil {
-					t.Error(err)
-				}
-			}
-		}
-		start()
-		if adapter, service := <-arrivals, <-arrivals; adapter != 0 || service != 500*time.Millisecond {
-			t.Errorf("the start of the adapter has arrived after %s, and that of its service after %s", adapter, service)
-		}
-		start()
-		if link.Flush(t.Context()); len(arrivals) != 2 || time.Since(began) != 500*time.Millisecond {
-			t.Errorf("a flush has delivered %d events, and has ended after %s", len(arrivals), time.Since(began))
-		}
-	})
-}
-
 // An election plugin answers the adapter's start only on the master. If the role is lost at once, the plugin is healthy all the same.
 func TestObserverThatAwaitsAPromotionIsNotLeftAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -3,7 +3,6 @@ package host
 import (
 	"context"
 	"sync"
-	"time"
 )
 
 // eventQueue delivers lifecycle events to an agent asynchronously and in order. Its goroutine exits when the queue is empty.
@@ -11,8 +10,6 @@ type eventQueue struct {
 	mu      sync.Mutex
 	waiting []func()      // guarded by mu
 	empty   chan struct{} // guarded by mu; closed when the goroutine has ended, nil while there is none
-	// resume ends the last pause; nil if there was none. Guarded by mu.
-	resume context.CancelFunc
 }
 
 func (q *eventQueue) add(notify func()) {
@@ -23,18 +20,6 @@ func (q *eventQueue) add(notify func()) {
 		q.empty = make(chan struct{})
 		go q.run()
 	}
-}
-
-// pause holds the events that follow back until d has passed, or until flush.
-func (q *eventQueue) pause(d time.Duration) {
-	paused, resume := context.WithTimeout(context.Background(), d)
-	q.mu.Lock()
-	if q.resume != nil {
-		q.resume()
-	}
-	q.resume = resume
-	q.mu.Unlock()
-	q.add(func() { <-paused.Done() })
 }
 
 func (q *eventQueue) run() {
@@ -57,9 +42,6 @@ func (q *eventQueue) run() {
 func (q *eventQueue) flush(ctx context.Context) {
 	q.mu.Lock()
 	empty := q.empty
-	if q.resume != nil {
-		q.resume()
-	}
 	q.mu.Unlock()
 	if empty == nil {
 		return
