@@ -119,7 +119,7 @@ func expectCommand(t *testing.T, node *cluster.Node, succeeds bool, want string,
 func TestExampleComponentsConform(t *testing.T) {
 	t.Parallel()
 	binaries(t) // for -short
-	goInExample(t, "test", "-count=1", ".")
+	goInExample(t, "test", "-count=1", "-vet=off", ".")
 }
 
 // TestComponentPlugin runs the example as a plugin, through a killed plugin, a frozen plugin and a takeover.

@@ -114,6 +114,8 @@ func shell(t *testing.T, dir, line string) (string, error) {
 	t.Helper()
 	cmd := exec.CommandContext(within(t), "bash", "-c", prelude+line)
 	cmd.Dir, cmd.WaitDelay = dir, time.Second
+	// On a new machine, the vet of a go test would first analyse every dependency, which takes minutes.
+	cmd.Env = append(cmd.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -vet=off")
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
