@@ -10,7 +10,7 @@ ifndef VERSION
 VERSION := $(shell packaging/version)
 endif
 
-BUF_VERSION                := v1.75.0
+BUF_VERSION                := v1.66.0
 PROTOC_GEN_GO_VERSION      := v1.36.12
 PROTOC_GEN_GO_GRPC_VERSION := v1.6.2
 PROTOC_GEN_VTPROTO_VERSION := v0.6.1-0.20240319094008-0393e58bdf10
@@ -245,8 +245,10 @@ check: ## everything that CI runs
 clean: ## remove dist/ and .tools/
 	rm -rf dist .tools
 
+# buf takes minutes to compile, so it comes from conda-forge if micromamba is there and has it.
 $(BUF):
-	GOBIN=$(@D) go install github.com/bufbuild/buf/cmd/buf@$(BUF_VERSION)
+	if command -v micromamba >/dev/null && micromamba create -y -q --override-channels -c conda-forge -p $(@D) buf=$(BUF_VERSION:v%=%); \
+	then ln -s bin/buf $@; else GOBIN=$(@D) go install github.com/bufbuild/buf/cmd/buf@$(BUF_VERSION); fi
 $(PROTOC_GEN_GO):
 	GOBIN=$(@D) go install google.golang.org/protobuf/cmd/protoc-gen-go@$(PROTOC_GEN_GO_VERSION)
 $(PROTOC_GEN_VTPROTO):
